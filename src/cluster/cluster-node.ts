@@ -41,6 +41,7 @@ import { Members } from "./members/members.ts";
 import { Membership } from "./membership.ts";
 import { PeerCalls } from "./peers/peer-calls.ts";
 import { NodeCoordinator } from "./node-coordinator.ts";
+import { Exclusion } from "./health/exclusion.ts";
 import { MasterName } from "./health/master-name.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -92,6 +93,7 @@ export class ClusterNode implements NodeParts {
   readonly limits: LogLimits;
   readonly health: NodeHealth;
   readonly master: MasterName = new MasterName(this, () => this.coordinator.dispatcher);
+  readonly exclusion: Exclusion = new Exclusion(this);
   readonly transfers: Transfers;
   readonly accessCatalog = new AccessCatalog();
   readonly subsystems: Subsystems;
@@ -162,8 +164,14 @@ export class ClusterNode implements NodeParts {
       { clusterName, session, valueBytesMax, replicationFactor, electionMs },
       {
         onFrame: (from, peerSession, frame) => this.subsystems.handlerOf(frame.type)?.(from, frame, peerSession),
-        onWelcomed: (peer) => this.founding.welcomed(peer),
-        onRefusedBy: (peerName, why) => this.founding.refused(peerName, why),
+        onWelcomed: (peer) => {
+          this.founding.welcomed(peer);
+          this.exclusion.welcomedBy(peer);
+        },
+        onRefusedBy: (peerName, why) => {
+          this.founding.refused(peerName, why);
+          this.exclusion.refusedBy(peerName, why);
+        },
         onConnected: (peer) => {
           log.info("peer connected", { peer: this.health.nameOf(peer) });
           this.health.hasNews = true;

@@ -25,6 +25,7 @@ import type { RunningWatch, WatchQuery, WatchSink } from "./changes/watching.ts"
 import type { BucketWork, Bulk, LockedWork } from "./commit/job.ts";
 import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Growth } from "./growth/growth.ts";
+import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { NodeIndexes } from "./indexes/node-indexes.ts";
@@ -48,6 +49,8 @@ export interface Coordinator {
   readonly members: Members;
   /** The member that Sentinels name. */
   readonly master: Pick<MasterName, "find" | "onSwitch">;
+  /** Whether this node is outside its cluster. */
+  readonly exclusion: Readonly<Pick<Exclusion, "reason" | "isRefused" | "find">>;
   readonly status: Status;
   readonly clients: Clients;
   /** The memory for the results of reads. */

@@ -44,6 +44,7 @@ export class NodeCoordinator implements Coordinator {
   readonly buckets: Buckets;
   readonly members: Members;
   readonly master: Coordinator["master"];
+  readonly exclusion: Coordinator["exclusion"];
   readonly status: Status;
   readonly clients: Clients;
   readonly memory: Coordinator["memory"];
@@ -76,6 +77,7 @@ export class NodeCoordinator implements Coordinator {
     this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
     this.members = membersOf(node);
     this.master = node.master;
+    this.exclusion = node.exclusion;
     this.memory = node.memory;
     this.indexes = new NodeIndexes(node, dispatcher);
     this.clients = new NodeClients(node, dispatcher);

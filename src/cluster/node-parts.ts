@@ -14,6 +14,7 @@ import type { NodeQuestions } from "./peers/node-questions.ts";
 import type { LogLimits } from "./members/log-limits.ts";
 import type { Members } from "./members/members.ts";
 import type { PeerCalls } from "./peers/peer-calls.ts";
+import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
@@ -45,6 +46,7 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly limits: LogLimits;
   readonly health: NodeHealth;
   readonly master: MasterName;
+  readonly exclusion: Exclusion;
   readonly transfers: Transfers;
   readonly quorum: NodeQuorum;
 }

@@ -56,6 +56,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     },
     handOvers(node),
     peerCalls(node),
+    { tick: () => node.exclusion.tick() },
     { tick: ({ nowMs }) => node.master.tick(nowMs) },
     { tick: ({ nowMs }) => node.membership.shards.tick(nowMs) },
     coordinator.growth,

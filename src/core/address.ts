@@ -11,6 +11,16 @@ export function isAddress(text: string): boolean {
   return match !== null && Number(match[1]) <= PORT_MAX;
 }
 
+/** Puts an IPv6 host in brackets. */
+export function joinAddress(host: string, port: number): string {
+  return host.includes(":") && !host.startsWith("[") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Whether a host stands for all interfaces of its machine. */
+export function isWildcard(host: string): boolean {
+  return /^(?:0\.0\.0\.0|\[?[0:]*:[0:]*\]?)$/.test(host);
+}
+
 /** Throws CONFIG. */
 export function splitAddress(address: string): { hostname: string; port: number } {
   const colon = address.lastIndexOf(":");

@@ -189,6 +189,10 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
     const least = `must be at least twice heartbeatMs (${parsed.heartbeatMs}, from ${origin("heartbeatMs")})`;
     throw refused("electionMs", origin("electionMs"), parsed.electionMs, least);
   }
+  if (parsed.announceRedisClusterPort !== undefined && parsed.redisCluster === undefined) {
+    const why = "has no effect without redisCluster";
+    throw refused("announceRedisClusterPort", origin("announceRedisClusterPort"), undefined, why);
+  }
   const fault = tlsFault(parsed);
   if (fault !== null) throw refused(fault.setting, origin(fault.setting), undefined, fault.why);
   const memtableBytes = fittingMemtable(parsed, origins);

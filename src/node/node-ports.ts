@@ -5,7 +5,7 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RealClock } from "../env/real-clock.ts";
-import { isLoopback, splitAddress } from "../core/address.ts";
+import { isLoopback, isWildcard, joinAddress, splitAddress } from "../core/address.ts";
 import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { PortState } from "./own-figures.ts";
@@ -19,6 +19,7 @@ import type { NodeNetworks } from "./node-tls.ts";
 import { ClientPort } from "../server/client-port.ts";
 import type { HttpNode, HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
+import type { ToldAddress } from "../server/messages/sentinel-places.ts";
 import { Drain } from "../server/port/drain.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
@@ -114,7 +115,8 @@ export async function openPorts(
     if (core.isAlone) await core.until(() => node.hasLeaders && door.isKnown);
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));
-    node.tellClientAddress(usableByOthers(client), splitAddress(client).port);
+    const told = announced(client, settings.announceHost, settings.announceClientPort);
+    node.tellClientAddress(told.address, told.port);
     if (wanted.http !== null) listener = core.gated(networks.http).listen(wanted.http, (one) => httpPort().accept(one));
     const httpAddress = wanted.http === null || listener === null ? null : withPort(wanted.http, listener.port);
     const addresses = { client, http: httpAddress, peer: wanted.peer, ...openRedisCluster(node, clients, wanted) };
@@ -138,11 +140,10 @@ function openRedisCluster(
   wanted: PortAddresses,
 ): Pick<PortAddresses, "redisCluster"> {
   if (wanted.redisCluster === undefined) return {};
-  const port = clients.listenAsCluster(wanted.redisCluster);
-  const redisCluster = withPort(wanted.redisCluster, port);
-  const address = usableByOthers(redisCluster);
-  clients.slotMaps.own = { address, port };
-  node.tellRedisClusterAddress(address, port);
+  const redisCluster = withPort(wanted.redisCluster, clients.listenAsCluster(wanted.redisCluster));
+  const told = announced(redisCluster, clients.settings.announceHost, clients.settings.announceRedisClusterPort);
+  clients.slotMaps.own = told;
+  node.tellRedisClusterAddress(told.address, told.port);
   return { redisCluster };
 }
 
@@ -233,16 +234,19 @@ export function withPort(address: string, port: number): string {
   return `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
 }
 
-/** The address to tell other nodes; empty if it stands for all interfaces of this machine. */
-function usableByOthers(address: string): string {
-  const { hostname } = splitAddress(address);
-  return hostname === "0.0.0.0" || hostname === "::" ? "" : address;
+/** The address that clients get for a bound one. Older members pass it on too, because reports have always had it. */
+function announced(bound: string, givenHost: string | undefined, givenPort: number | undefined): ToldAddress {
+  const own = splitAddress(bound);
+  const host = givenHost ?? own.hostname;
+  const port = givenPort ?? own.port;
+  return { address: isWildcard(host) ? "" : joinAddress(host, port), port };
 }
 
 /** The names of the machine and of the node's own addresses need not be listed in `httpHosts`. */
 function httpSettings(settings: NodeSettings): HttpSettings {
   const advertised = settings.peers.filter(({ name }) => name === settings.id).map(({ address }) => address);
   const addresses = [settings.http, settings.client, settings.peer, ...advertised];
+  if (settings.announceHost !== undefined) addresses.push(joinAddress(settings.announceHost, 0));
   const ownNames = [hostname(), ...addresses.map((address) => splitAddress(address).hostname)];
   return {
     hasTls: settings.tlsHttp !== "off",

@@ -219,6 +219,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   close(): void {
     this.#last = this.connections();
     this.#notifications.configure("");
+    this.slotMaps.close();
     for (const listener of this.#listeners) listener.close();
     this.#listeners.length = 0;
     for (const connection of this.#last) connection.endInput();

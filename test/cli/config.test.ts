@@ -289,3 +289,14 @@ describe("settings", () => {
     expect(resolveSettings({ ...NOTHING, flags: { tlsClient: "on", ...pair } }).tlsAuthority).toBeUndefined();
   });
 });
+
+test("the announced host is one that a client can dial, and an announced port needs its port", () => {
+  const withVariables = (environment: Record<string, string>) => () =>
+    resolveSettings({ flags: {}, environment, file: null, cores: 2 });
+  for (const host of ["db.example.com", "10.0.0.1", "fd00::1", "[fd00::1]"])
+    expect(withVariables({ ENVELOPEDB_ANNOUNCE_HOST: host })().announceHost).toBe(host);
+  for (const host of ["0.0.0.0", "::", "[::]", "db:9001", "10.0.0.1:9001", "[::1]:9001", "a b", "a,b", "redis://db"])
+    expect(withVariables({ ENVELOPEDB_ANNOUNCE_HOST: host })).toThrow("without a port");
+  expect(withVariables({ ENVELOPEDB_ANNOUNCE_CLIENT_PORT: "0" })).toThrow("from 1 to 65535");
+  expect(withVariables({ ENVELOPEDB_ANNOUNCE_REDIS_CLUSTER_PORT: "7000" })).toThrow("without redisCluster");
+});

@@ -65,6 +65,7 @@ export class FakeCoordinator implements Coordinator {
   /** Reports nothing: test/cluster/changes uses real nodes. */
   readonly changes = { listen() {}, publish() {}, askSubscribers: (_isSharded, _channels, done) => done([]) };
   /** Names no member: test/cluster/health uses real nodes. */
+  readonly exclusion = { reason: null, isRefused: false, find: () => awaited((done) => done(this.exclusion.reason)) };
   readonly master = { find: () => awaited((done) => done(0)), onSwitch() {} };
   /** Nothing waits: test/cluster/waits uses real nodes. */
   readonly waits = { prepare: () => null, blockedCount: 0 };

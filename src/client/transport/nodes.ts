@@ -139,6 +139,7 @@ export class Nodes {
 
   #learn({ members }: Topology): void {
     for (const { name, clientAddress } of members) {
+      if (clientAddress !== "") this.#forgetFormerAddress(name, clientAddress);
       if (clientAddress === "" || this.#pools.some((pool) => pool.name === name)) continue;
       const sameAddress = this.#pools.find((pool) => pool.address === clientAddress);
       if (sameAddress === undefined) this.#add(clientAddress, name);
@@ -150,6 +151,14 @@ export class Nodes {
     );
     this.#members = members;
     this.#findNear();
+  }
+
+  /** A node may announce another address after a restart. The addresses in the settings always stay. */
+  #forgetFormerAddress(name: string, present: string): void {
+    const former = this.#pools.find((pool) => pool.name === name && pool.address !== present);
+    if (former === undefined || former.isOpen || this.#settings.nodes.includes(former.address)) return;
+    former.close("the node has another address");
+    this.#pools = this.#pools.filter((pool) => pool !== former);
   }
 
   #findNear(): void {

@@ -6,6 +6,7 @@ import type { Logger } from "../../env/environment.ts";
 
 /** Builds of commit `eb7339e` use the same words. */
 const OTHER_DIRECTORY = "speaks from another data directory than the one this cluster knows";
+const NEW_DIRECTORY = "has a new data directory";
 
 export function otherDirectory(nodeName: string): string {
   return `${nodeName} ${OTHER_DIRECTORY}; it may have lost acknowledged writes`;
@@ -14,6 +15,15 @@ export function otherDirectory(nodeName: string): string {
 /** Whether a refusal says that the node had another data directory before. */
 export function isAboutOtherDirectory(refusal: string): boolean {
   return refusal.includes(OTHER_DIRECTORY);
+}
+
+export function newDirectory(nodeName: string, peerName: string): string {
+  return `${nodeName} ${NEW_DIRECTORY}, and ${peerName} knows another one`;
+}
+
+/** Whether a refusal says that this very node has lost its data directory. */
+export function isAboutDirectoryOf(nodeName: string, refusal: string): boolean {
+  return [OTHER_DIRECTORY, NEW_DIRECTORY].some((words) => refusal.startsWith(`${nodeName} ${words}`));
 }
 
 /** `own`: the name of this node. */

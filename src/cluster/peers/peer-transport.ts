@@ -27,7 +27,7 @@ import type { Identity } from "../members/identity.ts";
 import type { Members } from "../members/members.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
 import { PEER_SILENT, PeerOutbox, SILENT_BEATS_MAX } from "./peer-outbox.ts";
-import { otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
+import { newDirectory, otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
 
 /** The longest time until a new connection has introduced itself. */
 const HELLO_MS_MAX = 3000;
@@ -364,7 +364,7 @@ export class PeerTransport {
     if (known !== "" && known !== hello.incarnation) return otherDirectory(hello.nodeName);
     if (!own.isFounded && this.#members.replacesOwnDirectory(hello.members)) {
       this.#events.onRefusedBy(hello.nodeName, otherDirectory(own.nodeName));
-      return `${own.nodeName} has a new data directory, and ${hello.nodeName} knows another one`;
+      return newDirectory(own.nodeName, hello.nodeName);
     }
     this.#members.adopt(hello.members);
     const shape = { ...this.#hello, valueBytesMax: this.#features.unloggedValueBytesMax };

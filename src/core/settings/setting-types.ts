@@ -2,7 +2,7 @@
  * The types of settings. Each parses text and the values of TOML, and its error says what it accepts. They do not use
  * zod, because loading it would take every process longer than opening a small database.
  */
-import { isAddress } from "../address.ts";
+import { isAddress, isWildcard, joinAddress } from "../address.ts";
 import { parseByteSize, parseDuration } from "../text/units.ts";
 import { LOG_MODULES, parseModuleLevels } from "../text/log-line.ts";
 import { parseDurability } from "../durability.ts";
@@ -32,6 +32,9 @@ export class SettingType<Value> {
 export const name = text(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, "must be 1 to 64 letters, digits, '.', '_' or '-'");
 
 export const address = text(isAddress, "must be host:port with a port from 0 to 65535", "must be host:port");
+
+const HOST_FORM = "must be a host name or an IP address that clients can reach, without a port";
+export const host = text(isReachableHost, HOST_FORM, HOST_FORM);
 
 export const count = (min: number, max: number) =>
   whole(numberFromText, min, max, `must be a whole number from ${min} to ${max}`);
@@ -79,7 +82,7 @@ export const moduleLevels = text(
 const URL_FORM = "must be an http or https URL";
 export const httpUrl = text((given) => /^\s*https?:\/\//i.test(given) && URL.canParse(given), URL_FORM, URL_FORM);
 
-export const hostList = list((host) => /^(?:\*|(?:\*\.)?[a-z0-9._-]+)$/.test(host), "db.example.com,*.example.org");
+export const hostList = list((item) => /^(?:\*|(?:\*\.)?[a-z0-9._-]+)$/.test(item), "db.example.com,*.example.org");
 
 export const originList = list(isOrigin, "https://app.example.com,http://localhost:3000");
 
@@ -108,6 +111,13 @@ function list(isItem: (item: string) => boolean, example: string): SettingType<s
   const problem = `must be a list like ${example}`;
   const { parse } = text((given) => itemsOf(given).every(isItem), problem, problem);
   return new SettingType((given) => parse(Array.isArray(given) ? given.join(",") : given)).default("");
+}
+
+function isReachableHost(given: string): boolean {
+  const isWellFormed = given.includes(":")
+    ? URL.canParse(`http://${joinAddress(given, 1)}`)
+    : /^[\w.-]{1,253}$/.test(given);
+  return isWellFormed && isAddress(joinAddress(given, 1)) && !isWildcard(given);
 }
 
 function isOrigin(origin: string): boolean {

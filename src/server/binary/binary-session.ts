@@ -73,8 +73,11 @@ export class BinarySession {
   readonly scans: ClientScans;
   readonly watches: ClientWatches;
   readonly waits: ClientWaits;
-  readonly #tellTopology = (topology: Topology): void =>
-    this.#sink.reply(NO_REQUEST, { type: "topology", topology: this.#visible(topology) });
+  readonly #tellTopology = (topology: Topology): void => {
+    const refusal = this.#refusal;
+    if (refusal !== null) this.#services.topology.remove(this.#tellTopology);
+    this.#sink.reply(NO_REQUEST, refusal ?? { type: "topology", topology: this.#visible(topology) });
+  };
   #watchesTopology = false;
   #greeting: "due" | "under way" | "done" = "due";
 
@@ -178,6 +181,8 @@ export class BinarySession {
       const spoken = `${BINARY_VERSION_MIN} to ${BINARY_VERSION_MAX}`;
       return this.#sink.reply(id, failure("PROTOCOL", `this node speaks versions ${spoken} of the protocol`));
     }
+    const refusal = hello.watchesTopology ? this.#refusal : null;
+    if (refusal !== null) return this.#sink.reply(id, refusal);
     this.#greeting = "under way";
     const pending = this.#pending.beginOther(id, Number.POSITIVE_INFINITY, false);
     this.#guard.admit(hello.credentials, (problem) => {
@@ -186,6 +191,12 @@ export class BinarySession {
       else this.#pending.finish(pending, problem);
       this.#sink.eased();
     });
+  }
+
+  /** A client that watches the topology can use other nodes, so a node that its peers refuse sends it away. */
+  get #refusal(): ReturnType<typeof failure> | null {
+    const { isRefused } = this.#coordinator.exclusion;
+    return isRefused ? failure("UNAVAILABLE", "the cluster refuses this node; its log says why", "safe") : null;
   }
 
   #welcome(pending: PendingRequest, hello: HelloRequest, version: number): void {

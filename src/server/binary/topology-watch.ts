@@ -60,7 +60,8 @@ export class TopologyWatch {
       this.#timer = null;
       if (this.#listeners.size === 0) return;
       const topology = this.current();
-      if (topology.version !== toldVersion) for (const tell of [...this.#listeners]) tell(topology);
+      const isNews = topology.version !== toldVersion || this.#coordinator.exclusion.isRefused;
+      if (isNews) for (const tell of [...this.#listeners]) tell(topology);
       this.#lookLater();
     });
   }
@@ -69,7 +70,7 @@ export class TopologyWatch {
 function seen(coordinator: Coordinator, version: number): Topology {
   const members = coordinator.members.list().map(({ name, rack, state, connected, report }) => ({
     name,
-    clientAddress: report?.clientAddress ?? "",
+    clientAddress: coordinator.exclusion.reason === null ? (report?.clientAddress ?? "") : "",
     rack,
     isLeaving: state === "leaving",
     isConnected: connected,

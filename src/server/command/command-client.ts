@@ -161,6 +161,8 @@ export interface WaitingCommand {
   readonly heldBytes: number;
   /** Ends it as a timeout does, or with an error. */
   unblock(withError: boolean): void;
+  /** Ends it with this error reply, because its slot has left the node. */
+  redirect(error: string): void;
   /** Ends it without a reply, because the connection closes. */
   drop(): void;
   rightsChanged(): void;
@@ -235,7 +237,8 @@ export interface ConnectedClient
 
 /** The client of a command that only reports on the node, so that a script may call it too. */
 export type ReportingClient = CommandClient &
-  Pick<ConnectedClient, "port" | "coordinator" | "login" | "share" | "session" | "isClusterClient">;
+  Pick<ConnectedClient, "port" | "coordinator" | "login" | "share" | "session" | "isClusterClient"> &
+  Partial<Pick<ConnectedClient, "localHost">>;
 
 export function setLevels({ coordinator, session }: ConnectedClient, levels: QuorumTerms): void {
   session.levels = levels;

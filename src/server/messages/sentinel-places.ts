@@ -24,12 +24,20 @@ export interface ToldAddress {
   readonly port: number;
 }
 
-/** The members whose port for clients is known. */
-export function placesOf(members: readonly MemberStatus[], localHost: string | undefined): readonly Place[] {
+/** The members whose port for clients is known. A node outside its cluster names none. */
+export function placesOf(coordinator: Coordinator, localHost: string | undefined): readonly Place[] {
+  const members = coordinator.exclusion.reason === null ? coordinator.members.list() : [];
   return members.flatMap((member) => {
     const { clientAddress: address = "", clientPort: port = 0 } = member.report ?? {};
     return address === "" && port === 0 ? [] : placeOf(member, { address, port }, members.length === 1, localHost);
   });
+}
+
+/** The other connected members, which INFO and ROLE list as the replicas of this node. */
+export function replicasOf(coordinator: Coordinator, localHost: string | undefined): readonly Place[] {
+  return placesOf(coordinator, localHost).filter(
+    ({ name, isAlive }) => isAlive && name !== coordinator.status.nodeName,
+  );
 }
 
 /**
@@ -56,9 +64,8 @@ function bareHost(address: string): string {
 /** Tells the subscribers on this node of every switch. Each node does so when it names the new master itself. */
 export function publishSwitches(coordinator: Coordinator, channels: Channels): void {
   coordinator.master.onSwitch = (formerId, presentId) => {
-    const members = coordinator.members.list();
     channels.announce(SWITCH_CHANNEL, ({ localHost }) => {
-      const places = placesOf(members, localHost);
+      const places = placesOf(coordinator, localHost);
       const present = places.find(({ id }) => id === presentId);
       if (present === undefined) return null;
       // A removed member has no address any more. Clients read only the new one.

@@ -22,6 +22,7 @@ const UNBLOCKED = errorResult("INVALID_ARGUMENT", "UNBLOCKED client unblocked vi
 const REVOKED = errorResult("FORBIDDEN", "the rights that this command needs were revoked while it was waiting");
 /** The connection closes without a reply, as it does when Redis stops. */
 const DROPPED = errorResult("CANCELLED", "the connection has ended");
+const REDIRECTED = errorResult("CANCELLED", "the slot has left this node");
 
 export interface WaitingClient extends ConnectedClient {
   wait: WaitingCommand | null;
@@ -37,6 +38,8 @@ export class ClientWait implements WaitEvents, WaitingCommand {
   readonly #call: WaitingCall;
   /** Null once the command has been blocked. */
   #tag: number | null;
+  /** The reply for REDIRECTED. */
+  #redirect = "";
 
   /** Returns false, and does nothing, if the command has to run as an ordinary one. */
   static start(client: WaitingClient, entry: CommandInfo, request: RequestArguments): boolean {
@@ -69,6 +72,11 @@ export class ClientWait implements WaitEvents, WaitingCommand {
     this.#call.stop(withError ? UNBLOCKED : TIMED_OUT);
   }
 
+  redirect(error: string): void {
+    this.#redirect = error;
+    this.#call.stop(REDIRECTED);
+  }
+
   /** The client has gone, or the node stops. */
   drop(): void {
     this.#call.stop(DROPPED);
@@ -94,7 +102,11 @@ export class ClientWait implements WaitEvents, WaitingCommand {
     const isSent = result !== DROPPED && !this.#isSilent;
     client.answer(
       this.#tag ?? client.defer(true),
-      (reply) => (isSent ? writeResult(reply, ReplyShape.plain, result, 0) : undefined),
+      (reply) => {
+        if (!isSent) return;
+        if (result === REDIRECTED) reply.error(this.#redirect);
+        else writeResult(reply, ReplyShape.plain, result, 0);
+      },
       result.kind === "reply" ? replyBytes(result.reply) : 0,
     );
     // The write that has woken the command has used up the invalidation of its keys.

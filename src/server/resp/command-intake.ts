@@ -335,6 +335,7 @@ export class CommandIntake {
     if (isMonitored && entry.name !== "exec") this.#showMonitors(entry, request);
     if (entry.collection === undefined || !ClientWait.start(this.#client, entry, request))
       entry.handler(this.#client, request);
+    this.#redirects?.ran(entry, request);
     // As in Redis, EXEC follows its commands.
     if (isMonitored && entry.name === "exec") this.#showMonitors(entry, request);
   }

@@ -7,15 +7,16 @@
  * - Commands on that slot that were already on their way get the same redirect, even if the leader has changed again.
  *   If they ran here, they would pass the command that the client is about to repeat.
  *
- * Main thread only.
+ * A node outside its cluster refuses every command with keys. Main thread only.
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { slotOf } from "../../core/token-table.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
 import { type CommandInfo, keysIn, scriptKeys } from "../command/command-info.ts";
-import type { SlotMap } from "../slots/slot-map.ts";
+import { clusterDown, type SlotMap } from "../slots/slot-map.ts";
+import type { WaitingClient } from "./client-wait.ts";
+import { SlotHolds } from "./slot-holds.ts";
 
 /** The time in which commands may still arrive that a client has sent before it read a redirect. */
 const CROSSING_MS = 100;
@@ -33,16 +34,20 @@ interface Redirect {
 }
 
 export class Redirects {
-  readonly #client: ConnectedClient;
+  readonly #client: WaitingClient;
+  readonly #holds: SlotHolds;
   /** By slot, oldest first. */
   readonly #sent = new Map<number, Redirect>();
   /** Counts the runs of commands of which each had arrived before the previous one was taken. */
   #batch = 0;
   #hadMore = false;
   #isAsking = false;
+  /** Whether the last command has arrived alone, and not after ASKING. */
+  #mayRedirect = false;
 
-  constructor(client: ConnectedClient) {
+  constructor(client: WaitingClient) {
     this.#client = client;
+    this.#holds = new SlotHolds(client);
   }
 
   /** Returns the error reply of a command, or null if it runs here. `hasMore`: further input has arrived behind it. */
@@ -52,7 +57,11 @@ export class Redirects {
     if (!this.#hadMore) this.#batch += 1;
     this.#hadMore = hasMore;
     this.#isAsking = entry.name === "asking";
+    this.#mayRedirect = isAlone && !wasAsking;
     if (entry.selectsBucket === true) return selectionRefusal(entry, request);
+    const { reason } = this.#client.coordinator.exclusion;
+    if (reason !== null && (entry.name === "ssubscribe" || slotsOf(entry, request).length > 0))
+      return clusterDown(reason);
     if (entry.name === "readonly") this.#sent.clear();
     // A client that has turned replies off would never learn of the redirect.
     if ((!isAlone && this.#sent.size === 0) || wasAsking || this.#client.session.replies !== "on") return null;
@@ -76,6 +85,21 @@ export class Redirects {
   /** Call it when the wait for `confirm` has ended, because input may have arrived meanwhile. */
   resumed(hasMore: boolean): void {
     this.#hadMore = hasMore;
+  }
+
+  /** Call it after a command has run here, or has begun to wait. */
+  ran(entry: CommandInfo, request: RequestArguments): void {
+    const { wait, session } = this.#client;
+    if (entry.name === "ssubscribe") this.#holds.addChannels(request);
+    if (wait === null) return;
+    const slots = slotsOf(entry, request);
+    const slot = this.#mayRedirect && session.replies === "on" && this.#isRedirectable(slots) ? slots[0]! : null;
+    const redirect = (map: SlotMap): string | null => {
+      if (map.exclusion !== null || slot === null) return map.exclusion;
+      const address = map.hasCatalog ? this.#leaderOf(map, slot, entry) : null;
+      return address === null ? null : this.#send(slot, address);
+    };
+    this.#holds.addWait({ wait, redirect });
   }
 
   get #recentMap(): SlotMap {

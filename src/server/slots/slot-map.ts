@@ -5,7 +5,7 @@
  *
  * A bucket without slots is one range, because a slot tells nothing about the shard of its keys. A range whose leader
  * is unknown or lacks the port goes to a stand-in, which forwards as any node does. So every slot always has a master.
- * Main thread only.
+ * A node outside its cluster must not show its map: see `exclusion`. Main thread only.
  */
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
@@ -13,12 +13,14 @@ import type { MemberStatus } from "../../cluster/health/status.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import { firstSlotOf, shardOfSlot, slotOf } from "../../core/token-table.ts";
 import { catching, type Waiting } from "../../core/waiting.ts";
-import type { Clock } from "../../env/clock.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
 import { RecentMap } from "../access/recent-map.ts";
 import { type Place, placeOf, type ToldAddress } from "../messages/sentinel-places.ts";
 
 /** An older map is not used even to decide that a command stays on this node. */
 const MAP_AGE_MS_MAX = 50;
+/** How often the holders of slots compare the map with their last one. */
+const REVIEW_MS = 100;
 const SCANS_MAX = 4096;
 
 export interface SlotNode {
@@ -40,6 +42,11 @@ export interface SlotRange {
   readonly voters: readonly string[];
 }
 
+export interface SlotHolder {
+  /** Ends the holds whose slots have left this node. Returns false if it holds nothing any more. */
+  review(): boolean;
+}
+
 export class SlotMap {
   /** The members that have the port. */
   readonly nodes: readonly SlotNode[];
@@ -48,11 +55,15 @@ export class SlotMap {
   readonly ranges: readonly SlotRange[];
   /** Whether a majority can tell this node the present place of a bucket. */
   readonly hasCatalog: boolean;
+  /** The error reply of a node that is outside its cluster, and so owns no slot; otherwise null. */
+  readonly exclusion: string | null;
+  /** Two maps with equal layouts give every slot the same owners. */
+  readonly layout: string;
   readonly #memberCount: number;
   readonly #own: ToldAddress;
 
   /** `own` is the address of this node's port, which its report may not contain yet. */
-  constructor({ members, status }: Coordinator, bucket: BucketRef, own: ToldAddress) {
+  constructor({ members, status, exclusion }: Coordinator, bucket: BucketRef, own: ToldAddress) {
     const all = members.list();
     const shards = status.shards();
     this.#memberCount = all.length;
@@ -75,6 +86,9 @@ export class SlotMap {
       if (this.ranges.some(({ master }) => master === node)) continue;
       node.master = this.ranges.find(({ voters }) => voters.includes(node.member.name))?.master ?? null;
     }
+    this.exclusion = exclusion.reason === null ? null : clusterDown(exclusion.reason);
+    const masters = this.ranges.map(({ master, isLed }) => (isLed ? master.member.id : -master.member.id));
+    this.layout = this.exclusion ?? `${this.hasCatalog} ${this.self.master?.member.id} ${masters.join()}`;
   }
 
   rangeOf(slot: number): SlotRange {
@@ -110,6 +124,8 @@ export class SlotMaps {
   readonly #coordinator: Coordinator;
   readonly #clock: Clock;
   readonly #recent = new WeakMap<BucketRef, { readonly map: SlotMap; readonly madeMs: number }>();
+  readonly #holders = new Set<SlotHolder>();
+  #timer: Timer | null = null;
 
   constructor(coordinator: Coordinator, clock: Clock) {
     this.#coordinator = coordinator;
@@ -129,8 +145,26 @@ export class SlotMaps {
    * would send a client back and forth. So the place is read first, if a majority can answer. It never throws.
    */
   *present(bucket: BucketRef): Waiting<SlotMap> {
+    yield* this.#coordinator.exclusion.find();
     if (this.recent(bucket).hasCatalog) yield* catching(this.#coordinator.buckets.lookUp(bucket.name));
     return this.#make(bucket);
+  }
+
+  watch(holder: SlotHolder): void {
+    this.#holders.add(holder);
+    this.#timer ??= this.#clock.after(REVIEW_MS, () => this.#review());
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#holders.clear();
+  }
+
+  #review(): void {
+    const holders = [...this.#holders];
+    this.#timer = null;
+    this.#holders.clear();
+    for (const holder of holders) if (holder.review()) this.watch(holder);
   }
 
   #make(bucket: BucketRef): SlotMap {
@@ -138,6 +172,10 @@ export class SlotMaps {
     this.#recent.set(bucket, { map, madeMs: this.#clock.monotonicMs() });
     return map;
   }
+}
+
+export function clusterDown(reason: string): string {
+  return `CLUSTERDOWN The cluster is down: ${reason}`;
 }
 
 function hasPort({ report }: MemberStatus): boolean {

@@ -125,3 +125,37 @@ test("the name moves while the disks are too full to record it", () => {
   pass(1);
   expect(stored.node).toBe(masterId);
 });
+
+test("a node with an emptied directory is outside its cluster, and the nodes that refuse it are not", () => {
+  const { nodes, pass } = start();
+  const [n1, n2, n3] = nodes;
+  n3.wipe();
+  n3.start();
+  const answers: (string | null)[] = [];
+  run(n3.coordinator.exclusion.find(), (reason) => answers.push(reason));
+  pass(2);
+  expect(answers).toEqual([expect.stringMatching(/^this data directory is new, and n[12] refuses it/)]);
+  expect(nodes.map(({ coordinator }) => coordinator.exclusion.isRefused)).toEqual([false, false, true]);
+  n2.kill();
+  pass(6);
+  expect(n1.coordinator.exclusion.reason).toBeNull();
+});
+
+test("a node of another cluster is outside until a member welcomes it", () => {
+  const { nodes, pass } = start();
+  const [n1, n2, n3] = nodes;
+  const { exclusion } = n1.running;
+  exclusion.refusedBy("n2", "n1 belongs to another cluster");
+  expect(exclusion.reason).toBeNull();
+  for (const node of [n2, n3]) node.kill();
+  pass(4);
+  expect([exclusion.reason, exclusion.isRefused]).toEqual([
+    "n2 refuses this node: n1 belongs to another cluster",
+    false,
+  ]);
+  exclusion.refusedBy("n3", "n1 belongs to another cluster");
+  expect(exclusion.isRefused).toBe(true);
+  n2.start();
+  pass(6);
+  expect(exclusion.reason).toBeNull();
+});

@@ -78,6 +78,19 @@ test(
 );
 
 test(
+  "ioredis reads from a replica with the options of the guide",
+  async () => {
+    const sentinels = cluster.clientPorts.map((port) => ({ host: "127.0.0.1", port }));
+    const client = new Redis({ sentinels, name: "mymaster", role: "slave", enableReadyCheck: false });
+    expect(await client.get("absent")).toBeNull();
+    const [, masterPort] = await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster");
+    expect(client.stream.remotePort).not.toBe(Number(masterPort));
+    client.disconnect();
+  },
+  TEST_MS_MAX,
+);
+
+test(
   "node-redis",
   async () => {
     const sentinelRootNodes = cluster.clientPorts.map((port) => ({ host: "127.0.0.1", port }));

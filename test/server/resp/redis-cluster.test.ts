@@ -171,6 +171,72 @@ test("a master sends the keyspace notifications of its own keys, and every publi
   expect(await peer.take(2)).toEqual(["message events bar", "message events foo"]);
 });
 
+test("a sharded subscription ends when this node stops being the master or the replica of its slot", async () => {
+  // n1 is the master of "bar" and has never owned "foo".
+  await peer.ask("SSUBSCRIBE foo");
+  await peer.ask("SSUBSCRIBE bar");
+  await peer.ask("SUBSCRIBE bar");
+  lead(["n2", "n2", "n3"]);
+  expect(await peer.take(1)).toEqual(["sunsubscribe bar 1"]);
+  // n1 is now a replica of n2, and then of n3.
+  await peer.ask("SSUBSCRIBE {b}1");
+  await peer.ask("SSUBSCRIBE c");
+  lead(["n3", "n2", "n3"]);
+  expect(await peer.take(1)).toEqual(["sunsubscribe c 2"]);
+  expect(await peer.ask("SUNSUBSCRIBE foo")).toBe("sunsubscribe foo 1");
+});
+
+test("a blocked command is redirected when its slot has another leader, and not during the election", async () => {
+  const { coordinator, clientPort } = started;
+  let events;
+  const start = (given) => {
+    events = given;
+    events.blocked();
+  };
+  coordinator.waits.prepare = () => ({ start, stop: (result) => events.ended(result) });
+  peer.send("BLPOP foo 0");
+  expect(await peer.take(1)).toEqual([TO_N3]);
+  lead(["n1", "n2", "n1"], 1000);
+  peer.send("BLPOP foo 0");
+  await until(() => events !== undefined);
+  lead(["n1", "n2", null]);
+  await new Promise((resolve) => clientPort.slotMaps.watch({ review: () => Boolean(resolve()) }));
+  expect(clientPort.connections()[0].wait).not.toBeNull();
+  lead(["n1", "n2", "n3"]);
+  expect(await peer.take(1)).toEqual([TO_N3]);
+});
+
+test("a node outside its cluster gives no slots, no address and not the role of a master", async () => {
+  using plain = new RespPeer(started.port);
+  for (const { id, report } of members) report.clientAddress = `10.0.0.${id}:9001`;
+  expect(await plain.ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")).toBe("10.0.0.1 9001");
+  expect(await plain.ask("ROLE")).toBe("master 0 10.0.0.2 9001 0 10.0.0.3 9001 0");
+  expect(await plain.ask("INFO replication")).toContain("slave1:ip=10.0.0.3,port=9001,state=online");
+  await peer.ask("SSUBSCRIBE foo");
+  started.coordinator.exclusion.reason = "n2 refuses it";
+  lead(leaders);
+  expect(await peer.take(1)).toEqual(["sunsubscribe foo 0"]);
+  for (const command of [
+    "CLUSTER SLOTS",
+    "CLUSTER SHARDS",
+    "CLUSTER NODES",
+    "CLUSTER REPLICAS x",
+    "GET bar",
+    "SSUBSCRIBE a",
+  ])
+    expect(await peer.ask(command)).toBe("CLUSTERDOWN The cluster is down: n2 refuses it");
+  expect(await peer.ask("CLUSTER INFO")).toMatch(/cluster_state:fail\r\ncluster_slots_assigned:0/);
+  for (const one of [peer, plain]) {
+    expect(await one.ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")).toBe("nil");
+    expect(await one.ask("SENTINEL MASTERS")).toBe("");
+    for (const question of ["MASTER", "REPLICAS", "SENTINELS", "CKQUORUM"])
+      expect(await one.ask(`SENTINEL ${question} mymaster`)).toBe("ERR No such master with that name");
+    expect(await one.ask("ROLE")).toStartWith("slave");
+    expect(await one.ask("INFO replication")).toContain("role:slave\r\nmaster_link_status:down");
+    expect(await one.ask("HELLO")).toContain("role replica");
+  }
+});
+
 test("no other bucket can be selected", async () => {
   expect(await pipeline("SELECT 0", "SELECT 1", "USE 1")).toEqual([
     "OK",

@@ -85,7 +85,8 @@ function runs(client: ConnectedClient): void {
 
 function topology(client: ConnectedClient): void {
   const { coordinator } = client;
-  const addresses = coordinator.members.list().flatMap((member) => member.report?.clientAddress || []);
+  const members = coordinator.exclusion.reason === null ? coordinator.members.list() : [];
+  const addresses = members.flatMap((member) => member.report?.clientAddress || []);
   replyOutcome(client, coordinator.status.shardStats(), (all) => {
     const shards = all.slice(0, coordinator.status.shardCount);
     // Keys are spread evenly, so one shard stands for those that this node lacks.

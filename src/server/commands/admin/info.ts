@@ -18,6 +18,7 @@ import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import { countBucket } from "../../scan/key-walk.ts";
 import { numberedBucket } from "../../access/bucket-name.ts";
 import { portOf } from "../../access/access.ts";
+import { replicasOf } from "../../messages/sentinel-places.ts";
 
 // biome-ignore format: a table
 export const INFO_COMMANDS: readonly CommandEntry[] = [
@@ -41,6 +42,13 @@ const SECTIONS: Readonly<Record<string, (port: CommandPort, client: ReportingCli
   Cluster: (_, client) => [["cluster_enabled", Number(client.isClusterClient)]],
   EnvelopeDB: envelopeFields,
 };
+
+const DETACHED_FIELDS: Fields = [
+  ["role", "slave"],
+  ["master_link_status", "down"],
+  ["connected_slaves", 0],
+  ["master_repl_offset", 0],
+];
 
 const WIDE = new Set(["all", "everything", "default"]);
 
@@ -87,7 +95,7 @@ function serverFields(port: CommandPort, { isClusterClient }: ReportingClient): 
     ["arch_bits", 64],
     ["process_id", process.pid],
     ["run_id", runIdOf(port)],
-    ["tcp_port", isClusterClient ? port.slotMaps.own.port : portOf(port.address)],
+    ["tcp_port", isClusterClient ? port.slotMaps.own.port : (port.settings.announceClientPort ?? portOf(port.address))],
     ["server_time_usec", Math.floor(1000 * port.coordinator.wallMs())],
     ["uptime_in_seconds", uptimeSeconds],
     ["uptime_in_days", Math.floor(uptimeSeconds / 86_400)],
@@ -195,14 +203,23 @@ function statsFields(port: CommandPort): Fields {
   ];
 }
 
-/** Every node takes every command, so to a Redis client each looks like a primary. */
-function replicationFields({ coordinator }: CommandPort): Fields {
+/**
+ * Every node takes every command, so to a Redis client each looks like a primary. A node outside its cluster looks like
+ * a replica without one.
+ */
+function replicationFields({ coordinator }: CommandPort, { isClusterClient, localHost }: ReportingClient): Fields {
+  if (coordinator.exclusion.reason !== null) return DETACHED_FIELDS;
+  // The replicas on the port for Redis Cluster are those of CLUSTER REPLICAS.
+  const replicas = isClusterClient ? [] : replicasOf(coordinator, localHost);
   const others = coordinator.members
     .list()
     .filter(({ name, connected }) => connected && name !== coordinator.status.nodeName);
   return [
     ["role", "master"],
     ["connected_slaves", others.length],
+    ...replicas.map(
+      ({ host, port }, at) => [`slave${at}`, `ip=${host},port=${port},state=online,offset=0,lag=0`] as const,
+    ),
     // Grows with every write, as in Redis, but in entries of the logs.
     ["master_repl_offset", coordinator.status.shards().reduce((sum, { commitIndex }) => sum + commitIndex, 0)],
   ];

@@ -19,6 +19,7 @@ import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command/command-rights.
 import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { hashesOf } from "../../access/password-checks.ts";
 import { ANYBODY } from "../../access/principal.ts";
+import { replicasOf } from "../../messages/sentinel-places.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import {
   command,
@@ -114,9 +115,15 @@ function newPassword(request: RequestArguments): Parsed<UserOptions> {
   return takePassword(request.copy(3), options) ?? options;
 }
 
+/** The same role and replicas as in INFO. */
+function replicationRole({ coordinator, isClusterClient, localHost }: ConnectedClient): ReplyValue {
+  if (coordinator.exclusion.reason !== null) return ["slave", "", 0, "connect", -1];
+  const replicas = isClusterClient ? [] : replicasOf(coordinator, localHost);
+  return ["master", 0, replicas.map(({ host, port }) => [host, port, "0"])];
+}
+
 function role(client: ConnectedClient, request: RequestArguments): void {
-  // Every node accepts every command, so to a Redis client it is a primary.
-  if (request.count === 1) return reply(client, ["master", 0, []]);
+  if (request.count === 1) return reply(client, replicationRole(client));
   const action = request.word(1);
   if (action === "list")
     return request.count === 2 ? administer(client, listRoles, [], namesOf) : client.replyError(SYNTAX);

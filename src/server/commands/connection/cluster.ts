@@ -4,7 +4,7 @@
  */
 import { sha256 } from "../../../core/bytes/sha256.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import { invalidArgument } from "../../../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { SLOT_COUNT, slotOf } from "../../../core/token-table.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -20,7 +20,7 @@ import {
   subcommand,
 } from "../../command/command-table.ts";
 import { mapOf, reply, type ReplyValue, verbatim } from "../../command/replies.ts";
-import { echo } from "../../command/texts.ts";
+import { echo, errorReply } from "../../command/texts.ts";
 import { LINEARIZABLE } from "../../port/session.ts";
 import type { SlotMap, SlotNode } from "../../slots/slot-map.ts";
 
@@ -41,7 +41,7 @@ export const CLUSTER_COMMANDS: readonly CommandEntry[] = [
     { rights: LOGIN, flags: "fast @connection", docs: "cluster 3.0.0 O(1)" }),
   containerCommand("cluster", "Redis Cluster: the nodes and their slots",
     { rights: LOGIN, flags: "", docs: "cluster 3.0.0", help: { flags: "loading stale", docs: "cluster 5.0.0 O(1)" } }, [
-    subcommand("info", 2, "The state of the cluster.", describing(info),
+    subcommand("info", 2, "The state of the cluster.", inClusterMode((client) => replyOutcome(client, viewOf(client), info)),
       { flags: "stale", docs: "cluster 3.0.0 O(1)", tips: VARIES }),
     subcommand("nodes", 2, "One line for each node.", describing(nodes),
       { flags: "stale", docs: "cluster 3.0.0 O(N)", tips: VARIES }),
@@ -53,7 +53,7 @@ export const CLUSTER_COMMANDS: readonly CommandEntry[] = [
       { flags: "stale", docs: "cluster 5.0.0 O(1)", tips: VARIES }),
     subcommand("slaves <node-id>", 3, "The lines of a master's replicas.", inClusterMode(replicas),
       { flags: "stale", docs: "cluster 3.0.0 O(1)", tips: VARIES }),
-    subcommand("myid", 2, "The id of this node.", describing(({ map }) => idOf(map.self)),
+    subcommand("myid", 2, "The id of this node.", inClusterMode(myId),
       { flags: "stale", docs: "cluster 3.0.0 O(1)" }),
     subcommand("keyslot <key>", 3, "The slot of a key.", inClusterMode(keySlot),
       { flags: "stale", docs: "cluster 3.0.0 O(N)" }),
@@ -71,7 +71,22 @@ function inClusterMode(handler: CommandHandler): CommandHandler {
 }
 
 function describing(shape: (view: View) => ReplyValue): CommandHandler {
-  return inClusterMode((client) => replyOutcome(client, viewOf(client), shape));
+  return inClusterMode((client) => replyOutcome(client, memberViewOf(client), shape, errorTextOf));
+}
+
+/** A node outside its cluster answers with an error. After an empty map, some clients would not ask another node. */
+function* memberViewOf(client: ConnectedClient): Waiting<View> {
+  const view = yield* viewOf(client);
+  if (view.map.exclusion !== null) throw new EnvelopeError("NO_MEMBER", view.map.exclusion);
+  return view;
+}
+
+function errorTextOf({ code, message }: EnvelopeError): string {
+  return code === "NO_MEMBER" ? message : errorReply(code, message);
+}
+
+function myId(client: ConnectedClient): void {
+  reply(client, idOf(client.port.slotMaps.recent(client.session.bucket).self));
 }
 
 function* viewOf(client: ConnectedClient): Waiting<View> {
@@ -95,16 +110,17 @@ function keySlot(client: ConnectedClient, { bytes, starts, ends }: RequestArgume
   reply(client, slotOf(bytes, starts[2]!, ends[2]!));
 }
 
-/** The state is always ok: commands wait for a leader, and clients would refuse to send them otherwise. */
+/** The state of a member is always ok: commands wait for a leader, and clients would refuse to send them otherwise. */
 function info({ map }: View): ReplyValue {
+  const isMember = map.exclusion === null;
   const fields = {
-    state: "ok",
-    slots_assigned: SLOT_COUNT,
-    slots_ok: SLOT_COUNT,
+    state: isMember ? "ok" : "fail",
+    slots_assigned: isMember ? SLOT_COUNT : 0,
+    slots_ok: isMember ? SLOT_COUNT : 0,
     slots_pfail: 0,
     slots_fail: 0,
-    known_nodes: map.nodes.length,
-    size: new Set(map.ranges.map(({ master }) => master)).size,
+    known_nodes: isMember ? map.nodes.length : 1,
+    size: isMember ? new Set(map.ranges.map(({ master }) => master)).size : 0,
     current_epoch: Math.max(...map.ranges.map(({ term }) => term)),
     my_epoch: epochOf(map, map.self),
   };
@@ -150,11 +166,11 @@ function nodes(view: View): ReplyValue {
 }
 
 function replicas(client: ConnectedClient, request: RequestArguments): void {
-  replyOutcome(client, replicaLines(client, request.text(2), echo(request, 2)), (lines) => lines);
+  replyOutcome(client, replicaLines(client, request.text(2), echo(request, 2)), (lines) => lines, errorTextOf);
 }
 
 function* replicaLines(client: ConnectedClient, id: string, shownId: string): Waiting<readonly string[]> {
-  const view = yield* viewOf(client);
+  const view = yield* memberViewOf(client);
   const master = view.map.nodes.find((node) => idOf(node) === id);
   if (master === undefined) throw invalidArgument(`Unknown node ${shownId}`);
   if (master.master !== null) throw invalidArgument("The specified node is not a master");

@@ -128,10 +128,11 @@ function greet({ session }: ConnectedClient, { version, name }: Greeting): void 
   if (name !== null) session.name = name;
 }
 
-function helloReply({ id, session, isClusterClient }: ConnectedClient): ReplyMap {
+function helloReply({ id, session, isClusterClient, coordinator }: ConnectedClient): ReplyMap {
   const proto = session.version;
   const mode = isClusterClient ? "cluster" : "standalone";
-  return { server: "redis", version: REDIS_VERSION, proto, id, mode, role: "master", modules: [] };
+  const role = coordinator.exclusion.reason === null ? "master" : "replica";
+  return { server: "redis", version: REDIS_VERSION, proto, id, mode, role, modules: [] };
 }
 
 /**

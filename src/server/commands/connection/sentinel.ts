@@ -1,8 +1,10 @@
 /**
  * SENTINEL: the questions of Redis clients to Sentinels, by which they find a working node. All nodes name the same
  * master (cluster/health/master-name.ts), although each accepts every command. The other members are its replicas, and
- * every member is a Sentinel.
+ * every member is a Sentinel. A node outside its cluster knows no service, so clients ask the next Sentinel.
  */
+import { invalidArgument } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { LOGIN } from "../../command/command-rights.ts";
@@ -11,20 +13,19 @@ import { type CommandEntry, type CommandHandler, containerCommand, subcommand } 
 import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command/replies.ts";
 import { type Place, placesOf, SERVICE } from "../../messages/sentinel-places.ts";
 
-const NO_MASTER = "ERR No such master with that name";
-const NOWHERE: Place = { id: 0, name: "", host: "", port: "0", isAlive: false };
+const NO_MASTER = "No such master with that name";
 
 // biome-ignore format: a table
 export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
   containerCommand("sentinel", "The nodes, as Redis clients ask Sentinels for them",
     { rights: LOGIN, flags: "loading stale" }, [
     subcommand("get-master-addr-by-name <master>", 3, "Host and port of the master.", masterAddress),
-    subcommand("masters", 2, "The only service.", (client) => describe(client, (view) => [masterFields(view)])),
+    subcommand("masters", 2, "The only service.", masters),
     subcommand("master <master>", 3, "The service.", aboutMaster(masterFields)),
     subcommand("replicas <master>", 3, "The nodes besides the master.", aboutMaster(replicas)),
     subcommand("slaves <master>", 3, "The nodes besides the master.", aboutMaster(replicas)),
     subcommand("sentinels <master>", 3, "The other nodes.", aboutMaster(sentinels)),
-    subcommand("ckquorum <master>", 3, "Always OK.", aboutMaster(() => status("OK"))),
+    subcommand("ckquorum <master>", 3, "OK if this node knows the service.", aboutMaster(() => status("OK"))),
   ]),
 ];
 
@@ -36,25 +37,38 @@ interface View {
   readonly sentinels: readonly Place[];
 }
 
-function describe(client: ConnectedClient, shape: (view: View) => ReplyValue): void {
-  const { coordinator, localHost } = client;
-  replyOutcome(client, coordinator.master.find(), (masterId) => {
-    const places = placesOf(coordinator.members.list(), localHost);
-    const own = places.find(({ name }) => name === coordinator.status.nodeName);
-    // A master that has just been restarted may not have opened its port yet.
-    const master = places.find(({ id }) => id === masterId) ?? own ?? NOWHERE;
-    const besides = (place: Place | undefined): readonly Place[] => places.filter((one) => one !== place);
-    return shape({ master, replicas: besides(master), sentinels: besides(own) });
-  });
+/** Returns null if this node knows no master. */
+function* viewOf({ coordinator, localHost }: ConnectedClient): Waiting<View | null> {
+  if ((yield* coordinator.exclusion.find()) !== null) return null;
+  const masterId = yield* coordinator.master.find();
+  const places = placesOf(coordinator, localHost);
+  const own = places.find(({ name }) => name === coordinator.status.nodeName);
+  // A master that has just been restarted may not have opened its port yet.
+  const master = places.find(({ id }) => id === masterId) ?? own;
+  const besides = (place: Place | undefined): readonly Place[] => places.filter((one) => one !== place);
+  return master === undefined ? null : { master, replicas: besides(master), sentinels: besides(own) };
+}
+
+function* requiredViewOf(client: ConnectedClient): Waiting<View> {
+  const view = yield* viewOf(client);
+  if (view === null) throw invalidArgument(NO_MASTER);
+  return view;
+}
+
+function masters(client: ConnectedClient): void {
+  replyOutcome(client, viewOf(client), (view) => (view === null ? [] : [masterFields(view)]));
 }
 
 function masterAddress(client: ConnectedClient, request: RequestArguments): void {
   if (request.text(2) !== SERVICE) return reply(client, NULL_ARRAY);
-  describe(client, ({ master }) => (master === NOWHERE ? NULL_ARRAY : [master.host, master.port]));
+  replyOutcome(client, viewOf(client), (view) => (view === null ? NULL_ARRAY : [view.master.host, view.master.port]));
 }
 
 function aboutMaster(shape: (view: View) => ReplyValue): CommandHandler {
-  return (client, request) => (request.text(2) === SERVICE ? describe(client, shape) : client.replyError(NO_MASTER));
+  return (client, request) =>
+    request.text(2) === SERVICE
+      ? replyOutcome(client, requiredViewOf(client), shape)
+      : client.replyError(`ERR ${NO_MASTER}`);
 }
 
 function masterFields({ master, replicas, sentinels }: View): ReplyMap {
