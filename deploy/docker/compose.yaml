@@ -21,6 +21,8 @@ x-node: &node
 x-settings: &settings
   ENVELOPEDB_PEER: 0.0.0.0:9101
   ENVELOPEDB_PEERS: n1=n1:9101,n2=n2:9101,n3=n3:9101
+  # For clients on this machine. If they run in this network instead, remove all ENVELOPEDB_ANNOUNCE lines.
+  ENVELOPEDB_ANNOUNCE_HOST: 127.0.0.1
   ENVELOPEDB_SHARDS: "3"
   ENVELOPEDB_MEMORY_BYTES: 2GiB
   ENVELOPEDB_INITIAL_USER: admin
@@ -33,6 +35,7 @@ services:
     environment:
       <<: *settings
       ENVELOPEDB_ID: n1
+      ENVELOPEDB_ANNOUNCE_CLIENT_PORT: "9001"
     ports: ["127.0.0.1:9001:9001", "127.0.0.1:9201:9201"]
     volumes: ["n1:/var/lib/envelopedb"]
   n2:
@@ -40,6 +43,7 @@ services:
     environment:
       <<: *settings
       ENVELOPEDB_ID: n2
+      ENVELOPEDB_ANNOUNCE_CLIENT_PORT: "9002"
     ports: ["127.0.0.1:9002:9001", "127.0.0.1:9202:9201"]
     volumes: ["n2:/var/lib/envelopedb"]
   n3:
@@ -47,6 +51,7 @@ services:
     environment:
       <<: *settings
       ENVELOPEDB_ID: n3
+      ENVELOPEDB_ANNOUNCE_CLIENT_PORT: "9003"
     ports: ["127.0.0.1:9003:9001", "127.0.0.1:9203:9201"]
     volumes: ["n3:/var/lib/envelopedb"]
 

@@ -60,10 +60,11 @@ metadata:
 spec:
   serviceName: envelopedb-peers
   replicas: 3
-  # All first members must start together. Updates still replace one pod at a time.
+  # No pod is ready without a majority, so the pods must start together.
   podManagementPolicy: Parallel
+  # With Parallel, a RollingUpdate may stop a second pod while one is down. Replace the pods with roll.sh.
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   # Time for a restarted node to catch up before the next one stops.
   minReadySeconds: 30
   selector:
@@ -112,6 +113,9 @@ spec:
                 envelopedb-0=envelopedb-0.envelopedb-peers:9101,
                 envelopedb-1=envelopedb-1.envelopedb-peers:9101,
                 envelopedb-2=envelopedb-2.envelopedb-peers:9101
+            # Clients in other namespaces can resolve this name.
+            - name: ENVELOPEDB_ANNOUNCE_HOST
+              value: $(ENVELOPEDB_ID).envelopedb-peers.$(NAMESPACE).svc.cluster.local
             - name: ENVELOPEDB_HTTP_HOSTS
               value: >-
                 envelopedb,

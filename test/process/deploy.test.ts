@@ -129,6 +129,10 @@ test("the services of Compose are each other's peers", () => {
   const { services } = Bun.YAML.parse(textOf(COMPOSE));
   const peers = Object.keys(services).map((name) => ({ name, address: `${name}:9101` }));
   for (const { name } of peers) expect(settingsWith(services[name].environment)).toMatchObject({ id: name, peers });
+  for (const { environment, ports } of Object.values(services)) {
+    const { announceHost, announceClientPort } = settingsWith(environment);
+    expect(ports).toContain(`${announceHost}:${announceClientPort}:9001`);
+  }
 });
 
 test("containers are limited to 1.5 times the planned memory, as the guide says", () => {
@@ -148,6 +152,36 @@ withTool("kubernetes-validate", "the manifests have the schemas of Kubernetes", 
   expect(run(["--strict", KUBERNETES]).match(/ passed /g)).toHaveLength(5);
 });
 
+test("only roll.sh replaces pods, and it stops no ready pod while another one is down", () => {
+  const { spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
+  expect([spec.podManagementPolicy, spec.updateStrategy]).toEqual(["Parallel", { type: "OnDelete" }]);
+  // Each line is one round: the observed generation, the available pods, and the outdated pods.
+  const rounds = ["1 3", "2 2 True,p0 False,p1 True,p2", "2 2 True,p0 True,p2", "2 3 True,p0 True,p2"];
+  written("rounds", `${[...rounds, "2 2 True,p2", "2 3 True,p2", "2 2", "2 3"].join("\n")}\n`);
+  const fakes = `
+    exec 3<"${scratch}/rounds" 4>&2
+    sleep() { read -r seen up old <&3; }
+    kubectl() {
+      case "$3 $4" in
+        "get statefulset") echo "$2,2,$seen,new,3,$up" ;;
+        "get pods") for one in $old; do echo "$one"; done ;;
+        *) echo "$up available: $3 $5" >&4 ;;
+      esac
+    }
+    sleep`;
+  const script = `${fakes}\n${textOf("deploy/kubernetes/roll.sh")}`;
+  const { exitCode, stdout, stderr } = Bun.spawnSync(["sh", "-c", script, "roll.sh", "-n", "shop"]);
+  expect(String(stderr).trim().split("\n")).toEqual([
+    "2 available: delete p1",
+    "3 available: create /api/v1/namespaces/shop/pods/p0/eviction",
+    "3 available: create /api/v1/namespaces/shop/pods/p2/eviction",
+  ]);
+  expect([exitCode, String(stdout)]).toEqual([
+    0,
+    expect.stringMatching(/2 of 3 pods are available\nall pods run new\n$/),
+  ]);
+});
+
 test("the pods are each other's peers, and their probes succeed", async () => {
   const { metadata, spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
   const [container] = spec.template.spec.containers;
@@ -156,11 +190,12 @@ test("the pods are each other's peers, and their probes succeed", async () => {
     name,
     value.replaceAll("$(NAMESPACE)", "shop").replaceAll("$(ENVELOPEDB_ID)", pods[0]),
   ]);
-  const { peers, httpHosts } = settingsWith(Object.fromEntries(variables));
+  const { peers, httpHosts, announceHost } = settingsWith(Object.fromEntries(variables));
   for (const host of [metadata.name, `${pods[0]}.${spec.serviceName}`]) {
     const names = ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"].map((domain) => host + domain);
     expect(itemsOf(httpHosts)).toEqual(expect.arrayContaining(names));
   }
+  expect(announceHost).toBe(`${pods[0]}.${spec.serviceName}.shop.svc.cluster.local`);
   expect(peers).toEqual(pods.map((name) => ({ name, address: `${name}.${spec.serviceName}:9101` })));
   for (const probe of ["startupProbe", "livenessProbe", "readinessProbe"]) {
     expect((await node.request(container[probe].httpGet.path)).status).toBe(200);
