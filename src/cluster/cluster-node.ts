@@ -140,6 +140,7 @@ export class ClusterNode implements NodeParts {
     this.servers = new ForwardServers(transport, this.memory, this.turns.wakeForPeers);
     while (this.lanes.length < identity.openedShardCount) this.lanes.push(this.#newLane(this.lanes.length));
     this.health = new NodeHealth(nodeId, members, transport, this.lanes, time, log, random, session);
+    this.health.toleratePauses(settings.electionMs);
     this.transfers = new Transfers(this);
     this.coordinator = new NodeCoordinator(this);
     const system = this.coordinator.dispatcher;
@@ -161,7 +162,7 @@ export class ClusterNode implements NodeParts {
       this.identity,
       this.members,
       this.features,
-      { clusterName, session, valueBytesMax, replicationFactor, electionMs },
+      { clusterName, session, valueBytesMax, replicationFactor, electionMs, patience: this.times.patience },
       {
         onFrame: (from, peerSession, frame) => this.subsystems.handlerOf(frame.type)?.(from, frame, peerSession),
         onWelcomed: (peer) => {

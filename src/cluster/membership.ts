@@ -11,6 +11,7 @@ import { JoinServer } from "./members/join-server.ts";
 import { MemberAdmin } from "./members/member-admin.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
+import { GroupAims } from "./members/placement.ts";
 import { PlacementKeeper } from "./members/placement-keeper.ts";
 import { removalObjection } from "./members/removal.ts";
 import type { Transfers } from "./routing/transfers.ts";
@@ -34,6 +35,7 @@ export class Membership {
   readonly admin: MemberAdmin;
   readonly joins: JoinServer;
   readonly placement: PlacementKeeper;
+  readonly aims: GroupAims;
   readonly shards: ShardAdmin;
   /** Whether this node accepts no peers, so that no other node can join. */
   staysAlone = false;
@@ -48,6 +50,7 @@ export class Membership {
     this.placement = new PlacementKeeper(node, system);
     this.shards = new ShardAdmin(node, system);
     node.members.onChange(() => this.#changed());
+    this.aims = new GroupAims(node.members, node.features, node.settings.replicationFactor);
   }
 
   /** `run` is called when this node learns of its removal. */

@@ -10,7 +10,6 @@ import { absentNodes, recoverCommits } from "./commit/recovery.ts";
 import { FAREWELL } from "./group/farewell-format.ts";
 import type { GroupOptions } from "./group/group-events.ts";
 import type { Neighbours } from "./group/group-members.ts";
-import { GroupAims } from "./members/placement.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { decodeRaftMessage, encodeRaftMessage } from "./peers/raft-message-format.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
@@ -26,6 +25,7 @@ export function groupOptions(node: NodeParts, shard: number, voters: readonly No
     heartbeatTicks: times.heartbeatTicks,
     electionTicks: times.electionTicks,
     leaseMs: times.leaseMs,
+    patience: times.patience,
     sparesVoter: settings.sharesMachine,
     appendBytesMax: settings.appendBytesMax,
     inflightBytesMax: node.groupLimits.inflightBytesMax,
@@ -89,7 +89,7 @@ export function groupsSubsystem(node: NodeParts, dispatcher: Dispatcher): Subsys
 
 function groupsTick(node: NodeParts, dispatcher: Dispatcher): (tick: Tick) => void {
   const { lanes, settings, times, founding } = node;
-  const aims = new GroupAims(node.members, node.features, settings.replicationFactor);
+  const { aims } = node.membership;
   const isWell = (id: NodeId): boolean => node.health.isWell(id);
   const neighbours: Neighbours = {
     get members() {

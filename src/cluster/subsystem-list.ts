@@ -10,14 +10,16 @@ import type { BucketAdmin } from "./catalog/bucket-admin.ts";
 import { CatalogRelay } from "./catalog-relay.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
 import { BALANCE_MS } from "./members/leader-balance.ts";
+import { StallWatch } from "./members/stall-watch.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import { groupsSubsystem, openLane } from "./node-groups.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { flatQuorumFigures } from "./quorum/quorum-status.ts";
 import type { FrameHandler, Subsystem } from "./subsystem.ts";
 
-/** How often the leader of shard 0 looks for unfinished work in the catalog, in ticks. */
+/** How often the leader of shard 0 looks for unfinished work in the catalog: in ticks, and at least so often. */
 const RESUME_TICKS = 20;
+const RESUME_MS_MAX = 1_000;
 /** How often it compares the ring with the members, and asks for the progress of a move. */
 const RING_TICKS = 5;
 
@@ -60,6 +62,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     { tick: ({ nowMs }) => node.master.tick(nowMs) },
     { tick: ({ nowMs }) => node.membership.shards.tick(nowMs) },
     coordinator.growth,
+    stalledChanges(node),
   ];
 }
 
@@ -143,14 +146,23 @@ function leaderBalance({ health, lanes }: NodeParts): Subsystem {
   };
 }
 
+function stalledChanges(node: NodeParts): Subsystem {
+  const watch = new StallWatch(node);
+  return {
+    tick({ isDue, nowMs }) {
+      if (isDue(GOSSIP_MS)) node.health.stalls = watch.check(nowMs);
+    },
+  };
+}
+
 function catalogUpkeep(node: NodeParts, { dispatcher, integrity: { keyLists } }: NodeCoordinator): Subsystem {
   const { founding, features, lanes, members, membership, health, limits, environment, quorum } = node;
   const isNeeded = (member: MemberRecord): boolean => keyLists.awaits(member) || quorum.keeper.awaits(member);
+  const intervalMs = Math.min(RESUME_TICKS * node.times.tickMs, RESUME_MS_MAX);
   return {
-    tick({ number, nowMs }) {
+    tick({ isDue, nowMs }) {
       // No node can join until the first members are in the catalog.
-      const isDue = number % RESUME_TICKS === 0 || members.version === 0;
-      if (!isDue) return;
+      if (!isDue(intervalMs) && members.version !== 0) return;
       founding.tick();
       features.tick();
       const leadsCatalog = lanes[0]?.group.accepting === true;

@@ -164,6 +164,12 @@ function resolved(find: (key: SettingName) => Found | null, machine: Machine): N
   return complete(isEncrypted ? { ...parsed, tableIo: "direct" } : parsed, origins, machine);
 }
 
+/** The defaults of these timeouts last at least so many times `electionMs`, so that they outlast a change of leader. */
+const OUTLASTING_ELECTIONS = [
+  { key: "requestTimeoutMs", elections: 5, msMax: 600_000 },
+  { key: "joinTimeoutMs", elections: 10, msMax: 3_600_000 },
+] as const;
+
 /** Checks the rules between settings and fills in computed defaults. */
 function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, string>, machine: Machine): NodeSettings {
   const requested = resourceRequest(written, origins, machine);
@@ -175,6 +181,8 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
   const parsed = { ...written, ...planResources(requested, shards) };
   // Only the values in tables are compressed.
   if (parsed.compression !== "none" && !origins.has("separateValueBytes")) parsed.separateValueBytes = 2 ** 30;
+  for (const { key, elections, msMax } of OUTLASTING_ELECTIONS)
+    if (!origins.has(key)) parsed[key] = Math.min(msMax, Math.max(parsed[key], elections * parsed.electionMs));
   const origin = (key: SettingName): string => origins.get(key) ?? "default";
   const own = parsed.peers.find((peer) => peer.name === parsed.id);
   const names = new Set(parsed.peers.map((peer) => peer.name));

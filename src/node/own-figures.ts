@@ -48,6 +48,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
   const { user, system } = process.cpuUsage();
   const openFilesMax = descriptorsMax();
   const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
+  const stalls = coordinator.members.list().flatMap(({ name, stall }) => (stall === undefined ? [] : { name, stall }));
   return {
     version: port.settings.version,
     bunVersion: Bun.version,
@@ -65,6 +66,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     ...ownMemory(core, port),
     connections: connectionFigures(port),
     peers: peers.map(({ name, connected }) => ({ name, connected })),
+    ...(stalls.length > 0 && { stalls }),
     ...series.read(),
     errors: Object.fromEntries(port.traffic.errors),
     slowCount: slow.slowCount,

@@ -17,6 +17,14 @@ export function growthText(progress: GrowthProgress): string | null {
   return `${subject}${time}: ${parts.join("; ") || "finishing"}.`;
 }
 
+/** One sentence about work that makes no progress; null while it advances. */
+export function stallText({ stalledMs, wantedCount, move }: GrowthProgress): string | null {
+  if (stalledMs === undefined) return null;
+  const unbegun = wantedCount === null ? "The next move" : `The growth to ${wantedCount} shards`;
+  const subject = move === null ? unbegun : `The move of '${move.bucket}'`;
+  return `${subject} has made no progress for ${showMs(Math.round(stalledMs / 1000) * 1000)}.`;
+}
+
 function moveText({ bucket, phase, round, keysCopied, keysExpected }: MoveProgress): string {
   if (phase === "switching") return `'${bucket}' is switching`;
   if (phase === "catching up") return `'${bucket}' is catching up, in round ${round}`;

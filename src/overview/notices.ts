@@ -1,15 +1,20 @@
-/** Advice of `doctor` and of the console about a machine that is too slow. A notice changes the status of no check. */
+/** Advice of `doctor` and of the console about slow machines and stalled work. It changes no check's status. */
+import type { GrowthProgress } from "../core/reports/growth-report.ts";
 import { type NodeFigures, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
 import { showMs, showPercent } from "../core/text/quantities.ts";
+import { stallText } from "./growth-text.ts";
 import { intervalOf } from "./overview.ts";
-import type { Figures } from "./shard-rows.ts";
+import { type Figures, figuresOf } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
 
 /** A rolling restart of three nodes, with the balancing after it, causes fewer changes in a shard. */
 const LEADER_CHANGES_MIN = 5;
 
+export const MEMBERS_ADVICE =
+  "Start or remove the members that are not connected. Then check the disks and the logs of the shards' leaders and learners.";
+
 export interface Notice {
-  readonly topic: "elections" | "processor";
+  readonly topic: "elections" | "processor" | "progress";
   /** Null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly message: string;
@@ -18,7 +23,21 @@ export interface Notice {
 
 export function noticesIn(earlier: Figures | null, figures: Figures): readonly Notice[] {
   const starved = [...starvedNodes(earlier, figures)];
-  return [...frequentElections(figures, starved.length > 0), ...starved];
+  return [...frequentElections(figures, starved.length > 0), ...starved, ...stalledMembers(figures)];
+}
+
+/** Every node watches the members, so the view of the node that was asked is enough. */
+function stalledMembers(figures: Figures): readonly Notice[] {
+  const { stalls = [] } = figuresOf(figures, figures.node) ?? {};
+  return stalls.map(({ name, stall }) => ({ topic: "progress", node: name, message: stall, advice: MEMBERS_ADVICE }));
+}
+
+export function stalledGrowth(progress: GrowthProgress | null): readonly Notice[] {
+  const message = progress === null ? null : stallText(progress);
+  if (progress === null || message === null) return [];
+  const cause = progress.obstacle === null ? "Read the log of the leader of shard 0." : `Waiting: ${progress.obstacle}`;
+  const advice = `${cause}\nTo end it: envelopedb cluster shards --cancel, or BUCKET MOVE <name> CANCEL`;
+  return [{ topic: "progress", node: null, message, advice }];
 }
 
 function* starvedNodes(earlier: Figures | null, figures: Figures): Iterable<Notice> {

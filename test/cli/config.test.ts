@@ -34,6 +34,14 @@ describe("settings", () => {
     expect(settings.memtableArenas).toBe(3);
   });
 
+  test("timeouts that are not set outlast an election", () => {
+    const of = (flags: object) => resolveSettings({ ...NOTHING, flags });
+    expect(of({ electionMs: "1000" })).toMatchObject({ requestTimeoutMs: 5_000, joinTimeoutMs: 60_000 });
+    expect(of({ electionMs: "9000" })).toMatchObject({ requestTimeoutMs: 45_000, joinTimeoutMs: 90_000 });
+    expect(of({ electionMs: "600000" })).toMatchObject({ requestTimeoutMs: 600_000, joinTimeoutMs: 3_600_000 });
+    expect(of({ electionMs: "9000", requestTimeoutMs: "100" }).requestTimeoutMs).toBe(100);
+  });
+
   test("the defaults are the documented ones", () => {
     const settings = resolveSettings(NOTHING);
     expect(settings).toMatchObject({

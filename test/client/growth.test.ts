@@ -51,7 +51,7 @@ test("bad orders are refused by name, and change nothing", async () => {
     [database.grow(1), "cannot fall to 1"],
     [database.grow(2.5), "a whole number"],
     [database.grow(2 ** 40), "from 1 to 1024 shards"],
-    [database.grow(3), "end the history of 'past'"],
+    [database.buckets.move("past", { shard: 1 }), "end the history of 'past'"],
     [database.grow(3, { forgetpast: true }), "no option 'forgetpast'"],
     [database.buckets.move("0", null), "a bucket moves to"],
     [database.buckets.move("0", { shard: 2 }), "there is no shard 2"],

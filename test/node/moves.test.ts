@@ -2,7 +2,9 @@
 import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
+import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
+import { longTest } from "../scale.ts";
 import { FIRST_SEED as SEED } from "../seed.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
@@ -21,7 +23,7 @@ async function start(options = {}) {
     return (await find()).failure;
   };
   return {
-    ...{ database: server.database, ask: server.ask, node: server.node, growth, ended },
+    ...{ database: server.database, ask: server.ask, cli: server.cli, node: server.node, growth, ended },
     move: async (name: string, target: object, terms = {}) => ended(await outcome(growth.move(name, target, terms))),
     async [Symbol.asyncDispose]() {
       await server[Symbol.asyncDispose]();
@@ -198,11 +200,68 @@ test("a move that cannot be done is refused by name", async () => {
   await expect(server.move("ring", inShard(0))).rejects.toThrow("a quorum bucket, which cannot move");
   await expect(server.move("1", { kind: "slots" })).rejects.toThrow("only database 0");
   await expect(server.move("past", inShard(0))).rejects.toThrow("the history of 'past'");
-  await expect(outcome(server.growth.plan(4, {}))).rejects.toThrow("the history of 'past'");
   expect(await server.move("past", inShard(0), { forgetPast: true })).toBeNull();
   for (const i of numbered(10)) await server.database.bucket("small").put(`{tag}${i}`, i);
   expect(await server.move("small", SPREAD)).toContain("would exceed its share");
   await server.ask("SET", "k", "v");
   using _ = spyOn(server.node.environment.disk, "freeBytes").mockReturnValue(0);
   await expect(server.move("0", inShard(0))).rejects.toThrow("too little disk space");
+});
+
+test("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
+  await using server = await start({ shards: 1, path: ":memory:" });
+  const { database, growth, node } = server;
+  await database.buckets.create("feed", { changesMs: 60_000 });
+  await database.buckets.create("past", { historyMs: 60_000 });
+  const { left } = await outcome(growth.plan(2, {}));
+  expect(left.filter(({ needsForgetPast }) => needsForgetPast).map(({ reason }) => reason)).toEqual([
+    "a move would end the stored changes of 'feed'",
+    "a move would end the history of 'past'",
+  ]);
+  const widths = () => ["feed", "past"].map((name) => node.catalog.ref(name).width);
+  expect([await server.ended(await outcome(growth.grow(2, {}))), widths()]).toEqual([null, [1, 1]]);
+  expect([await server.ended(await outcome(growth.grow(2, { forgetPast: true }))), widths()]).toEqual([null, [2, 2]]);
+});
+
+test("a move to the shard in which a bucket lies changes only its placement", async () => {
+  await using server = await start({ shards: 1, path: ":memory:" });
+  const { database, node, ask } = server;
+  await database.buckets.create("past", { historyMs: 60_000 });
+  for (const value of [1, 2]) await database.bucket("past").put("k", value);
+  await ask("SET", "k", "v");
+  const pin = await ask("BACKUP", "PIN", "60000", "KEEPLATER");
+  for (const name of ["past", "0"]) {
+    const { id } = node.catalog.ref(name);
+    for (const target of [inShard(0), inShard(0), SPREAD, inShard(0)]) {
+      expect(await server.move(name, target)).toBeNull();
+      const placement = target === SPREAD ? "spread" : "single";
+      expect(node.catalog.ref(name)).toMatchObject({ id, shard: 0, moveCount: 0, settings: { placement } });
+    }
+  }
+  expect(await Array.fromAsync(database.bucket("past").versions("k"))).toHaveLength(2);
+  expect(await ask("BACKUP", "RENEW", pin, "60000")).toBe("OK");
+});
+
+longTest("the move of an empty bucket leaves no gap in the archive, and no other move does so unasked", async () => {
+  using directory = temporaryDirectory();
+  await using server = await start();
+  const { ask } = server;
+  const archive = async () => Object.values(await server.cli("backup", "archive", directory.path)).join();
+  await ask("BUCKET", "CREATE", "b", "PLACEMENT", "single");
+  await ask("USE", "b");
+  await ask("SET", "gone", "v");
+  await archive();
+  await expect(server.move("b", SPREAD)).rejects.toThrow("would get a gap");
+  await ask("DEL", "gone");
+  expect(await server.move("b", SPREAD)).toBeNull();
+  {
+    using _ = beforeRounds([() => ask("SET", "k", "v")]);
+    expect(await server.move("b", inShard(1))).toContain("would get a gap");
+  }
+  expect(await archive()).not.toContain("gap");
+  await using copy = await serve();
+  expect(await copy.cli("restore", directory.path, "--to-time", "latest")).toMatchObject({ code: 0 });
+  expect(await contents(copy.database, "b")).toEqual(["k=v"]);
+  expect(await server.move("b", inShard(1), { forgetPast: true })).toBeNull();
+  expect(await archive()).toContain("the archive has a gap");
 });

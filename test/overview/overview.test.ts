@@ -173,6 +173,13 @@ test("frequent elections give one notice, and change no check", () => {
   expect(findingsOf(now)).toEqual([]);
 });
 
+test("a stalled change of members gives one notice, and changes no check", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) report.stalls = [{ name: "n3", stall: "The removal of n3 has stalled." }];
+  expect(noticesOf(now)).toEqual([expect.stringMatching(/^progress: The removal of n3 .* not connected/)]);
+  expect(findingsOf(now)).toEqual([]);
+});
+
 test("the elections of older nodes are judged by their mean rate", () => {
   const at = (seconds: number) => {
     const now = figuresAt(seconds);

@@ -5,7 +5,8 @@
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
-import { growthText } from "../../overview/growth-text.ts";
+import { growthText, stallText } from "../../overview/growth-text.ts";
+import { MEMBERS_ADVICE } from "../../overview/notices.ts";
 import { stalledMove, startOrRemove } from "../../overview/quorum-findings.ts";
 import { HOLDER_TEXTS, phaseText, type RingView, ringOf } from "../../overview/ring-view.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
@@ -38,7 +39,8 @@ type MemberField =
   | "unreachable_since"
   | "suspicion"
   | "leading"
-  | "replaced";
+  | "replaced"
+  | "stall";
 type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners" | "differing";
 type Row = Readonly<Partial<Record<Field, string>>>;
 
@@ -83,7 +85,7 @@ async function isOperator(client: RespClient): Promise<boolean> {
 }
 
 /** Null also if the node is too old to know the question. */
-async function askGrowth(client: RespClient): Promise<GrowthProgress | null> {
+export async function askGrowth(client: RespClient): Promise<GrowthProgress | null> {
   if (!(await isOperator(client))) return null;
   const text = replyText(await client.command("GROWTH", "STATUS"));
   const progress = text === null ? null : (JSON.parse(text) as GrowthProgress);
@@ -93,7 +95,10 @@ async function askGrowth(client: RespClient): Promise<GrowthProgress | null> {
 /** No lines if no work is under way. */
 export function growthLines(progress: GrowthProgress): readonly string[] {
   const text = growthText(progress);
-  return text === null ? [] : [text, ...(progress.obstacle === null ? [] : [`Waiting: ${progress.obstacle}`])];
+  if (text === null) return [];
+  return [text, stallText(progress), progress.obstacle && `Waiting: ${progress.obstacle}`].filter(
+    (line) => line !== null,
+  );
 }
 
 function ringParagraphs(ring: RingView): readonly string[] {
@@ -120,10 +125,12 @@ function asTables({ members, shards, ring, growth }: ClusterView): string {
     .map(({ shard, differing }) => `Replicas of shard ${shard} differ (${differing}). Run cluster check.`);
   const work = growth === null ? [] : [visibleLines(growthLines(growth).join("\n"))];
   const replaced = members.filter((member) => member.replaced).map(({ name = "" }) => replacementText(name, shards));
+  const stalls = members.flatMap(({ stall }) => stall ?? []);
   return [
     memberTable,
     shardTable,
     ...replaced,
+    ...(stalls.length === 0 ? [] : [visibleLines([...stalls, MEMBERS_ADVICE].join("\n"))]),
     ...work,
     ...(ring === null ? [] : ringParagraphs(ring)),
     ...alarms,
@@ -151,6 +158,7 @@ function asObject({ members, shards, ring, growth }: ClusterView): object {
       suspicion: Number(member.suspicion),
       leads: Number(member.leading),
       ...(member.replaced ? { replaced: true } : {}),
+      ...(member.stall ? { stall: member.stall } : {}),
     })),
     shards: shards.map((shard) => ({
       shard: Number(shard.shard),

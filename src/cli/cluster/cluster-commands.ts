@@ -71,7 +71,7 @@ function addShards(cluster: Command, finish: (exitCode: number) => void): void {
     .description("add shards to a running database, and widen its spread buckets over them")
     .argument("[count]", "the number of shards afterwards; without it, show the state", wholeNumber(1, SHARDS_MAX))
     .option("--yes", "begin without asking", false)
-    .option("--forget-past", "let histories, stored changes and the archive of the log begin anew", false)
+    .option("--forget-past", "also move buckets with history or changes, and accept a gap in the archive", false)
     .option("--cancel", "end the growth; added shards and moved buckets stay", false)
     .action(async (count: number | undefined, flags: TargetFlags & GrowthFlags & { cancel: boolean }) => {
       if (flags.cancel && count !== undefined) throw new EnvelopeError("CONFIG", "--cancel takes no number of shards");

@@ -34,7 +34,10 @@ export function planLines(plan: GrowthPlan): readonly string[] {
 
 function leftLines(left: readonly LeftBucket[]): readonly string[] {
   if (left.length === 0) return [];
-  const [used, empty] = withoutEmptyNumbered(left, ({ move }) => move?.kind === "spread");
+  const [used, empty] = withoutEmptyNumbered(
+    left,
+    ({ move, needsForgetPast }) => move?.kind === "spread" && !needsForgetPast,
+  );
   return [
     "These buckets stay where they are. To move one afterwards, give its command to envelopedb cli:",
     ...used.flatMap((one) => [`  ${one.reason} (${keysOf(one)})`, ...commandOf(one)]),
@@ -42,10 +45,11 @@ function leftLines(left: readonly LeftBucket[]): readonly string[] {
   ];
 }
 
-function commandOf({ bucket, move }: LeftBucket): readonly string[] {
+function commandOf({ bucket, move, needsForgetPast }: LeftBucket): readonly string[] {
   if (move === null) return [];
   const name = /^[\w.:-]+$/.test(bucket) ? bucket : JSON.stringify(bucket);
-  return [`    BUCKET MOVE ${name} ${move.kind === "shard" ? `SHARD ${move.shard}` : move.kind.toUpperCase()}`];
+  const target = move.kind === "shard" ? `SHARD ${move.shard}` : move.kind.toUpperCase();
+  return [`    BUCKET MOVE ${name} ${target}${needsForgetPast ? " FORGETPAST" : ""}`];
 }
 
 interface Counted {

@@ -4,11 +4,12 @@ import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
+import { outcomeOf } from "../../env/retries.ts";
 import { diagnose, statusOf } from "../../overview/diagnosis.ts";
-import { noticesIn } from "../../overview/notices.ts";
-import type { Figures } from "../../overview/shard-rows.ts";
+import { noticesIn, stalledGrowth } from "../../overview/notices.ts";
+import { type Figures, shardRows } from "../../overview/shard-rows.ts";
 import { type Days, type Unusual, unusualIn } from "../../overview/unusual.ts";
-import { askJson } from "../cluster/cluster-admin.ts";
+import { askGrowth, askJson } from "../cluster/cluster-admin.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import { connectForReports, printJson } from "./nodes.ts";
 
@@ -24,8 +25,10 @@ export async function runDoctor(targets: readonly Target[], isJson: boolean): Pr
   const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
   const checks = diagnose(earlier, figures);
   const findings = checks.flatMap((result) => result.findings);
-  const notices = noticesIn(earlier, figures);
   const unusual = await askUnusual(client);
+  // This question needs a leader of shard 0. It comes last, because it may time out.
+  const growth = shardRows(figures)[0]?.leader ? await outcomeOf(askGrowth(client)) : null;
+  const notices = [...noticesIn(earlier, figures), ...stalledGrowth(growth instanceof EnvelopeError ? null : growth)];
   const { cluster, node } = figures;
   if (isJson) printJson({ cluster, node, status: statusOf(findings), checks, notices, unusual });
   else {

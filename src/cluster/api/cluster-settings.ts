@@ -78,17 +78,31 @@ export interface RaftTimes {
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly leaseMs: number;
+  /** The factor for the limits on a peer's answer, which are written for the default times. */
+  readonly patience: number;
 }
 
 /** Ticks per heartbeat: the resolution of Raft's clock. */
 const TICKS_PER_HEARTBEAT = 3;
 /** The lease is this share of the voter's minimum wait. The rest allows for clocks with different rates. */
 const LEASE_SHARE = 0.8;
+/**
+ * A live peer answers within a second, or within an election timeout if that is longer. No network needs more than
+ * PATIENCE_MAX seconds, and reports for operators wait so long for a silent member.
+ */
+const ANSWER_MS = 1_000;
+const PATIENCE_MAX = 5;
+
+/** Work that has not advanced for so long is reported. An election, and the wait after it, take less. */
+export function stallMsOf({ electionMs }: Pick<ClusterSettings, "electionMs">): number {
+  return Math.max(30_000, 10 * electionMs);
+}
 
 /** `electionMs`: the least election timeout. */
 export function raftTimes(heartbeatMs: number, electionMs: number): RaftTimes {
   const tickMs = heartbeatMs / TICKS_PER_HEARTBEAT;
   const electionTicks = Math.max(TICKS_PER_HEARTBEAT + 1, Math.round(electionMs / tickMs));
   const leaseMs = (electionTicks - 1) * tickMs * LEASE_SHARE;
-  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, leaseMs };
+  const patience = Math.min(PATIENCE_MAX, Math.max(1, electionMs / ANSWER_MS));
+  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, leaseMs, patience };
 }

@@ -103,6 +103,10 @@ export const Feature = {
   words: 60,
   /** A shard counts the matches of a query by groups, and samples the types of the fields of an index. */
   groups: 61,
+  /** The first number of replicas does not replace one that an operator has set meanwhile. */
+  firstReplicas: 70,
+  /** The targets of a move are told its position, and the switch of an empty bucket keeps the pins of the archive. */
+  moveMarks: 71,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -33,6 +33,8 @@ export interface RangeFetchPorts {
   /** Sends a message to the shard. */
   tell(request: Extract<ShardRequest, { readonly type: "repairAbandon" }>): void;
   readonly peerCalls: PeerCalls;
+  /** The factor for the limits on a peer's answer. */
+  readonly patience: number;
   /** The other members, the leader first. */
   others(): readonly NodeId[];
   isLeading(): boolean;
@@ -132,8 +134,9 @@ export class RangeFetch {
 
   #askMember(fetching: Fetching, question: RepairAsk, limitMs: number): Waiting<RepairGiven | null> {
     const asking = { node: fetching.from, shard: this.#shard, question, isOver: () => this.#fetching !== fetching };
-    const repeated = question.kind === "read" ? { ...asking, repeatMs: ANSWER_MS } : asking;
-    return this.#step(fetching, limitMs, (done) => this.#ports.peerCalls.ask(REPAIR_CALL, repeated, done));
+    const { peerCalls, patience } = this.#ports;
+    const repeated = question.kind === "read" ? { ...asking, repeatMs: ANSWER_MS * patience } : asking;
+    return this.#step(fetching, limitMs * patience, (done) => peerCalls.ask(REPAIR_CALL, repeated, done));
   }
 
   /** A repair that `tick` gives up meanwhile is not resumed. */

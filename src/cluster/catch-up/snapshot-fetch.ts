@@ -38,6 +38,8 @@ export interface SnapshotFetchPorts {
   /** Asks the shard. */
   ask(question: Question, done: (answer: Answer) => void): void;
   readonly peerCalls: PeerCalls;
+  /** The factor for the limits on a peer's answer. */
+  readonly patience: number;
   /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
@@ -59,6 +61,8 @@ interface Fetching {
 }
 
 export class SnapshotFetch {
+  /** The pieces of all snapshots that have arrived. */
+  pieceCount = 0;
   readonly #shard: number;
   readonly #ports: SnapshotFetchPorts;
   readonly #log: Logger;
@@ -85,11 +89,14 @@ export class SnapshotFetch {
     const { offer, files, file, offset } = fetching;
     const byteCount = files === null ? 0 : Math.min(PIECE_BYTES, at(files, file).byteCount - offset);
     const question = { snapshot: offer.id, piece: files === null ? null : { file, offset, byteCount } };
+    const { patience } = this.#ports;
+    const repeatMs = ASK_AGAIN_MS * patience;
     // A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch.
     const isOver = (waitedMs: number): boolean =>
-      this.#fetching !== fetching || waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS : ASK_AGAIN_MS);
+      this.#fetching !== fetching ||
+      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * patience : repeatMs);
     fetching.isAsked = true;
-    const asking = { node: offer.from, shard: this.#shard, question, repeatMs: ASK_AGAIN_MS, isOver };
+    const asking = { node: offer.from, shard: this.#shard, question, repeatMs, isOver };
     this.#ports.peerCalls.ask(SNAPSHOT_CALL, asking, (given) => {
       if (this.#fetching !== fetching) return;
       fetching.isAsked = false;
@@ -111,6 +118,7 @@ export class SnapshotFetch {
   }
 
   #take(fetching: Fetching, bytes: Uint8Array): void {
+    this.pieceCount += 1;
     const { file, offset } = fetching;
     if (bytes.length === 0) return this.#abandon(fetching, "the leader's file is shorter than it was said to be");
     fetching.unwritten += 1;

@@ -235,7 +235,7 @@ export class Attempt {
     return longResultBytes(outcome, spareBytes) > 0 ? outcome : keptForm(outcome);
   }
 
-  *decide(result: Result): Waiting<Ending> {
+  *decide(result: Result, ofMove: Result | null = null): Waiting<Ending> {
     const { stream, sequence } = this.#terms.id;
     // The check judges only the final state, so merged transactions could swap unique values.
     if (this.#uniqueShards.size > 0 && this.#terms.ordering === null) return done(OUTLIVED);
@@ -248,7 +248,7 @@ export class Attempt {
     const modifiers = commitModifiers(this.node.features);
     // Without the modifier, the stamp of the session's record is that of the transaction.
     const outcome = modifiers === 0 ? result : writtenAt(this.#newest, result);
-    const value = encodeDecision(decision, this.#once === undefined ? null : this.#kept(outcome));
+    const value = encodeDecision(decision, this.#once === undefined ? ofMove : this.#kept(outcome));
     const work = stepCommand(CommandType.decideCommit, stream, 0, value, this.#once);
     work.modifiers = modifiers;
     const [answer = NIL] = yield* askShards(this.dispatcher, [{ shard: this.#home, work }]);

@@ -46,8 +46,8 @@ export class KeyWalk {
 
   /** Compares the first page from `from` on and below `to`. It does not wait for the `excused` replicas. */
   *page(shard: number, from: Place, to: Place, excused: readonly NodeId[]): Waiting<WalkedPage | ErrorResult> {
-    const { time, health } = this.#node;
-    const untilMs = time.monotonicMs() + PATIENCE_MS;
+    const { time, times, health } = this.#node;
+    const untilMs = time.monotonicMs() + PATIENCE_MS * times.patience;
     const found = new Map<number, DifferingKeys>();
     for (; ; yield* this.pause(RETRY_MS)) {
       const page = yield* this.#pages.compare(shard, from, to);

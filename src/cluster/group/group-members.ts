@@ -42,6 +42,8 @@ const RECONCILE_TICKS = 5;
 /** After this many minimum election timeouts without a leader, a replica asks whether it is still a member. */
 const ASK_ELECTIONS = 8;
 
+const NO_VOTERS: readonly NodeId[] = [];
+
 /** The other nodes, as this one knows them. */
 export interface Neighbours {
   readonly members: readonly MemberRecord[];
@@ -49,6 +51,11 @@ export interface Neighbours {
 }
 
 export class GroupMembers {
+  /**
+   * The voters to which this leader may hand over for the sake of balance. There are none while the group changes,
+   * because each new leader waits before its first step, and begins every snapshot anew.
+   */
+  lastingVoters: readonly NodeId[] = NO_VOTERS;
   readonly #raft: Raft;
   readonly #options: GroupOptions;
   readonly #questions: ShardQuestions;
@@ -92,6 +99,7 @@ export class GroupMembers {
   tick(leads: boolean, aim: Aim, neighbours: Neighbours): NodeId {
     this.#ask(neighbours);
     this.#ledTicks = leads ? this.#ledTicks + 1 : 0;
+    if (!leads) this.lastingVoters = NO_VOTERS;
     // Wait a while after an election, because at first the leader has heard only from the voters that elected it.
     const isDue = this.#ledTicks >= 2 * this.#options.electionTicks && this.#ledTicks % RECONCILE_TICKS === 0;
     return isDue ? this.#reconcile(aim, neighbours) : NO_NODE;
@@ -129,6 +137,10 @@ export class GroupMembers {
       };
     };
     const step = nextStep(self, raft.configuration, aim, standingOf);
+    const { voters, learners } = raft.configuration;
+    const isChanging = step !== null || learners.some((id) => standingOf(id).isHeard);
+    const stays = (id: NodeId): boolean => aim.placed.length === 0 || aim.placed.includes(id);
+    this.lastingVoters = isChanging ? NO_VOTERS : voters.filter(stays);
     if (step?.type === "configure") this.#configure(step.configuration, members);
     return step?.type === "handOver" ? step.to : NO_NODE;
   }

@@ -9,7 +9,7 @@ import { CATALOG_SHARD } from "../../core/ids.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { catching, type Waiting } from "../../core/waiting.ts";
 import { OK, orThrow } from "../../record/result.ts";
-import { newStream, WaitPolicy } from "../../record/system/commit-format.ts";
+import { KEEPS_ARCHIVE, newStream, WaitPolicy } from "../../record/system/commit-format.ts";
 import type { Move } from "../../record/system/move-format.ts";
 import { Attempt } from "../commit/attempt.ts";
 import { newPart, type Part } from "../commit/plan.ts";
@@ -26,6 +26,11 @@ const LOCK_TRIES = 3;
 /** `refused`: the lock was not granted. `released`: the bucket is unlocked and has not been switched. */
 export type LockEnding = "refused" | "released" | "switched";
 
+interface Work {
+  copy(): Waiting<boolean>;
+  keepsArchive(): boolean;
+}
+
 export class MoveLock {
   readonly #node: RoutingParts;
   readonly #dispatcher: Dispatcher;
@@ -37,15 +42,19 @@ export class MoveLock {
     this.#dispatcher = dispatcher;
   }
 
-  /** Runs `work` under the lock. The bucket is switched if `work` returns true, after a whole further round. */
-  *during(move: Move, work: () => Waiting<boolean>): Waiting<LockEnding> {
+  /**
+   * Runs `copy` under the lock. The bucket is switched if it returns true, after a whole further round. `keepsArchive`
+   * is asked then.
+   */
+  *during(move: Move, copy: Work["copy"], keepsArchive = (): boolean => false): Waiting<LockEnding> {
+    const work = { copy, keepsArchive };
     let ending: LockEnding = "refused";
     for (let tries = 0; ending === "refused" && tries < LOCK_TRIES; tries++) ending = yield* this.#try(move, work);
     if (ending === "switched") this.#leaseFactor = 1;
     return ending;
   }
 
-  *#try({ oldId, round, from }: Move, work: () => Waiting<boolean>): Waiting<LockEnding> {
+  *#try({ oldId, round, from }: Move, work: Work): Waiting<LockEnding> {
     const attempt = this.#newAttempt();
     const ranges = [{ bucket: oldId, low: EMPTY_BYTES, high: null, count: 0 }];
     const parts = [...new Set([CATALOG_SHARD, ...shardsOf(from)])].map((shard) => ({
@@ -59,13 +68,13 @@ export class MoveLock {
     return outcome;
   }
 
-  *#lockAndDecide(attempt: Attempt, parts: readonly Part[], work: () => Waiting<boolean>): Waiting<LockEnding> {
+  *#lockAndDecide(attempt: Attempt, parts: readonly Part[], work: Work): Waiting<LockEnding> {
     const refusal = yield* attempt.lock(parts);
     if (refusal?.kind === "done") orThrow(refusal.result);
     else if (refusal?.fencedIn !== undefined) orThrow(refusal.cause);
     if (refusal !== null) return "refused";
-    if (!(yield* work())) return "released";
-    const ending = yield* attempt.decide(OK);
+    if (!(yield* work.copy())) return "released";
+    const ending = yield* attempt.decide(OK, work.keepsArchive() ? KEEPS_ARCHIVE : null);
     if (ending.kind === "done") orThrow(ending.result);
     else this.#leaseFactor = Math.min(2 * this.#leaseFactor, LEASE_FACTOR_MAX);
     return ending.kind === "done" ? "switched" : "released";

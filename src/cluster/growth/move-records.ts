@@ -1,12 +1,19 @@
-/** Reads and changes the catalog's record of moves (record/system/move-format.ts). Main thread only. */
-import { encodeWhole } from "../../core/bytes/message-fields.ts";
+/**
+ * Reads and changes the catalog's record of moves (record/system/move-format.ts). It also reads the other records that
+ * concern a move. Main thread only.
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import type { GrowthOutcome } from "../../core/reports/growth-report.ts";
-import { catching, type Waiting } from "../../core/waiting.ts";
+import { shardsOf } from "../../core/token-table.ts";
+import { catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
+import { ARRIVAL, arrivalKey } from "../../record/system/arrival-format.ts";
 import { decodeMoves, MOVES, MOVES_KEY, type Move, type Moves } from "../../record/system/move-format.ts";
-import { awaitedOk } from "../api/request.ts";
+import { PIN_PATTERN, pinIn } from "../../record/system/pin-format.ts";
+import { awaitedOk, awaitedValue } from "../api/request.ts";
 import { catalogValue, type SystemAccess } from "../catalog/bucket-admin.ts";
 import type { Moments } from "../moments/moments.ts";
 
@@ -28,6 +35,24 @@ export class MoveRecords {
 
   *read(): Waiting<Moves> {
     return decodeMoves(yield* catalogValue(this.#system, MOVES_KEY));
+  }
+
+  /** Whether the log is archived. The archive holds pins that keep all later versions. */
+  *isArchived(): Waiting<boolean> {
+    const keys = yield* awaitedValue<readonly Uint8Array[]>((done) =>
+      this.#system.page(CATALOG_SHARD, null, utf8(PIN_PATTERN), (result) => {
+        if (result.kind === "error") done(result);
+        else done(result.kind === "page" ? result.keys.map((key) => new Uint8Array(key)) : []);
+      }),
+    );
+    const values = yield* runAll(keys.map((key) => catalogValue(this.#system, key)));
+    return keys.some((key, at) => pinIn(key, values[at]!)?.keepsLater === true);
+  }
+
+  /** The keys of the first round that the targets have stored. */
+  *arrivedKeyCount({ newId, to }: Move): Waiting<number> {
+    const values = yield* runAll(shardsOf(to).map((shard) => catalogValue(this.#system, arrivalKey(newId), shard)));
+    return values.reduce((sum, value) => sum + (value === null ? 0 : decodeWhole(ARRIVAL, value)!.keyCount), 0);
   }
 
   /**

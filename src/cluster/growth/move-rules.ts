@@ -2,10 +2,14 @@
 import { kindName, kindOf } from "../../core/bucket-kinds.ts";
 import type { MoveTarget } from "../../core/reports/growth-report.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
+import { NUMBERED_BUCKETS, type Profile } from "../../record/system/catalog-format.ts";
 import type { BucketRef } from "../api/request.ts";
 
 /** Redis Cluster has only this database. */
 const SLOTS_BUCKET = "0";
+
+export const FORGET_PAST = "to accept that, repeat the command with --forget-past (FORGETPAST)";
+export const ARCHIVE_GAP = `the archive of the log would get a gap, and begin with a new backup; ${FORGET_PAST}`;
 
 /** Returns the sentence that refuses the move, or null. */
 export function moveRefusal(bucket: BucketRef, target: MoveTarget, shardCount: number): string | null {
@@ -37,10 +41,22 @@ export function placeFor({ seed }: BucketRef, target: MoveTarget, shardCount: nu
   return { seed, shard: shardCount === 1 ? 0 : null, width: shardCount, hasSlots: target.kind === "slots" };
 }
 
-export function isAt(bucket: BucketRef, target: MoveTarget, shardCount: number): boolean {
+/** Whether every key already lies in the shard to which the move would take it. Such a move copies nothing. */
+export function liesAt(bucket: BucketRef, target: MoveTarget, shardCount: number): boolean {
   const { shard, width, hasSlots } = placeFor(bucket, target, shardCount);
-  const isSamePlacement = (bucket.settings.placement === "single") === (target.kind === "shard");
-  return isSamePlacement && bucket.shard === shard && bucket.width === width && bucket.hasSlots === hasSlots;
+  return bucket.shard === shard && bucket.width === width && (width === 1 || bucket.hasSlots === hasSlots);
+}
+
+/** The change of the profile that completes the move of a bucket that lies at its target; null if none is needed. */
+export function changeInPlace(bucket: BucketRef, target: MoveTarget): Profile | null {
+  const { name, id, revision, moveCount, settings } = bucket;
+  const placement = target.kind === "shard" ? "single" : "spread";
+  const hasSlots = target.kind === "slots";
+  if (settings.placement === placement && bucket.hasSlots === hasSlots) return null;
+  // A numbered bucket has no such setting. With a count of moves, even of 0, its number no longer places it.
+  const ofKind = NUMBERED_BUCKETS.includes(name) ? { moveCount } : ({ placement } as const);
+  const shard = target.kind === "shard" ? target.shard : null;
+  return { ...ofKind, shard, width: 1, hasSlots, ifId: id, ifRevision: revision };
 }
 
 /** The move that takes a bucket over all shards. `wantsSlots`: a member has the port for Redis Cluster. */

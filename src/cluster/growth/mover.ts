@@ -9,11 +9,12 @@ import { catching, runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Logger } from "../../env/environment.ts";
 import { FIRST_FREE_BUCKET, NEXT_BUCKET_KEY } from "../../record/system/catalog-format.ts";
 import type { Goal, Move, Moves, Order } from "../../record/system/move-format.ts";
-import type { BucketRef } from "../api/request.ts";
+import { awaitedOk, type BucketRef } from "../api/request.ts";
 import { catalogValue } from "../catalog/bucket-admin.ts";
 import type { NewShards } from "../members/new-shards.ts";
 import { afterMove, withOutcome } from "./move-records.ts";
-import { isAt, isWidened, lostPast, moveRefusal, placeFor, widening } from "./move-rules.ts";
+import { changeInPlace, isWidened, liesAt, lostPast, moveRefusal, placeFor, widening } from "./move-rules.ts";
+import { Targets } from "./round-copy.ts";
 import { type MoveHost, RunningMove, SUPERSEDED } from "./running-move.ts";
 
 /** The pause after an error that may pass. */
@@ -31,10 +32,13 @@ export interface MoverHost extends MoveHost {
 
 /** What only the leader of shard 0 knows. */
 export interface MoverState {
+  /** Null also while this leader does not know how far the targets are. */
   readonly move: Omit<MoveProgress, "keysExpected"> | null;
   readonly obstacle: string | null;
   /** 0 while it is unknown. */
   readonly keysPerSecond: number;
+  /** The time since the work has last advanced. Older builds do not report it. */
+  readonly idleMs?: number;
 }
 
 export class Mover {
@@ -47,6 +51,10 @@ export class Mover {
   /** The first progress that was asked for in the present copy, from which its rate follows. */
   #sample: { readonly of: RunningMove; readonly atMs: number; readonly keysCopied: number } | null = null;
   #keysPerSecond = 0;
+  /** The targets of the latest move. They outlast its errors, so its progress stays known. */
+  #targets: Targets | null = null;
+  /** Everything whose change counts as progress, and when it was first seen. It is empty without work. */
+  #advanced = { state: "", atMs: 0 };
 
   constructor(host: MoverHost) {
     this.#host = host;
@@ -55,8 +63,10 @@ export class Mover {
   tick(): void {
     const { node, leadsCatalog } = this.#host;
     const { goal, orders, move } = node.catalog.moves;
-    if (this.#isRunning || (goal === null && move === null && orders.length === 0)) return;
-    if (!leadsCatalog() || node.time.monotonicMs() < this.#retryMs) return;
+    const hasWork = (goal !== null || move !== null || orders.length > 0) && leadsCatalog();
+    if (hasWork) this.#noteProgress();
+    else this.#advanced.state = "";
+    if (!hasWork || this.#isRunning || node.time.monotonicMs() < this.#retryMs) return;
     this.#isRunning = true;
     runCatching(this.#work(), (error) => {
       this.#isRunning = false;
@@ -66,9 +76,18 @@ export class Mover {
     });
   }
 
+  /** A further order is no progress, and neither is a page that is read again after an error. */
+  #noteProgress(): void {
+    const { node, shards } = this.#host;
+    const { move, outcomes } = node.catalog.moves;
+    const parts = [move?.newId, move?.round, move?.isSwitched, outcomes.at(-1)?.ticket, this.#targets?.advanceCount];
+    const state = [shards().usableCount, ...parts].join();
+    if (state !== this.#advanced.state) this.#advanced = { state, atMs: node.time.monotonicMs() };
+  }
+
   state(): MoverState {
     const present = this.#present;
-    const move = present?.progress ?? null;
+    const move = this.#targets?.areKnown === true ? (present?.progress ?? null) : null;
     const nowMs = this.#host.node.time.monotonicMs();
     if (present !== null && move?.phase === "copying" && move.keysCopied > 0) {
       if (this.#sample?.of !== present) this.#sample = { of: present, atMs: nowMs, keysCopied: move.keysCopied };
@@ -77,7 +96,8 @@ export class Mover {
       const isEnough = keyCount >= SAMPLE.keyCount || (keyCount > 0 && elapsedMs >= SAMPLE.ms);
       if (isEnough) this.#keysPerSecond = (1000 * keyCount) / elapsedMs;
     }
-    return { move, obstacle: present?.obstacle ?? this.#obstacle, keysPerSecond: this.#keysPerSecond };
+    const idleMs = this.#advanced.state === "" ? 0 : nowMs - this.#advanced.atMs;
+    return { move, obstacle: present?.obstacle ?? this.#obstacle, keysPerSecond: this.#keysPerSecond, idleMs };
   }
 
   *#work(): Waiting {
@@ -94,7 +114,8 @@ export class Mover {
   *#advance(move: Move): Waiting {
     const { bucket, newId } = move;
     const { records, log } = this.#host;
-    const running = new RunningMove(this.#host, move);
+    if (this.#targets?.bucket !== newId) this.#targets = new Targets(this.#host.dispatcher, move);
+    const running = new RunningMove(this.#host, move, this.#targets);
     this.#present = running;
     const { time } = this.#host.node;
     // An error that comes back at once stays visible. One that has passed is forgotten.
@@ -125,15 +146,17 @@ export class Mover {
   }
 
   *#beginOrder(moves: Moves, { ticket, bucket: name, target, forgetPast }: Order): Waiting {
-    const { node, records, shards } = this.#host;
+    const { node, dispatcher, records, shards } = this.#host;
     const bucket = node.catalog.ref(name);
     const { usableCount } = shards();
+    const isCopied = !liesAt(bucket, target, usableCount);
     const failure =
       bucket.id === 0
         ? "the bucket has been dropped"
-        : (moveRefusal(bucket, target, usableCount) ?? (forgetPast ? null : lostPast(bucket)));
-    if (failure === null && !isAt(bucket, target, usableCount))
-      return yield* this.#begin(moves, ticket, bucket, target);
+        : (moveRefusal(bucket, target, usableCount) ?? (isCopied && !forgetPast ? lostPast(bucket) : null));
+    if (failure === null && isCopied) return yield* this.#begin(moves, ticket, bucket, target);
+    const change = failure === null ? changeInPlace(bucket, target) : null;
+    if (change !== null) yield* awaitedOk((done) => dispatcher.buckets.alter(name, change, done));
     yield* records.replace(moves, withOutcome(moves, { ticket, bucket: name, failure }));
   }
 

@@ -1,7 +1,7 @@
 /** Implements Growth: checks orders, logs them, and reports on the work of the mover. Main thread only. */
 import { encode } from "@msgpack/msgpack";
 import { isQuorum } from "../../core/bucket-kinds.ts";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import type {
@@ -11,15 +11,15 @@ import type {
   LeftBucket,
   MoveTarget,
 } from "../../core/reports/growth-report.ts";
+import { shardsOf } from "../../core/token-table.ts";
 import { awaited, catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import type { Result } from "../../record/result.ts";
-import type { Moves } from "../../record/system/move-format.ts";
-import { PIN_PATTERN, pinIn } from "../../record/system/pin-format.ts";
+import type { Move, Moves } from "../../record/system/move-format.ts";
+import { stallMsOf } from "../api/cluster-settings.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
-import { awaitedOk, awaitedValue, type BucketRef } from "../api/request.ts";
-import { catalogValue } from "../catalog/bucket-admin.ts";
+import { awaitedOk, type BucketRef } from "../api/request.ts";
 import type { KeyEstimates } from "../key-use/key-estimates.ts";
 import type { Moments } from "../moments/moments.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -28,15 +28,16 @@ import { CopyRoom } from "./copy-room.ts";
 import type { Growth } from "./growth.ts";
 import { MoveLock } from "./move-lock.ts";
 import { afterMove, MoveRecords, withOutcome } from "./move-records.ts";
-import { isWidened, lostPast, moveRefusal, widening } from "./move-rules.ts";
+import { ARCHIVE_GAP, FORGET_PAST, isWidened, liesAt, lostPast, moveRefusal, widening } from "./move-rules.ts";
 import { Mover, type MoverState, toWiden } from "./mover.ts";
+import { progressOf } from "./running-move.ts";
 
 /** The record of moves must fit into the smallest memtable. */
 const ORDERS_MAX = 64;
 const FIRST_POLL_MS = 10;
 const POLL_MS_MAX = 200;
 const CANCELLED = "it was cancelled";
-const FORGET_PAST = "to accept that, repeat the command with --forget-past (FORGETPAST)";
+const FIRST_KEYS = { examineMax: 1000, bytesMax: 1024 } as const;
 
 const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "growing and moving need a newer build on every member");
 const TOO_MANY = new EnvelopeError("OVERLOADED", `${ORDERS_MAX} moves are waiting; try again when one has ended`);
@@ -101,11 +102,16 @@ export class NodeGrowth implements Growth {
     checkCount(wantedCount, shardCount, goal);
     yield* awaitedOk((done) => this.#parts.dispatcher.buckets.refresh(done));
     const buckets = catalog.list();
-    const widened = buckets.filter((bucket) => isWidened(bucket, wantedCount));
+    const widened = toWiden(buckets, {
+      shardCount: wantedCount,
+      forgetPast: goal?.forgetPast ?? forgetPast,
+      passed: null,
+    });
     // A call that joins a growth is not judged again, because that growth waits for a member that has failed.
     if (goal === null && wantedCount > shardCount) yield* membership.shards.check(wantedCount);
-    if (goal === null && !forgetPast && (wantedCount > shardCount || widened.length > 0))
-      yield* this.#checkPast(widened);
+    const hasWork = wantedCount > shardCount || widened.length > 0;
+    if (goal === null && !forgetPast && hasWork && (yield* this.#records.isArchived()))
+      throw invalidArgument(ARCHIVE_GAP);
     yield* this.#estimate();
     if (goal === null) yield* this.#room.check(widened, wantedCount);
     const isLeft = (one: BucketRef): boolean =>
@@ -137,10 +143,12 @@ export class NodeGrowth implements Growth {
     const bucket = catalog.ref(name);
     const refusal = moveRefusal(bucket, target, membership.shards.usableCount);
     if (refusal !== null) throw invalidArgument(refusal);
-    if (!forgetPast) yield* this.#checkPast([bucket]);
+    const isCopied = !liesAt(bucket, target, membership.shards.usableCount);
+    if (isCopied && !forgetPast) yield* this.#checkPast(bucket);
     const isOrdered = (yield* this.#records.read()).orders.some((order) => order.bucket === name);
     yield* this.#estimate();
-    if (!isOrdered) yield* this.#room.check([bucket], target.kind === "shard" ? 1 : membership.shards.usableCount);
+    if (isCopied && !isOrdered)
+      yield* this.#room.check([bucket], target.kind === "shard" ? 1 : membership.shards.usableCount);
     const { orders } = yield* this.#records.change((moves) => {
       const other = moves.orders.find((order) => order.bucket === name);
       if (other !== undefined && isSameTarget(other.target, target)) return moves;
@@ -191,8 +199,7 @@ export class NodeGrowth implements Growth {
       (name) => name !== move?.bucket,
     );
     const known = state.move?.bucket === move?.bucket ? state.move : null;
-    const begun =
-      move && (known ?? { bucket: move.bucket, phase: "copying" as const, round: move.round, keysCopied: 0 });
+    const begun = move && (known ?? (yield* this.#loggedProgress(move)));
     const present = begun && {
       ...begun,
       keysExpected: Math.max(begun.keysCopied, begun.round > 1 ? 0 : this.#keyCountOf(catalog.ref(begun.bucket))),
@@ -202,7 +209,15 @@ export class NodeGrowth implements Growth {
       present === null ? 0 : present.keysExpected - present.keysCopied,
     );
     const msLeft = state.keysPerSecond > 0 ? Math.round((1000 * keysLeft) / state.keysPerSecond) : null;
-    return { ...settled, move: present, queued, obstacle: state.obstacle, msLeft, openTickets, outcomes };
+    const { obstacle, idleMs = 0 } = state;
+    const stall = idleMs >= stallMsOf(this.#node.settings) && { stalledMs: Math.round(idleMs) };
+    return { ...settled, move: present, queued, obstacle, ...stall, msLeft, openTickets, outcomes };
+  }
+
+  /** A new leader of shard 0 knows the progress only when all targets have answered it. */
+  *#loggedProgress(move: Move): Waiting<NonNullable<MoverState["move"]>> {
+    const count = yield* catching(this.#records.arrivedKeyCount(move));
+    return progressOf(move, count instanceof EnvelopeError ? 0 : count, false);
   }
 
   get #wantsSlots(): boolean {
@@ -213,20 +228,22 @@ export class NodeGrowth implements Growth {
     if (!this.#node.features.isAgreed(Feature.growth)) throw NOT_UPGRADED;
   }
 
-  /** The archive of the log holds pins that keep all later versions. */
-  *#checkPast(buckets: readonly BucketRef[]): Waiting {
-    const { dispatcher } = this.#parts;
-    const lost = buckets.map(lostPast).find((sentence) => sentence !== null);
-    if (lost !== undefined) throw invalidArgument(`${lost}; ${FORGET_PAST}`);
-    const keys = yield* awaitedValue<readonly Uint8Array[]>((done) =>
-      dispatcher.page(CATALOG_SHARD, null, utf8(PIN_PATTERN), (result) => {
-        if (result.kind === "error") done(result);
-        else done(result.kind === "page" ? result.keys.map((key) => new Uint8Array(key)) : []);
-      }),
-    );
-    const values = yield* runAll(keys.map((key) => catalogValue(dispatcher, key)));
-    if (keys.some((key, at) => pinIn(key, values[at]!)?.keepsLater === true))
-      throw invalidArgument(`the archive of the log would get a gap, and begin with a new backup; ${FORGET_PAST}`);
+  /** The mover asks again before the switch, because an empty bucket may get keys until then. */
+  *#checkPast(bucket: BucketRef): Waiting {
+    const lost = lostPast(bucket);
+    if (lost !== null) throw invalidArgument(`${lost}; ${FORGET_PAST}`);
+    if (!(yield* this.#records.isArchived())) return;
+    if (!this.#node.features.isAgreed(Feature.moveMarks) || (yield* this.#hasKeys(bucket)))
+      throw invalidArgument(ARCHIVE_GAP);
+  }
+
+  /** It looks only at the beginning of each shard, and so may miss keys behind many deleted ones. */
+  *#hasKeys(bucket: BucketRef): Waiting<boolean> {
+    const read = { type: "page", bucket: bucket.id, after: null, pattern: null, mode: "keys", ...FIRST_KEYS } as const;
+    const pageOf = (shard: number): Waiting<Result> =>
+      awaited((done) => this.#parts.dispatcher.submitOwn(shard, { kind: "read", read }, done));
+    const pages = yield* runAll(shardsOf(bucket).map(pageOf));
+    return pages.some((page) => page.kind === "page" && page.matchCount > 0);
   }
 
   #leftBucket(bucket: BucketRef, shardCount: number): LeftBucket {
@@ -234,8 +251,11 @@ export class NodeGrowth implements Growth {
     const refusal = moveRefusal(bucket, target, shardCount);
     const last = { kind: "shard", shard: shardCount - 1 } as const;
     const move = refusal === null ? target : moveRefusal(bucket, last, shardCount) === null ? last : null;
-    const reason = refusal ?? `'${bucket.name}' has the placement single, and lies in shard ${bucket.shard}`;
-    return { bucket: bucket.name, keyCount: this.#keyCountOf(bucket), reason, move };
+    const lost = move === null ? null : lostPast(bucket);
+    const single = `'${bucket.name}' has the placement single, and lies in shard ${bucket.shard}`;
+    const reason = isWidened(bucket, shardCount) ? lost! : [refusal ?? single, lost ?? []].flat().join("; ");
+    const keyCount = this.#keyCountOf(bucket);
+    return { bucket: bucket.name, keyCount, reason, move, ...(lost !== null && { needsForgetPast: true }) };
   }
 
   #estimate(): Waiting {

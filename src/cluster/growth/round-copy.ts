@@ -2,23 +2,28 @@
  * Copies one round of a move: it reads a page from a source shard, and logs its rows in their targets before it reads
  * the next. So a move holds one page of memory, and clients get their turns in between. Main thread only.
  */
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole, type Field } from "../../core/bytes/message-fields.ts";
 import { type KeepingGrant, UNCHARGED } from "../../core/memory-pool.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
+import { bytesIn, CommandType } from "../../record/command-format.ts";
 import { errorResult, isError, type Result } from "../../record/result.ts";
 import {
   ARRIVAL,
   ARRIVE,
   type Arrival,
   type ArriveStep,
+  comparePositions,
   isPartOfPages,
   MOVED_PAGE,
   type MovedPage,
+  MovedRows,
+  type Position,
+  POSITION_KEY_BYTES_MAX,
 } from "../../record/system/arrival-format.ts";
 import type { Move } from "../../record/system/move-format.ts";
+import { Feature } from "../api/features.ts";
 import { awaitedValue, waiterOf } from "../api/request.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 
@@ -27,6 +32,9 @@ const BATCH_BYTES_MIN = 16 * 1024;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** Each row of an indexed bucket is parsed and makes further versions. */
 const INDEXED_BATCH_BYTES_MAX = 128 * 1024;
+
+/** After a failover, a round reads about so many pages again. */
+const MARK_PAGES = 16;
 
 const UNEXPECTED = errorResult("PROTOCOL", "a shard has answered a step of a move in an unknown way");
 
@@ -39,11 +47,27 @@ export interface CopyHost {
 
 /** The targets of a move, with what each has answered last. */
 export class Targets {
+  /** The new id. */
+  readonly bucket: number;
   readonly arrivals = new Map<number, Arrival>();
+  /** Counts the answers in which a position was new. */
+  advanceCount = 0;
   readonly #dispatcher: Dispatcher;
+  readonly #count: number;
 
-  constructor(dispatcher: Dispatcher) {
+  constructor(dispatcher: Dispatcher, { newId, to }: Move) {
+    this.bucket = newId;
     this.#dispatcher = dispatcher;
+    this.#count = to.width;
+  }
+
+  get areKnown(): boolean {
+    return this.arrivals.size === this.#count;
+  }
+
+  /** Whether no key has arrived. Later rounds do not count their keys, so any row of theirs counts as one. */
+  get areEmpty(): boolean {
+    return this.arrivals.values().every(({ round, keyCount }) => round <= 1 && keyCount === 0);
   }
 
   *send(shard: number, step: ArriveStep): Waiting {
@@ -53,15 +77,21 @@ export class Targets {
         done(decoded(ARRIVAL, result)),
       ),
     );
-    this.arrivals.set(shard, arrival);
+    const order = comparePositions(arrival, this.arrivals.get(shard) ?? arrival);
+    if (order > 0) this.advanceCount += 1;
+    // The answer to a step of an attempt that has failed may come late.
+    if (order >= 0) this.arrivals.set(shard, arrival);
   }
 
-  /** The lowest position in a round. A target without a row of this round counts as being at its start. */
-  lowestIn(round: number): Pick<Arrival, "part" | "key"> {
-    const positions = [...this.arrivals.values()].map((one) =>
-      one.round === round ? one : { part: 0, key: EMPTY_BYTES },
-    );
-    return positions.reduce((low, one) => ((one.part - low.part || compareBytes(one.key, low.key)) < 0 ? one : low));
+  /**
+   * Where a round continues: at the lowest position of the targets. But a part begins only after the one before it has
+   * arrived everywhere, so the round never goes back behind the beginning of the latest part.
+   */
+  resumption(round: number): Position {
+    const positions: readonly Position[] = [...this.arrivals.values()].sort(comparePositions);
+    const latest = positions.at(-1)!;
+    const start = { round, part: latest.round === round ? latest.part : 0, key: EMPTY_BYTES };
+    return latest.round === round && comparePositions(positions[0]!, start) > 0 ? positions[0]! : start;
   }
 }
 
@@ -83,7 +113,7 @@ export class RoundCopy {
     this.#host = host;
     this.#targets = targets;
     this.#sources = shardsOf(move.from);
-    const { part, key } = targets.lowestIn(move.round);
+    const { part, key } = targets.resumption(move.round);
     this.#part = part;
     this.#from = key;
   }
@@ -106,6 +136,17 @@ export class RoundCopy {
     if (next === null) this.#part += 1;
     else this.fullPageCount += 1;
     this.#from = next?.slice() ?? EMPTY_BYTES;
+    if (next !== null && this.fullPageCount % MARK_PAGES === 0) yield* this.#mark(part, batches);
+  }
+
+  /** Tells the position of a page that has arrived to the targets without rows in it, for the next resumption. */
+  *#mark(part: number, batches: MovedPage["batches"]): Waiting {
+    const { newId: bucket, round, to } = this.move;
+    const row = new MovedRows(batches[0]?.rows ?? EMPTY_BYTES);
+    if (!row.next() || !this.#host.node.features.isAgreed(Feature.moveMarks)) return;
+    const key = bytesIn(row.key).subarray(0, POSITION_KEY_BYTES_MAX);
+    const idle = shardsOf(to).filter((shard) => batches.every((batch) => batch.shard !== shard));
+    yield* runAll(idle.map((shard) => this.#targets.send(shard, { kind: "mark", bucket, round, part, key })));
   }
 
   /** The read waits for the locks of the bucket, so it sees every commit with a stamp up to the pin. */

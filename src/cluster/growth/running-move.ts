@@ -18,6 +18,7 @@ import { decodeIndexes, encodeIndexes, indexesKey, NO_INDEXES } from "../../inde
 import { CommandType } from "../../record/command-format.ts";
 import { bucketKey, decodeBucketEntry, FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { Move, Moves } from "../../record/system/move-format.ts";
+import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
 import { awaitedOk, awaitedValue } from "../api/request.ts";
 import { catalogValue } from "../catalog/bucket-admin.ts";
@@ -27,7 +28,8 @@ import type { Moments } from "../moments/moments.ts";
 import { exceedsShare } from "../writes/bucket-usage.ts";
 import type { MoveLock } from "./move-lock.ts";
 import { afterMove, type MoveRecords, pinsOf } from "./move-records.ts";
-import { type CopyHost, RoundCopy, Targets } from "./round-copy.ts";
+import { ARCHIVE_GAP } from "./move-rules.ts";
+import { type CopyHost, RoundCopy, type Targets } from "./round-copy.ts";
 
 /** After a round of at most this time, the next one is tried under the lock. */
 const SHORT_ROUND_MS = 200;
@@ -38,6 +40,8 @@ const SHRUNK_SHARE = 0.75;
 /** A pin that a crash leaves behind ends soon. One that is renewed outlasts a longer failure. */
 const FIRST_LEASE_MS = 60_000;
 const LEASE_MS = 600_000;
+/** Every lease also outlasts so many election timeouts, because no leader renews it during a failover. */
+const LEASE_ELECTIONS = 20;
 const RENEWAL_MS = 15_000;
 const REPAIR_PAUSE_MS = 250;
 
@@ -65,17 +69,15 @@ export class RunningMove {
   /** Counts the rounds in a row that have not shrunk. Each halves the time in which the bucket's writers may work. */
   #brakeLevel = 0;
 
-  constructor(host: MoveHost, move: Move) {
+  constructor(host: MoveHost, move: Move, targets: Targets) {
     this.#host = host;
     this.#move = move;
-    this.#targets = new Targets(host.dispatcher);
+    this.#targets = targets;
   }
 
   get progress(): Omit<MoveProgress, "keysExpected"> {
-    const { bucket, round, isSwitched } = this.#move;
-    const phase = this.#isSwitching || isSwitched ? "switching" : round > 1 ? "catching up" : "copying";
     const keysCopied = this.#targets.arrivals.values().reduce((sum, { keyCount }) => sum + keyCount, 0);
-    return { bucket, phase, round, keysCopied };
+    return progressOf(this.#move, keysCopied, this.#isSwitching);
   }
 
   *run(): Waiting {
@@ -150,14 +152,28 @@ export class RunningMove {
     const lastRound = function* (this: RunningMove): Waiting<boolean> {
       copy = yield* this.#nextRound();
       yield* this.#copyFor(copy, LOCKED_MS_MAX, true);
+      if (copy.isDone) yield* this.#checkArchive();
       return copy.isDone;
     };
     yield* this.#proceed();
     this.#isSwitching = true;
-    const ending = yield* this.#host.lock.during(this.#move, lastRound.bind(this));
+    const ending = yield* this.#host.lock.during(this.#move, lastRound.bind(this), () => this.#keepsArchive);
     if (ending === "switched") return ending;
     this.#isSwitching = false;
     return copy;
+  }
+
+  /** The archive would miss copied keys, whose stamps are old. */
+  get #keepsArchive(): boolean {
+    return this.#targets.areEmpty && this.#host.node.features.isAgreed(Feature.moveMarks);
+  }
+
+  /** An order without consent was accepted for an empty bucket, or before the archive began. */
+  *#checkArchive(): Waiting {
+    const { node, records } = this.#host;
+    const order = node.catalog.moves.orders.find(({ ticket }) => ticket === this.#move.ticket);
+    if (order?.forgetPast === false && !this.#keepsArchive && (yield* records.isArchived()))
+      throw invalidArgument(ARCHIVE_GAP);
   }
 
   /** If rounds do not shrink, a part of the copying is done under the lock, which slows the bucket's writers. */
@@ -185,7 +201,7 @@ export class RunningMove {
   /** The pin also raises the clocks of the targets, so that their later writes are newer than every row. */
   *#nextRound(): Waiting<RoundCopy> {
     const { moments, records } = this.#host;
-    const { stamp, id } = yield* moments.take({ leaseMs: FIRST_LEASE_MS, isDurable: true });
+    const { stamp, id } = yield* moments.take({ leaseMs: this.#leaseOf(FIRST_LEASE_MS), isDurable: true });
     const { round, pin: since } = this.#move;
     const move = { ...this.#move, round: round + 1, since, pin: { stamp, id } };
     yield* records.change((moves) => {
@@ -197,6 +213,10 @@ export class RunningMove {
     this.#move = move;
     if (since === null) this.#renewalMs = this.#host.node.time.monotonicMs() + RENEWAL_MS;
     return this.#newCopy();
+  }
+
+  #leaseOf(leastMs: number): number {
+    return Math.max(leastMs, LEASE_ELECTIONS * this.#host.node.settings.electionMs);
   }
 
   #newCopy(): RoundCopy {
@@ -219,7 +239,7 @@ export class RunningMove {
       this.#own(node.catalog.moves);
       this.#checkBucket();
       if (node.time.monotonicMs() >= this.#renewalMs) {
-        yield* runAll(pinsOf(this.#move).map((pin) => moments.renew(pin, LEASE_MS)));
+        yield* runAll(pinsOf(this.#move).map((pin) => moments.renew(pin, this.#leaseOf(LEASE_MS))));
         this.#renewalMs = node.time.monotonicMs() + RENEWAL_MS;
       }
       const repairing = memberInRepair();
@@ -281,6 +301,12 @@ export class RunningMove {
     const page = yield* awaitedValue((done) => this.#host.dispatcher.page(shard, null, pattern, done));
     return page.kind === "page" && page.matchCount > 0;
   }
+}
+
+export function progressOf(move: Move, keysCopied: number, isLocked: boolean): Omit<MoveProgress, "keysExpected"> {
+  const { bucket, round, isSwitched } = move;
+  const phase = isLocked || isSwitched ? "switching" : round > 1 ? "catching up" : "copying";
+  return { bucket, phase, round, keysCopied };
 }
 
 function fenceKey(id: number): Uint8Array {

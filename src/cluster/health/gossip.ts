@@ -30,6 +30,8 @@ interface Known {
 }
 
 export class Gossip {
+  /** A silence counts only from this length on. */
+  pauseMs = 0;
   readonly #own: NodeId;
   readonly #session: number;
   readonly #members: Pick<Members, "get">;
@@ -106,7 +108,7 @@ export class Gossip {
 
   /** φ of a node (failure-detector.ts); 0 if it has never been heard of. */
   suspicionOf(node: NodeId): number {
-    return this.#known.get(node)?.detector.phi(this.#clock.monotonicMs()) ?? 0;
+    return this.#known.get(node)?.detector.phi(this.#clock.monotonicMs() - this.pauseMs) ?? 0;
   }
 
   #newReport(report: OwnReport): NodeReport {
@@ -131,7 +133,7 @@ export class Gossip {
     const isSameLife = report.session === known.report.session;
     const isNews = isSameLife
       ? report.version > known.report.version
-      : isOwnWord || known.detector.phi(nowMs) >= SUSPECT_PHI;
+      : isOwnWord || known.detector.phi(nowMs - this.pauseMs) >= SUSPECT_PHI;
     if (!isNews) return;
     known.report = report;
     known.detector.heard(nowMs);

@@ -13,7 +13,7 @@ import type { MemberRecord } from "../../record/system/member-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { MemberStatus, ShardStatus } from "./status.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
-import { Gossip, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
+import { Gossip, GOSSIP_MS, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
 import type { NodeReport } from "./node-report-format.ts";
 import type { Lane } from "../routing/lane.ts";
 import { nextHandOver, type Standing } from "../members/leader-balance.ts";
@@ -62,6 +62,8 @@ export class NodeHealth {
   /** Called with `master` of every report of another node that has one. */
   onMaster: (record: MasterRecord) => void = () => undefined;
   comparisons: Comparisons | null = null;
+  /** For each member whose change makes no progress, the sentence that says so (members/stall-watch.ts). */
+  stalls: ReadonlyMap<NodeId, string> = new Map();
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
@@ -87,6 +89,11 @@ export class NodeHealth {
       transport.frame(to, FrameType.report, NO_SHARD, (writer) => writer.raw(body)),
     );
     members.onChange(() => this.#gossip.forgetStrangers());
+  }
+
+  /** A peer is not suspected for a silence that Raft tolerates, and its reports come only at its ticks. */
+  toleratePauses(electionMs: number): void {
+    this.#gossip.pauseMs = Math.max(0, electionMs - GOSSIP_MS);
   }
 
   /** Called once a second: sends reports, and logs defects and unreachable members. */
@@ -178,6 +185,11 @@ export class NodeHealth {
     return this.#gossip.reportOf(node);
   }
 
+  /** The pieces of snapshots that a node has fetched, by its last report. */
+  snapshotPiecesOf(node: NodeId): number {
+    return (node === this.#self ? this.#gossip.ownReport : this.#gossip.reportOf(node))?.snapshotPieces ?? 0;
+  }
+
   /** The shards with their leaders and voters, as far as this node knows. */
   shardViews(): readonly ShardView[] {
     return this.#lanes.map(({ group: { shard }, leader }) => ({
@@ -248,6 +260,7 @@ export class NodeHealth {
   get #report(): OwnReport {
     const groups = this.#lanes.map(({ group }) => group);
     const { encodedRoots: roots, differing = [] } = this.comparisons ?? {};
+    const snapshotPieces = this.#sum(({ group }) => group.catchUp?.fetchedPieceCount ?? 0);
     return {
       membersVersion: this.#members.version,
       leads: groups
@@ -275,6 +288,7 @@ export class NodeHealth {
       ...(this.isStopping ? { isStopping: true } : {}),
       ...(roots === undefined ? {} : { roots }),
       ...(differing.length === 0 ? {} : { differing }),
+      ...(snapshotPieces === 0 ? {} : { snapshotPieces }),
     };
   }
 
@@ -342,7 +356,7 @@ export class NodeHealth {
     }
     const led = this.#lanes.filter(({ group }) => group.accepting);
     return nextHandOver(
-      led.map(({ group: { shard, configuration } }) => ({ shard, voters: configuration.voters })),
+      led.map(({ group: { shard, members } }) => ({ shard, voters: members?.lastingVoters ?? [] })),
       standings,
     );
   }
@@ -376,6 +390,7 @@ export class NodeHealth {
         connected: isSelf || this.#transport.connected(id),
         unreachableSince: this.#contact.since(id),
         ...(this.#members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
+        ...(this.stalls.has(id) && { stall: this.stalls.get(id)! }),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
         // Roots are only for those who may read their buckets.
         report: report?.roots === undefined ? report : ({ ...report, roots: undefined } as MemberStatus["report"]),

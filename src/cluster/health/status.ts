@@ -37,6 +37,8 @@ export interface MemberStatus {
   readonly unreachableSince: string | null;
   /** Set while its replicas are placed on others, because it has been down for `replaceAfter`. */
   readonly isReplaced?: true;
+  /** A sentence, set while the member's removal or the move of its replicas makes no progress. */
+  readonly stall?: string;
   /** The suspicion φ that the member has failed (failure-detector.ts). From 8 on it counts as failed. */
   readonly suspicion: number;
   /** Its latest report; null if none has arrived. */

@@ -27,6 +27,7 @@ export interface SigningParts extends MemberParts {
   readonly keyCatalog: KeyCatalog;
   readonly lanes: readonly Lane[];
   readonly peerCalls: PeerCalls;
+  readonly times: { readonly patience: number };
   readonly time: Pick<ClusterTime, "aheadMs">;
   readonly health: {
     readonly departed: readonly MemberRecord[];
@@ -59,7 +60,7 @@ export class Signatures {
 
   /** Null if the member does not answer with a key. */
   keyOf(member: NodeId, done: (key: string | null) => void): void {
-    this.#ask(member, { kind: "key" }, KEY_MS_MAX, (given) => {
+    this.#ask(member, { kind: "key" }, KEY_MS_MAX * this.#node.times.patience, (given) => {
       const key = typeof given === "string" ? "" : text(given);
       done(isVerifierKey(key) ? key : null);
     });
@@ -80,7 +81,7 @@ export class Signatures {
     };
     look();
     for (const { id, key } of isOver ? [] : signers) {
-      this.#ask(nodeId(id), ask, SIGNATURE_MS_MAX, (given) => {
+      this.#ask(nodeId(id), ask, SIGNATURE_MS_MAX * this.#node.times.patience, (given) => {
         if (isOver) return;
         // One wrong signature would make clients reject the whole note.
         const line = typeof given === "string" ? null : checkedLine(key, text, given);

@@ -9,7 +9,10 @@ import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import type { Members } from "../members/members.ts";
 
 export interface Host {
-  readonly node: RoutingParts & { readonly members: Pick<Members, "catalogList"> };
+  readonly node: RoutingParts & {
+    readonly members: Pick<Members, "catalogList">;
+    readonly times: { readonly patience: number };
+  };
   readonly dispatcher: Dispatcher;
   readonly coordinator: Coordinator;
 }

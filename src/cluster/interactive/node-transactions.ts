@@ -134,8 +134,9 @@ export class NodeTransactions implements Interactive {
   }
 
   #locksOf({ group }: ArrivedCall): ShardLocks {
-    const { time, settings } = this.#host.node;
-    const locks = this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs);
+    const { time, times, settings } = this.#host.node;
+    const locks =
+      this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs, times.patience);
     this.#shards.set(group.shard, locks);
     return locks;
   }

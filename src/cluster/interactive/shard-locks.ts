@@ -38,14 +38,16 @@ export class ShardLocks {
   readonly #clock: Clock;
   /** A call or a write waits at most this long, so that a node that has forwarded it still gets the answer. */
   readonly #waitMsMax: number;
+  readonly #leaseMs: number;
   readonly #table = new WaitDieTable();
   readonly #leases = new Map<string, Lease>();
   #isSweepDue = false;
 
-  constructor(group: ShardGroup, clock: Clock, requestTimeoutMs: number) {
+  constructor(group: ShardGroup, clock: Clock, requestTimeoutMs: number, patience: number) {
     this.#group = group;
     this.#clock = clock;
     this.#waitMsMax = requestTimeoutMs / 4;
+    this.#leaseMs = LEASE_MS * patience;
   }
 
   lock(body: Uint8Array, answer: Done): void {
@@ -137,7 +139,8 @@ export class ShardLocks {
       lease.call = null;
       call.answer(NIL);
     }
-    for (const [id, { renewedMs }] of this.#leases) if (!isLeading || nowMs - renewedMs > LEASE_MS) this.unlock(id);
+    for (const [id, { renewedMs }] of this.#leases)
+      if (!isLeading || nowMs - renewedMs > this.#leaseMs) this.unlock(id);
     this.#group.locks.changed();
     if (this.#leases.size > 0) this.#sweepLater();
   }

@@ -13,7 +13,7 @@ export interface Standing {
   readonly leading: number;
 }
 
-/** A shard that a node leads, and its voters. */
+/** A shard that a node leads, and the voters that may take it over. */
 export interface Led {
   readonly shard: number;
   readonly voters: readonly NodeId[];

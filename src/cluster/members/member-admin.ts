@@ -15,6 +15,7 @@ import {
   encodeAdmission,
   encodeMemberList,
   encodeRetirement,
+  IF_UNSET,
   type MemberRecord,
 } from "../../record/system/member-format.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
@@ -73,17 +74,14 @@ export class MemberAdmin {
   /** Ok when the catalog has the number. Replicas are added or removed afterwards. */
   setReplicas(count: number, done: Done): void {
     const { features } = this.#node;
-    if (features.isAgreed(Feature.replicationChange))
-      return this.#access.command(
-        CATALOG_SHARD,
-        CommandType.setReplication,
-        EMPTY_BYTES,
-        encodeWhole(u32, count),
-        done,
-      );
+    if (features.isAgreed(Feature.replicationChange)) return this.#logReplicas(EMPTY_BYTES, count, done);
     const missing = features.missingOn(Feature.replicationChange);
     const why = `these members have not said yet that their build knows this change: ${missing.join(", ")}`;
     done(errorResult("UNAVAILABLE", `${why}; upgrade or start them`));
+  }
+
+  #logReplicas(condition: Uint8Array, count: number, done: Done): void {
+    this.#access.command(CATALOG_SHARD, CommandType.setReplication, condition, encodeWhole(u32, count), done);
   }
 
   #tickRecords(leadsCatalog: boolean, [gone]: readonly MemberRecord[]): void {
@@ -100,7 +98,9 @@ export class MemberAdmin {
     if (!leadsCatalog || version === 0 || this.#isSettingReplicas || !features.isAgreed(Feature.replicationChange))
       return;
     this.#isSettingReplicas = true;
-    this.setReplicas(settings.replicationFactor, () => {
+    // The log may already have an operator's number that this node has not applied yet.
+    const condition = features.isAgreed(Feature.firstReplicas) ? IF_UNSET : EMPTY_BYTES;
+    this.#logReplicas(condition, settings.replicationFactor, () => {
       this.#isSettingReplicas = false;
     });
   }

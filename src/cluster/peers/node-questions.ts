@@ -45,6 +45,7 @@ interface QuestionHost {
   readonly environment: { readonly clock: Clock };
   readonly identity: { readonly nodeId: NodeId; readonly nodeName: string };
   readonly settings: { readonly clusterName: string };
+  readonly times: { readonly patience: number };
   readonly members: Members;
   readonly features: Features;
   readonly transport: PeerTransport;
@@ -78,7 +79,7 @@ export class NodeQuestions {
     this.#topics.set(topic, handler);
   }
 
-  /** Calls `done` once, within a second. Answers are trusted to have the topic's type. */
+  /** Calls `done` once, as soon as `ask` would. Answers are trusted to have the topic's type. */
   askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void {
     const { members, identity, settings, environment } = this.#node;
     const asked = members.list();
@@ -98,15 +99,16 @@ export class NodeQuestions {
     );
   }
 
-  /** Asks one other member. Calls `done` once, within a second. */
+  /** Asks one other member. Calls `done` once, within a second at the default times. */
   ask(node: NodeId, topic: string, argument: unknown, done: (outcome: Outcome) => void): void {
-    const { transport, features, environment, peerCalls } = this.#node;
+    const { transport, features, environment, peerCalls, times } = this.#node;
     const { clock } = environment;
     if (!transport.connected(node)) return done(failure("unreachable"));
     if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
     const sentMs = clock.monotonicMs();
     const question = [++this.#lastId, topic, argument] as const;
-    peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver: (ms) => ms > ANSWER_MS_MAX }, (answer) => {
+    const isOver = (waitedMs: number): boolean => waitedMs > ANSWER_MS_MAX * times.patience;
+    peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
       if (answer === null) return done(failure("timeout"));
       const roundTripMs = clock.monotonicMs() - sentMs;
       done(outcomeOf(answer[2], roundTripMs, Math.round(Number(answer[1]) + roundTripMs / 2 - clock.wallMs())));

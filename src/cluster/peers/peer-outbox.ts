@@ -35,6 +35,8 @@ const WELCOME_MS_MAX = 1000;
 
 export interface OutboxOptions {
   readonly address: string;
+  /** The factor for the limit on the peer's answer. */
+  readonly patience: number;
   /** Returns this node's current hello. */
   readonly hello: () => PeerHello;
   /** Null if the peer is the expected one, otherwise the reason. */
@@ -178,7 +180,7 @@ export class PeerOutbox {
     this.#pending.reset(KEEP_BYTES_MAX);
     this.#pending.raw(nodeFrame(FrameType.hello, encodeHello(this.#options.hello())));
     this.flush();
-    const impatience = this.#clock.after(WELCOME_MS_MAX, () => {
+    const impatience = this.#clock.after(WELCOME_MS_MAX * this.#options.patience, () => {
       if (!this.#welcomed) connection.terminate();
     });
     const reader = new FrameReader();

@@ -44,6 +44,8 @@ export interface TransportOptions {
   readonly replicationFactor: number;
   /** The least election timeout. */
   readonly electionMs: number;
+  /** As in RaftTimes; absent: 1. */
+  readonly patience?: number;
 }
 
 export interface PeerEvents {
@@ -89,6 +91,7 @@ export class PeerTransport {
   #peerAddress = "";
   readonly #clusterName: string;
   readonly #beatMs: number;
+  readonly #patience: number;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #accepted = new Set<Connection>();
   readonly #heardMs = new Map<NodeId, number>();
@@ -126,6 +129,7 @@ export class PeerTransport {
       features: OWN_FEATURES,
     };
     this.#beatMs = (SILENT_ELECTIONS_MAX * electionMs) / SILENT_BEATS_MAX;
+    this.#patience = options.patience ?? 1;
   }
 
   /** Listens, and dials all peers, including later ones. Returns the port. */
@@ -209,6 +213,7 @@ export class PeerTransport {
       id,
       new PeerOutbox(clock, network, log, {
         address,
+        patience: this.#patience,
         hello: () => this.#introduction,
         check: (hello, connection) =>
           hello.nodeId === id ? this.#objection(hello, connection) : `node ${hello.nodeName} answers there`,
@@ -253,9 +258,10 @@ export class PeerTransport {
     let voice: Voice | null = null;
     /** Later events of this connection are ignored. */
     let isClosing = false;
-    const impatience = this.#environment.clock.after(HELLO_MS_MAX, () => {
+    const limitMs = Math.round(HELLO_MS_MAX * this.#patience);
+    const impatience = this.#environment.clock.after(limitMs, () => {
       if (voice !== null) return;
-      const why = `it did not introduce itself within ${HELLO_MS_MAX} ms`;
+      const why = `it did not introduce itself within ${limitMs} ms`;
       if (!isClosing) this.#events.onRefused(connection.remoteAddress, why);
       connection.terminate();
     });

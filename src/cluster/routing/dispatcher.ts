@@ -50,7 +50,7 @@ export interface RoutingParts {
   readonly tokens: TokenTable;
   readonly catalog: Catalog;
   readonly time: ClusterTime;
-  readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "valueBytesMax">;
+  readonly settings: Pick<ClusterSettings, "electionMs" | "requestTimeoutMs" | "valueBytesMax">;
   readonly features: Features;
   readonly random: Random;
   readonly memory: MemoryPool;

@@ -7,7 +7,10 @@ export type MoveTarget =
   | { readonly kind: "slots" };
 
 export interface GrowthOptions {
-  /** Permits moves that end a history, stored changes or the archive of the log. They begin anew afterwards. */
+  /**
+   * Permits moves that end a history, stored changes or the archive of the log. They begin anew afterwards. Without it,
+   * a growth leaves the buckets with a history or stored changes where they are.
+   */
   readonly forgetPast?: boolean | undefined;
 }
 
@@ -29,6 +32,8 @@ export interface LeftBucket {
   readonly reason: string;
   /** The move that puts the bucket to use on the new shards; null if it cannot move. */
   readonly move: MoveTarget | null;
+  /** Set if that move would end the bucket's history or stored changes, and so needs `forgetPast`. */
+  readonly needsForgetPast?: true;
 }
 
 export interface GrowthProgress {
@@ -42,6 +47,8 @@ export interface GrowthProgress {
   readonly queued: readonly string[];
   /** What keeps the work from advancing at present, such as a member that is down. */
   readonly obstacle: string | null;
+  /** For how long the work has not advanced. It is absent until that is unusually long. */
+  readonly stalledMs?: number;
   /** The estimated time until all work is done; null while no rate is known. */
   readonly msLeft: number | null;
   /** The tickets of the growth and the moves that have not ended. That of the growth is the first. */

@@ -85,6 +85,8 @@ export interface NodeFigures {
   readonly connections: ConnectionFigures;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
+  /** The members whose removal or whose new replicas make no progress, each with a sentence. Absent without any. */
+  readonly stalls?: readonly { readonly name: string; readonly stall: string }[];
   /** Sums over all commands and buckets. */
   readonly totals: Readonly<Record<OperationKind, Latencies>>;
   readonly operations: readonly OperationFigures[];

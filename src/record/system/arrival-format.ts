@@ -10,7 +10,7 @@
  */
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { compareBytes, utf8 } from "../../core/bytes/bytes.ts";
 import {
   blob,
   decodeWhole,
@@ -43,13 +43,15 @@ export const ARRIVE = variants(
     rows: [2, { round: u32, part: u32, rows: rest }],
     /** `settings` is the value of a command setBucket. */
     open: [OPEN_CODE, { settings: rest }],
+    /** The shard has all its rows up to this position. */
+    mark: [4, { round: u32, part: u32, key: rest }],
   },
 );
 
 export const ARRIVAL = record({
   /** Whether clients may use the id. Until then its pages are not collected. Afterwards no row arrives. */
   isOpen: flag,
-  /** The position of the last row that has arrived. */
+  /** The position of the last row that has arrived, or of a later mark. */
   round: u32,
   part: u32,
   key: blob,
@@ -64,6 +66,12 @@ export const MOVED_PAGE = record({ batches: list(record({ shard: u32, rows: blob
 export type Arrival = ValueOf<typeof ARRIVAL>;
 export type ArriveStep = ValueOf<typeof ARRIVE>;
 export type MovedPage = ValueOf<typeof MOVED_PAGE>;
+
+export type Position = Pick<Arrival, "round" | "part" | "key">;
+
+export function comparePositions(one: Position, other: Position): number {
+  return one.round - other.round || one.part - other.part || compareBytes(one.key, other.key);
+}
 
 export function arrivalKey(bucket: number): Uint8Array {
   return utf8(`arrival/${bucket}`);

@@ -31,7 +31,7 @@ export const NUMBERED_BUCKETS: readonly string[] = Array.from({ length: 16 }, (_
 /** The settings that were set for a bucket. */
 export interface Profile extends Partial<BucketSettings> {
   /** The shard of a named bucket with the placement `single`, chosen by the node that created it. */
-  readonly shard?: number;
+  readonly shard?: number | null;
   /** The number of shards of a spread bucket. If it is absent, the count at the birth of the database holds. */
   readonly width?: number;
   /** Whether the slots of Redis Cluster place the keys. */

@@ -97,6 +97,9 @@ export interface LockedMove {
   readonly round: number;
 }
 
+/** The outcome in the decision of a move that has copied no key. Other moves have none, and end the archive's pins. */
+export const KEEPS_ARCHIVE: Result = { kind: "nil" };
+
 export interface Lock extends AttemptId {
   readonly part: number;
   readonly home: number;

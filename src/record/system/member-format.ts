@@ -15,7 +15,7 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { isAddress } from "../../core/address.ts";
-import { viewOf } from "../../core/bytes/bytes.ts";
+import { utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, SHARDS_MAX } from "../../core/ids.ts";
 import { decodePack } from "../decode-pack.ts";
@@ -91,6 +91,8 @@ export type Retirement = Shaped<typeof RETIREMENT>;
 export const MEMBER_PREFIX = "member/";
 export const CENSUS_KEY = "members";
 export const PLACEMENT_KEY = "placement";
+/** With this key, the command setReplication does not change a number that the census has already. */
+export const IF_UNSET = utf8("if-unset");
 export const NODE_ID_MAX = 0xffff;
 const MEMBERS_MAX = 1000;
 const CENSUS_BYTES = 12;

@@ -22,6 +22,7 @@ import {
   type Arrival,
   type ArriveStep,
   arrivalKey,
+  comparePositions,
   isPartOfPages,
   POSITION_KEY_BYTES_MAX,
   MovedRows,
@@ -55,6 +56,8 @@ export function applyArrive(context: CommandContext): Result | null {
       return arrival === null ? begin(context, step) : resultOf(arrival);
     case "rows":
       return arrival === null ? NOT_BEGUN : takeRows(context, step, arrival);
+    case "mark":
+      return arrival === null ? NOT_BEGUN : mark(context, step, arrival);
     case "open":
       return open(context, step, arrival ?? BEGUN);
     default:
@@ -73,6 +76,13 @@ function begin(context: CommandContext, { bucket, indexes }: Step<"begin">): Res
 function open(context: CommandContext, { bucket, settings }: Step<"open">, arrival: Arrival): Result | null {
   const result = setBucketSettings(context, settings, RECORD_BYTES);
   return result?.kind === "ok" ? keep(context, bucket, { ...arrival, isOpen: true, key: EMPTY_BYTES }) : result;
+}
+
+function mark(context: CommandContext, step: Step<"mark">, arrival: Arrival): Result | null {
+  const { bucket, round, part, key } = step;
+  if (key.length > POSITION_KEY_BYTES_MAX) return INVALID;
+  if (comparePositions(step, arrival) <= 0) return resultOf(arrival);
+  return context.hasRoom(RECORD_BYTES, 1) ? keep(context, bucket, { ...arrival, round, part, key }) : null;
 }
 
 function takeRows(context: CommandContext, step: Step<"rows">, arrival: Arrival): Result | null {

@@ -27,6 +27,7 @@ import {
   isAtLocks,
   isCommitKey,
   isLock,
+  KEEPS_ARCHIVE,
   type Lock,
   type LockedMove,
   lockAnswerResult,
@@ -129,7 +130,8 @@ function applyDecideCommit(context: CommandContext): Result | null {
   if (lock.move !== undefined) {
     const writes = switchWrites(context, lock.move);
     if (writes === null) return NIL;
-    return endMoveLock(context, lock.move, record, writes) ? writtenResult(stamp) : null;
+    const endsArchive = outcome?.kind !== KEEPS_ARCHIVE.kind;
+    return endMoveLock(context, lock.move, record, writes, endsArchive) ? writtenResult(stamp) : null;
   }
   // The coordinator has limited the outcome.
   if (outcome !== null) context.longResultBytes = longResultBytes(outcome, Number.POSITIVE_INFINITY);
@@ -142,7 +144,7 @@ function applyFinishPart(context: CommandContext): Result | null {
   const lock = lockOf(context);
   if (lock === null) return OK;
   const { stamp, writes } = decodeFinish(context.command.value());
-  if (stamp !== null && lock.move !== undefined) return endMoveLock(context, lock.move, null, []) ? OK : null;
+  if (stamp !== null && lock.move !== undefined) return endMoveLock(context, lock.move, null, [], false) ? OK : null;
   const isDone = stamp === null ? setRecord(context, null) : writePart(context, lock, writes, stamp, null);
   return isDone ? OK : null;
 }
@@ -153,13 +155,14 @@ function endMoveLock(
   { oldId }: LockedMove,
   record: Uint8Array | null,
   catalogWrites: CatalogWrites,
+  endsArchive: boolean,
 ): boolean {
   const recordKey = context.command.key();
   const pins = roomToEndArchivePins(context);
   const byteCount = recordKey.length + (record?.length ?? 0) + bytesOfWrites(catalogWrites) + pins.byteCount;
   if (!fence(context, oldId, { byteCount, versionCount: catalogWrites.length + 1 + pins.versionCount })) return false;
   // The archive would miss the copied rows, whose stamps are old.
-  if (context.hasCatalog) endArchivePins(context);
+  if (endsArchive) endArchivePins(context);
   for (const [key, value] of catalogWrites) context.setSystem(key, value);
   context.setSystem(recordKey, record);
   return true;

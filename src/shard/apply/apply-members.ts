@@ -11,7 +11,7 @@
  * may be reused after its member is forgotten, so commands that retire or forget a member contain its id. Every command
  * asks for the room of all its writes first, because it may not stop half-way. Shard thread.
  */
-import { text, utf8, viewOf } from "../../core/bytes/bytes.ts";
+import { equalBytes, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { nodeId } from "../../core/ids.ts";
 import {
@@ -26,6 +26,7 @@ import {
   encodeCensus,
   encodeMemberRecord,
   encodePlacement,
+  IF_UNSET,
   isMemberName,
   isReplicationFactor,
   MEMBER_PREFIX,
@@ -140,6 +141,7 @@ export function applySetReplication(context: CommandContext): Result | null {
     }
     if (census === null) return NOT_FOUNDED;
     if (census.replicationFactor === replicationFactor) return OK;
+    if (census.replicationFactor !== undefined && equalBytes(command.key(), IF_UNSET)) return OK;
     if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX)) return null;
     context.setSystem(CENSUS, encodeCensus({ ...census, version: census.version + 1, replicationFactor }));
     return OK;

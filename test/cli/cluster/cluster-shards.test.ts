@@ -1,5 +1,6 @@
 /** `cluster shards` against a database in this process. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { Mover } from "../../../src/cluster/growth/mover.ts";
 import { holdCopies } from "../../node/growing-database.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
@@ -12,8 +13,10 @@ test("the plan names each bucket that stays with its move, and --yes carries it 
   await buckets.create("users");
   await buckets.create("my jobs", { placement: "single" });
   await buckets.create("book", { integrity: "ledger" });
+  await buckets.create("past", { history: "1h" });
   const { code, out } = await server.cli("cluster", "shards", "2", "--yes");
   expect(code).toBe(0);
+  expect(out).toMatch(/history of 'past'.*\n {4}BUCKET MOVE past SPREAD FORGETPAST\n/);
   expect(out).toMatch(
     /will have 2[\s\S]*\n {2}'users' [\s\S]*'book' is a ledger.*\n {2}'my jobs' .*\n {4}BUCKET MOVE "my jobs" SPREAD\n/,
   );
@@ -49,6 +52,27 @@ test("a growth that finds nothing left to do ends the report of a cancelled one"
   expect((await server.cli("cluster", "shards")).out).not.toContain("ended early");
 });
 
+test("cluster status and doctor name a move that makes no progress, and keep their exit codes", async () => {
+  await using server = await serve({ shards: 2 });
+  using _ = holdCopies();
+  await server.ask("BUCKET", "MOVE", "0", "SHARD", "1", "NOWAIT");
+  await until(async () => (await server.database.growth.status()).move !== null);
+  const before = await server.cli("cluster", "status");
+  expect(before.out).not.toContain("no progress");
+  const { state } = Mover.prototype;
+  using _idle = spyOn(Mover.prototype, "state").mockImplementation(function (this: Mover) {
+    return { ...state.call(this), idleMs: 45_000 };
+  });
+  const sentence = "The move of '0' has made no progress for 45 s.";
+  expect(await server.cli("cluster", "status")).toMatchObject({
+    code: before.code,
+    out: expect.stringContaining(sentence),
+  });
+  const { notices, checks } = JSON.parse((await server.cli("doctor", "--json")).out);
+  expect(notices).toContainEqual(expect.objectContaining({ topic: "progress", message: sentence }));
+  expect(JSON.stringify(checks)).not.toContain("no progress");
+});
+
 longTest(
   "it needs --yes without a terminal, leaves the work running at Ctrl-C, joins it, and reports its end",
   async () => {
@@ -57,7 +81,6 @@ longTest(
     await buckets.create("past", { history: "1h" });
     using _ = holdCopies();
     const command = ["cluster", "shards", "2", "--target", server.address];
-    expect((await server.cli("cluster", "shards", "2", "--yes")).err).toContain("--forget-past");
     expect(await runMain([...command, "--forget-past"])).toMatchObject({
       code: 2,
       err: expect.stringContaining("add --yes"),

@@ -24,10 +24,10 @@ export class SimulatedCluster {
   readonly #racks;
   readonly world;
 
-  constructor(founderCount, { replicationFactor = 3, seed = 1, racks = {} } = {}) {
+  constructor(founderCount, { replicationFactor = 3, seed = 1, racks = {}, ...ofShape } = {}) {
     const scheduler = new Scheduler(seed);
     const memberNames = Array.from({ length: founderCount }, (_, at) => `n${at + 1}`);
-    const shape = { memberNames, shardCount: 2, replicationFactor, hasExactClocks: true, ...TIMINGS };
+    const shape = { memberNames, shardCount: 2, replicationFactor, hasExactClocks: true, ...TIMINGS, ...ofShape };
     const trace = new Trace(scheduler, (line) => this.lines.push(line));
     const [wire, rules] = [new Wire(scheduler, WIRE), new RaftRules()];
     this.scheduler = scheduler;
@@ -56,8 +56,8 @@ export class SimulatedCluster {
     while (this.scheduler.step(endMs));
   }
 
-  until(holds) {
-    const endMs = this.scheduler.nowMs + WAIT_MS_MAX;
+  until(holds, waitMsMax = WAIT_MS_MAX) {
+    const endMs = this.scheduler.nowMs + waitMsMax;
     while (!holds()) if (!this.scheduler.step(endMs)) throw new Error(`it never came: ${holds}`);
   }
 

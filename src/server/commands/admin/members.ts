@@ -53,6 +53,7 @@ function memberReply(member: MemberStatus): ReplyValue {
     suspicion: String(member.suspicion),
     leading: member.connected ? (member.report?.leads.length ?? 0) : 0,
     ...(member.isReplaced && { replaced: 1 }),
+    ...(member.stall !== undefined && { stall: member.stall }),
   };
 }
 

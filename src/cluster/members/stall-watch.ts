@@ -1,0 +1,92 @@
+/**
+ * Notices a change of members that makes no progress, for `cluster status` and `doctor`. Progress is a change of the
+ * list or of any group, or a piece of a snapshot that a learner has fetched. Every node watches, so a change of leader
+ * does not hide a stall. Main thread only.
+ */
+import type { NodeId } from "../../core/ids.ts";
+import { showMs } from "../../core/text/quantities.ts";
+import type { Configuration } from "../../raft/configuration.ts";
+import type { MemberRecord } from "../../record/system/member-format.ts";
+import { stallMsOf } from "../api/cluster-settings.ts";
+import type { Members } from "./members.ts";
+import type { GroupAims } from "./placement.ts";
+
+/** A sentence names at most so many shards. */
+const NAMED_SHARDS_MAX = 8;
+
+interface WatchedParts {
+  readonly settings: { readonly electionMs: number };
+  readonly members: Members;
+  readonly membership: { readonly aims: GroupAims };
+  readonly quorum: { readonly keeper: { awaits(member: MemberRecord): boolean } };
+  readonly health: {
+    configurationOf(shard: number): Configuration;
+    isConnected(node: NodeId): boolean;
+    snapshotPiecesOf(node: NodeId): number;
+  };
+}
+
+interface Group extends Configuration {
+  readonly shard: number;
+  readonly placed: readonly NodeId[];
+}
+
+export class StallWatch {
+  readonly #node: WatchedParts;
+  /** Everything whose change counts as progress, and when it was first seen. */
+  #state = "";
+  #sinceMs = 0;
+
+  constructor(node: WatchedParts) {
+    this.#node = node;
+  }
+
+  /** Called regularly. Returns a sentence for each member whose change has stalled. */
+  check(nowMs: number): ReadonlyMap<NodeId, string> {
+    const { members, health, settings } = this.#node;
+    const groups = this.#unfinishedGroups();
+    const pieces = groups.flatMap(({ learners }) => learners.map((id) => health.snapshotPiecesOf(id)));
+    const state = JSON.stringify([members.version, groups, pieces]);
+    if (state !== this.#state) this.#sinceMs = nowMs;
+    this.#state = state;
+    const stalls = new Map<NodeId, string>();
+    if (nowMs - this.#sinceMs < stallMsOf(settings)) return stalls;
+    const duration = showMs(Math.round((nowMs - this.#sinceMs) / 1000) * 1000);
+    for (const member of members.list()) {
+      const rest = this.#restOf(member, groups);
+      if (rest === null) continue;
+      const change = member.state === "leaving" ? "The removal of" : "The change of the replicas on";
+      const link = health.isConnected(member.id) ? "" : ", and is not connected";
+      stalls.set(member.id, `${change} ${member.name} has made no progress for ${duration}: it ${rest}${link}.`);
+    }
+    return stalls;
+  }
+
+  /** The known groups that differ from their known placement. */
+  #unfinishedGroups(): readonly Group[] {
+    const { members, membership, health } = this.#node;
+    return Array.from({ length: members.shardCount }, (_, shard) => {
+      const { voters, learners } = health.configurationOf(shard);
+      return { shard, voters, learners, placed: membership.aims.of(shard).placed };
+    }).filter(({ voters, learners, placed }) => {
+      const isReached = voters.length === placed.length && placed.every((id) => voters.includes(id));
+      return voters.length > 0 && placed.length > 0 && (learners.length > 0 || !isReached);
+    });
+  }
+
+  /** What remains to be done for the member, as the predicate of a clause; null if nothing does. */
+  #restOf(member: MemberRecord, groups: readonly Group[]): string | null {
+    const { id, state } = member;
+    const lacking = groups.filter(({ voters, placed }) => placed.includes(id) && !voters.includes(id));
+    if (lacking.length > 0) return `has no vote yet in ${shardsText(lacking)}`;
+    const surplus = groups.filter((one) => !one.placed.includes(id) && [...one.voters, ...one.learners].includes(id));
+    if (surplus.length > 0) return `still has a replica of ${shardsText(surplus)}`;
+    // The ring of quorum buckets reports its own progress.
+    return state === "leaving" && !this.#node.quorum.keeper.awaits(member) ? "is still in the list of members" : null;
+  }
+}
+
+function shardsText(groups: readonly Group[]): string {
+  const named = groups.slice(0, NAMED_SHARDS_MAX).map(({ shard }) => shard);
+  return `shard ${named.join(", ")}${groups.length > named.length ? ` and ${groups.length - named.length} more` : ""}`;
+}
