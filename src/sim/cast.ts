@@ -41,9 +41,28 @@ const EVERYTHING = {
 
 export type Cast = Readonly<typeof EVERYTHING>;
 
+/** Tasks have their own pace, so their cost would grow with the drawn times. */
+const NO_TASKS: Cast = {
+  pipelinerCount: 0,
+  tellerCount: 0,
+  branchTellerCount: 0,
+  quorumClientCount: 0,
+  hasDoubter: false,
+  hasChronicle: false,
+  hasLoader: false,
+  hasWatches: false,
+  hasIndexes: false,
+  hasCollections: false,
+  hasProofs: false,
+  hasMoves: false,
+  hasHousehold: false,
+  isCrowded: false,
+};
+
 /** Most clients also take part in some runs of the other weathers. The seed decides, so no random number is drawn. */
 export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast {
   if (weather === "everything") return EVERYTHING;
+  if (weather === "times") return NO_TASKS;
   if (weather === "failover") return failoverCastOf(seed);
   if (weather === "growth" && seed % 8 !== 0) return movingCastOf(seed, scenario);
   return {

@@ -30,6 +30,7 @@ import { type Cast, castOf, type Players, startCast } from "./cast.ts";
 import type { ClusterRun } from "./cluster-run.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { Divergence } from "./faults/divergence.ts";
+import { drawTimes, slowed, stretchedWire } from "./faults/drawn-times.ts";
 import { wrongEntry } from "./checks/replica-entries.ts";
 import { Witness } from "./checks/witness.ts";
 import { FailoverPromise } from "./checks/failover-promise.ts";
@@ -123,6 +124,7 @@ class ClusterSim {
   readonly #growth: GrowthClients | null = null;
   readonly #moveHunt: MoveHunt | null;
   readonly #scenario: Scenario;
+  readonly #terms: Terms;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
   readonly #violations: string[] = [];
@@ -140,16 +142,21 @@ class ClusterSim {
     const scenario = scenarioOf(weather, random);
     const cast = castOf(seed, weather, scenario);
     const usualTerms = termsOf(weather, scenario);
-    const terms = cast.hasHousehold ? termsOfHousehold(usualTerms, seed) : usualTerms;
+    const { terms, stretch } =
+      weather === "times"
+        ? drawTimes(random, usualTerms)
+        : { terms: cast.hasHousehold ? termsOfHousehold(usualTerms, seed) : usualTerms, stretch: 1 };
+    this.#terms = terms;
     this.#troubledMs = Math.min(terms.troubledMs, shortening.troubledMsMax);
     const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
     this.#shape = {
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
       sharesMachine: seed % 2 === 1,
+      stretch,
     };
-    const wire = new Wire(this.#scheduler, wireOf(random, scenario));
-    this.#syncDelayMs = syncDelayOf(random, scenario);
+    const wire = new Wire(this.#scheduler, stretchedWire(wireOf(random, scenario), stretch));
+    this.#syncDelayMs = slowed(syncDelayOf(random, scenario), stretch);
     this.#scenario = scenario;
     const world = {
       scheduler: this.#scheduler,
@@ -194,14 +201,14 @@ class ClusterSim {
     }
     this.#misfortunes = new Misfortunes(seed, shortening);
     const stage = { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes };
-    this.#nemesis = this.#newNemesis(terms, stage);
+    this.#nemesis = this.#newNemesis(stage);
     this.#moveHunt = cast.hasHousehold ? new MoveHunt(stage, this.#nemesis) : null;
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
-  #newNemesis(terms: Terms, stage: Stage): Nemesis {
+  #newNemesis(stage: Stage): Nemesis {
     const scenario = this.#scenario;
-    const nemesis = new Nemesis(this.#seed, stage, scenario, terms, (name) => {
+    const nemesis = new Nemesis(this.#seed, stage, scenario, this.#terms, (name) => {
       const node = new SimNode(name, stage);
       this.#nodes.push(node);
       return node;
@@ -223,7 +230,7 @@ class ClusterSim {
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
     return Array.from({ length: Math.min(countMax, clientCountOf(random, weather)) }, (_, i) => {
-      const options = clientOf(random, scenario, termsOf(weather, scenario));
+      const options = clientOf(random, scenario, this.#terms);
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
       return new SimClient(`c${i}`, world, workload, options);
     });

@@ -285,11 +285,11 @@ export class SimNode {
 
   /** Restarts the process if it is not accepted for long: the member that it asks may be gone. */
   #join(life: Life): void {
-    const { electionMs, requestTimeoutMs, replicationFactor } = this.#world.shape;
+    const { electionMs, requestTimeoutMs, replicationFactor, stretch = 1 } = this.#world.shape;
     const { nodeName: name, incarnation } = life.identity;
     const settings = { valueBytesMax: VALUE_BYTES_MAX, electionMs, replicationFactor };
     const request = { name, incarnation, peerAddress: addressOf(name), rack: "", ...settings };
-    const options = { seed: addressOf(this.seedName()), answerMs: 2 * requestTimeoutMs, giveUpMs: JOIN_MS };
+    const options = { seed: addressOf(this.seedName()), answerMs: 2 * requestTimeoutMs, giveUpMs: JOIN_MS * stretch };
     new Joiner(life.env, request, options, (outcome) => {
       if (this.#life !== life) return;
       if (outcome instanceof EnvelopeError) return this.onFailure(`not let in: ${outcome.message}`);
@@ -320,7 +320,7 @@ export class SimNode {
     node.shardRoom = { objection: () => null, prepare: () => settingsOf(shape, identity, this.#lifeCount) };
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
-    node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND;
+    node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND / (shape.stretch ?? 1);
     if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
     node.coordinator.indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
     node.coordinator.growth.visitsMax = 4 * node.coordinator.indexes.visitsMax;

@@ -27,6 +27,7 @@
  *   failover   short faults follow each other quickly, and requests outlast them, so that clients must get no error
  *   growth     shards are added, and new buckets use them (growth-clients.ts), under the faults of other weathers
  *   everything all these clients and all kinds of bucket in one encrypted cluster, in short runs with dense faults
+ *   times      heartbeats and elections take any permitted time, mostly while members change (faults/drawn-times.ts)
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -52,6 +53,7 @@ export const WEATHERS = [
   "failover",
   "growth",
   "everything",
+  "times",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 
@@ -82,6 +84,8 @@ export interface SimClusterShape {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
+  /** The factor for the durations of faults, if the times above are not those of the scenario. */
+  readonly stretch?: number;
 }
 
 export function finalShardCountOf({ shardCount, finalShardCount = shardCount }: SimClusterShape): number {

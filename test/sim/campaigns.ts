@@ -13,6 +13,7 @@ const CAMPAIGNS = [
   "cluster --weather failover --seeds 3",
   "cluster --weather growth --seeds 3",
   "cluster --weather everything --seeds 3",
+  "cluster --weather times --seeds 2",
   "engine --seeds 50",
 ];
 

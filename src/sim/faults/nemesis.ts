@@ -8,6 +8,7 @@
 import { LOCAL_DIRECTORY } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import { Calendar, DAY_MS } from "./calendar.ts";
+import { stretched } from "./drawn-times.ts";
 import { Failovers } from "./failovers.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
@@ -200,7 +201,7 @@ export class Nemesis {
     muteLeader: (victim, random) => this.#mute(this.#leaderOr(victim), random),
     slowLink: (victim, random) => this.#slowLinks(victim, random),
     cutStreams: (victim) => this.#stage.wire.cutStreams(victim.name),
-    pause: (victim, random) => victim.pause(drawn(random, PAUSE_MS)),
+    pause: (victim, random) => victim.pause(drawn(random, this.#stretched(PAUSE_MS))),
     freezeLeader: (victim, random) => this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.pause(ms)),
     suspendLeader: (victim, random) => this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.suspend(ms), 1),
     stallLeader: (victim, random) => {
@@ -212,7 +213,9 @@ export class Nemesis {
     clockError: (victim, random) => this.calendar.misadjust(victim, random, true),
     wrongClock: (victim, random) => {
       this.calendar.misadjust(victim, random, false);
-      this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.calendar.set(victim));
+      this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
+        this.calendar.set(victim),
+      );
     },
     dayPasses: () => this.calendar.pass(DAY_MS),
     absence: (victim, random) => this.#sendAway(victim, random),
@@ -233,6 +236,10 @@ export class Nemesis {
     replace: (victim, random) => this.#turnover.replace(victim, random),
   };
 
+  #stretched(durationMs: Range): Range {
+    return stretched(durationMs, this.#stage.shape.stretch);
+  }
+
   #running(): SimNode[] {
     return this.#stage.nodes.filter((node) => node.isUp);
   }
@@ -246,13 +253,15 @@ export class Nemesis {
   /** Another program fills nearly the whole disk, for a while. */
   #fill(victim: SimNode, random: Random): void {
     victim.disk.leaveRoom(random.below(ROOM_BYTES_MAX));
-    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.giveRoom());
+    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () => victim.disk.giveRoom());
   }
 
   /** The node's log and applied state fall behind, while it still receives and answers messages. */
   #slow(victim: SimNode, random: Random): void {
-    victim.disk.slowSyncs(SLOW_SYNC_MS);
-    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => victim.disk.slowSyncs(null));
+    victim.disk.slowSyncs(this.#stretched(SLOW_SYNC_MS));
+    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
+      victim.disk.slowSyncs(null),
+    );
   }
 
   /**
@@ -323,7 +332,7 @@ export class Nemesis {
   }
 
   #restartLater(node: SimNode, random: Random): void {
-    this.#restartAfter(node, drawn(random, DOWN_MS));
+    this.#restartAfter(node, drawn(random, this.#stretched(DOWN_MS)));
   }
 
   #restartAfter(node: SimNode, downMs: number): void {
@@ -394,8 +403,8 @@ export class Nemesis {
     const others = this.#stage.nodes.filter((node) => node !== victim);
     const one = random.pickIfAny(others);
     for (const other of isAll ? others : others.filter((node) => node === one)) {
-      this.#stage.wire.slowDown(victim.name, other.name, SLOW_LINK_MS);
-      if (isBoth) this.#stage.wire.slowDown(other.name, victim.name, SLOW_LINK_MS);
+      this.#stage.wire.slowDown(victim.name, other.name, this.#stretched(SLOW_LINK_MS));
+      if (isBoth) this.#stage.wire.slowDown(other.name, victim.name, this.#stretched(SLOW_LINK_MS));
     }
     this.#healLater(random);
   }
@@ -403,11 +412,13 @@ export class Nemesis {
   /** No node receives its messages, so another one is elected, of which it hears at once. */
   #mute(leader: SimNode, random: Random): void {
     for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
-    this.#stage.scheduler.schedule(drawn(random, MUTE_MS), null, () => this.#stage.wire.healAll());
+    this.#stage.scheduler.schedule(drawn(random, this.#stretched(MUTE_MS)), null, () => this.#stage.wire.healAll());
   }
 
   #healLater(random: Random): void {
-    this.#stage.scheduler.schedule(drawn(random, PARTITION_MS), null, () => this.#stage.wire.healAll());
+    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
+      this.#stage.wire.healAll(),
+    );
   }
 }
 

@@ -12,7 +12,7 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-type Borrowing = "mixed" | "proofs" | "indexes" | "scripts" | "collections" | "growth" | "everything";
+type Borrowing = "mixed" | "proofs" | "indexes" | "scripts" | "collections" | "growth" | "everything" | "times";
 export type Scenario = "ordinary" | Exclude<Weather, Borrowing>;
 
 /** Shares of the runs in mixed weather. */
@@ -69,6 +69,12 @@ const EVERYTHING_SHARES: typeof SHARES = [
   [0.05, "leases"],
 ];
 
+/** The weather `times` has the scenarios whose faults all follow `stretch`. */
+const TIMES_SHARES: typeof SHARES = [
+  [0.8, "members"],
+  [0.2, "ordinary"],
+];
+
 /** The weathers that take the faults of others. */
 const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
   mixed: SHARES,
@@ -78,6 +84,7 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
   collections: COLLECTION_SHARES,
   growth: GROWTH_SHARES,
   everything: EVERYTHING_SHARES,
+  times: TIMES_SHARES,
 };
 
 const PADDING_BYTES = 6000;
@@ -277,6 +284,8 @@ export function shapeInWeather(
     ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
     ...(isPlaced(scenario) && seed % 3 === 0 && { replaceAfterMs: REPLACE_AFTER_MS }),
     ...(weather === "growth" && { finalShardCount: shape.shardCount + 2 }),
+    // Leaders are balanced only if one node leads two shards more than another.
+    ...(weather === "times" && { shardCount: 2 * shape.shardCount }),
     ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
   };
 }
@@ -330,7 +339,7 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
-  if (weather === "failover") return 2;
+  if (weather === "failover" || weather === "times") return 2;
   return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "growth", "everything"].includes(weather)
     ? 1
     : random.between(3, 6);

@@ -4,6 +4,7 @@
  * group one after the other without knowing of each other, which Raft's rules for changes must handle.
  */
 import type { Random } from "../../core/random.ts";
+import { stretched } from "./drawn-times.ts";
 import type { Stage } from "./misfortunes.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
@@ -49,7 +50,7 @@ export class Schism {
     this.#stage.wire.healAll();
     this.#nemesis.isolate(side);
     const parted = ++this.#partedCount;
-    this.#stage.scheduler.schedule(drawn(random, PATIENCE_MS), null, () => {
+    this.#stage.scheduler.schedule(drawn(random, stretched(PATIENCE_MS, this.#stage.shape.stretch)), null, () => {
       if (this.#partedCount !== parted) return;
       this.#random = null;
       this.#stage.wire.healAll();

@@ -85,7 +85,7 @@ export class Turnover {
       // Its process may end at any time without an answer, so the request is repeated.
       if (record !== undefined && node?.process?.alive === true)
         node.memberAdmin?.retire(record, isForced, () => undefined);
-      this.#stage.scheduler.schedule(OPERATOR_MS, null, again);
+      this.#stage.scheduler.schedule(OPERATOR_MS * (this.#stage.shape.stretch ?? 1), null, again);
     };
     this.#stage.trace.note(`${name} is to leave the cluster`);
     again();
