@@ -35,6 +35,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
 import type { ClusterOptions } from "./cluster/cluster.ts";
 import type { ClusterSimOptions, EngineSimOptions } from "./sim/sim.ts";
+import type { SalvageFlags } from "./salvage.ts";
 import type { InspectFlags, VerifyFlags } from "./check-files.ts";
 
 const EXIT_FAILED = 1;
@@ -60,7 +61,8 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addTerminalViews, addLedger, addEncryption]) add(program, finish);
-  for (const add of [addInspect, addVerify, addTrust, addSim, addPrecompile, addVersion, addCompletion]) add(program);
+  for (const add of [addInspect, addVerify, addSalvage, addTrust, addSim]) add(program);
+  for (const add of [addPrecompile, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   try {
     checkSubcommand(program, args);
@@ -253,6 +255,19 @@ function addVerify(parent: Command): void {
     .action(async (directory: string, flags: VerifyFlags) => {
       const { runVerify } = await import("./check-files.ts");
       exitCode = await runVerify(directory, flags);
+    });
+}
+
+function addSalvage(parent: Command): void {
+  addKeyOptions(parent.command("salvage"))
+    .description("write a sound database from what can still be read in a damaged one, and report what is lost")
+    .argument("<old>", "the damaged data directory, which no process uses; it is not changed")
+    .argument("<new>", "a new or empty directory")
+    .option("--keep-doubtful", "keep the keys that may be outdated or deleted; the report still names them", false)
+    .option("--report <file>", "the report, in JSON lines (default: <new>.report.jsonl)")
+    .action(async (oldPath: string, newPath: string, flags: SalvageFlags) => {
+      const { runSalvage } = await import("./salvage.ts");
+      exitCode = runSalvage(oldPath, newPath, flags);
     });
 }
 

@@ -26,9 +26,9 @@ import { errorOf } from "../server/command/texts.ts";
 const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";
 /** Exists in directories in which ACL SETUSER leaves the user `default` open, as Redis does. */
-const DEFAULT_OPEN_FILE = "default-open";
+export const DEFAULT_OPEN_FILE = "default-open";
 /** Exists once the node has required a login, and holds the version of the users at that time. */
-const LOGIN_FILE = "login-required";
+export const LOGIN_FILE = "login-required";
 /** The version of the users after the first one has been created. */
 const FIRST_VERSION = 1;
 /**

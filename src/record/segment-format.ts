@@ -78,6 +78,11 @@ export function segmentChecksum(block: Uint8Array): number {
   return viewOf(block).getUint32(4, true);
 }
 
+/** The seeds that a damaged header may have had: its stored checksum, or that of its other bytes. */
+export function possibleSeeds(block: Uint8Array): readonly number[] {
+  return block.length < SEGMENT_HEADER_BYTES ? [] : [segmentChecksum(block), crc32(block.subarray(8))];
+}
+
 /** Decodes a header block; CORRUPTION when it is damaged, NEWER_FORMAT when a later release wrote it. */
 export function decodeSegmentHeader(block: Uint8Array, file: string): SegmentHeader | EnvelopeError {
   if (block.length < SEGMENT_HEADER_BYTES) return corruption(file, block.length, "a segment header cut short");

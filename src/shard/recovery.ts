@@ -126,14 +126,8 @@ export function continueWith(
   const { flushed } = tree;
   applier.continueBehind(flushed);
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
-  for (const change of system) {
-    noteFence(fences, change.key);
-    noteLimits(context, change);
-    applier.indexes.learn(change);
-  }
-  loadPast(store, system);
+  loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
-  fences.flushed(fences.size);
   const firstIndex = logIndex(flushed.index + 1);
   const commitIndex = logIndex(Math.max(Math.min(log.commitIndex, log.lastIndex), flushed.index));
   const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
@@ -161,6 +155,18 @@ export function continueWith(
     generation,
   };
   return { ...opened, commitIndex, appliedIndex, appliedTerm, configurations };
+}
+
+/** Restores what a shard keeps in memory of the system bucket in its tables. */
+export function loadSystem(context: CommandContext, applier: Applier, system: readonly SystemChange[]): void {
+  const { store, fences } = context;
+  for (const change of system) {
+    noteFence(fences, change.key);
+    noteLimits(context, change);
+    applier.indexes.learn(change);
+  }
+  loadPast(store, system);
+  fences.flushed(fences.size);
 }
 
 /** The log's options, without direct writes where the disk cannot do them: that costs speed, not safety. */
@@ -345,7 +351,7 @@ function pastDamage<T>(quarantine: Quarantine, read: () => T): T {
 }
 
 /** The system bucket as applied. */
-function systemContent(store: VersionStore, nowMs: number): SystemChange[] {
+export function systemContent(store: VersionStore, nowMs: number): SystemChange[] {
   const content: SystemChange[] = [];
   using cursor = store.cursor();
   let last: Uint8Array | null = null;

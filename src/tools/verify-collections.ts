@@ -51,7 +51,8 @@ export function verifyCollections(check: Check, directory: string, tree: Tree): 
   if (faultCount > NAMED_MAX) check.damage(directory, `${faultCount - NAMED_MAX} more collections have faults`);
 }
 
-function faultOf(head: Head, key: string, page: PageReader): string | null {
+/** Null if the collection has all its pages. */
+export function faultOf(head: Head, key: string, page: PageReader): string | null {
   if (head.id !== "" && contentOf(page(OWNER_PAGE) ?? EMPTY_BYTES) !== key)
     return "page 0 is missing, or names another key";
   for (const { root, height, count } of [head.first, head.second]) {

@@ -188,7 +188,7 @@ function noteMissing(number: number, walk: Walk): void {
 type Gap = Exclude<SegmentPart, { kind: "group" }>;
 
 /** Whether the bytes after the place may have been a group: neither zeros nor groups of the file's former use. */
-function isSuspect(part: Gap, { isRecycled }: SegmentHeader): boolean {
+export function isSuspect(part: Gap, { isRecycled }: Pick<SegmentHeader, "isRecycled">): boolean {
   if (part.kind === "break") return true;
   return part.dirtyEnd > part.offset && !(isRecycled && part.why === "no group header");
 }

@@ -140,6 +140,13 @@ export function decodeIdentity(file: Uint8Array, path: string): NodeIdentity {
   return identity;
 }
 
+/** A copy of the file that claims the newest known version. No checksum covers the version, so damage can raise it. */
+export function withKnownVersion(file: Uint8Array): Uint8Array {
+  const copy = Uint8Array.from(file);
+  viewOf(copy).setUint32(4, VERSION, true);
+  return copy;
+}
+
 // `signing.key` has the private key with which the node signs heads:
 //
 //   offset  bytes

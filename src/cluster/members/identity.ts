@@ -64,7 +64,7 @@ export class Identity {
   static claim(disk: Disk, options: ClaimOptions): Identity {
     const path = `${options.directory}/${IDENTITY_FILE}`;
     const names = [...options.memberNames].sort();
-    const clusterId = hashHex(`${options.clusterName}\n${names.join("\n")}`);
+    const clusterId = clusterIdOf(options.clusterName, names);
     if (disk.exists(path)) {
       const found = decodeIdentity(disk.readWhole(path), path);
       if (!found.isFounded && options.joins) return Identity.#startAnew(disk, options);
@@ -373,11 +373,16 @@ function refuseMissingShards(disk: Disk, directory: string, { shardCount, opened
 }
 
 /** Refuses a directory whose logs may contain commands that this build cannot apply. */
-function refuseNewer({ features }: NodeIdentity, path: string): void {
+export function refuseNewer({ features }: NodeIdentity, path: string): void {
   const unknown = unknownFeatures(features.agreed);
   if (unknown.length === 0) return;
   const what = `${path} is of a cluster that uses ${featureNames(unknown)}`;
   throw new EnvelopeError("NEWER_FORMAT", `${what}, which this build lacks; start a newer one`);
+}
+
+/** `names` are those of the first members, sorted. */
+export function clusterIdOf(clusterName: string, names: readonly string[]): string {
+  return hashHex(`${clusterName}\n${names.join("\n")}`);
 }
 
 function hashHex(seed: string): string {

@@ -18,6 +18,7 @@ import {
   readdirSync,
   readFileSync,
   readSync,
+  realpathSync,
   renameSync,
   rmSync,
   statfsSync,
@@ -25,7 +26,7 @@ import {
   unlinkSync,
   writeSync,
 } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { assert } from "../../core/assert.ts";
 import { caught, EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import { DirectIoReader } from "./direct-io-reader.ts";
@@ -35,7 +36,7 @@ import { lockDirectory } from "./directory-lock.ts";
 import { adviseNeeded, adviseScattered } from "../memory-advice.ts";
 import { allocate, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
-import { reasonOf } from "../system-error.ts";
+import { nullOn, reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
 
 /** Writeback is started for whole units of this size. */
@@ -308,4 +309,10 @@ function translate(path: string, action: string, cause: unknown): EnvelopeError 
   if (errno === "ENOSPC" || errno === "EDQUOT") return new EnvelopeError("DISKFULL", said);
   if (errno === "ENOENT") return new EnvelopeError("MISSING_FILE", said);
   return new EnvelopeError("IO", said);
+}
+
+/** The absolute path without links. Its last parts need not exist. */
+export function realPath(path: string): string {
+  const absolute = resolve(path);
+  return nullOn("any", () => realpathSync(absolute)) ?? join(realPath(dirname(absolute)), basename(absolute));
 }

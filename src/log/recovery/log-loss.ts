@@ -20,7 +20,7 @@ import { decodeLogLoss, encodeLogLoss, type LogEnd, type LogLossRecord } from ".
 import type { LogIdentity } from "../log-options.ts";
 import { replaceFile } from "../replace-file.ts";
 
-const NAME = "log-loss.meta";
+export const LOG_LOSS_FILE = "log-loss.meta";
 
 export class LogLoss {
   readonly #disk: Disk;
@@ -81,7 +81,7 @@ export class LogLoss {
   }
 
   get #path(): string {
-    return `${this.#directory}/${NAME}`;
+    return `${this.#directory}/${LOG_LOSS_FILE}`;
   }
 
   #enterTerm(): void {

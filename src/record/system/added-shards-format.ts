@@ -77,7 +77,7 @@ export function firstVotersOf(added: AddedShards | undefined, shard: number): re
   return added?.voters[shard - birthCountOf(added)];
 }
 
-function birthCountOf(added: AddedShards): number {
+export function birthCountOf(added: AddedShards): number {
   return loggedCountOf(added) - added.voters.length;
 }
 

@@ -23,6 +23,7 @@ export const BUCKET_PREFIX = "bucket/";
 export const NEXT_BUCKET_KEY = utf8("next-bucket");
 export const FIRST_FREE_BUCKET = 64;
 export const PENDING_PREFIX = "pending/";
+export const QUOTA_PREFIX = "quota/";
 /** In the system bucket of every shard: the empty key `fence/<id>` says that the bucket with this id is gone. */
 export const FENCE_PREFIX = "fence/";
 /** Redis's databases. They can be emptied, but not dropped. */

@@ -57,7 +57,8 @@ import {
 } from "./commit-lists-format.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
 
-const PREFIX = utf8("commit/");
+export const COMMIT_PREFIX = "commit/";
+const PREFIX = utf8(COMMIT_PREFIX);
 const KEY_BYTES = PREFIX.length + 12;
 const STREAM_MARKS = 2 ** 8;
 const STREAMS_OF_MARK = 2 ** 45;

@@ -25,6 +25,7 @@ import {
   NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
   PENDING_PREFIX,
+  QUOTA_PREFIX,
 } from "../../record/system/catalog-format.ts";
 import { encodeSettings, type ShardSettings, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { arrivalKey } from "../../record/system/arrival-format.ts";
@@ -36,7 +37,6 @@ import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { fencedBucket } from "../../record/command-format.ts";
 
-const QUOTA_PREFIX = "quota/";
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
 
 /** Room for the fixed parts of what one catalog command writes. */

@@ -134,6 +134,12 @@ export class BlockPlace {
   }
 }
 
+/** Whether the bytes at `offset` look like a restart, with which every body begins. */
+export function mayBeginBody(bytes: Uint8Array, offset: number): boolean {
+  const restartFlags = FLAG_ORIGIN | FLAG_STAMP_HIGH;
+  return bytes[offset + 1] === 0 && (bytes[offset]! & restartFlags) === restartFlags;
+}
+
 /** Number of restarts of the block that ends at `end`. */
 export function restartCount(bytes: Uint8Array, end: number): number {
   return readU32(bytes, end - COUNT_BYTES);

@@ -16,11 +16,12 @@
  */
 import { EMPTY_BYTES, readU32 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
-import { writeU32 } from "./block-format.ts";
+import { mayBeginBody, writeU32 } from "./block-format.ts";
 
 export const TYPE_BYTES = 1;
 const TYPE_RAW = 1;
 const TYPE_ZSTD = 2;
+const ZSTD_MAGIC = 0xfd2f_b528;
 const BODY_COUNT_BYTES = 4;
 export const CHECKSUM_BYTES = 4;
 /** The shortest block of version 2: type, a body with only a restart count, checksum. */
@@ -60,6 +61,12 @@ export function storedType(bytes: Uint8Array, start: number): "raw" | "zstd" | n
   const type = bytes[start];
   if (type === TYPE_RAW) return "raw";
   return type === TYPE_ZSTD ? "zstd" : null;
+}
+
+/** Whether the bytes at `offset` look like the start of a block of version 2. */
+export function mayBeginPacked(bytes: Uint8Array, offset: number): boolean {
+  if (bytes[offset] === TYPE_RAW) return mayBeginBody(bytes, offset + TYPE_BYTES);
+  return bytes[offset] === TYPE_ZSTD && readU32(bytes, offset + TYPE_BYTES + BODY_COUNT_BYTES) === ZSTD_MAGIC;
 }
 
 /** The unpacked body of the zstd block at `start`–`end`, as a new array; null if it cannot be unpacked. */

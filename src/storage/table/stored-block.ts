@@ -59,7 +59,7 @@ export function checkStoredBlock(
  * Returns how it was stored. Throws CORRUPTION.
  */
 export function openStoredBlock(
-  { path, isPlain }: StoredTable,
+  { path, isPlain }: Pick<StoredTable, "path" | "isPlain">,
   bytes: Uint8Array,
   start: number,
   end: number,

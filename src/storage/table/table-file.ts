@@ -5,6 +5,7 @@
  */
 import { readU32 } from "../../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
+import type { FileNumber } from "../../core/ids.ts";
 import { BlockPlace } from "./block-format.ts";
 import type { ReadableFile } from "./piecewise-file.ts";
 import { checkStoredBlock, checkStoredRange, openStoredBlock, type StoredTable, storedTable } from "./stored-block.ts";
@@ -14,7 +15,10 @@ import {
   FOOTER_FIXED_BYTES,
   footerBytes,
   footerIdentity,
+  PROLOGUE_BYTES,
+  prologueClaims,
   type TableFooter,
+  type TableVersion,
   type TableHeader,
   tableSeed,
 } from "./table-format.ts";
@@ -33,6 +37,20 @@ export interface TableFile {
 
 /** Reads and verifies footer and header region. A null identity accepts every owner. Throws. */
 export function readTableFile(file: ReadableFile, identity: TreeIdentity | null): TableFile {
+  const { footer, footerOffset, raw } = readTableFooter(file, identity);
+  const header = decodeTableHeader(readRange(file, 0, footer.headerBytes), footer, file.path);
+  if (header instanceof EnvelopeError) throw header;
+  const owner = footerIdentity(raw);
+  const footerChecksum = readU32(raw, raw.length - 4);
+  const stored = storedTable(file.path, file.size(), footer, header, tableSeed(owner, footer.number));
+  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
+}
+
+/** Reads and verifies the footer alone. Throws. */
+export function readTableFooter(
+  file: ReadableFile,
+  identity: TreeIdentity | null,
+): Pick<TableFile, "footer" | "footerOffset"> & { readonly raw: Uint8Array } {
   const fileBytes = file.size();
   const fixedOffset = fileBytes - FOOTER_FIXED_BYTES;
   if (fixedOffset < 0) throw corruption(file.path, fileBytes, "a table cut short");
@@ -44,12 +62,19 @@ export function readTableFile(file: ReadableFile, identity: TreeIdentity | null)
   if (footer.headerBytes + footer.blocksBytes !== footerOffset) {
     throw corruption(file.path, footerOffset, "a footer that does not add up to the file's length");
   }
-  const header = decodeTableHeader(readRange(file, 0, footer.headerBytes), footer, file.path);
+  return { footer, footerOffset, raw };
+}
+
+/** Reads the header region of the table with this number, and verifies it without the footer. Throws. */
+export function readTableHeader(
+  file: ReadableFile,
+  number: FileNumber,
+): { readonly header: TableHeader; readonly version: TableVersion } {
+  const { version, ...claims } = prologueClaims(readRange(file, 0, PROLOGUE_BYTES));
+  const region = readRange(file, 0, Math.max(PROLOGUE_BYTES, Math.min(claims.headerBytes, file.size())));
+  const header = decodeTableHeader(region, { ...claims, number }, file.path);
   if (header instanceof EnvelopeError) throw header;
-  const owner = footerIdentity(raw);
-  const footerChecksum = readU32(raw, raw.length - 4);
-  const stored = storedTable(file.path, fileBytes, footer, header, tableSeed(owner, footer.number));
-  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
+  return { header, version };
 }
 
 export interface TableBlock {
@@ -60,7 +85,7 @@ export interface TableBlock {
 }
 
 /** Reads a block, verifies its checksum and unpacks it. Throws CORRUPTION, or IO if the disk cannot read. */
-export function readTableBlock(table: TableFile, block: number): TableBlock {
+export function readTableBlock(table: Pick<TableFile, "file" | "stored">, block: number): TableBlock {
   const { file, stored } = table;
   const start = stored.blockOffsets[block]!;
   const end = stored.blockOffsets[block + 1]!;

@@ -193,8 +193,18 @@ export function encodeTableHeader(
   return { region, checksum };
 }
 
+/** What a prologue says of its region. It holds only if `decodeTableHeader` accepts the region. */
+export function prologueClaims(prologue: Uint8Array): Pick<TableFooter, "version" | "headerBytes" | "headerChecksum"> {
+  const view = viewOf(prologue);
+  return {
+    version: view.getUint32(8, true) as TableVersion,
+    headerBytes: view.getUint32(12, true),
+    headerChecksum: view.getUint32(PROLOGUE_CHECKSUM_OFFSET, true),
+  };
+}
+
 /** Decodes a header region; its length and checksum are in the footer. */
-export function decodeTableHeader(region: Uint8Array, footer: TableFooter, file: string): TableHeader | EnvelopeError {
+export function decodeTableHeader(region: Uint8Array, footer: Pick<TableFooter, "number" | "headerBytes" | "headerChecksum">, file: string): TableHeader | EnvelopeError {
   if (region.length !== footer.headerBytes) return corruption(file, 0, "a header region cut short");
   const checksum = headerChecksum(region);
   const view = viewOf(region);

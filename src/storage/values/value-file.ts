@@ -219,3 +219,10 @@ export function checkInFile(file: DiskFile, pointer: ValuePointer): void {
   }
   checkPointedTo(command, pointer, file.path);
 }
+
+/** Reads and checks only the value, with an ordinary read. Throws CORRUPTION, IO. */
+export function valueInFile(file: DiskFile, pointer: ValuePointer): Uint8Array {
+  const bytes = new Uint8Array(pointer.valueBytes);
+  checkValue(bytes.subarray(0, file.read(bytes, pointer.valueOffset)), pointer, file.path);
+  return bytes;
+}
