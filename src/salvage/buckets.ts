@@ -68,7 +68,8 @@ export class Buckets {
     for (const [name, entry] of entries) this.#take(name, entry, withKeys.has(entry.id));
     for (const id of withKeys) if (!this.live.has(id) && !this.gone.has(id)) this.#adopt(id, entries);
     for (const id of from.local?.buckets ?? []) {
-      if (this.live.has(id) || this.gone.has(id)) continue;
+      // The lower ids hold the hints and purge marks for other members.
+      if (id < FIRST_FREE_BUCKET || this.live.has(id) || this.gone.has(id)) continue;
       from.report.add({ kind: "bucket", what: `the keys of the quorum bucket with the id ${id} are left out: no ring has it` });
     }
   }

@@ -18,7 +18,7 @@ import { OldLog } from "./old-log.ts";
 import { readable } from "./old-table.ts";
 import { chooseTables, type OldShard, OldVersions, type TableChoice } from "./old-tables.ts";
 import { type Refused, Replay } from "./replay.ts";
-import { NewTables, type ShardHome, type StoredVersion, WorkShard } from "./work-shard.ts";
+import { NewTables, REPLAY_MEMTABLE_BYTES, type ShardHome, type StoredVersion, WorkShard } from "./work-shard.ts";
 
 /** Marks lie apart from the versions, because the two are written at the same time. */
 const MARKS_LEVEL = 0;
@@ -60,7 +60,7 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const log = new OldLog(old);
   const choice = chooseTables(old, log.firstIndex);
   const { maxStamp, lostPasts } = copyTables(old, choice, gaps, work);
-  using shard = new WorkShard(work);
+  using shard = new WorkShard(work, REPLAY_MEMTABLE_BYTES);
   const doubts = new Doubts(shard, gaps);
   const replay = new Replay(doubts, refused);
   const commands = log.commands(choice.isExact ? choice.flushed!.index : null);

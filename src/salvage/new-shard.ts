@@ -13,6 +13,7 @@ import { decodeIndexes, encodeStep, indexesKey, type UpkeepStep } from "../index
 import { HardStateFile } from "../log/hard-state-file.ts";
 import { beginLogBehind } from "../log/recovery/log-origin.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
+import { settingsKey } from "../record/system/bucket-settings-format.ts";
 import { FOREIGN_ORIGIN, isVisible, VersionKind } from "../record/version.ts";
 import { BUCKET_BYTES } from "../storage/table/block-format.ts";
 import type { TreeCursor } from "../storage/tree-cursor.ts";
@@ -107,14 +108,17 @@ export class NewShard {
     const { gaps, loss, lostPasts, isDamaged, cutLedgers } = this.#own;
     const { profile } = this.#buckets.live.get(id)!.entry;
     const whole = spanOfBucket(id);
-    if (loss !== null || gaps.within(spanOfBucket(companionId(COMPANIONS.feed, id))).length > 0) this.#touched.add(id);
+    const hasGapIn = (space: number): boolean => gaps.within(spanOfBucket(space)).length > 0;
+    // Without its settings, the replay has kept neither the history nor the changes of the bucket.
+    const lacksSettings = recordIn(this.#own, settingsKey(id)).doubt !== null;
+    if (loss !== null || lacksSettings || hasGapIn(companionId(COMPANIONS.feed, id))) this.#touched.add(id);
     for (const { low, high } of gaps.within(whole)) {
       const from = equalBytes(low, whole.low) ? null : showKey(low.subarray(BUCKET_BYTES));
       const to = equalBytes(high, whole.high) ? null : showKey(high.subarray(BUCKET_BYTES));
       const missing = profile.historyMs ? "keys and their earlier versions" : "keys";
       this.#say(id, { kind: "range", from, to, what: `${missing} in this range may be missing` });
     }
-    if (profile.historyMs && (lostPasts.has(id) || gaps.within(spanOfBucket(pageSpaceOf(id))).length > 0))
+    if (profile.historyMs && (lacksSettings || lostPasts.has(id) || hasGapIn(pageSpaceOf(id))))
       this.#say(id, { kind: "bucket", what: "its history may lack earlier versions" });
     if (!isDamaged || !isLedger(profile)) return;
     const ledger = new LedgerRewrite(doubts, id, profile.batch);

@@ -34,6 +34,7 @@ import type { OldLogin, SalvagedUsers } from "./users.ts";
 
 /** They are copied as they are. The audit log shows its own damage. */
 const COPIED_FILE = /^(audit\.(head|log(\.\d+)?)|settings\.json|default-open)$/;
+const ID_BYTES = 16;
 const DATA_FILE = /\.(sst|kept\.evp|values\.evp)$/;
 
 export class OldNode {
@@ -86,7 +87,8 @@ export class OldNode {
     const path = `${directory}/${LOGIN_FILE}`;
     const version = disk.exists(path) ? caught(() => Number(text(disk.readWhole(path)))) : 0;
     const requiredFrom = !disk.exists(path) ? 0 : Number.isSafeInteger(version) ? Math.max(1, version as number) : 1;
-    return { requiredFrom, isRecorded: disk.exists(`${directory}/${DEFAULT_OPEN_FILE}`) };
+    const wasServed = disk.list(directory).some((name) => COPIED_FILE.test(name));
+    return { requiredFrom, wasServed, isRecorded: disk.exists(`${directory}/${DEFAULT_OPEN_FILE}`) };
   }
 
   /** The newer of the node's ring and that of its catalog, with the new member as its only host. */
@@ -104,7 +106,7 @@ export class OldNode {
   }
 
   /** A single node keeps its names. The member of a cluster becomes a single node of the default cluster. */
-  newIdentity(shards: readonly GatheredShard[], defaults: NodeSettings, randomHex: () => string): NodeIdentity {
+  newIdentity(shards: readonly GatheredShard[], defaults: NodeSettings): NodeIdentity {
     const { identity } = this;
     const first = shards[0]!;
     const logged = [...recordsUnder(first, MEMBER_PREFIX)].flatMap(([, { value }]) => value ?? []);
@@ -159,6 +161,11 @@ export class OldNode {
     if (ring !== null) write(RING_FILE.name, RING_FILE.encode({ ring, retiredIds: [] }));
     if (users.requiresLogin) write(LOGIN_FILE, utf8(`${Math.max(1, users.content.version)}\n`));
   }
+}
+
+/** An id for a cluster, a branch or an incarnation. */
+export function randomHex(): string {
+  return crypto.getRandomValues(new Uint8Array(ID_BYTES)).toHex();
 }
 
 /** With this file, the directory is a database. */

@@ -22,8 +22,7 @@ import { LOST_AND_FOUND } from "../env/disk/private-files.ts";
 import { RealDisk, realPath } from "../env/disk/real-disk.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { parseKey } from "../env/encryption/master-key.ts";
-import type { Environment } from "../env/environment.ts";
-import { realEnvironment } from "../env/real-environment.ts";
+import { RealClock } from "../env/real-clock.ts";
 import { settingsFrom } from "../node/config.ts";
 import { createDataKey, findDataKey } from "../node/directory-keys.ts";
 import { shardOptions } from "../node/node-shards.ts";
@@ -31,7 +30,7 @@ import { BlockCache } from "../storage/table/block-cache.ts";
 import { Buckets, type Gathered } from "./buckets.ts";
 import { type GatheredShard, gatherShard } from "./gather.ts";
 import { NewShard } from "./new-shard.ts";
-import { OldNode, writeIdentity } from "./node-files.ts";
+import { OldNode, randomHex, writeIdentity } from "./node-files.ts";
 import { Report } from "./report.ts";
 import type { SalvageOptions, SalvageSummary } from "./salvage-types.ts";
 import { SystemRecords } from "./system-records.ts";
@@ -41,7 +40,6 @@ import type { ShardHome } from "./work-shard.ts";
 /** In the new directory, until the salvage has ended. */
 const WORK_DIRECTORY = "salvage.unfinished";
 const BLOCK_CACHE_BYTES = 8 * 1024 * 1024;
-const ID_BYTES = 16;
 const IGNORE = (): void => undefined;
 const OPTIONS: Record<keyof SalvageOptions, readonly string[]> = {
   encryptionKey: ["string", "object"],
@@ -76,21 +74,19 @@ export function salvage(oldPath: string, newPath: string, options: SalvageOption
   const file = undo.adopt(disk.open(paths.report, "create"), (opened) => opened.close());
   undo.defer(() => summary === null && disk.remove(paths.report));
   const report = new Report(file, options.onProgress);
-  const log = { debug: IGNORE, info: IGNORE, warn: IGNORE, error: IGNORE };
-  const environment = { ...realEnvironment(log), disk: newDisk };
   const old = new OldNode(oldDisk, paths.from, report);
-  summary = rebuild(old, paths.to, environment, { report, keepDoubtful: options.keepDoubtful === true });
+  summary = rebuild(old, paths.to, newDisk, { report, keepDoubtful: options.keepDoubtful === true });
   return summary;
 }
 
 function rebuild(
   old: OldNode,
   directory: string,
-  environment: Environment,
+  disk: Disk,
   { report, keepDoubtful }: Pick<Gathered, "report" | "keepDoubtful">,
 ): SalvageSummary {
-  const { disk, secret } = environment;
-  const env = { ...environment, blockCache: new BlockCache(BLOCK_CACHE_BYTES) };
+  const log = { debug: IGNORE, info: IGNORE, warn: IGNORE, error: IGNORE };
+  const env = { disk, log, clock: new RealClock(), blockCache: new BlockCache(BLOCK_CACHE_BYTES) };
   const settings = settingsFrom({ tableIo: "direct" }, "salvage", 1);
   const homeIn = (data: string, identity: Parameters<typeof shardOptions>[0]["identity"], shard: number): ShardHome => ({
     env,
@@ -98,7 +94,7 @@ function rebuild(
   });
   const work = `${directory}/${WORK_DIRECTORY}`;
   const features = old.identity?.features ?? NO_FEATURES;
-  const provisional = { clusterId: secret(ID_BYTES).toHex(), features, shardCount: old.shardCount };
+  const provisional = { clusterId: randomHex(), features, shardCount: old.shardCount };
   const gather = (shard: number): GatheredShard => {
     const home = homeIn(work, provisional, shard);
     const name = shardDirectory(shard);
@@ -112,7 +108,7 @@ function rebuild(
   report.totalBytes = Math.max(1, 2 * old.dataBytes());
   const shards = Array.from({ length: old.shardCount }, (_, shard) => gather(shard));
   const local = old.hasLocal ? gather(LOCAL_SHARD) : null;
-  const identity = old.newIdentity(shards, settings, () => secret(ID_BYTES).toHex());
+  const identity = old.newIdentity(shards, settings);
   const from: Gathered = { shards, local, ring: old.ringFor(identity, shards[0]!), keepDoubtful, report };
   const buckets = new Buckets(from, identity);
   const users = salvageUsers(shards[0]!, old.login, report);

@@ -13,6 +13,8 @@ import type { Report } from "./report.ts";
 export interface OldLogin {
   /** The version of the users from which on it has required a login; 0 if it has no such file. */
   readonly requiredFrom: number;
+  /** Whether it has ever opened a port, without which no user can be added. */
+  readonly wasServed: boolean;
   /** Whether its release would have written that file. */
   readonly isRecorded: boolean;
 }
@@ -22,7 +24,8 @@ export interface SalvagedUsers {
   readonly requiresLogin: boolean;
 }
 
-const START_ANEW = "no user is left who could manage users, so all are removed; start the node with --initial-user";
+const START_ANEW = 
+  "no user is left who could manage users, so none is kept; start the node with --initial-user and --initial-password-file";
 
 export function salvageUsers(first: GatheredShard, login: OldLogin, report: Report): SalvagedUsers {
   const content = new AccessContent();
@@ -31,8 +34,9 @@ export function salvageUsers(first: GatheredShard, login: OldLogin, report: Repo
     else if (accessKeyOf(key) !== null) report.add({ kind: "users", what: `${key} is doubtful, and is left out` });
   }
   const { census } = content;
-  const mayLackCensus = recordIn(first, utf8(ACCESS_CENSUS_KEY)).doubt !== null || first.loss !== null;
-  const hadUsers = login.requiredFrom > 0 || content.users.size > 0 || (mayLackCensus && !login.isRecorded);
+  const isCensusLost = recordIn(first, utf8(ACCESS_CENSUS_KEY)).doubt !== null;
+  const mayHaveUsers = login.wasServed && (isCensusLost || (first.loss !== null && !login.isRecorded));
+  const hadUsers = login.requiredFrom > 0 || content.users.size > 0 || mayHaveUsers;
   const isWhole =
     census === null
       ? !hadUsers

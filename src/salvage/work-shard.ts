@@ -29,8 +29,10 @@ import { tableName } from "../storage/table/table-format.ts";
 import { TableWriter } from "../storage/table/table-writer.ts";
 import { Tree } from "../storage/tree.ts";
 
-/** It takes a command with the longest value that any setting allows. Only the used part is in memory. */
-const MEMTABLE_BYTES = 64 * 1024 * 1024;
+/** A memtable of this size takes a command with the longest value that any setting allows. */
+export const REPLAY_MEMTABLE_BYTES: number = 64 * 1024 * 1024;
+/** Without the commands of clients, the longest version is a key or a record of the catalog. */
+const MEMTABLE_BYTES = 20 * 1024 * 1024;
 const FLUSH_BYTES = 16 * 1024 * 1024;
 const ARENA_COUNT = 3;
 /** The tables of a new shard stand for this entry of its log. */
@@ -113,9 +115,9 @@ export class WorkShard implements Disposable {
   readonly #maintenance: Maintenance;
   readonly #version: ShardVersion = new NewVersion();
 
-  constructor({ env, options }: ShardHome) {
+  constructor({ env, options }: ShardHome, memtableBytes: number = MEMTABLE_BYTES) {
     const tree = Tree.look(env.disk, options.directory, options.tree, options.log, env.blockCache).start();
-    const memory = createShardMemory(MEMTABLE_BYTES, ARENA_COUNT);
+    const memory = createShardMemory(memtableBytes, ARENA_COUNT);
     const state = new SharedState(memory.state);
     const fences = new Fences();
     this.stamp = stampOf(tree.flushed);

@@ -2,7 +2,7 @@
  * Damages each kind of file in turn, at random places. `EDB_SALVAGE_CASES` sets the number of cases, and `EDB_SEED` the
  * first seed. The cases of a group share one sample, whose files also depend on the timing of its build.
  */
-import { test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Random } from "../../src/core/random.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
@@ -11,7 +11,7 @@ import { checkSalvage, damage, TARGETS } from "./damage-case.ts";
 import { buildSample, type Shape } from "./sample-database.ts";
 
 const CASE_COUNT = Number(process.env["EDB_SALVAGE_CASES"] ?? TARGETS.length);
-const GROUP_CASES = 25;
+const GROUP_CASES = 50;
 
 const groups = Map.groupBy(
   Array.from({ length: CASE_COUNT }, (_, at) => FIRST_SEED + at),
@@ -23,13 +23,14 @@ for (const [group, seeds] of groups) {
     seed: group + 1,
     isKilled: group % 4 !== 3,
     isEncrypted: group % 3 === 1,
-    shards: group % 5 === 2 ? 1 : 3,
+    shards: [2, 3, 1, 2, 2][group % 5],
     compression: group % 7 === 4 ? "zstd" : "none",
   };
   test(`every difference after a salvage is in its report: seeds ${seeds[0]} to ${seeds.at(-1)}`, async () => {
     using directory = temporaryDirectory();
     const path = join(directory.path, "sample");
     const sample = { path, shape, ...(await buildSample(path, shape)) };
+    const failed: number[] = [];
     for (const seed of seeds) {
       const random = new Random(seed);
       let harm = "";
@@ -38,9 +39,10 @@ for (const [group, seeds] of groups) {
           harm = damage(from, TARGETS[seed % TARGETS.length], random, shape);
         });
       } catch (cause) {
-        console.error(`seed ${seed}: ${harm}; ${JSON.stringify(shape)}`);
-        throw cause;
+        console.error(`seed ${seed}: ${harm}; ${JSON.stringify(shape)}`, cause);
+        failed.push(seed);
       }
     }
+    expect(failed).toEqual([]);
   });
 }

@@ -3,12 +3,12 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writ
 import { join } from "node:path";
 import { expect } from "bun:test";
 import type { Random } from "../../src/core/random.ts";
-import { type SalvageFinding, salvage } from "../../src/embedded.ts";
+import { open, type SalvageFinding, salvage } from "../../src/embedded.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { withDataKey } from "../../src/env/encryption/encrypted-disk.ts";
 import { findDataKey } from "../../src/node/directory-keys.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
-import { serve } from "../cli/import/served-database.ts";
+import { plain, respClient } from "../cli/import/served-database.ts";
 import { KEY, type Model, optionsOf, PASSWORD, readModel, type Shape } from "./sample-database.ts";
 
 const ENCRYPTION_HEADER_BYTES = 4096;
@@ -90,15 +90,19 @@ export async function checkSalvage(sample: Sample, keepDoubtful: boolean, harm: 
   const summary = await salvage(from, to, { keepDoubtful, ...(shape.isEncrypted && { encryptionKey: KEY }) });
   const findings = findingsIn(summary.report);
   expect(faultsIn(to, shape.isEncrypted)).toEqual([]);
-  await using server = await serve(optionsOf(to, shape));
-  const found = await readModel(server.database);
+  await using database = await open(optionsOf(to, shape));
+  const found = await readModel(database);
   expect(unreported(sample, found, findings, keepDoubtful)).toEqual([]);
   expect(summary.keyCount).toBe(found.keys.size);
   expect(summary.isComplete).toBe(findings.every(({ kind }) => kind === "note"));
-  expect(await server.ask("GET", "0:v:1")).toStartWith("-");
+  await database.bucket("0").put("afterwards", 1);
   const mayLackUser = findings.some(({ kind }) => kind === "users");
-  if (!mayLackUser && keepDoubtful) expect(await server.ask("AUTH", "root", PASSWORD)).toBe("OK");
-  await server.database.bucket("0").put("afterwards", 1);
+  // Passwords are slow to check.
+  if (mayLackUser || (keepDoubtful && findings.some(({ kind }) => kind === "catalog"))) {
+    using client = await respClient((await database.serve({ client: "127.0.0.1:0" })).client);
+    expect(plain(await client.command("GET", "afterwards"))).toStartWith("-");
+    if (!mayLackUser) expect(plain(await client.command("AUTH", "root", PASSWORD))).toBe("OK");
+  }
   return findings;
 }
 

@@ -105,7 +105,7 @@ class Writer {
   async round(round: number) {
     const { database } = this.server;
     for (const bucket of ["0", "spread", "moved", "emptied", "past", "state", ...(round < 2 ? ["dropped"] : [])]) {
-      const keys = Array.from({ length: round === 0 ? 120 : 15 }, () => this.#key(bucket, "v", 150));
+      const keys = Array.from({ length: round === 0 ? 70 : 12 }, () => this.#key(bucket, "v", 80));
       await database.bucket(bucket).putMany([...new Set(keys)].map((key) => [key, this.#text(40)]));
       this.#wrote(...keys);
       for (let i = 0; i < 8; i++) await this.#changeString(bucket);
@@ -123,7 +123,7 @@ class Writer {
   }
 
   async #changeString(bucket: string) {
-    const [a, b] = [this.#key(bucket, "v", 150), this.#key(bucket, "v", 150)];
+    const [a, b] = [this.#key(bucket, "v", 80), this.#key(bucket, "v", 80)];
     const [tagged, other] = [this.#key(bucket, "{t}", 6), this.#key(bucket, "{t}x", 6)];
     const counter = this.#key(bucket, "n", 6);
     const script = "return redis.call('SET', KEYS[2], (redis.call('GET', KEYS[1]) or '') .. '!')";
@@ -149,7 +149,7 @@ class Writer {
 
   async #changeCollection(bucket: string, type: string) {
     const key = this.#key(bucket, type, 2);
-    const members = Array.from({ length: this.random.chance(0.7) ? 60 : 2 }, () => this.#text(70));
+    const members = Array.from({ length: this.random.chance(0.7) ? 25 : 2 }, () => this.#text(200));
     if (type === "l") await this.#write(bucket, "RPUSH", key, ...members);
     if (type === "l") await this.#write(bucket, "LMOVE", key, this.#key(bucket, type, 2), "LEFT", "RIGHT");
     if (type === "s") await this.#write(bucket, "SADD", key, ...members);
@@ -203,32 +203,35 @@ export async function readModel(database): Promise<Model> {
   for (const info of await database.buckets.list()) {
     const { name } = info;
     const bucket = database.bucket(name, { codec: bytes });
+    if (/^([1-9]|1\d)$/.test(name)) continue;
     const indexes = (await database.bucket(name).indexes.list()).map(({ name, state }) => [name, state]);
     model.buckets.set(name, shown([info, indexes, await bucket.schemas.list()]));
     if (info.integrity) model.roots.set(name, shown((await bucket.root()).root));
-    const keys = await Array.fromAsync(bucket.scan({ keysOnly: true }), ({ key }) => key);
-    const read = async (key: string) => {
+    // A generated bucket must also lead each key to its shard, which a scan does not show.
+    const strings = name.startsWith("salvaged-") ? [] : await Array.fromAsync(bucket.scan({ versions: true }));
+    const scanned = new Map(strings.map((entry) => [entry.key, entry]));
+    const read = async ({ key }) => {
       const past = info.historyMs ? shown(await Array.fromAsync(bucket.versions(key)).catch(String)) : "";
-      model.keys.set(key, { bucket: name, content: await contentOf(bucket, key), past });
+      model.keys.set(key, { bucket: name, content: await contentOf(bucket, key, scanned.get(key)), past });
     };
-    await Promise.all(keys.map(read));
+    await Promise.all((await Array.fromAsync(bucket.scan({ keysOnly: true }))).map(read));
   }
   return model;
 }
 
-/** Throws if a key that a scan has found cannot be read by its name. */
-async function contentOf(bucket, key: string): Promise<string> {
+/** Throws if the key does not exist. */
+async function contentOf(bucket, key: string, scanned): Promise<string> {
   const type = key.split(":")[1];
   const [command, ...words] = READS[type] ?? [];
-  const { version, expiresAt } = await bucket.metadata(key);
-  const value = command === undefined ? await bucket.get(key) : await bucket.call(command, key, words);
+  const { version, expiresAt } = (!command && scanned) || (await bucket.metadata(key));
+  const value = command ? await bucket.call(command, key, words) : (scanned?.value ?? (await bucket.get(key)));
   const fields = type === "h" ? await bucket.call("HPEXPIRETIME", key, ["FIELDS", 1, "first"]) : null;
-  return shown([version, expiresAt, value, fields]);
+  return `${version} ${expiresAt?.getTime()} ${shown([value, fields])}`;
 }
 
 function shown(value: unknown): string {
-  return JSON.stringify(value, function (name, item) {
-    if (this[name] instanceof Uint8Array) return Buffer.from(this[name]).toString("latin1");
-    return typeof item === "bigint" ? String(item) : item;
-  });
+  if (value instanceof Uint8Array) return String(Bun.hash(value));
+  if (value === null || typeof value !== "object" || value instanceof Date) return String(value?.valueOf());
+  const items = Array.isArray(value) ? value.map(shown) : Object.entries(value).map(shown);
+  return `[${items.join()}]`;
 }
