@@ -70,7 +70,10 @@ export class Buckets {
     for (const id of from.local?.buckets ?? []) {
       // The lower ids hold the hints and purge marks for other members.
       if (id < FIRST_FREE_BUCKET || this.live.has(id) || this.gone.has(id)) continue;
-      from.report.add({ kind: "bucket", what: `the keys of the quorum bucket with the id ${id} are left out: no ring has it` });
+      from.report.add({
+        kind: "bucket",
+        what: `the keys of the quorum bucket with the id ${id} are left out: no ring has it`,
+      });
     }
   }
 

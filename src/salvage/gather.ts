@@ -65,7 +65,8 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const replay = new Replay(doubts, refused);
   const commands = log.commands(choice.isExact ? choice.flushed!.index : null);
   let loss = replay.run(commands, () => old.report.step(0)) ?? log.loss;
-  if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0)) loss ??= `the end of the log in ${old.directory} is gone`;
+  if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0))
+    loss ??= `the end of the log in ${old.directory} is gone`;
   if (old.disk.exists(`${root.directory}/${LOG_LOSS_FILE}`)) loss ??= "the node had already lost a part of this log";
   const buckets = shard.bucketIds().filter((id) => isUserBucket(id) && shard.keysOf(id).some(() => true));
   const system = systemOf(doubts);
@@ -93,14 +94,24 @@ function readQuarantine({ disk, directory, identity, report }: OldShard, gaps: G
     const span = record?.largest.length ? { low: record.smallest, high: keyAfter(record.largest) } : null;
     const undecided = /^keys-(\d+)\./.exec(name)?.[1];
     if (undecided !== undefined)
-      gaps.all.push({ ...(span ?? spanOfBucket(Number(undecided))), rank: NEWEST_RANK, maxStamp: MAX_STAMP, header: null });
+      gaps.all.push({
+        ...(span ?? spanOfBucket(Number(undecided))),
+        rank: NEWEST_RANK,
+        maxStamp: MAX_STAMP,
+        header: null,
+      });
     else if (record?.kind !== QuarantineKind.sessions)
       refused.push({ ...(span ?? ALL_KEYS), sinceMs: record?.foundMs ?? 0 });
   }
   return refused;
 }
 
-function copyTables(old: OldShard, choice: TableChoice, gaps: Gaps, work: ShardHome): Pick<GatheredShard, "maxStamp" | "lostPasts"> {
+function copyTables(
+  old: OldShard,
+  choice: TableChoice,
+  gaps: Gaps,
+  work: ShardHome,
+): Pick<GatheredShard, "maxStamp" | "lostPasts"> {
   using tables = new NewTables(work);
   using versions = new OldVersions(old, choice, gaps);
   let flushed = choice.flushed === null ? ZERO_STAMP : stampOf(choice.flushed);

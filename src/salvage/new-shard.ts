@@ -4,7 +4,14 @@
  */
 import { isLedger, isQuorum } from "../core/bucket-kinds.ts";
 import { byteString, EMPTY_BYTES, equalBytes } from "../core/bytes/bytes.ts";
-import { COMPANIONS, companionId, companionKindOf, isUserBucket, owningBucket, pageSpaceOf } from "../core/companions.ts";
+import {
+  COMPANIONS,
+  companionId,
+  companionKindOf,
+  isUserBucket,
+  owningBucket,
+  pageSpaceOf,
+} from "../core/companions.ts";
 import { NO_NODE, SYSTEM_BUCKET } from "../core/ids.ts";
 import { isAbove, type Stamp, stampMs, stampOf } from "../core/stamp.ts";
 import { showKey } from "../core/text/shown-bytes.ts";

@@ -121,6 +121,10 @@ export class OldNode {
     const added = identity === null ? stored && decodeAddedShards(stored) : identity.members.shards;
     const shardCount = identity?.shardCount ?? (added ? birthCountOf(added) : shards.length);
     const oldId = this.ownerOf(shardDirectory(0), 0)?.clusterId.toHex();
+    if (identity === null) {
+      const what = "without node.meta, the placement of the numbered databases is inferred from their keys";
+      this.#report.add({ kind: "note", what });
+    }
     if (!isAlone) {
       const what = `this was one member of a cluster, so it may lack the last writes; the new database is the single node ${name}`;
       this.#report.add({ kind: "note", what });
@@ -152,7 +156,8 @@ export class OldNode {
 
   /** Writes all files of the new node except `node.meta`. */
   copyFiles(disk: Disk, directory: string, ring: RingRecord | null, users: SalvagedUsers): void {
-    const write = (name: string, bytes: Uint8Array): void => replaceFile(disk, directory, `${directory}/${name}`, bytes);
+    const write = (name: string, bytes: Uint8Array): void =>
+      replaceFile(disk, directory, `${directory}/${name}`, bytes);
     for (const name of this.disk.list(this.directory).filter((one) => COPIED_FILE.test(one))) {
       const bytes = readable(() => this.disk.readWhole(`${this.directory}/${name}`), this.#report.noteDamage);
       if (bytes !== null && (!name.endsWith(".json") || isJson(bytes))) write(name, bytes);
@@ -187,7 +192,9 @@ function readIdentity(disk: Disk, path: string): NodeIdentity {
 function lieInSingleShards(shards: readonly GatheredShard[], birthCount: number): boolean {
   return NUMBERED_BUCKETS.every((name) => {
     const { id, profile } = decodeBucketEntry(name, recordIn(shards[0]!, bucketKey(name)).value)!;
-    const isElsewhere = shards.some(({ buckets }, shard) => buckets.includes(id) && shard !== Number(name) % birthCount);
+    const isElsewhere = shards.some(
+      ({ buckets }, shard) => buckets.includes(id) && shard !== Number(name) % birthCount,
+    );
     return profile.moveCount !== undefined || !isElsewhere;
   });
 }

@@ -1,7 +1,7 @@
 /**
  * Finds the entries that are left in the log of a damaged shard. Entries carry their indexes, so damage costs nothing
- * if the indexes continue after it, or if the tables have the missing entries. Entries that a recovery has declared void
- * need no rule either: the entries after them replace them. Memory: the place of each group, and one group.
+ * if the indexes continue after it, or if the tables have the missing entries. Entries that a recovery has declared
+ * void need no rule either: later entries replace them. Memory: the place of each group, and one group.
  */
 import { viewOf } from "../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";

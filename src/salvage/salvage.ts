@@ -88,7 +88,11 @@ function rebuild(
   const log = { debug: IGNORE, info: IGNORE, warn: IGNORE, error: IGNORE };
   const env = { disk, log, clock: new RealClock(), blockCache: new BlockCache(BLOCK_CACHE_BYTES) };
   const settings = settingsFrom({ tableIo: "direct" }, "salvage", 1);
-  const homeIn = (data: string, identity: Parameters<typeof shardOptions>[0]["identity"], shard: number): ShardHome => ({
+  const homeIn = (
+    data: string,
+    identity: Parameters<typeof shardOptions>[0]["identity"],
+    shard: number,
+  ): ShardHome => ({
     env,
     options: shardOptions({ settings: { ...settings, data }, identity, hasPeers: false }, shard),
   });
@@ -143,10 +147,12 @@ function checkedPaths(disk: Disk, oldPath: string, newPath: string, options: Sal
   const to = realPath(newPath);
   const report = realPath(options.report ?? `${resolve(newPath)}.report.jsonl`);
   const names = caught(() => disk.list(from));
-  if (names instanceof EnvelopeError) throw invalidArgument(`${from} is no directory that can be read: ${names.message}`);
+  if (names instanceof EnvelopeError)
+    throw invalidArgument(`${from} is no directory that can be read: ${names.message}`);
   if (names.includes(WORK_DIRECTORY))
     throw invalidArgument(`${from} is left from an interrupted salvage; remove it, and salvage the damaged directory`);
-  if (!names.some((name) => /^shard-\d+$/.test(name))) throw invalidArgument(`${from} is not a data directory with shards`);
+  if (!names.some((name) => /^shard-\d+$/.test(name)))
+    throw invalidArgument(`${from} is not a data directory with shards`);
   const isWithin = (path: string, directory: string): boolean => `${path}${sep}`.startsWith(`${directory}${sep}`);
   for (const path of [to, report])
     if (isWithin(path, from)) throw invalidArgument(`${path} must lie outside ${from}, which salvage does not change`);

@@ -1,6 +1,6 @@
 /**
  * Builds the system bucket of each new shard. Fences and settings are derived from the salvaged catalog, so they are
- * right even where a shard has lost its own. Pins, moves, members and the reports of backups belong to the old database.
+ * right even where a shard has lost its own. Pins, moves, members and the reports of backups are not kept.
  */
 import { encode } from "@msgpack/msgpack";
 import { isCopiedToShards } from "../cluster/catalog/catalog.ts";

@@ -24,7 +24,7 @@ export interface SalvagedUsers {
   readonly requiresLogin: boolean;
 }
 
-const START_ANEW = 
+const START_ANEW =
   "no user is left who could manage users, so none is kept; start the node with --initial-user and --initial-password-file";
 
 export function salvageUsers(first: GatheredShard, login: OldLogin, report: Report): SalvagedUsers {

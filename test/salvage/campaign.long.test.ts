@@ -10,11 +10,13 @@ import { FIRST_SEED } from "../seed.ts";
 import { checkSalvage, damage, TARGETS } from "./damage-case.ts";
 import { buildSample, type Shape } from "./sample-database.ts";
 
-const CASE_COUNT = Number(process.env["EDB_SALVAGE_CASES"] ?? TARGETS.length);
 const GROUP_CASES = 50;
+const ORDERED_COUNT = process.env["EDB_SALVAGE_CASES"];
+/** By default each target is damaged once, at the end of a plain group and the start of an encrypted one. */
+const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - 5 : FIRST_SEED;
 
 const groups = Map.groupBy(
-  Array.from({ length: CASE_COUNT }, (_, at) => FIRST_SEED + at),
+  Array.from({ length: Number(ORDERED_COUNT ?? TARGETS.length) }, (_, at) => FIRST + at),
   (seed) => Math.floor((seed - 1) / GROUP_CASES),
 );
 

@@ -9,6 +9,7 @@ import { withDataKey } from "../../src/env/encryption/encrypted-disk.ts";
 import { findDataKey } from "../../src/node/directory-keys.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { plain, respClient } from "../cli/import/served-database.ts";
+import { temporaryDirectory } from "../cli/run-main.ts";
 import { KEY, type Model, optionsOf, PASSWORD, readModel, type Shape } from "./sample-database.ts";
 
 const ENCRYPTION_HEADER_BYTES = 4096;
@@ -35,6 +36,20 @@ export function filesIn(directory: string): string[] {
   return names.filter((name) => statSync(join(directory, name)).isFile()).sort();
 }
 
+export function directories() {
+  const root = temporaryDirectory();
+  return { ...root, live: join(root.path, "live"), from: join(root.path, "old"), to: join(root.path, "new") };
+}
+
+/** Flips a bit in the newest file of this kind that contains the text. */
+export function flipAt(directory: string, ending: string, text: string): void {
+  const paths = filesIn(directory).map((name) => join(directory, name));
+  const path = paths.findLast((one) => one.endsWith(ending) && readFileSync(one).includes(text));
+  const content = readFileSync(path);
+  content[content.indexOf(text)] ^= 1;
+  writeFileSync(path, content);
+}
+
 /** Returns a description of the damage. */
 export function damage(directory: string, target: (typeof TARGETS)[number], random: Random, shape: Shape): string {
   const names = filesIn(directory).filter((name) => target.name.test(name));
@@ -46,7 +61,11 @@ export function damage(directory: string, target: (typeof TARGETS)[number], rand
   const isBehindHeader = shape.isEncrypted && usedBytes > ENCRYPTION_HEADER_BYTES && random.chance(0.95);
   const first = isBehindHeader ? ENCRYPTION_HEADER_BYTES : 0;
   const near = random.below(Math.max(1, Math.min(usedBytes - first, target.part === "end" ? 160 : 2000)));
-  const places = { start: first + near, end: usedBytes - 1 - near, any: first + random.below(Math.max(1, usedBytes - first)) };
+  const places = {
+    start: first + near,
+    end: usedBytes - 1 - near,
+    any: first + random.below(Math.max(1, usedBytes - first)),
+  };
   const offset = places[target.part];
   const how = ["flip", "flip", "flip", "zeros", "zeros", "truncation", "removal"][random.below(7)];
   if (how === "flip") content[offset] ^= 1 << random.below(8);
@@ -110,7 +129,8 @@ export async function checkSalvage(sample: Sample, keepDoubtful: boolean, harm: 
 function unreported({ model, writtenMs }: Sample, found: Model, findings: SalvageFinding[], keepDoubtful: boolean) {
   const ofKind = (...kinds: string[]) => findings.filter(({ kind }) => kinds.includes(kind));
   const cutMs = Math.min(...ofKind("shard").map(({ time }) => (time ? Date.parse(time) : 0)));
-  const isBucketNamed = (name?: string) => ofKind("bucket").some(({ bucket, what }) => bucket === name && !/stored changes|history/.test(what));
+  const isBucketNamed = (name?: string) =>
+    ofKind("bucket").some(({ bucket, what }) => bucket === name && !/stored changes|history/.test(what));
   const mayLackBuckets = ofKind("catalog").some(({ what }) => what.includes("buckets"));
   const isInRange = (key: string, name: string) =>
     ofKind("range").some(({ bucket, from, to }) => {
@@ -135,7 +155,8 @@ function unreported({ model, writtenMs }: Sample, found: Model, findings: Salvag
       if (!isRevived && named.length === 0) faults.push(`${key} has come back`);
     } else if (got.bucket !== wanted.bucket && !isBucketNamed(got.bucket)) faults.push(`${key} is in ${got.bucket}`);
     else if (got.content !== wanted.content) {
-      if (named.length === 0 && !(/^(emptied|moved):/.test(key) && isBucketNamed(got.bucket))) faults.push(`${key} differs`);
+      if (named.length === 0 && !(/^(emptied|moved):/.test(key) && isBucketNamed(got.bucket)))
+        faults.push(`${key} differs`);
     } else if (got.past !== wanted.past && !isInRange(key, got.bucket)) {
       if (!ofKind("bucket").some(({ bucket }) => bucket === got.bucket)) faults.push(`the past of ${key} differs`);
     }
@@ -143,7 +164,10 @@ function unreported({ model, writtenMs }: Sample, found: Model, findings: Salvag
   const isCatalogCut = ofKind("shard").some(({ shard }) => shard === 0);
   for (const name of new Set([...model.buckets.keys(), ...found.buckets.keys()])) {
     const isExplained = isBucketNamed(name) || isCatalogCut || ofKind("catalog").length > 0;
-    const [wanted, got] = [model.buckets.get(name), found.buckets.get(name)];
+    const isInferred = name === "0" && ofKind("note").some(({ what }) => what.includes("placement"));
+    const [wanted, got] = [model, found].map(({ buckets }) =>
+      isInferred ? buckets.get(name)?.replace("[placement,single],[shard,0],", "") : buckets.get(name),
+    );
     const hasFailedIndex = ofKind("index").some(({ bucket }) => bucket === name);
     if (wanted !== got && !isExplained && !hasFailedIndex) faults.push(`bucket ${name}: ${got} instead of ${wanted}`);
     const isCutLedger = ofKind("ledger").some(({ bucket }) => bucket === name);

@@ -31,7 +31,13 @@ const BUCKETS = {
   ledger: { integrity: "ledger", batch: 8 },
   state: { integrity: "state" },
 };
-const READS = { h: ["HGETALL"], l: ["LRANGE", 0, -1], s: ["SMEMBERS"], z: ["ZRANGE", 0, -1, "WITHSCORES"], x: ["XRANGE", "-", "+"] };
+const READS = {
+  h: ["HGETALL"],
+  l: ["LRANGE", 0, -1],
+  s: ["SMEMBERS"],
+  z: ["ZRANGE", 0, -1, "WITHSCORES"],
+  x: ["XRANGE", "-", "+"],
+};
 
 export interface Shape {
   readonly seed: number;
@@ -93,7 +99,8 @@ class Writer {
 
   async must(...words) {
     const reply = await this.server.ask(...words.map(String));
-    if (/^-(ERR|NO|CROSS|UNKNOWN|TRYAGAIN|IOERR)/.test(reply) && !/no such key/i.test(reply)) throw new Error(`${words[0]}: ${reply}`);
+    if (/^-(ERR|NO|CROSS|UNKNOWN|TRYAGAIN|IOERR)/.test(reply) && !/no such key/i.test(reply))
+      throw new Error(`${words[0]}: ${reply}`);
   }
 
   async empty(bucket: string) {

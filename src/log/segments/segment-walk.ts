@@ -40,7 +40,11 @@ export type SegmentPart =
   | { readonly kind: "end"; readonly offset: number; readonly dirtyEnd: number; readonly why: string };
 
 /** The parts of a segment from `start` on. Throws IO if the disk cannot read. */
-export function* walkSegment(file: DiskFile, segment: Pick<SegmentHeader, "segmentId" | "segmentBytes">, seed: number): Generator<SegmentPart, void> {
+export function* walkSegment(
+  file: DiskFile,
+  segment: Pick<SegmentHeader, "segmentId" | "segmentBytes">,
+  seed: number,
+): Generator<SegmentPart, void> {
   const fileBytes = Math.min(file.size(), segment.segmentBytes);
   const header = new GroupHeader();
   let offset = SEGMENT_HEADER_BYTES;

@@ -204,7 +204,11 @@ export function prologueClaims(prologue: Uint8Array): Pick<TableFooter, "version
 }
 
 /** Decodes a header region; its length and checksum are in the footer. */
-export function decodeTableHeader(region: Uint8Array, footer: Pick<TableFooter, "number" | "headerBytes" | "headerChecksum">, file: string): TableHeader | EnvelopeError {
+export function decodeTableHeader(
+  region: Uint8Array,
+  footer: Pick<TableFooter, "number" | "headerBytes" | "headerChecksum">,
+  file: string,
+): TableHeader | EnvelopeError {
   if (region.length !== footer.headerBytes) return corruption(file, 0, "a header region cut short");
   const checksum = headerChecksum(region);
   const view = viewOf(region);
