@@ -51,7 +51,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
 }
 
 /** The events of one key in one transaction. Further ones are not reported. */
-const EVENTS_MAX = 4096;
+export const EVENTS_MAX = 4096;
 
 export interface PendingVersion {
   readonly key: Uint8Array;

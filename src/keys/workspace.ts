@@ -195,6 +195,13 @@ export class Workspace {
     return count;
   }
 
+  /** Whether a bucket that passes the test has been written to. */
+  hasWrittenIn(test: (bucket: string) => boolean): boolean {
+    for (const { bucket, evaluation } of this.#spaces)
+      if (evaluation.changes.versions.size > 0 && test(bucket)) return true;
+    return false;
+  }
+
   /** The keys of `writes`, without encoding their values. */
   *writtenNames(): Generator<Pick<PlainWrite, "bucket" | "key">> {
     for (const { bucket, evaluation } of this.#spaces)

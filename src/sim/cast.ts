@@ -26,6 +26,7 @@ const EVERYTHING = {
   pipelinerCount: 1,
   tellerCount: 4,
   branchTellerCount: 2,
+  hasBranchHistory: false,
   quorumClientCount: 3,
   hasDoubter: true,
   hasChronicle: true,
@@ -46,6 +47,7 @@ const NO_TASKS: Cast = {
   pipelinerCount: 0,
   tellerCount: 0,
   branchTellerCount: 0,
+  hasBranchHistory: false,
   quorumClientCount: 0,
   hasDoubter: false,
   hasChronicle: false,
@@ -69,6 +71,7 @@ export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast
     pipelinerCount: seed % 7 === 5 ? 2 : 0,
     tellerCount: scenario === "transfers" ? 8 : seed % 3 === 0 ? 4 : 0,
     branchTellerCount: weather === "scripts" ? 8 : 0,
+    hasBranchHistory: weather === "scripts" && seed % 4 === 0,
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 6 : seed % 29 === 0 ? 2 : 0,
     hasDoubter: weather === "transfers" && seed % 5 === 3,
     // It reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
@@ -91,6 +94,7 @@ function failoverCastOf(seed: number): Cast {
     pipelinerCount: 4,
     tellerCount: turn === 1 || turn === 6 ? 8 : 0,
     branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
+    hasBranchHistory: false,
     quorumClientCount: 0,
     hasDoubter: false,
     hasChronicle: false,
@@ -114,6 +118,7 @@ function movingCastOf(seed: number, scenario: Scenario): Cast {
     pipelinerCount: turn === 1 || turn === 7 ? 3 : 0,
     tellerCount: turn === 2 ? 6 : turn === 7 ? 2 : 0,
     branchTellerCount: turn === 3 ? 4 : 0,
+    hasBranchHistory: false,
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 2 : 0,
     hasDoubter: false,
     hasChronicle: false,
@@ -177,7 +182,7 @@ export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Pla
   if (cast.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = cast.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, cast.quorumClientCount);
   if (cast.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
-  openBranch(tasks, scheduler, cast.branchTellerCount);
+  openBranch(tasks, scheduler, cast.branchTellerCount, cast.hasBranchHistory);
   const collections = cast.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
   if (cast.hasIndexes) collections?.indexHashes();
   if (cast.hasProofs) {

@@ -40,6 +40,11 @@ const CLASSES = {
   ],
 };
 
+/** Whether the setting asks for events other than those of expiry. */
+export function notifiesOfWrites(setting: string): boolean {
+  return /[KE]/.test(setting) && /[g$nlshzt]/.test(expandedFlags(setting));
+}
+
 export class KeyspaceNotifications implements KeyEventSink {
   readonly #channels: Channels;
   readonly #events: KeyEvents;

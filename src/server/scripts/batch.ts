@@ -53,6 +53,8 @@ export class Batch implements Stage {
   /** The results of the finished jobs. */
   readonly results: Result[] = [];
   outputBytes = 0;
+  /** Whether the last finished job needs a version of its own. */
+  isClosed = false;
   readonly #grant: Grant;
   /** A batch that holds locks does not wait for memory. */
   readonly #isLocked: boolean;
@@ -108,6 +110,8 @@ export class Batch implements Stage {
       if (job.caller.guest?.isGone === true) view.failure ??= NOT_AT_HOME;
       if (view.failure !== null) return;
       this.results.push({ kind: "results", results });
+      this.isClosed = !view.endJob();
+      if (this.isClosed) break;
       if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
   }

@@ -25,7 +25,7 @@ import { errorResult, type Result } from "../../record/result.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { Batch, declaredKeys } from "./batch.ts";
-import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
+import { distinctKeys, type Haste, type KeyView, MISREAD, OVERLAP } from "./key-view.ts";
 import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
@@ -138,6 +138,9 @@ export class JobQueue extends ScriptLane {
     const { failure } = batch.view;
     const { results, view } = batch;
     if (failure === MISREAD) return this.#misread(batch);
+    // The next batch would probably end as early, so it need not fetch the keys of more jobs.
+    if (failure === OVERLAP || batch.isClosed) this.#batchSize = results.length;
+    if (failure === OVERLAP) return;
     if (failure !== null && (yield* this.#repeats(failure, jobs))) return;
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
     if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);

@@ -18,7 +18,7 @@ import { CONFLICT } from "../../keys/evaluation.ts";
 import { RESULT_VALUES_MAX } from "../../keys/key-context.ts";
 import { MissingPage } from "../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
-import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { EVENTS_MAX, KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import type { Workspace } from "../../keys/workspace.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
@@ -28,6 +28,7 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../record/transaction-format.ts";
+import { notifiesOfWrites } from "../messages/keyspace-notifications.ts";
 import { bytesOf } from "./conversions.ts";
 import { KEYS_MAX, Listings, TOO_MUCH } from "./listings.ts";
 import type { Predecessor } from "./predecessor.ts";
@@ -41,11 +42,16 @@ const PEEKS_AT_ONCE = 2048;
 const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 /** After so many waits for undeclared keys, a second run with all keys at hand costs less than further waits. */
 const KEY_WAITS_MAX = 32;
+/** With notifications, a batch takes no further job after so many commands, because a key's events are limited. */
+const FULL_COMMANDS = EVENTS_MAX / 4;
 const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
 
 /** The failure of a view that has guessed wrongly. Its jobs run again. */
 export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
+
+/** The failure of a view whose commit would report the writes of two jobs as one. The earlier jobs run again alone. */
+export const OVERLAP = errorResult("CONFLICT", "an earlier script of the batch has written the key");
 
 /** The most that a view may do instead of reading. */
 export type Haste = "guesses" | "peeks" | "none";
@@ -83,6 +89,10 @@ export class KeyView {
   #keepsPagesTogether: Transaction["keepsPagesTogether"];
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
+  /** The job that has written each key, except by commands on collections. Null without keyspace notifications. */
+  readonly #writers: Map<string, number> | null;
+  #jobCount = 0;
+  #commandCount = 0;
 
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
     this.#host = scheduler.host;
@@ -90,6 +100,20 @@ export class KeyView {
     this.listings = new Listings(this, scheduler.host.coordinator);
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.scripts.newPeeks();
     this.#mayGuess = haste === "guesses";
+    this.#writers = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents) ? new Map() : null;
+  }
+
+  /**
+   * Returns whether a further job may share the commit. A commit stores only the last value of a key, under one
+   * version, so it ends with the first job that writes to a bucket with a history or stored changes.
+   */
+  endJob(): boolean {
+    this.#jobCount += 1;
+    const { buckets } = this.#host.coordinator;
+    return !this.workspace.hasWrittenIn((name) => {
+      const { historyMs, changesMs } = buckets.ref(name).settings;
+      return historyMs > 0 || changesMs > 0;
+    });
   }
 
   /** The first use fixes the time, at an instant at which no fetched version has expired. */
@@ -124,6 +148,7 @@ export class KeyView {
   /** Like `has`, for a key with one character for each byte. */
   hasNamed(bucket: string, name: string): boolean {
     const { workspace } = this;
+    if (this.#writers !== null) this.#checkOverlap(`${bucket}/${name}`);
     if (workspace.hasNamed(bucket, name)) return true;
     const fetched = this.#fetched.get(bucket)?.get(name);
     const key = fetched?.key ?? bytesOf(name);
@@ -148,10 +173,24 @@ export class KeyView {
 
   /** The same after `has` was asked about all keys. */
   attempt(bucket: string, work: TransactionOperation | Call): Result | null {
+    if (this.#writers !== null) this.#noteWriter(this.#writers, bucket, work);
     const outcome = this.isMissing ? null : this.workspace.attempt(bucket, work);
     if (!(outcome instanceof MissingPage)) return outcome;
     this.#missingPage = outcome;
     return null;
+  }
+
+  #noteWriter(writers: Map<string, number>, bucket: string, work: TransactionOperation | Call): void {
+    this.#commandCount += 1;
+    if (!("kind" in work) || work.kind !== "write") return;
+    for (const name of keysOf(bucket, work).map(nameOf)) {
+      this.#checkOverlap(name);
+      writers.set(name, this.#jobCount);
+    }
+  }
+
+  #checkOverlap(name: string): void {
+    if ((this.#writers?.get(name) ?? this.#jobCount) < this.#jobCount) this.failure ??= OVERLAP;
   }
 
   get isMissing(): boolean {
@@ -225,7 +264,7 @@ export class KeyView {
   /** Whether a further job might make the commit too long for one command. */
   get isFull(): boolean {
     const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, this.workspace.writtenCount);
-    return keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX;
+    return (keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX) || this.#commandCount >= FULL_COMMANDS;
   }
 
   /** Fails the view, before any value is copied, if the values of these keys do not fit. */

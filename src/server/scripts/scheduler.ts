@@ -28,7 +28,13 @@ export interface ScriptHost {
   readonly channels: Pick<CommandPort["channels"], "publish" | "receiverCount">;
   readonly settings: Pick<
     ClientPortSettings,
-    "keyBytesMax" | "valueBytesMax" | "outputBytesMax" | "scriptTimeMs" | "scriptStallMs" | "scriptMemoryBytes"
+    | "keyBytesMax"
+    | "valueBytesMax"
+    | "outputBytesMax"
+    | "scriptTimeMs"
+    | "scriptStallMs"
+    | "scriptMemoryBytes"
+    | "notifyKeyspaceEvents"
   >;
 }
 

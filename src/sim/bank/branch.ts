@@ -2,6 +2,7 @@
  * A branch of the bank whose accounts lie in one shard, so that its scripts run at the leader (server/scripts/lane.ts).
  * Its tellers use scripts beside plain commands. Most keys are undeclared, and some accounts are used so rarely that
  * they leave the memtables. Some scripts publish a message, so the leader returns them to the node of their client.
+ * If the bucket has a history, each posting must have a version of its own.
  */
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
@@ -18,6 +19,8 @@ import { noteOutcome } from "./teller.ts";
 const BUCKET = "branch";
 const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
 const BUSY_COUNT = 3;
+/** Longer than any jump of a clock. */
+const HISTORY_MS = 365 * 86_400_000;
 /** Short, so that a lane that has scattered is soon shared again. */
 const BRANCH_STALL_MS = 5;
 
@@ -33,17 +36,19 @@ const READ = `
   for i, key in ipairs(ARGV) do journals[i] = redis.call('get', key) or '' end
   return table.concat(journals, '|')`;
 
-export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: number): void {
+export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: number, hasHistory: boolean): void {
   const { random } = scheduler;
   const books = new Books(tasks);
   function* work(): Task {
     for (let isOpen = false; !isOpen; ) {
-      const result = yield working((node) => node.buckets.create(BUCKET, { placement: "single" }));
+      const settings = { placement: "single", ...(hasHistory && { historyMs: HISTORY_MS }) } as const;
+      const result = yield working((node) => node.buckets.create(BUCKET, settings));
       isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
     while (!tasks.isClosing)
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
     while (!(yield* transfer(books, random, true)));
+    if (hasHistory) yield* countVersions(books, random.below(BUSY_COUNT));
   }
   tasks.start("branch", Array.from({ length: tellerCount }, work), {
     giveUpMs: 700,
@@ -104,6 +109,14 @@ function* readByScript(books: Books, random: Random): Task {
   if (journals === null) return;
   books.checkAccount(account, journals[0]!, askedAt);
   books.work.scripts += 1;
+}
+
+function* countVersions(books: Books, account: number): Task {
+  const result = yield (node, waiter) =>
+    node.moments.versions({ name: BUCKET }, utf8(ACCOUNTS[account]!), { before: null, entriesMax: 1000 }, waiter, 0);
+  const counts = result.kind === "entries" ? result.entries.map(({ value }) => text(value).split(";").length - 1) : [];
+  if (counts.some((count, i) => i > 0 && count + 1 !== counts[i - 1]))
+    books.violations.push(`account ${account} lacks versions: the others have ${counts} postings`);
 }
 
 function* usePlainly(books: Books, random: Random): Task {

@@ -44,6 +44,7 @@ const SETTINGS = {
   outputBytesMax: MIB,
   scriptMemoryBytes: MIB,
   scriptTimeMs: 1000,
+  notifyKeyspaceEvents: "",
 };
 const NO_CHANNELS = { publish: () => 0, receiverCount: () => 0 };
 const CALLER = { isGone: false, login: { principal: ANYBODY, refused: () => false }, share: { worked() {} } };

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
-import { open } from "../../../src/embedded.ts";
+import { open, text } from "../../../src/embedded.ts";
 import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
 import { guestJobs } from "../../../src/server/scripts/guests.ts";
 import { termsOf } from "../../../src/server/scripts/remote-lane.ts";
@@ -180,4 +180,45 @@ test("a loop that a wrong guess has made endless runs again long before its time
   const client = await connect(1);
   await client.config("SET", "scriptTimeMs", 600_000);
   expect(await client.eval("while not redis.call('get', 'awaited') do end return 1", 0)).toBe(1);
+});
+
+/** Nine clients append to one key, ten times each. */
+async function appendTogether(bucket: number): Promise<void> {
+  const writers = await Promise.all(Array.from({ length: 9 }, () => connect(bucket)));
+  await Promise.all(writers.flatMap((one) => Array.from({ length: 10 }, () => one.eval(ADD, 1, "log", "x"))));
+}
+
+const LENGTHS = Array.from({ length: 90 }, (_, i) => i + 1);
+
+test("each script gets its own version in a bucket with a history", async () => {
+  await db.buckets.alter("7", { history: "1h" });
+  await appendTogether(7);
+  const versions = (await (await connect(7)).call("VERSIONS", "log", "COUNT", 100)) as string[][];
+  expect(versions.map((fields) => fields.find((one) => /^x+$/.test(one)).length).reverse()).toEqual(LENGTHS);
+});
+
+test("a watch sees the change of each script", async () => {
+  await db.buckets.alter("8", { changes: "1h" });
+  const bucket = db.bucket("8", { codec: text });
+  const watch = bucket.watch({ prefix: "" });
+  await watch.ready;
+  await appendTogether(8);
+  const lengths: number[] = [];
+  for await (const { value } of watch) if (lengths.push(value.length) && value.length === 90) break;
+  expect(lengths).toEqual(LENGTHS);
+});
+
+test("each script has its own keyspace notification", async () => {
+  const [admin, listener] = [await connect(9), await connect(9)];
+  await admin.config("SET", "notify-keyspace-events", "KA");
+  await listener.subscribe("__keyspace@9__:log");
+  const events: string[] = [];
+  const deleted = new Promise<void>((resolve) =>
+    listener.on("message", (_, event) => (event === "del" ? resolve() : events.push(event))),
+  );
+  await appendTogether(9);
+  await admin.del("log");
+  await deleted;
+  await admin.config("SET", "notify-keyspace-events", "");
+  expect(events).toHaveLength(90);
 });

@@ -29,6 +29,12 @@ export const PLANTED_SCRIPT_BUGS = {
     "this.#guessed.push({ bucket, key });",
     "this.#hasPeeked = true;",
   ),
+  "scripts share a version in a bucket with a history": bug(
+    50,
+    "server/scripts/batch",
+    "this.isClosed = !view.endJob();",
+    "view.endJob();",
+  ),
   "a script overtakes one that the leader has returned": bug(
     50,
     "server/scripts/guests",
