@@ -32,6 +32,8 @@ export interface KeyContext {
   isPresent(): boolean;
   /** The same for a key of any type. */
   exists(): boolean;
+  /** Whether `exists` has failed for damage that no other replica can repair, so that the key may be deleted unread. */
+  mayDeleteUnread?(cause: unknown): boolean;
   /** The value that `isPresent` found, as a copy. */
   presentValue(): Uint8Array;
   /** Writes a value for the command's key. */

@@ -35,6 +35,8 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   isPresentAt(key: Uint8Array): boolean;
   /** The same by the bytes of the key as a string, which saves a view. */
   isPresentAs(name: string): boolean;
+  /** See `KeyContext`. */
+  mayDeleteUnread?(cause: unknown): boolean;
   isLedger(): boolean;
   onlyStrings(): OnlyStrings | null;
   /** A stored page of the key's collection, with its revision. */
@@ -133,6 +135,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   exists(): boolean {
     return this.#has(this.#commandName());
+  }
+
+  mayDeleteUnread(cause: unknown): boolean {
+    return this.#outer.mayDeleteUnread?.(cause) === true;
   }
 
   /** The same for any key. */

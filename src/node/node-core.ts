@@ -2,14 +2,16 @@
  * A node without its ports: claims the data directory, opens its shards (in workers, or on this thread) and joins the
  * cluster. Shared by a server and a database inside a process. Part of the composition root; main thread.
  */
+import { lostDirectoryAdvice } from "../core/reports/damage-advice.ts";
+import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { Membership } from "../cluster/members/join-format.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { OpenShard } from "../cluster/link/shard-port.ts";
 import { type NodeSettings, settingsForShards } from "./config.ts";
-import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
-import { LOCAL_SHARD, NO_NODE } from "../core/ids.ts";
+import { caught, EnvelopeError, type ErrorCode } from "../core/errors.ts";
+import { LOCAL_DIRECTORY, LOCAL_SHARD, NO_NODE } from "../core/ids.ts";
 import { Random } from "../core/random.ts";
 import type { Clock } from "../env/clock.ts";
 import type { DataKey, DirectoryLock } from "../env/disk.ts";
@@ -71,7 +73,7 @@ export async function claimDirectory(
     return { settings: settingsForShards(given, identity.openedShardCount), identity, lock, isEmbedded: false };
   } catch (cause) {
     lock.release();
-    throw cause;
+    throw withNextStep(cause, given.data, null);
   }
 }
 
@@ -88,16 +90,30 @@ export function adoptDirectory(given: NodeSettings, environment: Environment, ma
     return { settings, identity, lock, isEmbedded: true };
   } catch (cause) {
     lock.release();
-    throw cause;
+    throw withNextStep(cause, given.data, null);
   }
 }
 
 function lockedDirectory({ data }: NodeSettings, environment: Environment, masterKey?: Uint8Array): KeyedLock {
   const { disk, log } = environment;
   disk.makeDirectory(data);
-  const lock = lockWithKey(data, environment, masterKey, createDataKey);
+  const lock = caught(() => lockWithKey(data, environment, masterKey, createDataKey));
+  if (lock instanceof EnvelopeError) throw withNextStep(lock, data, null);
   if (disk instanceof RealDisk) closeToOthers(data, log);
   return lock;
+}
+
+/** Adds the operator's next step to an error about a damaged or missing file. Other causes stay as they are. */
+function withNextStep<Cause>(cause: Cause, directory: string, isAlone: boolean | null): Cause | EnvelopeError {
+  if (!(cause instanceof EnvelopeError) || (cause.code !== "CORRUPTION" && cause.code !== "MISSING_FILE")) return cause;
+  const { code, message, place } = cause;
+  // The error about such a copy has its own advice.
+  if ([RING_FILE, CATALOG_COPY_FILE].some(({ name }) => place?.file.endsWith(`/${name}`))) return cause;
+  const isLocal = isAlone === false && message.includes(`/${LOCAL_DIRECTORY}/`);
+  const advice = isLocal
+    ? `move ${LOCAL_DIRECTORY} out of the data directory and start the node again, and the other owners fill it`
+    : lostDirectoryAdvice(directory, isAlone);
+  return new EnvelopeError(code, `${message}; ${advice}`, place);
 }
 
 /** A wrong key is refused before the lock changes its file. `rekey` may have run until the lock is taken. */
@@ -134,7 +150,7 @@ export async function openCore(
     core = new NodeCore(claim, environment, logs, await threadCode(claim.settings), group);
   } catch (cause) {
     claim.lock.release();
-    throw cause;
+    throw withNextStep(cause, claim.settings.data, claim.identity.members.members.length === 1);
   }
   try {
     await core.until(() => core.node.opened);
@@ -242,7 +258,7 @@ export class NodeCore {
 
   fail(code: ErrorCode, reason: string): void {
     if (this.#failure !== null) return;
-    this.#failure = new EnvelopeError(code, reason);
+    this.#failure = withNextStep(new EnvelopeError(code, reason), this.settings.data, this.isAlone);
     for (const tell of this.#failureListeners.splice(0)) tell(this.#failure);
   }
 

@@ -1,4 +1,5 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
+import { quarantineAdvice } from "../core/reports/damage-advice.ts";
 import { type NodeFigures, storesOf } from "../core/reports/node-figures.ts";
 import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
 import { busyThreads, emptyNodes } from "./capacity-findings.ts";
@@ -252,7 +253,7 @@ function* storage({ nodes }: Evidence): Iterable<Finding> {
       yield error(
         name,
         `${name} has ${showCount(damaged, "damaged file")}.`,
-        "Check its disk. Other replicas repair the files; without any, restore a backup.",
+        `Check its disk. For each file, ${quarantineAdvice(false)}.`,
       );
     }
     if (shards.some((shard) => shard.storage.writeDelayMicros > 0)) {

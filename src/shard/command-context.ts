@@ -58,6 +58,8 @@ export class CommandContext implements KeyContext {
   waiting: WaitingOutcome | null = null;
   /** Reports damage that fails only a result. */
   onReadDamage: (cause: EnvelopeError) => void = () => undefined;
+  /** See `KeyContext`. */
+  mayDeleteUnread: (cause: unknown) => boolean = () => false;
   /** Whether this shard keeps the catalog. */
   readonly hasCatalog: boolean;
   readonly #version: ShardVersion = new NewVersion();

@@ -21,6 +21,7 @@ import { setAsideNames } from "../log/recovery/damaged-log.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { damageCount, type Recovered } from "./recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
+import { QuarantineEnd } from "./repair/quarantine-end.ts";
 import { Scrubber } from "./repair/scrubber.ts";
 import { StateMachine } from "./apply/state-machine.ts";
 import type { ReadRequests } from "./reads/read-requests.ts";
@@ -53,6 +54,7 @@ export class Generation {
   readonly commit: GroupCommit;
   readonly machine: StateMachine;
   readonly figures: PublishedFigures;
+  readonly quarantineEnd: QuarantineEnd;
   readonly #scrubber: Scrubber;
   readonly #host: GenerationHost;
   #releaseIndex = 0 as LogIndex;
@@ -77,6 +79,8 @@ export class Generation {
       intervalMs: options.scrubIntervalMs,
       stepBytes: options.stepBytes,
     });
+    const damaged = { store, fences: context.fences, quarantine, lone: parts.lone, maintenance: this.maintenance };
+    this.quarantineEnd = new QuarantineEnd(damaged, env, (ranges) => this.noteRepaired(ranges));
     const provenCommit = (): LogIndex => this.machine.provenCommit;
     parts.applier.integrity.pages.commitIndex = provenCommit;
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
@@ -96,6 +100,7 @@ export class Generation {
       this.commit.sparesDueInMs,
       untilScrub,
       this.maintenance.dueInMs,
+      this.quarantineEnd.dueInMs,
       this.#untilPauseMs,
     );
   }
@@ -223,6 +228,7 @@ export class Generation {
   }
 
   close(): void {
+    this.quarantineEnd.abort();
     this.maintenance.abort();
     this.#scrubber.close();
     this.parts.tree.close();

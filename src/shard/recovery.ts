@@ -37,7 +37,7 @@ import { Maintenance } from "./maintenance/maintenance.ts";
 import { loadPast } from "./apply/apply-pins.ts";
 import { PendingEntries } from "./apply/pending-entries.ts";
 import { LedgerGap } from "./integrity/ledger-reader.ts";
-import { LoneMember } from "./repair/lone-member.ts";
+import { isLone, LoneMember } from "./repair/lone-member.ts";
 import { Quarantine } from "./repair/quarantine.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
@@ -103,7 +103,6 @@ export function continueWith(
   { generation, directory, tables: found }: FoundGeneration,
   firstArena: number,
 ): Recovered {
-  const { disk } = env;
   const log = openLog(env, withPossibleIo(env, options), options.hasPeers, loss, directory, found);
   const tree = found.start();
   report(env.log, options, log, tree);
@@ -113,18 +112,28 @@ export function continueWith(
   const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
   const fences = new Fences();
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
-  const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
+  const { flushed } = tree;
   const applier = new Applier(context);
-  applier.onDamage = (cause) => cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
+  applier.continueBehind(flushed);
+  const isAlone = (): boolean => isLone(options, applier);
+  const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
+  applier.onDamage = (cause) => {
+    quarantine.refusalCount += 1;
+    return cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
+  };
+  context.mayDeleteUnread = (cause) => isAlone() && quarantine.note(cause);
   context.onReadDamage = (cause) => {
     store.receipts.loseEntry();
     return quarantine.note(cause);
   };
   applier.onSessionLost = () => quarantine.noteSessions();
   const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
-  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason);
-  const { flushed } = tree;
-  applier.continueBehind(flushed);
+  applier.onUndecided = (bucket, keys, reason) =>
+    lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs);
+  applier.onRefused = (cause, bucket, key) => {
+    const { repeatedMs } = lone;
+    return repeatedMs === null || quarantine.noteRefused(cause, bucket, key, repeatedMs);
+  };
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
   loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
@@ -341,11 +350,11 @@ function logContent(parts: Recovered): { readonly stamp: Stamp; readonly configu
  */
 function pastDamage<T>(quarantine: Quarantine, read: () => T): T {
   for (;;) {
-    const knownCount = quarantine.records.length;
+    const known = quarantine.records;
     try {
       return read();
     } catch (cause) {
-      if (!quarantine.note(cause) || quarantine.records.length === knownCount) throw cause;
+      if (!quarantine.note(cause) || quarantine.records.every((record) => known.includes(record))) throw cause;
     }
   }
 }

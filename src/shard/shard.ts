@@ -194,8 +194,9 @@ export class Shard {
     const isReading = this.#host.reads.step();
     const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
     const isLinking = this.#vectors.step(applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex));
+    const isEnding = this.#data.quarantineEnd.step(this.#data.stepBytes, Number.isFinite(this.#exchange.holdIndex));
     const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isLinking;
-    this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
+    this.#owesSteps = isBehind || isEnding || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
     this.#data.figures.update();
   }

@@ -25,11 +25,12 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
     layout: Layout,
     files: ValueFiles,
     within: KeyPrefix | null,
-    hasDamage: boolean,
+    damage: "none" | "fails" | "skipped",
   ) {
-    const runs = within === null ? layout.runs : runsWithin(layout.runs, within);
+    const all = damage === "skipped" ? layout.runs.map((run) => run.filter((one) => !isDamaged(one))) : layout.runs;
+    const runs = within === null ? all : runsWithin(all, within);
     const cursorOf = (run: Run): TwoWayCursor =>
-      hasDamage && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
+      damage === "fails" && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
     super([...above, ...runs.map(cursorOf)]);
     layout.retain();
     this.#layout = layout;

@@ -37,7 +37,11 @@ import type { FlushedPosition, TableRecord } from "./manifest-format.ts";
 import type { KeyRange } from "./table/key-ranges.ts";
 import { openTable } from "./open-table.ts";
 import { concernedBy, RangeReplacement } from "./range-replacement.ts";
-import type { JobHome, JobPorts, RewriteJob } from "./compaction/rewrite-job.ts";
+import { olderRanges } from "./compaction/older-ranges.ts";
+import { type JobHome, type JobPorts, RewriteJob } from "./compaction/rewrite-job.ts";
+import { SkippingCursor } from "./cursors/passing-cursor.ts";
+import { RunCursor } from "./cursors/run-cursor.ts";
+import type { TableRemains } from "./table/table-remains.ts";
 import type { ValueLocator } from "./compaction/separating-cursor.ts";
 import type { Table } from "./table/table.ts";
 import type { FilterCounts, TableReading } from "./table/table-blocks.ts";
@@ -219,6 +223,11 @@ export class Tree {
     return this.#layout.tables.filter(({ damage }) => damage !== null);
   }
 
+  /** The tables that are quarantined, or point into a quarantined file. */
+  get withheldTables(): readonly Table[] {
+    return this.hasDamage ? this.#layout.tables.filter((table) => this.#claims.isWithheld(table)) : [];
+  }
+
   /** The live tables, for a reader of their files. The next step of a job may remove them. */
   get liveTables(): readonly Table[] {
     return this.#layout.tables;
@@ -288,6 +297,31 @@ export class Tree {
     });
   }
 
+  /**
+   * Replaces a withheld table by its remains, without the pointers into quarantined files. The caller has found that
+   * the rest is not needed, and aborts the job before a replacement begins.
+   */
+  beginRescue(remains: TableRemains, rule: DropRule): RewriteJob {
+    const { table } = remains;
+    const layout = this.#layout;
+    const place = layout.placeOf(table);
+    const fenceCount = this.#remains.fenceCount;
+    const readable = new RunCursor(remains.blockCount === 0 ? [] : [remains]);
+    return new RewriteJob(this.#home, {
+      source: new SkippingCursor(readable, (version) => this.valueFiles.isLost(version)),
+      inputs: [[table.record]],
+      rule,
+      older: olderRanges(layout.runs, new Set([table]), table.footer.maxStamp, table.footer),
+      publish: (finished) => {
+        const added = finished.map((record) => ({ ...record, ...place }));
+        this.#publish({ flushed: null, removed: [table.record.number], added });
+        this.#remains.noteWritten(fenceCount);
+      },
+      mayBePublished: () => this.#manifest.hasFailed,
+      ended: () => undefined,
+    });
+  }
+
   /** The files to which the tables point. */
   get valueFiles(): ValueFiles {
     return this.#values.files;
@@ -335,7 +369,12 @@ export class Tree {
    */
   cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TreeCursor {
     this.#noteLookUps(SCAN_LOOK_UPS);
-    return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage);
+    return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage ? "fails" : "none");
+  }
+
+  /** The same without the quarantined tables, so a key's first version need not be its newest. */
+  soundCursor(above: readonly TwoWayCursor[]): TreeCursor {
+    return new TreeCursor(above, this.#layout, this.#values.files, null, "skipped");
   }
 
   /** Changes with every new set of tables. */

@@ -141,13 +141,14 @@ export function describeHardState(bytes: Uint8Array, path: string, visit: PartVi
 /** Keys are table keys, which begin with the bucket in four bytes. */
 export function describeQuarantine(bytes: Uint8Array, path: string, visit: PartVisitor): void {
   const record = decoded(decodeQuarantine(bytes, null, path));
-  const { kind, smallest, largest, firstIndex, lastIndex, offset, ...found } = record;
+  const { kind, smallest, largest, firstIndex, lastIndex, offset, refused, ...found } = record;
   const held =
     kind === QuarantineKind.segment
       ? { firstIndex, lastIndex }
       : { smallest: escapeBytes(smallest), largest: escapeBytes(largest) };
   const of = namesOf(QuarantineKind)[kind] ?? "";
-  visit({ kind: "quarantine", depth: 0, offset: 0, fields: { of, damageOffset: offset, ...found, ...held } });
+  const keys = refused && { refusedKeys: refused.keys.map((key) => escapeBytes(key)).join(" ") };
+  visit({ kind: "quarantine", depth: 0, offset: 0, fields: { of, damageOffset: offset, ...found, ...held, ...keys } });
 }
 
 export function ownerFields({ shard, clusterId }: LogIdentity): FilePart["fields"] {

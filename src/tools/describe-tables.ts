@@ -40,7 +40,7 @@ const FRAME_NAMES = ["", "snapshot", "edit", "proof"] as const;
 export function describeTable(file: DiskFile, visit: PartVisitor, withEntries: boolean): void {
   const table = readTableFile(file, null);
   const { header, footer, identity, footerOffset, footerChecksum } = table;
-  const { smallest, largest, minStamp, maxStamp, ...figures } = footer;
+  const { smallest, largest, minStamp, maxStamp, contents: _, ...figures } = footer;
   const keys = { smallest: shownTableKey(smallest), largest: shownTableKey(largest) };
   const stamps = { minStamp: shownStamp(minStamp), maxStamp: shownStamp(maxStamp) };
   const fields = { ...ownerFields(identity), ...keys, ...stamps, ...figures, footerChecksum };

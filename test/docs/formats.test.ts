@@ -167,7 +167,7 @@ const DAMAGE = { number: 1, offset: 0, reason: "", foundMs: 0, fileChecksum: 0, 
 const FILTERS = { lines: 1, probes: 1, prefixLines: 0, prefixBytes: 0, fill: () => {}, fillPrefixes: () => {} };
 const FOOTER = {
   ...{ smallest: NONE, largest: NONE, minStamp: { high: 0, low: 0 }, maxStamp: { high: 0, low: 0 }, entryCount: 0 },
-  ...{ tombstoneCount: 0, number: 1, headerBytes: 0, headerChecksum: 0, blocksBytes: 0 },
+  ...{ tombstoneCount: 0, number: 1, headerBytes: 0, headerChecksum: 0, blocksBytes: 0, contents: null },
 };
 
 function groupHeader() {
@@ -196,9 +196,10 @@ const WRITTEN = {
   "hard state": { of: [encodeHardState({ generation: 1, term: 1, vote: 0, votesFrom: 0 }, IDENTITY)] },
   "log loss": { of: [encodeLogLoss({ wholeFromTerm: 1, end: null, reason: "" }, IDENTITY)] },
   quarantine: {
-    of: Object.values(QuarantineKind).map((kind) =>
-      encodeQuarantine({ kind, ...DAMAGE, smallest: NONE, largest: NONE }, IDENTITY),
-    ),
+    of: [
+      ...Object.values(QuarantineKind).map((kind) => ({ kind })),
+      { kind: 5, refused: { keys: [], untilMs: 0 } },
+    ].map((own) => encodeQuarantine({ ...own, ...DAMAGE, smallest: NONE, largest: NONE }, IDENTITY)),
   },
   table: {
     of: [1, 2].map((version) => encodeTableHeader(version, fileNumber(1), FILTERS, [0, 9], [NONE]).region),

@@ -212,8 +212,17 @@ describe("a table", () => {
       tombstone("apricot", 4),
       put("fig", 1, "", 2, 99),
     ];
-    write(disk, 9, versions);
-    expect(disk.bytesOf("d/9.sst").toHex()).toBe(GOLDEN_TABLE.join(""));
+    const record = write(disk, 9, versions);
+    const golden = Uint8Array.fromHex(GOLDEN_TABLE.join(""));
+    const bytes = disk.bytesOf("d/9.sst");
+    // Earlier releases leave the footer's summary of the keys empty.
+    expect([bytes.slice(0, -44).toHex(), bytes.slice(-44, -4).toHex()]).toEqual([
+      golden.slice(0, -44).toHex(),
+      `030000005af040950200000006${"00".repeat(19)}${golden.slice(-12, -4).toHex()}`,
+    ]);
+    disk.replace("d/9.sst", golden);
+    const footerChecksum = new DataView(golden.buffer).getUint32(golden.length - 4, true);
+    expect(Table.open(disk, "d/9.sst", { ...record, footerChecksum }, IDENTITY).footer.contents).toBeNull();
   });
 
   test("of format version 2, with a block of each type and a prefix filter, is read as these very bytes", () => {

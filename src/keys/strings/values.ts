@@ -61,7 +61,8 @@ function applyPut(context: KeyContext): Result | null {
 function applyConditionalPut(context: KeyContext): Result | null {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const wantsOld = (modifiers & MODIFIER_GET) !== 0;
-  const isPresent = wantsOld ? context.isPresent() : context.exists();
+  // Without a modifier the old version does not matter, and damage to it must not refuse the write.
+  const isPresent = wantsOld ? context.isPresent() : modifiers !== 0 && context.exists();
   const old = wantsOld && isPresent ? ({ kind: "bytes", bytes: context.presentValue() } as const) : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0) return old;
@@ -83,7 +84,11 @@ function applyAppend(context: KeyContext): Result | null {
 }
 
 function applyDelete(context: KeyContext): Result | null {
-  if (!context.exists()) return integerResult(0);
+  try {
+    if (!context.exists()) return integerResult(0);
+  } catch (cause) {
+    if (context.mayDeleteUnread?.(cause) !== true) throw cause;
+  }
   return context.remove() ? integerResult(1) : null;
 }
 

@@ -122,6 +122,8 @@ export class Applier {
   onSessionLost: () => boolean = () => false;
   /** Called when a transaction on these keys is refused. True if that is recorded durably. */
   onUndecided: DamageRecords["onUndecided"] = () => false;
+  /** Called when any other command is refused. True if it needs no record, or that is durable. */
+  onRefused: (cause: EnvelopeError, bucket: number, key: Uint8Array) => boolean = () => true;
   readonly #ahead = new CommandReader();
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
@@ -310,6 +312,7 @@ export class Applier {
       store.receipts.loseEntry();
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
+      if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key())) throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
       if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()])) throw cause;
       if (!noteRefusedPages(this.#context, this)) throw cause;

@@ -44,8 +44,10 @@ export class ShardChanges {
   /** One bounded step: reports expired keys to listeners, and returns some of one feed. */
   sweep(nowMs: number): Swept {
     const hasMore = this.#unlessDamaged(() => this.tap.sweep(nowMs)) ?? false;
-    // A timer that cannot be read would be proposed again and again.
-    for (const [bucket, settings] of this.#context.store.tree.hasDamage ? [] : this.#feeds) {
+    const { withheldTables } = this.#context.store.tree;
+    for (const [bucket, settings] of this.#feeds) {
+      // A timer that cannot be read would be proposed again and again.
+      if (withheldTables.some((table) => table.mayHoldBucket(bucket))) continue;
       const keys = this.#unlessDamaged(() => this.#timers.find(bucket, nowMs));
       if (keys === null) continue;
       this.#feeds.delete(bucket);

@@ -236,7 +236,7 @@ export class ShardStates {
 
   /** Asks the quarantine, and drops the trie or begins its rebuild if the answer has changed. */
   #isDamaged(bucket: StateBucket): boolean {
-    const isDamaged = this.#around?.quarantine.concerns([rangeOf(bucket)]) === true;
+    const isDamaged = this.#around?.quarantine.concernsBucket(bucket.id, rangeOf(bucket)) === true;
     if (isDamaged) this.#markDamaged(bucket);
     else if (this.#damaged.has(bucket)) this.#rebuild(bucket);
     return isDamaged;

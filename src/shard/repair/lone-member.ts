@@ -16,8 +16,13 @@ interface Applier {
   readonly configuration: { readonly index: number };
 }
 
+/** Whether a Raft shard has no other member, and never had one. */
+export function isLone({ hasPeers, shard }: ShardOptions, applier: Applier): boolean {
+  return !hasPeers && applier.configuration.index === 0 && shard !== LOCAL_SHARD;
+}
+
 export class LoneMember {
-  readonly #hasPeers: boolean;
+  readonly #options: ShardOptions;
   readonly #applier: Applier;
   readonly #quarantine: Quarantine;
   /** The last entry that an earlier process may have acknowledged. */
@@ -25,15 +30,13 @@ export class LoneMember {
   /** The number of quarantine records at the start, and when the newest of them was made. */
   readonly #knownCount: number;
   readonly #knownSinceMs: number;
-  readonly #isLocal: boolean;
 
   /** Call it before the log is replayed. */
   constructor(options: ShardOptions, lastIndex: LogIndex, applier: Applier, quarantine: Quarantine) {
-    this.#hasPeers = options.hasPeers;
+    this.#options = options;
     this.#applier = applier;
     this.#quarantine = quarantine;
     this.#oldIndex = lastIndex;
-    this.#isLocal = options.shard === LOCAL_SHARD;
     const { records } = quarantine;
     this.#knownCount = records.length;
     // A record that is damaged itself has lost its time.
@@ -44,7 +47,7 @@ export class LoneMember {
   /** Whether the present command can be refused without a record of its keys. */
   get mayJustRefuse(): boolean {
     // Other owners restore what the local shard of quorum buckets loses.
-    return this.#isAlone && (this.#isLocal || !this.#mayHaveRun);
+    return this.#options.shard === LOCAL_SHARD || (this.isAlone && !this.#mayHaveRun);
   }
 
   /**
@@ -52,11 +55,16 @@ export class LoneMember {
    * not while old entries are applied: their refusals are undone if the operator puts a copy of the file in place.
    */
   get flushesAtDamage(): boolean {
-    return this.#isAlone && !this.#isLocal && this.#applier.index > this.#oldIndex;
+    return this.isAlone && this.#applier.index > this.#oldIndex;
   }
 
-  get #isAlone(): boolean {
-    return !this.#hasPeers && this.#applier.configuration.index === 0;
+  get isAlone(): boolean {
+    return isLone(this.#options, this.#applier);
+  }
+
+  /** The time of the present command if this member is alone and may have executed it before; otherwise null. */
+  get repeatedMs(): number | null {
+    return this.isAlone && this.#mayHaveRun ? this.#applier.commandMs : null;
   }
 
   get #mayHaveRun(): boolean {

@@ -1,9 +1,9 @@
 /** Creates the records of a shard's quarantine. Shard thread. */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { QuarantineKind, type QuarantineRecord } from "../../log/recovery/quarantine-format.ts";
+import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
+import { QuarantineKind, type QuarantineRecord, type RefusedKeys } from "../../log/recovery/quarantine-format.ts";
 import type { Segment } from "../../log/segments/segment.ts";
 import type { KeyRange } from "../../storage/table/key-ranges.ts";
-import type { Table } from "../../storage/table/table.ts";
+import type { BlockSpan, Table } from "../../storage/table/table.ts";
 import type { ValueFile } from "../../storage/values/value-file.ts";
 import { isLogSegment, stemOf } from "../../storage/values/value-pointer-format.ts";
 
@@ -13,6 +13,9 @@ export interface Parts {
   readonly segment: Segment | null;
   readonly values: ValueFile | null;
 }
+
+/** Limit of the refused keys that one record lists. */
+const REFUSED_KEYS_MAX = 256;
 
 type Found = Pick<QuarantineRecord, "offset" | "reason" | "foundMs">;
 
@@ -58,4 +61,26 @@ function valuesRecord({ record }: ValueFile, found: Found): QuarantineRecord {
   const kind = isLogSegment(record.id) ? QuarantineKind.segment : QuarantineKind.valueSegment;
   const nothing = { smallest: EMPTY_BYTES, largest: EMPTY_BYTES, firstIndex: 0, lastIndex: 0 };
   return { ...found, ...nothing, kind, number: stemOf(record.id), fileChecksum: record.checksum };
+}
+
+/** The blocks of its table that fail; null if the whole table does. */
+export function blocksOf({ firstIndex, lastIndex }: QuarantineRecord): BlockSpan | null {
+  return firstIndex === 0 ? null : { first: firstIndex - 1, end: lastIndex };
+}
+
+/** A table's record that names these blocks too. */
+export function withBlocks(record: QuarantineRecord, { first, end }: BlockSpan): QuarantineRecord {
+  const firstIndex = Math.min(first + 1, record.firstIndex || Number.POSITIVE_INFINITY);
+  return { ...record, firstIndex, lastIndex: Math.max(end, record.lastIndex) };
+}
+
+/** The list with the keys of a further command. The same object if it needs no change. */
+export function withRefused(known: RefusedKeys | undefined, more: RefusedKeys, commandMs: number): RefusedKeys {
+  if (known?.keys.length === 0) return known;
+  const keys = [...(known?.keys ?? [])];
+  for (const key of more.keys) {
+    if (keys.length <= REFUSED_KEYS_MAX && !keys.some((one) => equalBytes(one, key))) keys.push(key);
+  }
+  if (keys.length === known?.keys.length && commandMs <= known.untilMs) return known;
+  return { keys: keys.length > REFUSED_KEYS_MAX ? [] : keys, untilMs: Math.max(more.untilMs, known?.untilMs ?? 0) };
 }

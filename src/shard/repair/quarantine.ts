@@ -27,9 +27,14 @@
  * of a client session leaves the error as its result, so the stored sessions are incomplete. A refused transaction may
  * have been about keys outside of the damaged file, so the state of all keys in that range is unknown, and look-ups
  * there fail too (undecided-keys.ts). A repair of `ranges` restores everything that one damaged file may have made
- * wrong, and removes the records with the file. Shard thread.
+ * wrong, and removes the records with the file.
+ *
+ * A lone member (lone-member.ts) has no repair to wait for. There only the damaged blocks of a table fail, and a record
+ * lists the keys of the commands that a start has refused. Any record ends when nothing that it stands for is needed
+ * any more (quarantine-end.ts). Shard thread.
  */
 import { at } from "../../core/assert.ts";
+import { quarantineAdvice } from "../../core/reports/damage-advice.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { laterStamp, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -44,6 +49,7 @@ import {
   quarantinedName,
   quarantinePath,
   type QuarantineRecord,
+  type RefusedKeys,
 } from "../../log/recovery/quarantine-format.ts";
 import { replaceFile } from "../../log/replace-file.ts";
 import type { Segment } from "../../log/segments/segment.ts";
@@ -57,9 +63,18 @@ import {
   tableKeyOf,
 } from "../../storage/table/key-ranges.ts";
 import { rangeOf, rangesOverlap } from "../../storage/compaction/older-ranges.ts";
+import type { Table } from "../../storage/table/table.ts";
 import type { Tree } from "../../storage/tree.ts";
 import type { UndecidedKeys } from "../store/undecided-keys.ts";
-import { keysRecord, type Parts, recordOf, sessionsRecord } from "./quarantine-records.ts";
+import {
+  blocksOf,
+  keysRecord,
+  type Parts,
+  recordOf,
+  sessionsRecord,
+  withBlocks,
+  withRefused,
+} from "./quarantine-records.ts";
 
 /** Prefix of the names of records about keys; the bucket's id follows. */
 const KEYS = "keys-";
@@ -73,7 +88,19 @@ const RETRY_MS = 500;
 /** Called when a file has been quarantined, with the segment if it is one of the log. */
 type QuarantineListener = (segment: Segment | null) => void;
 
+/** The parts of a shard that a quarantine affects. */
+interface Affected {
+  readonly tree: Tree;
+  readonly log: Log;
+  readonly undecided: UndecidedKeys;
+  /** Whether the shard has no other member. */
+  readonly isAlone: () => boolean;
+}
+
 export class Quarantine {
+  /** Counts the times that a command has met damage. */
+  refusalCount = 0;
+  readonly #isAlone: () => boolean;
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #identity: LogIdentity;
@@ -91,15 +118,12 @@ export class Quarantine {
 
   /** Reads the records of a directory and applies them to tree and log. Throws FOREIGN_DIRECTORY, NEWER_FORMAT, IO. */
   constructor(
-    disk: Disk,
+    { disk, clock, log: logger }: { disk: Disk; clock: Clock; log: Logger },
     directory: string,
     identity: LogIdentity,
-    tree: Tree,
-    log: Log,
-    clock: Clock,
-    logger: Logger,
-    undecided: UndecidedKeys,
+    { tree, log, undecided, isAlone }: Affected,
   ) {
+    this.#isAlone = isAlone;
     this.#disk = disk;
     this.#directory = directory;
     this.#identity = identity;
@@ -115,6 +139,18 @@ export class Quarantine {
   /** All records, for repairs and statistics. */
   get records(): readonly QuarantineRecord[] {
     return [...this.#records.values()];
+  }
+
+  get isEmpty(): boolean {
+    return this.#records.size === 0;
+  }
+
+  get undecidedRecords(): readonly QuarantineRecord[] {
+    return this.records.filter(({ kind }) => kind === QuarantineKind.keys);
+  }
+
+  refusedFor({ path }: Table): RefusedKeys | undefined {
+    return this.#records.get(path)?.refused;
   }
 
   /** Whether every record is on disk. */
@@ -140,15 +176,25 @@ export class Quarantine {
 
   /**
    * Call before refusing a transaction on these keys of a bucket, or with another reason for which they may be wrong.
-   * False while the record is not on disk: the transaction must not be refused yet. Throws IO.
+   * False while the record is not on disk: the transaction must not be refused yet. A lone member gives the time of the
+   * command, and the record then lists the keys. Throws IO.
    */
-  noteUndecided(bucket: number, keys: readonly Uint8Array[], reason?: string): boolean {
+  noteUndecided(
+    bucket: number,
+    keys: readonly Uint8Array[],
+    reason?: string,
+    commandMs: number | null = null,
+  ): boolean {
     const path = this.#keysPath(bucket);
     const known = this.#records.get(path);
     const named = keys.map((key) => tableKeyOf(bucket, key)).map((key) => ({ smallest: key, largest: key }));
     const range = spanOf(known === undefined ? named : [known, ...named]);
-    if (range === null || (known !== undefined && coversRange([known], range))) return this.isDurable;
-    const record = keysRecord(bucket, range, this.#clock.wallMs(), reason);
+    // A list that would lack a key must not be kept.
+    const isListed = commandMs !== null && (known === undefined || known.refused !== undefined);
+    const refused = isListed ? this.#withRefused(known, bucket, keys, commandMs) : undefined;
+    const isKnown = range !== null && known !== undefined && coversRange([known], range) && refused === known.refused;
+    if (range === null || isKnown) return this.isDurable;
+    const record = { ...keysRecord(bucket, range, this.#clock.wallMs(), reason), refused };
     this.#records.set(path, record);
     this.#undecided.set(bucket, range, corruption(path, 0, record.reason));
     this.#unwritten.add(path);
@@ -158,10 +204,47 @@ export class Quarantine {
     return this.isDurable;
   }
 
+  /**
+   * Call before a lone member refuses a command that it may have executed before its start. The record of the cause
+   * must then outlast the key. False while it is not on disk. Throws IO.
+   */
+  noteRefused(cause: EnvelopeError, bucket: number, key: Uint8Array, commandMs: number): boolean {
+    const path = cause.place?.file ?? "";
+    const known = this.#records.get(path);
+    if (known?.kind === QuarantineKind.keys && known.number === bucket)
+      return this.noteUndecided(bucket, [key], known.reason, commandMs);
+    if (known?.kind !== QuarantineKind.table) return this.isDurable;
+    const refused = this.#withRefused(known, bucket, [key], commandMs);
+    if (refused !== known.refused) this.#change(path, { ...known, refused });
+    return this.isDurable;
+  }
+
+  #withRefused(
+    known: QuarantineRecord | undefined,
+    bucket: number,
+    keys: readonly Uint8Array[],
+    atMs: number,
+  ): RefusedKeys {
+    // The later time spares most commands of a replay a write of the record.
+    const untilMs = Math.max(atMs, this.#clock.wallMs());
+    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), untilMs }, atMs);
+  }
+
+  #change(path: string, record: QuarantineRecord): void {
+    this.#records.set(path, record);
+    this.#unwritten.add(path);
+    this.retry();
+  }
+
   /** The content of these ranges has been restored from another member. */
   keysRepaired(ranges: readonly KeyRange[]): void {
+    this.keysDecided(this.undecidedRecords.filter((record) => coversRange(ranges, record)));
+  }
+
+  /** Removes these records about keys, unless they have changed. */
+  keysDecided(records: readonly QuarantineRecord[]): void {
     for (const [path, record] of this.#records) {
-      if (record.kind !== QuarantineKind.keys || !coversRange(ranges, record)) continue;
+      if (!records.includes(record)) continue;
       this.#undecided.forget(record.number);
       this.#unwritten.delete(path);
       this.#records.delete(path);
@@ -207,6 +290,13 @@ export class Quarantine {
     );
   }
 
+  /** The same for a range within one bucket, which a damaged table may span without having the bucket. */
+  concernsBucket(bucket: number, range: KeyRange): boolean {
+    if (!this.concerns([range])) return false;
+    if (this.#undecided.ranges.some((own) => rangesOverlap(own, range))) return true;
+    return this.#tree.withheldTables.some((table) => table.mayHoldBucket(bucket));
+  }
+
   /** The newest stamp of the tables in these ranges that are damaged, or point into a damaged value file. */
   newestLostIn(ranges: readonly KeyRange[]): Stamp {
     const files = this.#tree.valueFiles.live.filter(({ damage }) => damage !== null);
@@ -231,10 +321,17 @@ export class Quarantine {
     const file = values?.writtenAs ?? seen;
     const parts = this.#partsOf(file);
     const found = { offset: cause.place.offset, reason: cause.place.what, foundMs: this.#clock.wallMs() };
-    const record = recordOf(parts, found);
-    if (record === null) return false;
-    if (this.#records.has(file)) return true;
-    this.#heed(parts, cause);
+    const whole = recordOf(parts, found);
+    if (whole === null) return false;
+    const known = this.#records.get(file);
+    if (known !== undefined) {
+      if (parts.table !== null) this.#widen(parts.table, known, found.offset);
+      return true;
+    }
+    const { table } = parts;
+    const isNarrow = table !== null && table.blockCount > 0 && this.#isAlone();
+    const record = isNarrow ? withBlocks(whole, table.blocksAt(found.offset)) : whole;
+    this.#heed(parts, cause, record);
     this.#records.set(file, record);
     this.#unwritten.add(file);
     const { shard } = this.#identity;
@@ -243,10 +340,21 @@ export class Quarantine {
       file,
       offset: record.offset,
       why: record.reason,
+      next: quarantineAdvice(this.#isAlone()),
     });
     this.#listener(parts.segment);
     this.retry();
     return true;
+  }
+
+  /** A further block of a quarantined table is damaged. The blocks between the two fail too. */
+  #widen(table: Table, known: QuarantineRecord, offset: number): void {
+    if (table.damagedBlocks === null) return;
+    const record = withBlocks(known, table.blocksAt(offset));
+    if (record.firstIndex === known.firstIndex && record.lastIndex === known.lastIndex) return;
+    table.damagedBlocks = blocksOf(record);
+    this.#change(table.path, { ...record, foundMs: this.#clock.wallMs() });
+    this.#listener(null);
   }
 
   /** Writes the records for which the disk was full, if another attempt is due. Throws IO. */
@@ -302,10 +410,11 @@ export class Quarantine {
     const checksum = table?.record.footerChecksum ?? segment?.checksum ?? values?.record.checksum ?? null;
     // The file is gone, or has been replaced by another one.
     if (record === null || checksum !== record.fileChecksum) return this.#remove(path);
-    this.#heed(parts, corruption(file, record.offset, record.reason));
+    this.#heed(parts, corruption(file, record.offset, record.reason), record);
     this.#records.set(file, record);
     const { shard } = this.#identity;
-    this.#logger.error("a file is quarantined", { shard, file, offset: record.offset, why: record.reason });
+    const next = quarantineAdvice(this.#isAlone());
+    this.#logger.error("a file is quarantined", { shard, file, offset: record.offset, why: record.reason, next });
   }
 
   /** A damaged record applies to the whole bucket. */
@@ -344,7 +453,8 @@ export class Quarantine {
     };
   }
 
-  #heed({ table, segment, values }: Parts, damage: EnvelopeError): void {
+  #heed({ table, segment, values }: Parts, damage: EnvelopeError, record: QuarantineRecord): void {
+    if (table !== null && table.blockCount > 0) table.damagedBlocks = blocksOf(record);
     if (table !== null) this.#tree.quarantine(table, damage);
     if (segment !== null) this.#log.quarantine(segment);
     if (values !== null) this.#tree.quarantineValues(values, damage);

@@ -19,7 +19,7 @@ import { isUserBucket } from "../../core/companions.ts";
 import { caught } from "../../core/errors.ts";
 import { laterStamp, MAX_STAMP, type Stamp, stampMilliseconds, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
-import { type FoundVersion, isVisible, VersionKind } from "../../record/version.ts";
+import { type FoundVersion, isVisible, type TwoWayCursor, VersionKind } from "../../record/version.ts";
 import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
 import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import type { Tree } from "../../storage/tree.ts";
@@ -432,9 +432,18 @@ export class VersionStore implements FoundValue {
    * arenas or tables.
    */
   cursor(within: KeyPrefix | null = null): TreeCursor {
+    return this.tree.cursor(this.#memtableCursors(), within);
+  }
+
+  /** Like `cursor`, without the quarantined tables. */
+  soundCursor(): TreeCursor {
+    return this.tree.soundCursor(this.#memtableCursors());
+  }
+
+  #memtableCursors(): readonly TwoWayCursor[] {
     this.writeOpen();
     const { arenas, memtables } = this;
     for (let arena = memtables.oldestArena; arena <= arenas.activeArena; arena++) arenas.writerOf(arena).link();
-    return this.tree.cursor(memtables.cursors(), within);
+    return memtables.cursors();
   }
 }

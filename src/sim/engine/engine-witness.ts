@@ -27,7 +27,14 @@ import { type EngineEntry, textOf, u32Of } from "./engine-command.ts";
 import { EngineLog, type Tolerance } from "./engine-log.ts";
 import { EngineModel, judgeAround } from "./engine-model.ts";
 import { judgeRead } from "./engine-reads.ts";
-import { configurationFault, describeResult, isRefusedForDamage, systemText, termRunsOf } from "./engine-words.ts";
+import {
+  configurationFault,
+  countsAbsentKeys,
+  describeResult,
+  isRefusedForDamage,
+  systemText,
+  termRunsOf,
+} from "./engine-words.ts";
 
 interface PendingRead {
   readonly read: ReadRequest;
@@ -293,6 +300,7 @@ export class EngineWitness {
       : [];
     this.#results.delete(index);
     if (found.join("\n") === expected.join("\n")) return;
+    if (this.mayReadsFail() && countsAbsentKeys(found.join(), expected.join())) return;
     this.#complain(`entry ${index} came to [${found.join(", ")}] instead of [${expected.join(", ")}]`);
   }
 

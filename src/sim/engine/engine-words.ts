@@ -68,3 +68,11 @@ export function configurationFault({ configurations }: ShardBoot, state: readonl
 function configurationsOf(state: readonly EngineEntry[]): string[] {
   return state.flatMap(({ index, configuration }) => (configuration === null ? [] : [`${index} ${configuration}`]));
 }
+
+/** Whether two results differ only by a 1 in place of a 0. A delete counts a key that damage makes unreadable. */
+export function countsAbsentKeys(found: string, expected: string): boolean {
+  const [parts, expectedParts] = [found.split(/(integer \d+)/), expected.split(/(integer \d+)/)];
+  const isSame = (part: string, i: number): boolean =>
+    part === expectedParts[i] || (part === "integer 1" && expectedParts[i] === "integer 0");
+  return parts.length === expectedParts.length && parts.every(isSame);
+}

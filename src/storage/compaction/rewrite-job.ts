@@ -119,6 +119,11 @@ export class RewriteJob implements Job {
     this.#state = "publishing";
   }
 
+  /** Whether the next step publishes the tables. */
+  get isWritten(): boolean {
+    return this.#state === "publishing";
+  }
+
   get #isRewriting(): boolean {
     return this.#state === "merging" || this.#state === "writing";
   }

@@ -1,14 +1,14 @@
 /**
- * Iterates over a run with quarantined tables. The content between the smallest and largest key of such a table is
- * unknown, so the cursor stops there at a *barrier*, in both directions. A barrier is a position with a key, before or
- * after all versions of that key. Reading the version or moving on from it throws the table's CORRUPTION. An iteration
- * that ends before the barrier succeeds.
+ * Iterates over a run with quarantined tables. The content of their damaged parts (table-part.ts) is unknown, so the
+ * cursor stops there at a *barrier*, in both directions. A barrier is a position with a key, before or after all
+ * versions of that key. Reading the version or moving on from it throws the table's CORRUPTION. An iteration that ends
+ * before the barrier succeeds. If the table lacks the bucket of the iteration, the barrier lies beyond it.
  *
  * The shard's own buckets are an exception: without its system bucket a shard cannot be opened, and without its
  * sessions it cannot decide about them. Their versions are read from a quarantined table as long as their own blocks
  * are valid; those of sessions only in iterations that begin among them. One thread.
  */
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP } from "../../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../../record/version.ts";
@@ -17,10 +17,11 @@ import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../tabl
 import { ReadAhead } from "../table/read-ahead.ts";
 import { RunCursor } from "./run-cursor.ts";
 import { firstTableEndingAt, type Table } from "../table/table.ts";
+import { partsOf, type TablePart } from "../table/table-part.ts";
 
 /** A position without a version: before or after all versions of its key. */
 interface Barrier {
-  readonly table: Table;
+  readonly table: TablePart;
   readonly bucket: number;
   readonly key: Uint8Array;
   readonly isBehind: boolean;
@@ -29,14 +30,16 @@ interface Barrier {
 const ORIGIN_MAX = 0xffff;
 
 export class DamagedRunCursor implements TwoWayCursor {
-  readonly #run: readonly Table[];
+  readonly #run: readonly TablePart[];
   #index = 0;
   #sound: RunCursor | null = null;
   #own: OwnCursor | null = null;
   #barrier: Barrier | null = null;
+  /** The bucket in which the walk has begun. */
+  #walkedBucket = 0;
 
   constructor(run: readonly Table[]) {
-    this.#run = run;
+    this.#run = run.flatMap(partsOf);
   }
 
   get valid(): boolean {
@@ -70,12 +73,14 @@ export class DamagedRunCursor implements TwoWayCursor {
   seek(bucket: number, key: Uint8Array): void {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);
+    this.#walkedBucket = bucket;
     this.#enter(firstTableEndingAt(this.#run, target, target.length), bucket, key);
   }
 
   seekBefore(bucket: number, key: Uint8Array): void {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);
+    this.#walkedBucket = key.length === 0 ? bucket - 1 : bucket;
     this.#enterBefore(firstTableEndingAt(this.#run, target, target.length), target);
   }
 
@@ -98,7 +103,7 @@ export class DamagedRunCursor implements TwoWayCursor {
     else this.#enter(this.#index + 1, bucket === SESSION_BUCKET ? bucket : SYSTEM_BUCKET, EMPTY_BYTES);
   }
 
-  get #table(): Table | undefined {
+  get #table(): TablePart | undefined {
     return this.#run[this.#index];
   }
 
@@ -151,20 +156,28 @@ export class DamagedRunCursor implements TwoWayCursor {
     }
   }
 
-  /** Sets the barrier after the table's last key, or before the target if that is smaller. */
-  #stopBefore(table: Table, target: Uint8Array): void {
+  /** Sets the barrier at the part's end, or before the target if that is smaller. */
+  #stopBefore(table: TablePart, target: Uint8Array): void {
     const { largest } = table.footer;
-    const isBehind = compareBytes(largest, target) < 0;
-    // The target is the start of a bucket. A walk of the bucket before it would take a barrier there for its own end.
-    if (!isBehind && target.length === BUCKET_BYTES) throw table.damage;
-    const place = isBehind ? largest : target;
-    this.#barrier = { table, bucket: tableKeyBucket(place, 0), key: place.subarray(BUCKET_BYTES), isBehind };
+    const walked = this.#walkedBucket;
+    const isBelow = compareBytes(largest, target) < 0;
+    const place = isBelow ? largest : target;
+    const bucket = tableKeyBucket(place, 0);
+    if (bucket >= walked && !table.table.mayHoldBucket(walked)) {
+      this.#barrier = { table, bucket: walked - 1, key: EMPTY_BYTES, isBehind: false };
+      return;
+    }
+    // The place is the start of the next bucket. The walk would take a barrier there for its own end.
+    if (bucket > walked) throw table.damage;
+    const isBehind = isBelow && !table.isEndOpen;
+    const endsBefore = !isBehind && place.length === BUCKET_BYTES;
+    this.#barrier = { table, bucket: endsBefore ? bucket - 1 : bucket, key: place.subarray(BUCKET_BYTES), isBehind };
   }
 
-  #enterDamaged(table: Table, bucket: number, key: Uint8Array): void {
+  #enterDamaged(table: TablePart, bucket: number, key: Uint8Array): void {
     const isSystem = bucket === SYSTEM_BUCKET && tableKeyBucket(table.footer.smallest, 0) === SYSTEM_BUCKET;
     const isSessions = bucket === SESSION_BUCKET;
-    if (isSystem || isSessions) {
+    if (isSystem || (isSessions && tableKeyBucket(table.footer.largest, 0) === SESSION_BUCKET)) {
       this.#own = new OwnCursor(table, isSystem ? SYSTEM_BUCKET : SESSION_BUCKET);
       this.#own.seek(key);
       if (this.#own.valid) return;
@@ -176,17 +189,20 @@ export class DamagedRunCursor implements TwoWayCursor {
   }
 
   /** Sets the barrier at the key, or at the table's first key if that is larger. */
-  #stopAt(table: Table, bucket: number, key: Uint8Array): void {
+  #stopAt(table: TablePart, bucket: number, key: Uint8Array): void {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);
     const { smallest, largest } = table.footer;
     this.#own = null;
-    if (compareBytes(largest, target) < 0) {
-      this.#enter(this.#index + 1, SYSTEM_BUCKET, EMPTY_BYTES);
+    if (compareBytes(largest, target) < 0 || (table.isEndOpen && equalBytes(largest, target))) {
+      this.#enter(this.#index + 1, bucket, key);
       return;
     }
     const start = compareBytes(smallest, target) > 0 ? smallest : target;
-    this.#barrier = { table, bucket: tableKeyBucket(start, 0), key: start.subarray(BUCKET_BYTES), isBehind: false };
+    const first = tableKeyBucket(start, 0);
+    this.#barrier = table.table.mayHoldBucket(first)
+      ? { table, bucket: first, key: start.subarray(BUCKET_BYTES), isBehind: false }
+      : { table, bucket: first + 1, key: EMPTY_BYTES, isBehind: false };
   }
 }
 
@@ -194,14 +210,14 @@ export class DamagedRunCursor implements TwoWayCursor {
  * The versions of one of the shard's own buckets in one table. Reads and verifies only blocks that may contain some.
  */
 class OwnCursor {
-  readonly #table: Table;
+  readonly #table: TablePart;
   readonly bucket: number;
   readonly #block = new BlockCursor();
   readonly #place = new BlockPlace();
   readonly #ahead = new ReadAhead();
   #blockIndex = 0;
 
-  constructor(table: Table, bucket: number) {
+  constructor(table: TablePart, bucket: number) {
     this.#table = table;
     this.bucket = bucket;
   }

@@ -52,15 +52,14 @@ export abstract class PassingCursor implements VersionCursor {
   protected abstract moved(): void;
 }
 
-/** Iterates over a source without the keys in some ranges. One job, one thread. */
-export class OutsideCursor extends PassingCursor {
-  readonly #ranges: readonly KeyRange[];
-  #tableKey = new Uint8Array(256);
+/** Iterates over a source without the versions that a test picks. One job, one thread. */
+export class SkippingCursor extends PassingCursor {
+  readonly #isSkipped: (version: VersionCursor) => boolean;
 
   /** The cursor takes over the source. */
-  constructor(source: VersionCursor, ranges: readonly KeyRange[]) {
+  constructor(source: VersionCursor, isSkipped: (version: VersionCursor) => boolean) {
     super(source);
-    this.#ranges = ranges;
+    this.#isSkipped = isSkipped;
   }
 
   get value(): Uint8Array {
@@ -68,15 +67,17 @@ export class OutsideCursor extends PassingCursor {
   }
 
   protected moved(): void {
-    while (this.source.valid && this.#isLeftOut()) this.source.next();
+    while (this.source.valid && this.#isSkipped(this.source)) this.source.next();
   }
+}
 
-  #isLeftOut(): boolean {
-    const { bucket, key } = this.source;
-    if (this.#tableKey.length < key.length + BUCKET_BYTES) {
-      this.#tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
-    }
-    const byteCount = writeTableKey(this.#tableKey, bucket, key);
-    return isWithinAny(this.#ranges, this.#tableKey.subarray(0, byteCount));
+/** Iterates over a source without the keys in some ranges. */
+export class OutsideCursor extends SkippingCursor {
+  constructor(source: VersionCursor, ranges: readonly KeyRange[]) {
+    let tableKey = new Uint8Array(256);
+    super(source, ({ bucket, key }) => {
+      if (tableKey.length < key.length + BUCKET_BYTES) tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
+      return isWithinAny(ranges, tableKey.subarray(0, writeTableKey(tableKey, bucket, key)));
+    });
   }
 }

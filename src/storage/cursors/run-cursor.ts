@@ -6,24 +6,28 @@ import type { Stamp } from "../../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../../record/version.ts";
 import { BlockCursor, type CutPlace, compareToTarget, cutPlaces } from "../table/block-cursor.ts";
 import { BlockPlace, BUCKET_BYTES, restartCount, writeTableKey } from "../table/block-format.ts";
+import type { KeyRange } from "../table/key-ranges.ts";
 import { ReadAhead } from "../table/read-ahead.ts";
 import { firstTableEndingAt, type Table } from "../table/table.ts";
+
+/** A table, or some of its blocks. */
+type Blocks = Pick<Table, "blockCount" | "findBlock" | "loadBlock"> & { readonly footer: KeyRange };
 
 /** A block with fewer restarts is walked. */
 const LEAP_RESTARTS_MIN = 16;
 /** The cut marks of the long blocks that cursors have leapt in, by the block's index. */
-const CUTS = new WeakMap<Table, Map<number, readonly CutPlace[]>>();
+const CUTS = new WeakMap<Blocks, Map<number, readonly CutPlace[]>>();
 
 export class RunCursor implements TwoWayCursor {
   /** At the current version. Only this cursor moves it. */
   readonly block = new BlockCursor();
-  readonly #run: readonly Table[];
+  readonly #run: readonly Blocks[];
   readonly #place = new BlockPlace();
   readonly #ahead = new ReadAhead();
   #table = 0;
   #blockIndex = 0;
 
-  constructor(run: readonly Table[]) {
+  constructor(run: readonly Blocks[]) {
     this.#run = run;
   }
 

@@ -41,7 +41,10 @@
  *             72   4   CRC of the header region (the one in the prologue)
  *             76   4   bytes of all blocks
  *             80   4   format version
- *             84  32   zero
+ *             84   4   key count; 0 if this and the next three fields are missing, as in tables of earlier releases
+ *             88   4   sum of the keys' hashes                                             table-contents.ts
+ *             92   4   highest bucket of a user
+ *             96  20   one bit for each bucket of a user, modulo 160
  *            116   8   magic "EDB.end\x01"
  *            124   4   CRC-32 of the footer from the smallest key to here
  *
@@ -62,6 +65,7 @@ import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { type FileNumber, fileNumber, shardId } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { BLOOM_LINE_BYTES } from "./bloom.ts";
+import { BUCKET_BITS_BYTES, type TableContents } from "./table-contents.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 
 export type TableVersion = 1 | 2 | 3 | 4;
@@ -96,6 +100,7 @@ export interface TableFooter {
   readonly headerBytes: number;
   readonly headerChecksum: number;
   readonly blocksBytes: number;
+  readonly contents: TableContents | null;
 }
 
 /** The decoded header region. Offsets are into `region`. */
@@ -260,6 +265,12 @@ export function encodeTableFooter(footer: TableFooter, identity: TreeIdentity): 
   view.setUint32(72, footer.headerChecksum, true);
   view.setUint32(76, footer.blocksBytes, true);
   view.setUint32(80, footer.version, true);
+  if (footer.contents !== null) {
+    view.setUint32(84, footer.contents.keyCount, true);
+    view.setUint32(88, footer.contents.hashSum, true);
+    view.setUint32(92, footer.contents.lastBucket, true);
+    bytes.set(footer.contents.bucketBits, keyBytes + 96);
+  }
   writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
   view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
   return bytes;
@@ -324,7 +335,14 @@ export function decodeTableFooter(
     headerBytes: view.getUint32(68, true),
     headerChecksum: view.getUint32(72, true),
     blocksBytes: view.getUint32(76, true),
+    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES)),
   };
+}
+
+function decodeContents(view: DataView, bucketBits: Uint8Array): TableContents | null {
+  const keyCount = view.getUint32(84, true);
+  if (keyCount === 0) return null;
+  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
 }
 
 function sameIdentity(bytes: Uint8Array, keyBytes: number, view: DataView, identity: TreeIdentity): boolean {

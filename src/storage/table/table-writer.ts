@@ -6,7 +6,7 @@
 import { assert } from "../../core/assert.ts";
 import { releasePages } from "../../core/bytes/allocation.ts";
 import { EMPTY_BYTES, equalBytes, grown } from "../../core/bytes/bytes.ts";
-import type { FileNumber, ValueFileId } from "../../core/ids.ts";
+import { type FileNumber, type ValueFileId, SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, MAX_STAMP, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
@@ -14,6 +14,7 @@ import { isCollection, VersionKind } from "../../record/version.ts";
 import { BlockBuilder, BUCKET_BYTES, tableKeyBucket } from "./block-format.ts";
 import { bloomAdd, bloomLines, bloomProbes } from "./bloom.ts";
 import type { TableRecord, ValueReference } from "../manifest-format.ts";
+import { addBucket, addKey, emptyContents } from "./table-contents.ts";
 import { RunningKey } from "./running-key.ts";
 import { BlockPacker } from "./stored-block-format.ts";
 import {
@@ -74,6 +75,9 @@ export class TableWriter {
   #prefixHashes = new Uint32Array(64);
   #prefixCount = 0;
   #keyCount = 0;
+  readonly #contents = emptyContents();
+  /** The bucket of the last key; −1 before the first. */
+  #bucket = -1;
   #tombstoneCount = 0;
   #hasCollections = false;
   /** Bytes to which the table points in each value file. */
@@ -156,6 +160,7 @@ export class TableWriter {
         headerBytes: header.region.length,
         headerChecksum: header.checksum,
         blocksBytes: this.blocksBytes,
+        contents: this.#contents,
       },
       this.#identity,
     );
@@ -256,6 +261,7 @@ export class TableWriter {
 
   #beginKey(bucket: number, key: Uint8Array, valueBytes: number): void {
     const { blockBytes } = this.#options;
+    if (bucket !== this.#bucket) this.#beginBucket(bucket);
     // A large value gets its own block, so that reading adjacent small entries does not checksum it.
     const isFull = this.#block.byteCount >= blockBytes || valueBytes >= blockBytes;
     if (this.#block.entryCount > 0 && isFull) this.#endBlock();
@@ -263,8 +269,18 @@ export class TableWriter {
     if (this.#block.entryCount === 0) this.#anchors.push(bytes.slice(0, Math.min(sharedBytes + 1, byteCount)));
     if (this.#keyCount === 0) this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length) this.#hashes = grown(this.#hashes);
-    this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
+    const hash = murmur3(key, 0, key.length, bucket);
+    this.#hashes[this.#keyCount++] = hash;
+    addKey(this.#contents, hash);
     this.#notePrefix(bucket, key);
+  }
+
+  /** A shard cannot work without its own buckets, so they share no block with the data of users. */
+  #beginBucket(bucket: number): void {
+    const isBorder = this.#bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
+    if (isBorder && this.#block.entryCount > 0) this.#endBlock();
+    this.#bucket = bucket;
+    addBucket(this.#contents, bucket);
   }
 
   /** Adjacent keys with the same prefix add it only once. */

@@ -26,7 +26,7 @@ import { firstHeadFrom, headOf } from "./key-head.ts";
 import type { TableRecord } from "../manifest-format.ts";
 import { MappedBlocks } from "./mapped-blocks.ts";
 import type { ReadAhead } from "./read-ahead.ts";
-import { storedTable } from "./stored-block.ts";
+import { type StoredTable, storedTable } from "./stored-block.ts";
 import type { FilterCounts, TableBlocks, TableReading } from "./table-blocks.ts";
 import {
   decodeTableFooter,
@@ -38,6 +38,8 @@ import {
   tableSeed,
   isPlainVersion,
 } from "./table-format.ts";
+import { mayHaveBucket } from "./table-contents.ts";
+import type { KeyRange } from "./key-ranges.ts";
 import { readRange } from "./table-file.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import type { ValueFile } from "../values/value-file.ts";
@@ -103,6 +105,12 @@ export class FoundEntry implements FoundVersion {
   }
 }
 
+/** The blocks from `first` up to, and not including, `end`. */
+export interface BlockSpan {
+  readonly first: number;
+  readonly end: number;
+}
+
 export class Table {
   readonly path: string;
   readonly record: TableRecord;
@@ -114,6 +122,10 @@ export class Table {
   readonly isReadInPlace: boolean;
   /** Set if the table is quarantined. A look-up that needs the table throws it. */
   damage: EnvelopeError | null = null;
+  /** If set, only reads of these blocks throw the damage. */
+  damagedBlocks: BlockSpan | null = null;
+  /** The places of its blocks in the file. Null if its header region is damaged. */
+  stored: StoredTable | null = null;
   /** The files to which it points. The table holds them as long as it is held itself. Set before the first `retain`. */
   valueFiles: readonly ValueFile[] = [];
   readonly #header: TableHeader;
@@ -204,7 +216,9 @@ export class Table {
     const { direct } = reading;
     const blocks =
       direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    return new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    table.stored = stored;
+    return table;
   }
 
   /** Only the key range is known. The table is quarantined from the start, and nothing in it can be read. */
@@ -246,7 +260,7 @@ export class Table {
    */
   find(target: Uint8Array, targetBytes: number, hash: number, asOf: Stamp, found: FoundEntry): boolean {
     if (!this.mayHold(hash)) return false;
-    this.requireSound(target);
+    if (this.damage !== null && !this.#isReadable(target, targetBytes)) return false;
     const place = found.place;
     this.#blocks.load(this.findBlock(target, targetBytes), place, null);
     if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf)) return false;
@@ -333,20 +347,42 @@ export class Table {
     return low;
   }
 
-  /**
-   * Throws the damage of a quarantined table. The shard's own buckets are an exception: they are read as long as their
-   * own blocks are valid. A key that the filter excludes is certainly absent, damage or not.
-   */
-  requireSound(target: Uint8Array): void {
-    if (this.damage !== null && !isOwnBucket(tableKeyBucket(target, 0))) throw this.damage;
+  /** False if the table has no version of this bucket or companion space. True means maybe. */
+  mayHoldBucket(bucket: number): boolean {
+    return mayHaveBucket(this.footer.contents, bucket);
   }
 
-  /** The bucket of the first key that the block may contain. */
-  anchorBucket(block: number): number {
+  /**
+   * For a quarantined table: false if it certainly lacks the key. Throws the damage if that may affect the key. The
+   * shard's own buckets are an exception: they are read as long as their own blocks are valid.
+   */
+  #isReadable(target: Uint8Array, targetBytes: number): boolean {
+    const bucket = tableKeyBucket(target, 0);
+    if (!this.mayHoldBucket(bucket)) return false;
+    if (isOwnBucket(bucket)) return true;
+    const span = this.damagedBlocks;
+    const block = span === null ? 0 : this.findBlock(target, targetBytes);
+    if (span === null || (block >= span.first && block < span.end)) throw this.damage;
+    return true;
+  }
+
+  /** The block at this offset of the file, or all blocks if the offset is in none. */
+  blocksAt(offset: number): BlockSpan {
+    const end = this.#header.blockOffsets.findIndex((start) => start > offset);
+    return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
+  }
+
+  /** The first table key that the block may contain. */
+  anchor(block: number): Uint8Array {
     const { region, anchorOffsets } = this.#header;
-    const anchor = new Uint8Array(BUCKET_BYTES);
-    anchor.set(region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!).subarray(0, BUCKET_BYTES));
-    return tableKeyBucket(anchor, 0);
+    const stored = region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!);
+    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+    anchor.set(stored);
+    return anchor;
+  }
+
+  anchorBucket(block: number): number {
+    return tableKeyBucket(this.anchor(block), 0);
   }
 
   announceBlock(block: number): void {
@@ -367,7 +403,11 @@ function isOwnBucket(bucket: number): boolean {
 /**
  * Index of the first table in a run whose largest key is at or behind the target; the run's length if there is none.
  */
-export function firstTableEndingAt(run: readonly Table[], target: Uint8Array, targetBytes: number): number {
+export function firstTableEndingAt(
+  run: readonly { readonly footer: KeyRange }[],
+  target: Uint8Array,
+  targetBytes: number,
+): number {
   let low = 0;
   let high = run.length;
   // Bytes that the target shares with the table before `low` and with the one at `high`: all between share as many.

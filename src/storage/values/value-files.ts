@@ -13,12 +13,15 @@ import type { ValueFileId } from "../../core/ids.ts";
 import type { Disk } from "../../env/disk.ts";
 import { keptSegmentPath, segmentPath } from "../../log/log-files.ts";
 import type { SegmentClaims } from "../../log/segments/segment-claims.ts";
+import { type VersionCursor, VersionKind } from "../../record/version.ts";
 import type { Garbage } from "../garbage.ts";
 import type { ValueFileRecord, ValueReference } from "../manifest-format.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import { describeValueFile, ValueFile } from "./value-file.ts";
 import { findValueFile, valueFileOfName } from "./value-file-names.ts";
-import { isLogSegment, stemOf, type ValuePointer, valueFileOfSegment } from "./value-pointer-format.ts";
+import { isLogSegment, stemOf, ValuePointer, valueFileOfSegment } from "./value-pointer-format.ts";
+
+const POINTER = new ValuePointer();
 
 export class ValueFiles implements SegmentClaims {
   readonly #disk: Disk;
@@ -85,6 +88,11 @@ export class ValueFiles implements SegmentClaims {
     if (!this.hasDamage) return;
     const { damage } = this.of(id);
     if (damage !== null) throw damage;
+  }
+
+  /** Whether a version of a table points into a quarantined file. */
+  isLost(version: VersionCursor): boolean {
+    return version.kind === VersionKind.pointer && this.of(POINTER.read(version.value, 0).file).damage !== null;
   }
 
   /** The files of a table's references. */

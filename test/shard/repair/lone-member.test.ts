@@ -29,6 +29,7 @@ function withTable() {
   return {
     replicas,
     replica,
+    table,
     flipBit: (offset = 10) => replica.disk.flipBit(table, offset, 0),
     markers: () => replica.disk.files().filter((path) => path.endsWith(".quarantine")),
     [Symbol.dispose]: () => replicas[Symbol.dispose](),
@@ -62,6 +63,8 @@ test.each([
   shard.flipBit(5000);
   expect(replica.shown(NOTES)).toContain("CORRUPTION");
   if (hasTime) replica.settle();
+  // The transaction needs only the first block.
+  shard.flipBit(Buffer.from(replica.disk.readWhole(shard.table)).indexOf("xxx"));
   replicas.reopen(replica);
   expect(replica.shown(KEYS)).toBe(shown);
 });

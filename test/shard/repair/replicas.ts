@@ -52,7 +52,7 @@ export class Replicas {
   readonly #entries: Uint8Array[] = [];
 
   constructor(count: number, options: Partial<ShardOptions> = {}) {
-    this.all = Array.from({ length: count }, (_, i) => new Replica(options, i + 1));
+    this.all = Array.from({ length: count }, (_, i) => new Replica({ hasPeers: count > 1, ...options }, i + 1));
   }
 
   /** One entry for everybody, applied by all that are not held back. */

@@ -23,8 +23,14 @@ function newDisk(): SimDisk {
   return new SimDisk(1, { capacityBytes: 1 << 30, sync: null });
 }
 
+/** A replica, on which a damaged table fails as a whole. quarantine-end.test.ts has the lone member. */
 function openShard(disk: SimDisk, options: Partial<ShardOptions> = {}): ShardHarness {
-  return new ShardHarness({ directory: DIRECTORY, disk, options, memtableBytes: 128 * KIB });
+  return new ShardHarness({
+    directory: DIRECTORY,
+    disk,
+    options: { hasPeers: true, ...options },
+    memtableBytes: 128 * KIB,
+  });
 }
 
 /** Keys a000 … a199 and b000 … b199 in tables of one deep level, so that no two of them overlap. */

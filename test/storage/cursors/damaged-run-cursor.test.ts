@@ -84,8 +84,8 @@ test("backwards from the end of a bucket, the walk meets a table that reaches in
     cursor.seekBefore(bucket + 1, utf8(""));
     return cursor.valid && cursor.bucket === bucket ? text(cursor.value) : null;
   };
-  for (const bucket of [1, 2, 3]) expect(() => lastIn(bucket)).toThrow("planned");
-  expect([lastIn(0), lastIn(4), lastIn(5)]).toEqual([null, "value of x", null]);
+  for (const bucket of [1, 3]) expect(() => lastIn(bucket)).toThrow("planned");
+  expect([lastIn(0), lastIn(2), lastIn(4), lastIn(5)]).toEqual([null, null, "value of x", null]);
 });
 
 test("turning round", () => {
@@ -96,4 +96,26 @@ test("turning round", () => {
   expect(text(cursor.key)).toBe("x");
   cursor.previous();
   expect(() => cursor.kind).toThrow("planned");
+});
+
+test("with one damaged block, walks from every place stop exactly at its keys", () => {
+  const keys = Array.from({ length: 60 }, (_, i) => `k${100 + 3 * i}`);
+  const one = table(new MemoryDisk(), 1, keys);
+  one.damage = corruption("d/1.sst", 0, "planned");
+  for (let first = 0; first < one.blockCount; first++) {
+    one.damagedBlocks = { first, end: first + 1 };
+    const low = first === 0 ? keys[0] : text(one.anchor(first).subarray(4));
+    const high = first + 1 === one.blockCount ? `${keys.at(-1)}\0` : text(one.anchor(first + 1).subarray(4));
+    const cursor = new DamagedRunCursor([one]);
+    const walk = (move: () => void) => steps(cursor, move).map((step) => step.split(" ")[0]);
+    for (const from of [low, high, "a", "k150", "k230", "z"]) {
+      cursor.seek(1, utf8(from));
+      const ahead = keys.filter((key) => key >= from && (from >= high || key < low));
+      expect(walk(() => cursor.next())).toEqual(from < high ? [...ahead, "CORRUPTION"] : ahead);
+      cursor.seekBefore(1, utf8(from));
+      const behind = keys.filter((key) => key < from && (from <= low || key >= high)).reverse();
+      expect(walk(() => cursor.previous())).toEqual(from > low ? [...behind, "CORRUPTION"] : behind);
+    }
+  }
+  expect(one.blockCount).toBeGreaterThan(2);
 });
