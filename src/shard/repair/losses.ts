@@ -72,6 +72,12 @@ export class Losses {
     return keys.length > 0;
   }
 
+  /** False if `suffice` would fail whatever remains of the table. This reads nothing. */
+  maySpare(table: Table): boolean {
+    const isNarrow = this.#isAlone && table.damagedBlocks !== null;
+    return table.damage === null || isNarrow || this.#areGone(table, table.footer);
+  }
+
   /** Whether the table's remains can take its place. `refused` is that of its record. Throws CORRUPTION. */
   *suffice(remains: TableRemains, refused: RefusedKeys | undefined): Check {
     const { table, lost } = remains;

@@ -97,9 +97,10 @@ export class QuarantineEnd {
   *#run(): Work {
     const { store, fences, quarantine, lone, maintenance } = this.#parts;
     const surveyed: TableRemains[] = [];
-    for (const table of store.tree.withheldTables) surveyed.push(yield* this.#remainsOf(table));
-    const { records } = quarantine;
     const losses = new Losses(store, fences, maintenance.dropRule().retention, lone.isAlone);
+    for (const table of store.tree.withheldTables)
+      if (losses.maySpare(table)) surveyed.push(yield* this.#remainsOf(table));
+    const { records } = quarantine;
     const spared: TableRemains[] = [];
     for (const remains of surveyed)
       if (yield* losses.suffice(remains, quarantine.refusedFor(remains.table))) spared.push(remains);

@@ -70,7 +70,7 @@ export class TableRemains {
   #read(block: number): BlockPlace {
     const { path, stored } = this.table;
     const place = caught(() => {
-      const file = this.#disk.open(path, "read");
+      const file = this.#disk.open(path, this.table.isDirect ? "readDirect" : "read");
       try {
         return readTableBlock({ file, stored: stored! }, block).place;
       } finally {

@@ -90,7 +90,8 @@ test("a block that cannot be read is answered with an error, and its table is qu
 
 test("the scrubber reads past the page cache, too, in few reads, and finds damage", () => {
   const disk = new WatchedDisk();
-  using harness = openShard(disk, { scrubBytesPerSecond: 100_000, scrubIntervalMs: 3_600_000 });
+  // A lone member would also read the damaged table block by block.
+  using harness = openShard(disk, { hasPeers: true, scrubBytesPerSecond: 100_000, scrubIntervalMs: 3_600_000 });
   fill(harness);
   const [path] = disk.files().filter((file) => file.endsWith(".sst"));
   if (path === undefined) throw new Error("no table");

@@ -1,9 +1,11 @@
 /** A quarantine fails only what the damage affects, and ends when nothing that was lost is needed. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
+import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { BUCKET, command, i64, KIB, put, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
 import { Replicas } from "./replicas.ts";
@@ -120,6 +122,20 @@ test.each([false, true])("that of a file of values ends with its last value (pee
   expect(shard.later()).toEqual([]);
   replicas.reopen(replica);
   expect([replica.content(), replica.get("other", 3)]).toEqual([new Map(KEYS.map((key) => [key, "again"])), "new"]);
+});
+
+test("it lasts while a history needs the lost versions", () => {
+  using shard = damaged();
+  const { replicas, replica } = shard;
+  const value = encodeWhole(SET_BUCKET, { bucket: BUCKET, revision: 1, historyMs: 60_000, changesMs: 0, more: {} });
+  replicas.write(command(CommandType.setBucket, "", { bucket: SYSTEM_BUCKET, value }));
+  replicas.write(...KEYS.map((key) => put(key, "again")));
+  replica.maintain("flush");
+  expect(shard.later()).toHaveLength(1);
+  replicas.stamps.pass(60_000);
+  replicas.write(put("time", "has passed"));
+  replica.maintain("flush");
+  expect(shard.later()).toEqual([]);
 });
 
 test("a refused command does not run at a start after the end", () => {
