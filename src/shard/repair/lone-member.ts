@@ -27,7 +27,7 @@ export class LoneMember {
   readonly #quarantine: Quarantine;
   /** The last entry that an earlier process may have acknowledged. */
   readonly #oldIndex: number;
-  /** The number of quarantine records at the start, and when the newest of them was made. */
+  /** The quarantine's `growthCount` at the start, and when its newest record was made. */
   readonly #knownCount: number;
   readonly #knownSinceMs: number;
 
@@ -38,7 +38,7 @@ export class LoneMember {
     this.#quarantine = quarantine;
     this.#oldIndex = lastIndex;
     const { records } = quarantine;
-    this.#knownCount = records.length;
+    this.#knownCount = quarantine.growthCount;
     // A record that is damaged itself has lost its time.
     const timed = records.filter(({ kind }) => kind !== QuarantineKind.sessions);
     this.#knownSinceMs = Math.max(...timed.map(({ foundMs }) => foundMs || Number.POSITIVE_INFINITY));
@@ -70,6 +70,6 @@ export class LoneMember {
   get #mayHaveRun(): boolean {
     const { index, commandMs } = this.#applier;
     if (index > this.#oldIndex || commandMs === null) return false;
-    return this.#quarantine.records.length > this.#knownCount || commandMs <= this.#knownSinceMs;
+    return this.#quarantine.growthCount > this.#knownCount || commandMs <= this.#knownSinceMs;
   }
 }

@@ -100,6 +100,8 @@ interface Affected {
 export class Quarantine {
   /** Counts the times that a command has met damage. */
   refusalCount = 0;
+  /** Counts the times that further keys have begun to fail. */
+  growthCount = 0;
   readonly #isAlone: () => boolean;
   readonly #disk: Disk;
   readonly #directory: string;
@@ -196,6 +198,7 @@ export class Quarantine {
     if (range === null || isKnown) return this.isDurable;
     const record = { ...keysRecord(bucket, range, this.#clock.wallMs(), reason), refused };
     this.#records.set(path, record);
+    this.growthCount += 1;
     this.#undecided.set(bucket, range, corruption(path, 0, record.reason));
     this.#unwritten.add(path);
     this.#retryAtMs = 0;
@@ -331,6 +334,7 @@ export class Quarantine {
     const { table } = parts;
     const isNarrow = table !== null && table.blockCount > 0 && this.#isAlone();
     const record = isNarrow ? withBlocks(whole, table.blocksAt(found.offset)) : whole;
+    this.growthCount += 1;
     this.#heed(parts, cause, record);
     this.#records.set(file, record);
     this.#unwritten.add(file);
@@ -352,6 +356,7 @@ export class Quarantine {
     if (table.damagedBlocks === null) return;
     const record = withBlocks(known, table.blocksAt(offset));
     if (record.firstIndex === known.firstIndex && record.lastIndex === known.lastIndex) return;
+    this.growthCount += 1;
     table.damagedBlocks = blocksOf(record);
     this.#change(table.path, { ...record, foundMs: this.#clock.wallMs() });
     this.#listener(null);

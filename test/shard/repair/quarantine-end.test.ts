@@ -180,3 +180,17 @@ test("an acknowledged command that a start has refused outlasts the damage", () 
   replicas.write(put("k30", "again"));
   expect(shard.later()).toEqual([]);
 });
+
+test("so does one that a start has refused for a second damaged block", () => {
+  using shard = damaged();
+  const { replicas, replica } = shard;
+  shard.later();
+  replicas.stamps.ms = replica.clock.nowMs;
+  replicas.write(command(CommandType.append, "k50", { value: utf8("!") }));
+  shard.flip("new k50");
+  replicas.reopen(replica);
+  replica.maintain("flush");
+  for (const needle of ["oew k30", "oew k50"]) shard.flip(needle);
+  replicas.reopen(replica);
+  expect([shard.later().length, shard.failing(["k50"])]).toEqual([1, ["k50"]]);
+});
