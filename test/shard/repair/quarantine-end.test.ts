@@ -173,6 +173,7 @@ test("an acknowledged command that a start has refused outlasts the damage", () 
   replicas.write(command(CommandType.append, "k30", { value: utf8("!") }));
   shard.flip("new k30");
   replicas.reopen(replica);
+  replicas.write(put("later", "write"));
   replica.maintain("flush");
   shard.flip("oew k30");
   replicas.reopen(replica);
@@ -189,6 +190,7 @@ test("so does one that a start has refused for a second damaged block", () => {
   replicas.write(command(CommandType.append, "k50", { value: utf8("!") }));
   shard.flip("new k50");
   replicas.reopen(replica);
+  replicas.write(put("later", "write"));
   replica.maintain("flush");
   for (const needle of ["oew k30", "oew k50"]) shard.flip(needle);
   replicas.reopen(replica);
