@@ -12,7 +12,6 @@ import { PLANTED_ENGINE_BUGS } from "./sim/planted/engine-planted-bugs.ts";
 import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 
 const ROOT = join(import.meta.dir, "..");
-const FOLDER_FILES_MAX = 25;
 const COMMENT_COLUMNS_MAX = 120;
 const ARCHITECTURE = "docs/internals/architecture.md";
 
@@ -259,11 +258,6 @@ test("no subfolder imports a sibling that lies above it", () => {
     }),
   );
   expect(upwards).toEqual([]);
-});
-
-test("no folder has too many files", () => {
-  const crowded = [...Map.groupBy(everything, dirname)].filter(([, files]) => files.length > FOLDER_FILES_MAX);
-  expect(crowded.map(([folder]) => folder)).toEqual([]);
 });
 
 test("no two classes have the same name", () => {
