@@ -11,7 +11,8 @@ export interface Load {
   readonly clientCount: number;
   readonly planMib: number;
   readonly nodeCount: number;
-  prepare(port: number): Promise<Client>;
+  readonly shardCount?: number;
+  prepare(port: number, httpAddress: string): Promise<Client>;
 }
 
 const OK = "+OK\r\n";
@@ -23,6 +24,11 @@ const FIND_MS_MAX = 300_000;
 const QUORUM_KEY_COUNT = 40;
 const JOB_COUNT = 10_000;
 const MSET_BYTES = 821_000;
+const MULTI_COUNT = 10_000;
+const FIELD_COUNT = 40_000;
+const MOVED_COUNT = 32;
+const WRITES_DURING_MOVE = 8;
+const MIB = 1024 * 1024;
 const ARRAY_FIELDS = [..."abcdefgh"];
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
@@ -130,6 +136,49 @@ async function removeJobs(port: number): Promise<Client> {
   };
 }
 
+/** Each client sends one transaction of many short values. */
+async function multi(port: number): Promise<Client> {
+  await converse(port, ...create("multi", "PLACEMENT spread"));
+  const value = "v".repeat(200);
+  return (number) => {
+    const sets = times(MULTI_COUNT, (i) => [["SET", `key:${number}:${i}`, value], "+QUEUED\r\n"] as const);
+    const exec = [["EXEC"], `*${MULTI_COUNT}\r\n${OK.repeat(MULTI_COUNT)}`] as const;
+    return converse(port, use("multi"), exchangeOf([["MULTI"], OK], ...sets, exec));
+  };
+}
+
+/** The clients share their bytes, and so their key. */
+async function crowd(port: number): Promise<Client> {
+  const write = ask(["SET", "crowd", Buffer.alloc(100_000, "a long value ")]);
+  return () => converse(port, write);
+}
+
+async function put(_port: number, httpAddress: string): Promise<Client> {
+  const body = Buffer.alloc(8 * MIB, "a long value ");
+  return async (number) => {
+    const url = `http://${httpAddress}/v1/buckets/0/keys/put:${number}`;
+    const response = await fetch(url, { method: "PUT", body, keepalive: false });
+    if (!response.ok) throw new Error(`the reply was ${response.status} ${await response.text()}`);
+  };
+}
+
+/** Each client sends a whole pipeline into a hash of its own. */
+async function expiringFields(port: number): Promise<Client> {
+  const write = (key: string, i: number): Argument[] => `HSETEX ${key} EX 3600 FIELDS 1 field:${i} value:${i}`.split(" ");
+  return (number) => converse(port, exchangeOf(...times(FIELD_COUNT, (i) => [write(`h:${number}`, i), integer(1)] as const)));
+}
+
+/** The first client moves the bucket, and all write until it has arrived. */
+async function move(port: number): Promise<Client> {
+  const value = Buffer.alloc(MIB, "a long value ");
+  await converse(port, ...create("move"), ...times(MOVED_COUNT, (i) => ask(["SET", `old:${i}`, value])));
+  return async (number) => {
+    const write = ask(["SET", `key:${number}`, value]);
+    const order = number === 0 ? [ask(["BUCKET", "MOVE", "move", "SPREAD"])] : [];
+    await converse(port, use("move"), ...order, ...times(WRITES_DURING_MOVE, () => write));
+  };
+}
+
 /** The loads that also run together. */
 export const COMBINED_LOADS: Readonly<Record<string, Load>> = {
   zset: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: sortedSet },
@@ -143,4 +192,9 @@ export const COMBINED_LOADS: Readonly<Record<string, Load>> = {
 export const LOADS: Readonly<Record<string, Load>> = {
   ...COMBINED_LOADS,
   jobs: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: removeJobs },
+  multi: { clientCount: 40, planMib: 512, nodeCount: 1, prepare: multi },
+  crowd: { clientCount: 5_000, planMib: 512, nodeCount: 1, prepare: crowd },
+  put: { clientCount: 40, planMib: 512, nodeCount: 1, prepare: put },
+  hsetex: { clientCount: 8, planMib: 512, nodeCount: 1, prepare: expiringFields },
+  move: { clientCount: 48, planMib: 512, nodeCount: 1, shardCount: 2, prepare: move },
 };

@@ -52,12 +52,12 @@ if (values.plan !== undefined && !(values.plan in BOUND_MIB)) refuse("--plan mus
 if (values.nodes !== undefined && !/^[1-9]$/.test(values.nodes)) refuse("--nodes must be from 1 to 9");
 if (values.follower === true && values.nodes === "1") refuse("--follower needs several nodes");
 
-async function start(nodeCount: number, planMib: number): Promise<Nodes> {
+async function start(nodeCount: number, planMib: number, shards: number): Promise<Nodes> {
   // The nodes share the cores with the load, which must not cause an election.
   const patience = ["--election-ms", "1500"];
   const flags = ["--memory-bytes", `${planMib}MiB`, ...patience, ...(values["node-flags"]?.split(" ") ?? [])];
   const build = values.from === undefined ? {} : { program: resolve(join(values.from, "src/main.ts")) };
-  const nodes = await startNodes({ nodes: nodeCount, flags, ...build });
+  const nodes = await startNodes({ nodes: nodeCount, shards, flags, ...build });
   await nodes.cluster.handOver(values.follower === true ? 1 : 0);
   await nodes.command(["SET", SMALL_KEY, SMALL_VALUE]);
   return nodes;
@@ -79,11 +79,11 @@ async function measure(name: string): Promise<boolean> {
   const loads = name === "all" ? Object.values(COMBINED_LOADS) : [LOADS[name]!];
   const planMib = Number(values.plan ?? Math.max(...loads.map((load) => load.planMib)));
   const nodeCount = values.follower === true ? 3 : Math.max(...loads.map((load) => load.nodeCount));
-  using nodes = await start(Number(values.nodes ?? nodeCount), planMib);
+  using nodes = await start(Number(values.nodes ?? nodeCount), planMib, Math.max(...loads.map((load) => load.shardCount ?? 1)));
   await using observer = new Observer({ pids: nodes.pids, port: nodes.ports[0]! });
   const clients: (() => Promise<void>)[] = [];
   for (const load of loads) {
-    const client: Client = await load.prepare(nodes.ports[0]!);
+    const client: Client = await load.prepare(nodes.ports[0]!, nodes.cluster.httpAddressOf(0));
     for (let i = 0; i < Math.ceil(factor * load.clientCount); i++) clients.push(() => client(i));
   }
   const stored = await observer.take();
