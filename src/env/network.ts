@@ -19,6 +19,11 @@ export interface Connection {
   /** Stops and restarts reading, which applies back-pressure to the peer. */
   pause(): void;
   resume(): void;
+  /**
+   * How many bytes wait unread, up to `bytesMax`. Null if only reading can tell: the stream has ended, or the system
+   * does not say.
+   */
+  peek?(bytesMax: number): number | null;
   /** Sends the bytes taken so far, then closes. */
   shutdown(): void;
   /** Closes at once. */

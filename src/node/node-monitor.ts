@@ -17,6 +17,8 @@ import { DayRecorder, readingOf } from "./day-recorder.ts";
 import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownFigures, type PortState } from "./own-figures.ts";
+import { anonymousBytes } from "../env/system-figures.ts";
+import { Governor } from "./governor.ts";
 import { ownMemory } from "./own-memory.ts";
 import { poolBytes, requestBytes } from "./resource-plan.ts";
 
@@ -36,6 +38,7 @@ export class NodeMonitor implements NodeReports {
   #port: ClientPort | null = null;
   #spans: SpanExport | null = null;
   #day: DayRecorder | null = null;
+  #governor: Governor | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -58,7 +61,7 @@ export class NodeMonitor implements NodeReports {
   start(port: ClientPort, state: () => PortState): void {
     const core = this.#core;
     this.#port = port;
-    port.longRequests.bytesMax = requestBytes(core.settings.requested);
+    this.#limitIntake(port);
     this.settings.follow((settings) => {
       port.changeSettings(settings);
       core.node.memory.resize(poolBytes(settings));
@@ -84,10 +87,21 @@ export class NodeMonitor implements NodeReports {
     this.#refresh();
   }
 
+  /** The governor needs a process of its own: neither a program's nor that of the node which warms it up. */
+  #limitIntake(port: ClientPort): void {
+    const { settings, environment, isEmbedded } = this.#core;
+    const { memory } = settings.requested;
+    const setShare = (share: number): void => port.limitIntake({ bytesMax: requestBytes(settings.requested), share });
+    setShare(1);
+    if (memory === null || isEmbedded || environment.disk instanceof MemoryDisk) return;
+    this.#governor = new Governor(environment, memory.memoryBytes, { anonymousBytes, setShare });
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#day?.stop();
+    this.#governor?.stop();
     await this.#spans?.close();
   }
 

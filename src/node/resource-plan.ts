@@ -176,7 +176,7 @@ export function poolBytes(settings: {
   return Math.min(settings.clientMemoryBytes, Math.floor(sharedBytes * POOL_SHARE));
 }
 
-/** Beyond this memory for requests, long ones arrive in turn. */
+/** Beyond this memory for arriving requests, clients wait. */
 export function requestBytes({ memory }: ResourceRequest): number {
   return (memory?.memoryBytes ?? Number.POSITIVE_INFINITY) * REQUESTS_SHARE;
 }

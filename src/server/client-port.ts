@@ -3,7 +3,6 @@
  * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes
  * those that leave a request incomplete. Main thread only.
  */
-import { LongRequests } from "./port/long-requests.ts";
 import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
@@ -22,6 +21,8 @@ import { publishSwitches } from "./messages/sentinel-places.ts";
 import { Tracking } from "./messages/tracking.ts";
 import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
+import { Arrivals } from "./port/arrivals.ts";
+import { Underway } from "./port/underway.ts";
 import { ClientMemory } from "./port/client-memory.ts";
 import type { CommandTable } from "./command/command-table.ts";
 import { commandTable } from "./commands.ts";
@@ -35,7 +36,7 @@ import { Scripts } from "./scripts/scripts.ts";
 import { SlotMaps } from "./slots/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";
-import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";
+import { type ClientPortSettings, type IntakeLimit, intakeRoom, outputPauseBytes, respLimits } from "./port/settings.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 import { Monitors } from "./messages/monitors.ts";
@@ -64,7 +65,8 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly #notifications: KeyspaceNotifications;
   readonly pool = new BufferPool();
   readonly memory: ClientMemory;
-  readonly longRequests: LongRequests;
+  readonly arrivals: Arrivals;
+  readonly underway: Underway;
   readonly shares: TurnShares;
   /** For replies that cannot go straight to an output. Used within one call only. */
   readonly scratch: RespWriter = new RespWriter(this.pool);
@@ -98,6 +100,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly #stalled = new Set<PortClient>();
   #reliefRegistered = false;
   #sweep: Timer | null = null;
+  #intake: IntakeLimit = { bytesMax: Number.POSITIVE_INFINITY, share: 1 };
   /** The connections that the port had when it was closed; null until then. */
   #last: readonly PortConnection[] | null = null;
 
@@ -133,11 +136,9 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       isTurnAhead: () => coordinator.clients.isTurnAhead,
       rateOf: (name) => this.#rateOf(name),
     });
-    this.longRequests = new LongRequests(
-      clock,
-      () => this.memory.requestBytes,
-      () => coordinator.clients.congested,
-    );
+    this.arrivals = new Arrivals(clock);
+    this.underway = new Underway(clock);
+    this.limitIntake(this.#intake);
     this.memory = new ClientMemory(
       settings.clientMemoryBytes,
       coordinator.memory,
@@ -174,9 +175,17 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.settings = { ...this.settings, ...changes };
     this.outputPauseBytes = outputPauseBytes(this.settings);
     this.memory.bytesMax = this.settings.clientMemoryBytes;
+    this.limitIntake(this.#intake);
     this.shares.delayMsMax = this.settings.rateDelayMs;
     this.#configureMessages();
     this.shares.ratesChanged();
+  }
+
+  limitIntake(limit: IntakeLimit): void {
+    this.#intake = limit;
+    const { arrivingBytes, underwayBytes } = intakeRoom(this.settings, limit);
+    this.arrivals.resize(arrivingBytes, limit.share);
+    this.underway.resize(underwayBytes, limit.share);
   }
 
   #configureMessages(): void {
@@ -327,6 +336,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     const client = this.#open(connection, isClusterClient);
     // A handshake of TLS may end after the listener has closed.
     if (this.#last !== null) client.finish();
+    else client.accepted();
     return client;
   }
 
@@ -368,8 +378,8 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     const { frameIdleMs, outputIdleMs } = this.settings;
     const requestSinceMs = connection.frameWatch.sinceMs;
     const replySinceMs = connection.outputWatch.sinceMs;
-    if (requestSinceMs !== 0 && nowMs - requestSinceMs >= frameIdleMs) {
-      connection.abort(`half a request for more than ${frameIdleMs} ms`);
+    if (requestSinceMs !== 0 && nowMs - requestSinceMs >= frameIdleMs && !connection.isKeptWaiting) {
+      connection.abort(`half a request for more than ${frameIdleMs} ms`, "DEADLINE_EXCEEDED");
     } else if (outputIdleMs !== 0 && replySinceMs !== 0 && nowMs - replySinceMs >= outputIdleMs) {
       this.traffic.slowReaderCount += 1;
       connection.abort(`replies were not read for more than ${outputIdleMs} ms`);

@@ -143,6 +143,11 @@ export class BinaryFrameReader {
     return this.#cursor < this.#limit;
   }
 
+  /** After `next` returned null: the length of the frame that is arriving, or 0. */
+  get announcedBytes(): number {
+    return this.#limit - this.#cursor < 4 ? 0 : Math.min(this.frameBytesMax, readU32(this.#bytes, this.#cursor));
+  }
+
   /** The next complete frame, or null if more bytes are needed. */
   next(): BinaryFrame | null {
     for (;;) {

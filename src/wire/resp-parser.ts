@@ -102,6 +102,16 @@ export class RespParser {
     return offsetBytes > OFFSET_BYTES_KEPT ? bytes + offsetBytes : bytes;
   }
 
+  /** The part of that memory which is not only kept for later requests. */
+  get pendingBytes(): number {
+    return this.#holding ? this.heldBytes : this.#chunks.byteCount + this.#chunk.length;
+  }
+
+  /** After `needMore`: the bytes of the frame up to the end of the argument that is arriving. */
+  get announcedBytes(): number {
+    return this.#expected > 0 && this.#bulkBytes > 0 && this.#refusal === null ? this.#cursor + this.#bulkBytes + 2 : 0;
+  }
+
   /** Frees memory that is kept for later requests. Call it between two requests. */
   giveBack(): void {
     if (this.insideFrame || this.#chunks.byteCount > 0) return;

@@ -1,6 +1,6 @@
 /**
  * Holds back the operations of one shard that meet a lock. They are parked at the leader, and the rest of the shard
- * continues.
+ * continues. The node of each client limits their memory (server/port/underway.ts).
  *
  *   operation           waits for
  *   read of a key       exclusive locks on it, until their end is applied
@@ -23,15 +23,13 @@ import { commitKey, isCommitKey, WaitPolicy } from "../../record/system/commit-f
 import { provedBucket } from "../../record/system/prove-format.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { Write } from "../api/write.ts";
-import { ABANDONED, bucketOf, type Work, workBytes } from "../api/operation.ts";
+import { ABANDONED, bucketOf, type Work } from "../api/operation.ts";
 import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
 import { type HeldLock, CommitLocks } from "./commit-locks.ts";
 
-const PARKED_BYTES_MAX = 32 * 1024 * 1024;
 /** The longest wait is this share of `requestTimeoutMs`, so that a forwarding node still gets the answer. */
 const WAIT_SHARE = 0.8;
 
-const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for locks; it is safe to retry");
 const STILL_LOCKED = errorResult("UNAVAILABLE", "a transaction still locks the key; the operation was not executed");
 const NO_CLAIM: Claim = { keys: [], hashes: [], areExclusive: [], lock: null };
 const ANY = (): boolean => true;
@@ -81,7 +79,6 @@ export class LockGate {
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
   #delay: Delay | null = null;
-  #parkedBytes = 0;
   #lastNumber = 0;
   #mayProceed = false;
   /** The term of the proposed locks and the holds. */
@@ -171,7 +168,6 @@ export class LockGate {
     const { work, source } = blocked;
     const claim = claimOf(work) ?? NO_CLAIM;
     if (claim.lock?.waitPolicy === WaitPolicy.impatient) return blocked.answer(NIL);
-    if (this.#parkedBytes > PARKED_BYTES_MAX) return blocked.answer(TOO_MANY);
     const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
     const isDelayed = this.#delayOf(work, claim);
     const parked = {
@@ -184,7 +180,6 @@ export class LockGate {
       isWithdrawn: false,
     };
     this.#parked.add(parked);
-    this.#parkedBytes += workBytes(work);
     if (source !== 0 && claim.lock === null) {
       const earlier = this.#bySource.get(source);
       if (earlier === undefined) this.#bySource.set(source, [parked]);
@@ -285,7 +280,6 @@ export class LockGate {
   #unpark(parked: Parked): Blocked {
     const { blocked, claim } = parked;
     this.#parked.remove(parked);
-    this.#parkedBytes -= workBytes(blocked.work);
     const ofSource = claim.lock === null ? this.#bySource.get(blocked.source) : undefined;
     ofSource?.splice(ofSource.indexOf(parked), 1);
     if (ofSource?.length === 0) this.#bySource.delete(blocked.source);

@@ -14,17 +14,12 @@
  *
  * Writes also wait here until the shard has the unique indexes of a new id (catalog/settings-spread.ts).
  *
- * Main thread only.
+ * The ports limit the memory of the waiting operations (server/port/underway.ts). Main thread only.
  */
-import { type Done, errorResult, type Result } from "../../record/result.ts";
+import type { Done, Result } from "../../record/result.ts";
 import type { SettingsSpread } from "../catalog/settings-spread.ts";
 import type { BucketRef } from "../api/request.ts";
-import { ABANDONED, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
-
-/** Bytes of operations that may wait for the id of their bucket. */
-const WAITING_BYTES_MAX = 32 * 1024 * 1024;
-
-const TOO_MANY = errorResult("OVERLOADED", "too many operations wait for the catalog; it is safe to retry");
+import { ABANDONED, isAbandoned, type Operation } from "../api/operation.ts";
 
 export interface LookUpEvents {
   /** Reads the id of a name from shard 0 and updates the catalog; ok, NO_BUCKET, or the error. */
@@ -50,7 +45,6 @@ export class BucketLookUps {
   readonly #lookUps = new Map<BucketRef, LookUp>();
   /** Number of operations under way, by bucket; a missing bucket has none. */
   readonly #underway = new Map<BucketRef, number>();
-  #waitingBytes = 0;
 
   constructor(events: LookUpEvents) {
     this.#events = events;
@@ -71,11 +65,6 @@ export class BucketLookUps {
    * `ended` will still be called.
    */
   add(operation: Operation, bucket: BucketRef, refusedId: number): void {
-    if (this.#waitingBytes > WAITING_BYTES_MAX) {
-      operation.waiter.resolve(operation.tag, TOO_MANY);
-      return;
-    }
-    this.#waitingBytes += workBytes(operation.work);
     const lookUp = this.#lookUpOf(bucket);
     lookUp.waiting.push(operation);
     lookUp.refusedId = Math.max(lookUp.refusedId, refusedId);
@@ -137,7 +126,6 @@ export class BucketLookUps {
     }
     // Operations that arrived after the question still have time, and may know that the bucket has been created since.
     const told = waiting.splice(0, askedCount);
-    this.#forget(told);
     this.#proceed(lookUp);
     for (const { waiter, tag } of told) waiter.resolve(tag, result);
   }
@@ -150,7 +138,6 @@ export class BucketLookUps {
       return settings.confirmUnique(bucket, (result) => this.#answered(lookUp, result));
     }
     this.#lookUps.delete(bucket);
-    this.#forget(waiting);
     const held = new Map<Operation["ordering"], Operation[]>();
     for (const operation of waiting.sort((a, b) => a.sequence - b.sequence)) {
       if (isAbandoned(operation)) operation.waiter.resolve(operation.tag, ABANDONED);
@@ -164,13 +151,8 @@ export class BucketLookUps {
     const lookUp = this.#lookUpOf(bucket);
     for (const operation of operations) {
       this.#events.restartDeadline(operation);
-      this.#waitingBytes += workBytes(operation.work);
       lookUp.waiting.push(operation);
     }
     this.#proceed(lookUp);
-  }
-
-  #forget(operations: readonly Operation[]): void {
-    for (const { work } of operations) this.#waitingBytes -= workBytes(work);
   }
 }

@@ -34,7 +34,7 @@ import { type Receipt, roundId } from "../../record/receipt-format.ts";
 import { Refusals } from "./refusals.ts";
 import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
-import { ABANDONED, bucketOf, type LeaderCall, workBytes } from "../api/operation.ts";
+import { ABANDONED, bucketOf, type LeaderCall } from "../api/operation.ts";
 import type { ReadTerms } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
@@ -48,8 +48,6 @@ const ANSWER_BYTES_MAX = 1024 * 1024;
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
 /** The peer hears of its deferred reads so many times within the time limit of a request. */
 const NEEDS_PER_TIMEOUT = 4;
-/** Bytes of operations that may wait for the shard; more are refused. */
-const WAITING_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The part of a group that a server uses. */
 type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped" | "leadsIn">;
@@ -106,9 +104,8 @@ export class ForwardServer {
   #readFloorIndex = 0;
   /** All rounds up to this one are closed. */
   #closedRound = -1;
-  /** In order of arrival. */
+  /** In order of arrival. The peer limits their memory (server/port/underway.ts). */
   #waiting: WaitingOperation[] = [];
-  #waitingBytes = 0;
   readonly #reads: ServedReads;
   /** The peer has sent a read with a grant. */
   #hasGrants = false;
@@ -152,7 +149,6 @@ export class ForwardServer {
     this.#close(this.#head?.round ?? -1);
     this.#closing = null;
     this.#waiting = [];
-    this.#waitingBytes = 0;
     this.#outcomes.reset(KEEP_BYTES_MAX);
   }
 
@@ -161,9 +157,7 @@ export class ForwardServer {
     if (this.#closing !== null && !this.#isAboutToAccept) this.#answerClosing();
     if (this.#waiting.length === 0) return;
     let count = 0;
-    for (; count < this.#waiting.length && this.#execute(this.#waiting[count]!); count++) {
-      this.#waitingBytes -= workBytes(this.#waiting[count]!.operation.work);
-    }
+    while (count < this.#waiting.length && this.#execute(this.#waiting[count]!)) count += 1;
     this.#waiting.splice(0, count);
   }
 
@@ -194,7 +188,6 @@ export class ForwardServer {
     for (const waiting of this.#waiting) waiting.sinceMs ??= nowMs;
     const kept = this.#waiting.findIndex(({ sinceMs }) => sinceMs === null || sinceMs > longAgoMs);
     for (const late of this.#waiting.splice(0, kept < 0 ? this.#waiting.length : kept)) {
-      this.#waitingBytes -= workBytes(late.operation.work);
       this.#refuse(late, OVERLOADED);
     }
   }
@@ -215,10 +208,8 @@ export class ForwardServer {
   #take(taken: WaitingOperation): void {
     if (this.#waiting.length === 0 && this.#execute(taken)) return;
     const { operation } = taken;
-    if (this.#waitingBytes > WAITING_BYTES_MAX) return this.#refuse(taken, OVERLOADED);
     const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
     this.#waiting.push({ ...taken, operation: { ...operation, work } });
-    this.#waitingBytes += workBytes(work);
     this.#group.admission?.foresee(work);
   }
 

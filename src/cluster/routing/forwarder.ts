@@ -45,15 +45,14 @@ export type ForwardTransport = Pick<
   "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts" | "hasGrants"
 >;
 
-/** Bytes of operations that may wait for a leader, per shard; more are refused. */
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** With more bytes of operations that wait for the leader of one shard, clients are paused. */
+const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const FRAME_OPERATION_BYTES_MAX = 256 * 1024;
 /** A round takes no requests from this number on, and the next one counts from 1 again. */
 const REQUEST_NUMBER_MAX = 2 ** 30;
 /** An answer is overdue after this share of `requestTimeoutMs`. A leader waits less long for a lock. */
 const OVERDUE_SHARE = 0.9;
 
-const OVERLOADED = errorResult("OVERLOADED", "too many operations wait for a leader; it is safe to retry");
 const NO_LEADER = errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed");
 
 /** The shard's leader as far as this node knows. */
@@ -136,9 +135,9 @@ export class Forwarder implements OwnResults {
     return this.#held.length + (round.isOwn && !round.hasEnded ? 0 : round.count);
   }
 
-  /** Whether clients must be paused, so that no operation has to be refused while there is no leader. */
+  /** Whether clients must be paused. */
   get isFull(): boolean {
-    return this.#heldBytes > HELD_BYTES_MAX / 2;
+    return this.#heldBytes > HELD_BYTES_MAX;
   }
 
   /** Whether `expire` has nothing to do. */
@@ -154,7 +153,6 @@ export class Forwarder implements OwnResults {
   }
 
   hold(operation: Operation): void {
-    if (this.#heldBytes > HELD_BYTES_MAX) return this.#host.answered(operation, OVERLOADED);
     this.#held.push(operation);
     this.#heldBytes += workBytes(operation.work);
   }

@@ -82,6 +82,10 @@ export function releaseLater(byteCount: number, clock: { after(delayMs: number, 
   });
 }
 
+export function collectFully(): void {
+  collect(Number.POSITIVE_INFINITY);
+}
+
 export function isCollectionDue(): boolean {
   return counts.uncollectedBytes >= counts.dueBytes;
 }
@@ -102,7 +106,7 @@ export function collectAtRest(clock: { monotonicMs(): number }): number {
   if (burst.seenCount !== burst.collectionCount) burst.endMs = nowMs + REST_MS;
   burst.seenCount = burst.collectionCount;
   if (nowMs < burst.endMs) return burst.endMs - nowMs;
-  collect(Number.POSITIVE_INFINITY);
+  collectFully();
   burst.collectionCount = burst.seenCount = 0;
   return Number.POSITIVE_INFINITY;
 }

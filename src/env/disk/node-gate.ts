@@ -140,6 +140,10 @@ class GatedConnection implements Connection {
     this.#connection.resume();
   }
 
+  peek(bytesMax: number): number | null {
+    return this.#connection.peek?.(bytesMax) ?? null;
+  }
+
   shutdown(): void {
     this.#connection.shutdown();
   }

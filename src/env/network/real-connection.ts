@@ -17,6 +17,7 @@ import type { Clock, Timer } from "../clock.ts";
 import type { Connection, ConnectionHandler } from "../network.ts";
 import { reasonOf } from "../system-error.ts";
 import { realQueueMicrotask, realSetImmediate } from "../unfaked-timer.ts";
+import { peekSocket } from "./socket-peek.ts";
 
 const LINGER_MS = 5000;
 const SHORT_WRITE_BYTES = 512;
@@ -82,6 +83,10 @@ export class RealConnection implements Connection {
 
   resume(): void {
     if (this.#state === "open") this.#socket.resume();
+  }
+
+  peek(bytesMax: number): number | null {
+    return this.#state === "open" ? peekSocket((this.#socket as RealSocket & { fd: number }).fd, bytesMax) : null;
   }
 
   shutdown(): void {

@@ -9,7 +9,7 @@
  * only.
  */
 import { crc32Range } from "../../core/bytes/crc32.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection } from "../../env/network.ts";
 import {
@@ -34,10 +34,12 @@ import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
+import { ARGUMENT_BYTES, OPERATION_BYTES } from "../port/underway.ts";
 import { failure } from "./replies.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
+const REQUEST_BYTES = ARGUMENTS_PER_OPERATION * ARGUMENT_BYTES;
 /** In microseconds (connection-share.ts). */
 const TRACE_COST = 5;
 /** The largest frame of a client that has not been welcomed. */
@@ -65,6 +67,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   readonly #timer: RequestTimer;
   #compression: CompressionName | null = null;
   #magicBytes = 0;
+  /** The expanded size of the last request. */
+  #bodyBytes = 0;
   /** The arrival time of the oldest unparsed bytes, on the monotonic clock. */
   #receivedMs = 0;
 
@@ -88,6 +92,34 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   get requestBytes(): number {
     const { scans, transactions, waits } = this.session;
     return this.keptBytes + scans.heldBytes + transactions.heldBytes + waits.heldBytes;
+  }
+
+  get arrivingBytes(): number {
+    return this.#frames.heldBytes;
+  }
+
+  get announcedBytes(): number {
+    return this.#frames.announcedBytes;
+  }
+
+  get completedCount(): number {
+    return this.commandCount;
+  }
+
+  protected get underwayCount(): number {
+    return this.session.keyOperationCount;
+  }
+
+  protected isUnanswered(id: number): boolean {
+    return this.session.isUnderway(id);
+  }
+
+  protected get mayHoldLocks(): boolean {
+    return this.session.transactions.count > 0;
+  }
+
+  protected addLastError(code: ErrorCode, message: string): void {
+    this.reply(NO_REQUEST, failure(code, message));
   }
 
   protected get outputBytes(): number {
@@ -248,6 +280,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       if (request !== null && this.#isCounted(frame, request)) {
         if (this.session.isGreeted) this.#timer.begin(frame.requestId, request);
         this.session.handle(frame.requestId, request, this.#receivedMs);
+        const objectBytes = "operations" in request ? request.operations.length * OPERATION_BYTES : REQUEST_BYTES;
+        this.underway.add(frame.requestId, this.#bodyBytes + objectBytes);
       }
       if (this.login.isStranger && this.commandCount > STRANGER_REQUESTS_MAX) this.finish();
       return true;
@@ -281,7 +315,9 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   #decoded(frame: BinaryFrame): BinaryRequest | null {
     const { type, requestId } = frame;
     try {
-      const request = decodeRequest(type, BODY.over(this.#bodyOf(frame)), this.port.binary.limits.operationsMax);
+      const body = this.#bodyOf(frame);
+      this.#bodyBytes = body.length;
+      const request = decodeRequest(type, BODY.over(body), this.port.binary.limits.operationsMax);
       if (request === null) this.reply(requestId, failure("PROTOCOL", `a request of unknown type ${type}`));
       return request;
     } catch (cause) {

@@ -113,6 +113,16 @@ export class BinarySession {
     return this.#pending.weight;
   }
 
+  get keyOperationCount(): number {
+    return this.#pending.keyWeight;
+  }
+
+  /** Whether this request has no answer, and will get one by itself. */
+  isUnderway(id: number): boolean {
+    const pending = this.#pending.find(id);
+    return pending !== null && (pending.kind !== "other" || pending.mayWrite);
+  }
+
   get openReadCount(): number {
     return this.#pending.openReadCount;
   }

@@ -51,6 +51,8 @@ const STOPPED = failure("SHUTTING_DOWN", "this node is stopping; use another one
 export class PendingRequests {
   /** Operations under way whose answers may be as large as a value. */
   openReadCount = 0;
+  /** The part of `weight` that is operations on keys. Others, such as scans, may stay open for any time. */
+  keyWeight = 0;
   readonly #clock: Clock;
   readonly #sink: ReplySink;
   readonly #byTag: (PendingRequest | null)[] = [];
@@ -110,6 +112,7 @@ export class PendingRequests {
     this.#byTag[tag] = pending;
     this.#byId.set(id, pending);
     this.#weight += weightOf(pending);
+    this.keyWeight += forms.length;
     if (deadlineMs < this.#timerMs) this.#arm(deadlineMs);
     return pending;
   }
@@ -121,6 +124,7 @@ export class PendingRequests {
     this.#byTag[tag] = null;
     this.#freeTags.push(tag);
     this.#weight -= weightOf(pending);
+    this.keyWeight -= pending.forms.length;
     return pending;
   }
 

@@ -37,6 +37,10 @@ export class TransactionRequests {
     this.#session = session;
   }
 
+  get count(): number {
+    return this.#open.size;
+  }
+
   get heldBytes(): number {
     let total = 0;
     if (this.#open.size > 0) for (const { heldBytes } of this.#open.values()) total += heldBytes;

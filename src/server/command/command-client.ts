@@ -149,7 +149,10 @@ export interface TransactionState {
 export interface QueuedCommands {
   /** A command could not be queued, so EXEC must do nothing. */
   readonly isSpoiled: boolean;
-  readonly requests: readonly RequestArguments[];
+  readonly count: number;
+  /** The size of all arguments. */
+  readonly byteCount: number;
+  requests(): IteratorObject<RequestArguments, void>;
   /** The memory of the queued commands. */
   readonly heldBytes: number;
 }

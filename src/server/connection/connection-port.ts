@@ -4,7 +4,8 @@ import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientMemory } from "../port/client-memory.ts";
-import type { LongRequests } from "../port/long-requests.ts";
+import type { Arrivals } from "../port/arrivals.ts";
+import type { Underway } from "../port/underway.ts";
 import type { Operations } from "../monitor/operations.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
@@ -20,7 +21,8 @@ export interface PortClient {
 }
 
 export interface ConnectionPort {
-  readonly longRequests: LongRequests;
+  readonly arrivals: Arrivals;
+  readonly underway: Underway;
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly log: Logger;

@@ -19,6 +19,7 @@ export class InputGate {
   readonly #connection: Connection;
   readonly #clock: Clock;
   #isShut = false;
+  #isHeld = false;
   /** Whether as much is kept as a client that reads slowly may send ahead. */
   #isAhead = false;
   /** When the socket became full or last accepted bytes, on the monotonic clock; 0 if it is not full. */
@@ -40,29 +41,33 @@ export class InputGate {
   kept(keptBytes: number, aheadBytesMax: number): void {
     this.#isAhead = keptBytes >= aheadBytesMax;
     if (this.#isShut || this.#readsOn()) return;
-    this.#isShut = true;
-    this.#connection.pause();
+    this.#set(true, this.#isHeld);
     this.#look();
   }
 
-  /** An incomplete request has to wait for memory, until `open`. */
-  shut(): void {
-    if (this.#isShut) return;
-    this.#isShut = true;
-    this.#connection.pause();
+  /** The port has no room for its bytes (port/arrivals.ts), or has room again. */
+  hold(isHeld: boolean): void {
+    this.#set(this.#isShut, isHeld);
   }
 
   /** No requests wait any more. */
   open(): void {
-    if (!this.#isShut) return;
-    this.#isShut = false;
-    this.#connection.resume();
+    this.#set(false, this.#isHeld);
   }
 
   /** The connection has ended. */
   end(): void {
     this.#isShut = false;
     this.#timer?.cancel();
+  }
+
+  #set(isShut: boolean, isHeld: boolean): void {
+    const wasPaused = this.#isShut || this.#isHeld;
+    this.#isShut = isShut;
+    this.#isHeld = isHeld;
+    if (wasPaused === (isShut || isHeld)) return;
+    if (wasPaused) this.#connection.resume();
+    else this.#connection.pause();
   }
 
   #readsOn(): boolean {

@@ -5,18 +5,21 @@
  *   onData ──take──▶ bytes that wait ──takeRequest──▶ protocol ──touch──▶ port ──flush──▶ sendReplies ──▶ socket
  *
  * The connection *stalls*, and takes no request, while too many are unanswered, while the client does not read its
- * replies or its reads wait for memory, while the node is congested, and while the tenant's share of the turn is used
- * up. Received bytes then stay in the parser, and input-gate.ts decides whether more are read. The connection is closed
- * when unread replies exceed `outputBytesMax`.
+ * replies or its reads wait for memory, while the node is congested or has too much under way (port/underway.ts), and
+ * while the tenant's share of the turn is used up. Received bytes then stay in the parser, and input-gate.ts decides
+ * whether more are read. Long requests also wait for room (port/arrivals.ts). The connection is closed when unread
+ * replies exceed `outputBytesMax`.
  *
  * A client that has closed its sending side may still read. Its requests are executed and answered, then the connection
  * closes. A node that stops ends the input of its connections in the same way (port/drain.ts). Main thread only.
  */
-import { LONG_REQUEST_BYTES } from "../port/long-requests.ts";
 import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
+import { type Arrival, type Sender, SHORT_BYTES } from "../port/arrivals.ts";
+import { UnderwayAccount } from "../port/underway.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ListedClient, ShownClient, WaitingCommand } from "../command/command-client.ts";
 import type { ConnectionPort, PortClient } from "./connection-port.ts";
@@ -28,6 +31,8 @@ import { outputBytesBeside, outputWorthBytesMax, requestsAheadBytes } from "../p
 import type { TurnTaker } from "../port/turn-shares.ts";
 
 const SENT_AT_ONCE_BYTES = 16 * 1024;
+/** A connection with fewer unanswered requests is quiet, and its short requests do not wait for those of others. */
+const QUIET_COUNT = 4;
 
 /** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
 export type SendOutcome = "sent" | "full" | "more" | "gone";
@@ -43,7 +48,7 @@ export interface OwedReplies {
 }
 
 export abstract class PortConnection
-  implements ConnectionHandler, ListedClient, LoginOwner, MemoryHolder, PortClient, TurnTaker
+  implements ConnectionHandler, ListedClient, LoginOwner, MemoryHolder, PortClient, Sender, TurnTaker
 {
   readonly id: number;
   readonly port: ConnectionPort;
@@ -61,6 +66,9 @@ export abstract class PortConnection
   readonly outputWatch: FrameWatch;
   /** Its account in the node's pool. */
   readonly grant: Grant;
+  /** Its requests that have no answer. */
+  readonly underway: UnderwayAccount;
+  readonly #arrival: Arrival;
   countedBytes = 0;
   /** No request is taken until this one has ended. */
   wait: WaitingCommand | null = null;
@@ -95,6 +103,8 @@ export abstract class PortConnection
     this.frameWatch = new FrameWatch(clock);
     this.outputWatch = new FrameWatch(clock);
     this.#gate = new InputGate(connection, clock);
+    this.#arrival = port.arrivals.open(this);
+    this.underway = new UnderwayAccount(port.underway, (tag) => this.isUnanswered(tag));
     this.login = new ConnectionLogin(port.access, clock, this);
     this.share = new ConnectionShare(port.shares, this, this.login.tenantName(FIRST_BUCKET));
   }
@@ -109,6 +119,16 @@ export abstract class PortConnection
   /** Bytes of replies that have not left. */
   abstract readonly unsentBytes: number;
   abstract readonly requestBytes: number;
+  abstract readonly arrivingBytes: number;
+  abstract readonly announcedBytes: number;
+  abstract readonly completedCount: number;
+  /** The operations without an answer that end by themselves. */
+  protected abstract readonly underwayCount: number;
+  protected abstract isUnanswered(tag: number): boolean;
+  /** It has an interactive transaction, for whose end others may wait. */
+  protected abstract readonly mayHoldLocks: boolean;
+  /** Adds an error that answers no request. */
+  protected abstract addLastError(code: ErrorCode, message: string): void;
   /** The memory of replies that the socket may take, and of those that wait for something else. */
   protected abstract readonly outputBytes: number;
   protected abstract readonly queuedBytes: number;
@@ -154,18 +174,12 @@ export abstract class PortConnection
     if (this.#isSocketFull) this.outputWatch.progress(bytes.length, 0);
     if (this.#isStalled) this.#keep();
     else this.#pump();
+    this.port.arrivals.update(this.#arrival, bytes.length);
     this.#watchFrame(bytes.length);
     // If all requests were taken, the pending flush counts the remaining memory.
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
     if (!this.isGone && !isCountedSoon) this.port.memory.count(this);
-    if (!isCountedSoon && this.isOpen && !this.#isStalled) this.#paceLongRequest(bytes.length);
     this.port.coordinator.clients.turnIfUrged();
-  }
-
-  readOn(): void {
-    if (this.#isStalled || this.isGone) return;
-    this.#gate.open();
-    this.#watchFrame(FRAME_PROGRESS_BYTES);
   }
 
   onDrain(): void {
@@ -187,6 +201,36 @@ export abstract class PortConnection
     if (!this.isGone) this.#close();
   }
 
+  // ── for the room of arriving requests ──
+
+  /** The port has accepted the connection, which may have to wait for its first read. */
+  accepted(): void {
+    this.port.arrivals.update(this.#arrival);
+  }
+
+  get inputState(): Sender["inputState"] {
+    if (this.mayHoldLocks) return "exempt";
+    if (!this.#isStalled) return "reading";
+    // The client may read only when it has sent all, and a blocked one must be seen to leave.
+    if (this.#isSocketFull || this.wait !== null) return "exempt";
+    return this.port.coordinator.clients.congested || this.#lacksRoom() ? "delayed" : "stalled";
+  }
+
+  holdInput(isHeld: boolean): void {
+    // The time of a request does not run while its bytes wait for the node.
+    if (!isHeld && this.frameWatch.sinceMs !== 0 && this.#arrival.state === "admitted") this.#watchFrame(FRAME_PROGRESS_BYTES);
+    this.#gate.hold(isHeld);
+  }
+
+  peek(bytesMax: number): number | null {
+    return this.connection.peek?.(bytesMax) ?? null;
+  }
+
+  /** Whether the node, and not the client, keeps the present request incomplete. */
+  get isKeptWaiting(): boolean {
+    return this.#arrival.isHeld && this.peek(1) !== 0;
+  }
+
   // ── for the port ──
 
   /** Hands the gathered replies to the socket and, if that ended a stall, takes the waiting requests. */
@@ -200,6 +244,7 @@ export abstract class PortConnection
     }
     if (this.isGone) return;
     this.repliesLeft();
+    this.underway.count(this.underwayCount);
     if (!this.isOpen && !this.isGone) this.#closeIfDone();
     else if (this.#isStalled) this.tryContinue();
     if (!this.isGone) this.port.memory.count(this);
@@ -229,10 +274,13 @@ export abstract class PortConnection
   /** Resumes after a stall, unless the connection is still blocked. */
   tryContinue(): void {
     if (!this.#isStalled || !this.isOpen) return;
-    if (this.#isBlocked()) return this.#waitForWhatBlocks();
-    this.#isStalled = false;
-    this.resumedMs = this.port.clock.monotonicMs();
-    this.#pump();
+    if (this.#isBlocked()) this.#waitForWhatBlocks();
+    else {
+      this.#isStalled = false;
+      this.resumedMs = this.port.clock.monotonicMs();
+      this.#pump();
+    }
+    this.port.arrivals.update(this.#arrival);
     if (this.#isStalled || !this.isOpen) return;
     this.#gate.open();
     this.#watchFrame(FRAME_PROGRESS_BYTES);
@@ -244,11 +292,13 @@ export abstract class PortConnection
     if (!this.isOpen) return;
     this.isOpen = false;
     this.wait?.drop();
+    this.port.arrivals.close(this.#arrival);
     this.touch();
   }
 
   /** Executes only the requests that have arrived. Later input is read and dropped, so no client waits to write. */
   endInput(): void {
+    this.port.arrivals.close(this.#arrival);
     this.#gate.open();
     this.onEnd();
   }
@@ -270,13 +320,18 @@ export abstract class PortConnection
 
   /**
    * Closes the connection and logs the reason. A client that has all its answers sees an orderly end of the stream,
-   * which pools expect of an idle connection. Any other client is cut off.
+   * which pools expect of an idle connection. With a code, it gets the reason as an error before that, even if it is
+   * inside a request. Any other client is cut off.
    */
-  abort(reason: string): void {
+  abort(reason: string, code?: ErrorCode): void {
     if (this.isGone) return;
     this.port.log.info("client closed", { client: this.id, address: this.remoteAddress, reason });
-    const hasAll = this.unansweredCount === 0 && this.replies.unsentBytes === 0 && !this.isInsideRequest;
-    if (!hasAll || this.login.isStranger) return this.cut();
+    const hasAll = this.unansweredCount === 0 && this.replies.unsentBytes === 0;
+    if (!hasAll || this.login.isStranger || (this.isInsideRequest && code === undefined)) return this.cut();
+    if (code !== undefined) {
+      this.addLastError(code, `the connection is closed: ${reason}`);
+      this.sendReplies(Number.POSITIVE_INFINITY);
+    }
     this.#close();
     this.connection.shutdown();
   }
@@ -330,6 +385,7 @@ export abstract class PortConnection
     this.isGone = true;
     this.login.end();
     this.share.end();
+    this.port.arrivals.close(this.#arrival);
     this.release();
     this.#successor = successor;
     successor.onData(bytes);
@@ -340,7 +396,6 @@ export abstract class PortConnection
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    const { commandCount } = this;
     for (let follows = false; this.isOpen; follows = true) {
       if (this.#isBlocked()) {
         this.#isStalled = true;
@@ -350,13 +405,7 @@ export abstract class PortConnection
       if (!this.takeRequest(follows)) break;
     }
     this.#isPumping = false;
-    if (this.commandCount !== commandCount) this.port.longRequests.ended(this);
-  }
-
-  #paceLongRequest(byteCount: number): void {
-    if (this.keptBytes < LONG_REQUEST_BYTES || this.port.longRequests.admits(this, byteCount)) return;
-    this.frameWatch.stop();
-    this.#gate.shut();
+    if (!this.isGone) this.underway.count(this.underwayCount);
   }
 
   /** Handles bytes that arrived during a stall. */
@@ -365,14 +414,25 @@ export abstract class PortConnection
     if (this.#isSocketFull) this.tryContinue();
     const aheadBytesMax = requestsAheadBytes(this.port.settings);
     const mustSeeEnd = this.wait !== null && this.keptBytes < aheadBytesMax;
-    if (this.#isStalled && !mustSeeEnd) this.#gate.kept(this.keptBytes, aheadBytesMax);
+    // Many clients that read slowly must not reach the limit of all together.
+    const keptBytes = Math.max(this.keptBytes, this.port.memory.requestBytes / 2);
+    if (this.#isStalled && !mustSeeEnd) this.#gate.kept(keptBytes, aheadBytesMax);
   }
 
   #isBlocked(): boolean {
     const { port } = this;
     if (this.isHeldUp || this.wait !== null || this.replies.openCount >= port.settings.requestsInflightMax) return true;
-    if (this.#isAhead()) return true;
+    if (this.#isAhead() || this.#lacksRoom()) return true;
     return port.coordinator.clients.congested || !this.#isAdmitted();
+  }
+
+  /** Whether the next request must wait until less is under way. */
+  #lacksRoom(): boolean {
+    const { underway } = this.port;
+    if (!underway.isFull) return false;
+    if (this.mayHoldLocks && this.underway.bytes < underway.capacityBytes) return false;
+    const { arrivingBytes } = this;
+    return arrivingBytes > SHORT_BYTES || (arrivingBytes > 0 && this.underwayCount >= QUIET_COUNT);
   }
 
   /** Overdue requests do not wait for the rate. They are taken, and those beyond the rate are refused. */
@@ -392,11 +452,12 @@ export abstract class PortConnection
     return dueBytes > port.outputPauseBytes && dueBytes > outputBytesBeside(this.keptBytes, port.settings);
   }
 
-  /** Registers for the end of congestion or for a share. An answer resumes the connection without that. */
+  /** Registers for the end of congestion, for a share or for room. An answer resumes the connection without that. */
   #waitForWhatBlocks(): void {
     const { port } = this;
     if (port.coordinator.clients.congested) port.waitForRelief(this);
     else if (!this.#isAdmitted()) this.share.wait();
+    else if (this.#lacksRoom()) port.underway.wait(this);
   }
 
   #watchFrame(byteCount: number): void {
@@ -443,8 +504,10 @@ export abstract class PortConnection
     this.isOpen = false;
     this.isGone = true;
     this.wait?.drop();
+    this.port.arrivals.close(this.#arrival);
+    this.port.underway.forget(this);
+    this.underway.close();
     this.#gate.end();
-    this.port.longRequests.ended(this);
     this.frameWatch.stop();
     this.outputWatch.stop();
     this.login.end();

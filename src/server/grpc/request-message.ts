@@ -11,8 +11,9 @@ import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { type Compression, encodeEnvelope } from "@connectrpc/connect/protocol";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Exchange } from "../http/exchange.ts";
+import { DECODED_FACTOR, type Exchange } from "../http/exchange.ts";
 import { bodyBytesMax, checkJsonFields, FIELDS_MAX, tooManyFields } from "../http/request-input.ts";
+import { SHORT_BYTES } from "../port/arrivals.ts";
 
 const ENVELOPE_BYTES = 5;
 const COMPRESSED = 1;
@@ -49,7 +50,11 @@ let lastExpansion: Promise<unknown> = Promise.resolve();
 
 /** One at a time, so that each counts as memory of its client before the next begins. */
 function expanded(exchange: Exchange, bytes: Uint8Array, bytesMax: number): Promise<Uint8Array> {
+  // Messages that wait for their expansion must not fill the room that it needs.
+  exchange.room?.release();
   const expansion = lastExpansion.then(async () => {
+    // The expanded size is unknown, so the message waits like a long one.
+    await exchange.room?.take(SHORT_BYTES + 1);
     if (exchange.isGone) throw new EnvelopeError("CANCELLED", "the client has gone");
     const message = await GZIP.decompress(bytes as Uint8Array<ArrayBuffer>, bytesMax).catch((cause) => {
       throw cause.code === "ERR_BUFFER_TOO_LARGE"
@@ -57,6 +62,7 @@ function expanded(exchange: Exchange, bytes: Uint8Array, bytesMax: number): Prom
         : new EnvelopeError("PROTOCOL", "the message is not valid gzip");
     });
     exchange.bodyBytes += message.length;
+    exchange.room?.charge(DECODED_FACTOR * message.length);
     exchange.connection.changed();
     return message;
   });

@@ -15,7 +15,9 @@ export class ConnectionStream extends Duplex {
   readonly #connection: Connection;
   readonly #clock: Clock;
   #unsent: { bytes: Uint8Array; readonly done: () => void } | null = null;
-  #isSocketPaused = false;
+  /** The two reasons for which the socket is not read. */
+  #isFull = false;
+  #lacksRoom = false;
   #isHeld = false;
   #isShutDown = false;
 
@@ -29,9 +31,21 @@ export class ConnectionStream extends Duplex {
   receive(bytes: Uint8Array): void {
     let hasRoom = true;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) hasRoom = this.push(bytes.subarray(at, at + SLICE_BYTES));
-    if (hasRoom || this.#isSocketPaused) return;
-    this.#isSocketPaused = true;
-    this.#connection.pause();
+    if (!hasRoom) this.#pauseSocket(true, this.#lacksRoom);
+  }
+
+  /** The port has no room for further bytes (port/arrivals.ts), or has room again. */
+  holdSocket(isHeld: boolean): void {
+    this.#pauseSocket(this.#isFull, isHeld);
+  }
+
+  #pauseSocket(isFull: boolean, lacksRoom: boolean): void {
+    const wasPaused = this.#isFull || this.#lacksRoom;
+    this.#isFull = isFull;
+    this.#lacksRoom = lacksRoom;
+    if (wasPaused === (isFull || lacksRoom)) return;
+    if (wasPaused) this.#connection.resume();
+    else this.#connection.pause();
   }
 
   /** The socket accepts bytes again. */
@@ -61,9 +75,7 @@ export class ConnectionStream extends Duplex {
   }
 
   override _read(): void {
-    if (!this.#isSocketPaused) return;
-    this.#isSocketPaused = false;
-    this.#connection.resume();
+    this.#pauseSocket(false, this.#lacksRoom);
   }
 
   override _writev(chunks: { chunk: Uint8Array }[], done: () => void): void {

@@ -6,10 +6,12 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
+import { grownBytes } from "../../core/bytes/slab-bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
+import { BodyRoom } from "./body-room.ts";
 import { CallTimer } from "./call-timer.ts";
-import { FrameWatch } from "../connection/frame-watch.ts";
+import { FRAME_PROGRESS_BYTES, FrameWatch } from "../connection/frame-watch.ts";
 import { HttpError, type HttpReply, type ReplyChunk, type ReplyHeaders } from "./http-reply.ts";
 import { type LongValue, LongValues, lengthOf, spliced } from "./calls/long-values.ts";
 
@@ -19,6 +21,8 @@ export type NodeResponse = ServerResponse | Http2ServerResponse;
 const PIECE_BYTES = 64 * 1024;
 /** Estimated memory of a request's objects. */
 const OWN_BYTES = 8 * 1024;
+/** A body of JSON or protobuf takes this multiple of its size as text and objects. */
+export const DECODED_FACTOR = 4;
 const GONE = new EnvelopeError("CANCELLED", "the client has gone");
 const HTTP2_NO_ERROR = 0;
 const HTTP2_CANCEL = 8;
@@ -41,6 +45,8 @@ export interface ExchangeOwner {
   readonly port: ConnectionPort;
   readonly commons: ExchangeCommons;
   readonly remoteAddress: string;
+  /** The room for the bodies of HTTP/1.1. */
+  readonly room: BodyRoom;
   /** The connection takes no further request. */
   readonly isFinishing: boolean;
   /** An exchange holds more or less memory, or has begun to read its body. */
@@ -71,6 +77,8 @@ export class Exchange {
   onGone: (reason: EnvelopeError) => void = () => undefined;
   isGone = false;
   #unsentBytes = 0;
+  /** Null before the body is asked for, and from the reply on. */
+  room: BodyRoom | null = null;
   readonly #bodyWatch: FrameWatch;
   #failBody: ((reason: EnvelopeError) => void) | null = null;
   #write: { readonly sinceMs: number; readonly done: () => void } | null = null;
@@ -131,26 +139,36 @@ export class Exchange {
     if (Number(this.headers["content-length"] ?? 0) > bytesMax) throw tooLarge(bytesMax);
   }
 
-  /** Rejects with 413 as soon as the body is known to be too long, and with 408 if it arrives too slowly. */
-  async body(bytesMax: number): Promise<Uint8Array> {
+  /**
+   * Rejects with 413 as soon as the body is known to be too long, and with 408 if it arrives too slowly. It waits for
+   * room, and then counts `factor` times until the reply.
+   */
+  async body(bytesMax: number, factor = DECODED_FACTOR): Promise<Uint8Array> {
     this.checkLength(bytesMax);
     if (this.isGone) throw GONE;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    let bytes = new Uint8Array(0);
+    let bytes: Uint8Array = new Uint8Array(0);
     let length = 0;
+    const announcedBytes = Number(this.headers["content-length"] ?? 0);
+    const isStream = "stream" in this.response;
+    const room = isStream ? this.#streamRoom() : this.connection.room;
+    this.room = room;
     const take = (chunk: Uint8Array): void => {
       const start = length;
       length += chunk.length;
       if (length > bytesMax) return reject(tooLarge(bytesMax));
-      if (length > bytes.length) bytes = new Uint8Array(bytes.buffer.transfer(Math.min(bytesMax, length + start)));
+      if (length > bytes.length)
+        bytes = grownBytes(bytes, Math.max(length, Math.min(announcedBytes || bytesMax, length + start)));
       bytes.set(chunk, start);
       this.bodyBytes = bytes.length;
       this.#bodyWatch.progress(chunk.length, 0);
+      room.arriving(bytes.length, announcedBytes, isStream ? chunk.length : 0);
     };
     this.#failBody = reject;
     this.#bodyWatch.progress(0, 0);
     if (this.headers.expect !== undefined) this.response.writeContinue();
     this.request.on("data", take).once("end", resolve);
+    room.arriving(0, announcedBytes, 0);
     this.connection.changed();
     try {
       await promise;
@@ -158,13 +176,32 @@ export class Exchange {
       this.#failBody = null;
       this.request.off("data", take);
     }
+    if (!this.isGone) await room.take(factor * length);
     // The body of an HTTP/2 stream also ends when the stream is reset.
     if (this.isGone || this.request.aborted) throw GONE;
     return bytes.subarray(0, length);
   }
 
+  #streamRoom(): BodyRoom {
+    const { request } = this;
+    return new BodyRoom(this.connection.port, {
+      holdInput: (isHeld) => void (isHeld ? request.pause() : request.resume()),
+      peek: () => null,
+      bufferedBytes: () => request.readableLength,
+      idleState: () => "exempt",
+    });
+  }
+
+  #releaseRoom(): void {
+    const { room } = this;
+    this.room = null;
+    if (room === this.connection.room) room.release();
+    else room?.close();
+  }
+
   /** Resolves when the reply has left, or the client has gone. */
   async send({ status, headers, body, trailers }: HttpReply): Promise<void> {
+    this.#releaseRoom();
     if (this.isGone) return;
     if (typeof body === "string" || body instanceof Uint8Array) {
       const pieces = this.#piecesOf(body);
@@ -193,6 +230,7 @@ export class Exchange {
     const { settings, traffic } = this.connection.port;
     const { frameIdleMs, outputIdleMs } = settings;
     if ("stream" in this.response && this.response.stream.state.localClose === 1) return this.cut(HTTP2_NO_ERROR);
+    if (this.room?.isKeptWaiting === true) this.#bodyWatch.progress(FRAME_PROGRESS_BYTES, 0);
     if (this.#failBody !== null && nowMs - this.#bodyWatch.sinceMs >= frameIdleMs) this.#failBody(tooSlow(frameIdleMs));
     if (this.#write === null || outputIdleMs === 0 || nowMs - this.#write.sinceMs < outputIdleMs) return;
     traffic.slowReaderCount += 1;
@@ -210,6 +248,7 @@ export class Exchange {
   abandon(): void {
     if (this.isGone) return;
     this.isGone = true;
+    this.#releaseRoom();
     this.#failBody?.(GONE);
     this.#write?.done();
     this.onGone(GONE);

@@ -5,10 +5,12 @@
  */
 import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
+import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
+import { BodyRoom } from "./body-room.ts";
 import { ConnectionStream } from "./connection-stream.ts";
 import {
   Exchange,
@@ -40,6 +42,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   readonly grant: Grant;
   countedBytes = 0;
   isFinishing = false;
+  readonly room: BodyRoom;
   readonly #home: ConnectionHome;
   readonly #stream: ConnectionStream;
   /** In the order of their arrival. */
@@ -62,6 +65,14 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     this.#sinceMs = home.port.clock.monotonicMs();
     this.#stream = new ConnectionStream(connection, home.port.clock);
     this.#stream.on("error", () => this.#stream.destroy());
+    this.room = new BodyRoom(home.port, {
+      holdInput: (isHeld) => this.#stream.holdSocket(isHeld),
+      peek: (bytesMax) => connection.peek?.(bytesMax) ?? null,
+      bufferedBytes: () => this.#stream.readableLength + (this.#oldest?.request.readableLength ?? 0),
+      // Each stream of HTTP/2 has a room of its own, and its flow control holds the client back.
+      idleState: () => (this.#exchanges.size === 0 ? "reading" : this.#session === null ? "stalled" : "exempt"),
+    });
+    this.room.update();
   }
 
   get requestBytes(): number {
@@ -103,6 +114,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     }
     if (this.#firstBytes === null) this.#stream.receive(bytes);
     else this.#begin(Buffer.concat([this.#firstBytes, bytes]));
+    this.room.update(bytes.length);
     this.changed();
   }
 
@@ -122,6 +134,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     this.#session?.destroy();
     for (const exchange of this.#exchanges) exchange.abandon();
     this.#exchanges.clear();
+    this.room.close();
     this.port.memory.forget(this);
     this.#home.forget(this);
   }
@@ -157,6 +170,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   changed(): void {
     if (this.#stream.destroyed) return;
     this.port.memory.count(this);
+    this.room.update();
     if (this.#session !== null || this.#refusal !== null) return;
     this.#stream.hold(this.#exchanges.size > 1 || this.#oldest?.isBodyWaiting === true);
   }
@@ -177,6 +191,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   /** Applies the time limits. */
   check(nowMs: number): void {
     for (const exchange of this.#exchanges) exchange.check(nowMs);
+    if (this.room.isKeptWaiting) this.#sinceMs = nowMs;
     const { frameIdleMs, loginTimeoutMs } = this.port.settings;
     const limitMs = this.#isHeadDue ? Math.min(frameIdleMs, loginTimeoutMs) : IDLE_MS_MAX;
     if (this.#exchanges.size > 0 || nowMs - this.#sinceMs < limitMs) return;
@@ -199,9 +214,12 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     else this.#close();
   }
 
-  abort(reason: string): void {
+  abort(reason: string, code?: ErrorCode): void {
     this.port.log.info("client closed", { port: "http", address: this.remoteAddress, reason });
-    this.onClose();
+    const oldest = this.#session === null && this.#exchanges.size === 1 ? this.#oldest : undefined;
+    if (code === undefined || oldest?.request.complete !== false || oldest.response.headersSent) return this.onClose();
+    this.onMalformed(new HttpError(413, code, `the connection is closed: ${reason}`));
+    this.changed();
   }
 
   get #oldest(): Exchange | undefined {

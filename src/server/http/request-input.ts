@@ -46,7 +46,7 @@ export async function bodyOf(
   const { settings } = exchange.connection.port;
   const { "content-encoding": encoding = "identity", "content-type": type = "" } = exchange.headers;
   if (encoding !== "identity") throw new HttpError(415, "INVALID_ARGUMENT", "send the body without Content-Encoding");
-  if (schema === RAW_BODY) return exchange.body(access === "public" ? PLAIN_BODY_BYTES_MAX : settings.valueBytesMax);
+  if (schema === RAW_BODY) return exchange.body(access === "public" ? PLAIN_BODY_BYTES_MAX : settings.valueBytesMax, 1);
   const bytes = await exchange.body(carriesValues === true ? bodyBytesMax(settings) : PLAIN_BODY_BYTES_MAX);
   if (bytes.length > 0 && !/^application\/(?:[\w.-]+\+)?json\s*(?:;|$)/i.test(type)) {
     throw new HttpError(415, "INVALID_ARGUMENT", "send the body with Content-Type: application/json");

@@ -2,14 +2,16 @@
  * Limits the memory of all clients together, and decides which of them are closed.
  *
  *   requests  Incomplete and waiting requests, commands queued since MULTI, and subscriptions.
- *             Long requests arrive in turn (long-requests.ts), but the others cannot wait for room. Beyond `bytesMax`,
- *             the connections that hold most are closed until the rest fits.
+ *             Clients wait for room long before this limit (arrivals.ts). But some memory does not end by waiting, such
+ *             as that of a client that sends without reading. Beyond `bytesMax`, the connections that hold most are
+ *             closed until the rest fits.
  *   replies   They count in the node's pool (core/memory-pool.ts), where reads wait for room. While it is full, the
  *             connections that have stopped reading are closed.
  *
  * Main thread only.
  */
 import { releaseLater } from "../../core/bytes/allocation.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 
@@ -28,7 +30,8 @@ export interface MemoryHolder {
   settle(): void;
   /** Whether replies have waited for the client since this time, on the monotonic clock. */
   isStillSince(sinceMs: number): boolean;
-  abort(reason: string): void;
+  /** With a code, the client gets the reason as an error if it can. */
+  abort(reason: string, code?: ErrorCode): void;
 }
 
 export class ClientMemory {
@@ -108,6 +111,6 @@ export class ClientMemory {
   #close(holder: MemoryHolder, reason: string): void {
     this.cutOffCount += 1;
     releaseLater(holder.countedBytes + holder.grant.heldBytes, this.#clock);
-    holder.abort(reason);
+    holder.abort(reason, "TOO_LARGE");
   }
 }

@@ -8,6 +8,8 @@ export type ClientPortSettings = Omit<ParsedSettings, "cores" | "memoryBytes"> &
 const OUTPUT_PAUSE_BYTES = 4 * 1024 * 1024;
 /** Share of the memory of all clients that one client may send ahead without reading its replies. */
 const AHEAD_SHARE = 1 / 8;
+/** Share of that memory beyond which requests wait unread. */
+const ARRIVING_SHARE = 1 / 4;
 /** Size of a request, in values of the largest size. */
 const FRAME_VALUES = 4;
 
@@ -24,6 +26,21 @@ export function outputBytesBeside(keptBytes: number, settings: ClientPortSetting
 /** Leaves room for operations under way. */
 export function outputWorthBytesMax({ outputBytesMax }: ClientPortSettings): number {
   return outputBytesMax / 4;
+}
+
+/** What the node's plan leaves for arriving requests, and the share of that which the governor permits at present. */
+export interface IntakeLimit {
+  readonly bytesMax: number;
+  readonly share: number;
+}
+
+/** A request under way is copied to the log, the shard and the followers, so these get less room. */
+export function intakeRoom(
+  { clientMemoryBytes }: ClientPortSettings,
+  { bytesMax }: IntakeLimit,
+): { readonly arrivingBytes: number; readonly underwayBytes: number } {
+  const arrivingBytes = Math.min(bytesMax, clientMemoryBytes * ARRIVING_SHARE);
+  return { arrivingBytes, underwayBytes: arrivingBytes / 2 };
 }
 
 export function requestsAheadBytes({ clientMemoryBytes }: ClientPortSettings): number {

@@ -18,6 +18,7 @@ import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
 import { CommandQueue, queueSelection } from "./command-queue.ts";
 import type { CommandInfo } from "../command/command-info.ts";
+import { OPERATION_BYTES, type UnderwayAccount } from "../port/underway.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../command/watch-list.ts";
@@ -25,8 +26,12 @@ import type { Invocation } from "../command/scripting.ts";
 
 /** This bit marks the tags of replies within a transaction. It lies above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;
+/** What a running command counts towards `clientMemoryBytes` besides its arguments. */
+const COMMAND_BYTES = 256;
 const MULTI_REPLY_BYTES = "+OK\r\n".length;
 const QUEUED_REPLY_BYTES = "+QUEUED\r\n".length;
+
+type TransactingClient = ConnectedClient & { readonly underway: UnderwayAccount };
 
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
@@ -37,7 +42,7 @@ export class ClientTransactions implements TransactionState {
   gathering: TransactionRun | null = null;
   /** The unsent replies only acknowledge a transaction that is under way. They leave with its reply, in one write. */
   holdsReplies = false;
-  readonly #client: ConnectedClient;
+  readonly #client: TransactingClient;
   readonly #replies: ReplyStream;
   readonly #newReplies: (firstTag: number) => ReplyStream;
   #queue: CommandQueue | null = null;
@@ -49,7 +54,7 @@ export class ClientTransactions implements TransactionState {
   /** The tags of replies keep counting through all runs, so a tag names its run, and a late reply finds none. */
   #nextTag = 0;
 
-  constructor(client: ConnectedClient, replies: ReplyStream, newReplies: (firstTag: number) => ReplyStream) {
+  constructor(client: TransactingClient, replies: ReplyStream, newReplies: (firstTag: number) => ReplyStream) {
     this.#client = client;
     this.#replies = replies;
     this.#newReplies = newReplies;
@@ -57,7 +62,7 @@ export class ClientTransactions implements TransactionState {
 
   /** The memory of queued commands, of watches and of the transactions under way. */
   get heldBytes(): number {
-    const waitingBytes = (this.#queue?.heldBytes ?? 0) + (this.watches?.heldBytes ?? 0);
+    const waitingBytes = this.queuedBytes + (this.watches?.heldBytes ?? 0);
     return waitingBytes + this.#runBytes + (this.last?.heldBytes ?? 0);
   }
 
@@ -81,7 +86,11 @@ export class ClientTransactions implements TransactionState {
 
   /** Commands since MULTI; null: there was none. */
   get queuedCount(): number | null {
-    return this.#queue?.requests.length ?? null;
+    return this.#queue?.count ?? null;
+  }
+
+  get queuedBytes(): number {
+    return this.#queue === null ? 0 : this.#queue.heldBytes;
   }
 
   /** The bucket in which the next command will run. */
@@ -143,13 +152,15 @@ export class ClientTransactions implements TransactionState {
   }
 
   /** Executes the queued commands under these conditions, and answers EXEC. */
-  run({ requests, heldBytes }: QueuedCommands, conditions: readonly Condition[]): void {
+  run(queue: QueuedCommands, conditions: readonly Condition[]): void {
+    const { count, byteCount, heldBytes } = queue;
     const client = this.#client;
     const { coordinator, session } = client;
-    const acknowledgedBytes = MULTI_REPLY_BYTES + requests.length * QUEUED_REPLY_BYTES;
+    const acknowledgedBytes = MULTI_REPLY_BYTES + count * QUEUED_REPLY_BYTES;
     const holdsReplies = this.#replies.openCount === 0 && this.#replies.unsentBytes <= acknowledgedBytes;
     this.holdsReplies ||= holdsReplies;
     const slot = client.defer();
+    client.underway.add(slot, heldBytes + count * OPERATION_BYTES);
     const replies = this.#newReplies(this.#nextTag);
     const run = new TransactionRun(replies, (write) => {
       if (client.isGone) return;
@@ -165,11 +176,11 @@ export class ClientTransactions implements TransactionState {
     // Commands such as COMMAND DOCS reply at once, and with much more than they ask.
     const { outputBytesMax } = client.limits;
     const isTooLarge = (): boolean => replies.unsentBytes > outputBytesMax;
-    for (const request of requests) if (!isTooLarge()) this.#gather(run, request);
+    for (const request of queue.requests()) if (!isTooLarge()) this.#gather(run, request);
     this.gathering = null;
     this.#nextTag = replies.lastTag + 1;
     const readCount = replies.openReadCount;
-    const runBytes = heldBytes + replies.heldBytes;
+    const runBytes = heldBytes + count * COMMAND_BYTES + replies.heldBytes;
     this.#readCount += readCount;
     this.#runBytes += runBytes;
     const last = session.bucket;
@@ -190,7 +201,6 @@ export class ClientTransactions implements TransactionState {
         .keysOf(session.bucket)
         .transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
     } else {
-      const byteCount = requests.reduce((sum, { bytes }) => sum + bytes.length, 0);
       const finish = (result: Result): void => run.resolve(0, result);
       client.port.scripts.submit({ caller: client, bucket: client.bucketName, steps, conditions, byteCount, finish });
     }

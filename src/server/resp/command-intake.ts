@@ -19,6 +19,7 @@ import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
 import { actBucket, actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
+import { ARGUMENT_BYTES, type UnderwayAccount } from "../port/underway.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
 import { Redirects, TO_CONFIRM } from "./redirects.ts";
@@ -55,6 +56,7 @@ interface IntakeClient extends WaitingClient {
   readonly port: RespPort;
   readonly resumedMs: number;
   readonly transactions: ClientTransactions;
+  readonly underway: UnderwayAccount;
   /** Takes further commands, unless the connection is still stalled. */
   tryContinue(): void;
 }
@@ -91,6 +93,10 @@ export class CommandIntake {
   get isHeldUp(): boolean {
     if (this.#recording || this.#isConfirming) return true;
     return (this.#exclusive || this.#waiting !== null) && this.#replies.openCount > 0;
+  }
+
+  get hasWaitingCommand(): boolean {
+    return this.#waiting !== null;
   }
 
   /** Takes the next command. Returns false if none is complete. `follows`: the last one was taken in the same loop. */
@@ -189,7 +195,12 @@ export class CommandIntake {
     const run = this.timer.begin(entry.name, this.#client.session.bucket.name, entry, request);
     this.#call(entry, request);
     run.awaited = this.#replies.lastTag;
+    this.#charge(request);
     this.#repeatable = entry;
+  }
+
+  #charge({ count, starts, ends }: RequestArguments): void {
+    this.#client.underway.add(this.#replies.lastTag, ends[count - 1]! - starts[0]! + count * ARGUMENT_BYTES);
   }
 
   /** Returns true if the command has been redirected or refused, or waits for that decision. */
@@ -317,6 +328,7 @@ export class CommandIntake {
     this.#exclusive = this.#isExclusive(entry) || request.count > ARGUMENTS_AT_ONCE;
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
+    this.#charge(request);
     if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);
     this.#isAfterScript = runsAsScript(entry, request);
     if (this.#isAfterScript) this.#exclusive ||= this.#client.port.scripts.isBusyWith(this.#client);

@@ -1,10 +1,11 @@
 /**
- * The commands that a client has queued between MULTI and EXEC, with their own bytes, because the parser continues.
+ * The commands that a client has queued between MULTI and EXEC, packed into one array until they run.
  * Limited in number and bytes; after one refused command the whole transaction fails. Main thread only.
  */
 import { catching, type Waiting } from "../../core/waiting.ts";
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
-import type { RequestArguments } from "../../wire/request-arguments.ts";
+import { copyBytes, copyWithRoom, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient, QueuedCommands } from "../command/command-client.ts";
 import { type CommandInfo, runsAsScript } from "../command/command-info.ts";
 import { pastKeyCount } from "../commands/keys/read-past.ts";
@@ -13,8 +14,9 @@ import { bucketName, selectedName } from "../access/bucket-name.ts";
 import { status } from "../command/replies.ts";
 import { replyOutcome, selectionProblem } from "../admin/login-actor.ts";
 
-/** Memory of a command besides its arguments and their offsets. */
-const COMMAND_BYTES = 256;
+const BYTES_AT_FIRST = 256;
+/** The memory of a number in an array. */
+const LENGTH_BYTES = 8;
 /** EXEC runs all their handlers at once, which takes some tens of milliseconds. */
 export const QUEUED_COMMANDS_MAX = 32_768;
 /** A name, and a key and a value for each operation. */
@@ -26,17 +28,19 @@ const PAST_KEYS_MAX = 64;
 const MANY_PAST_KEYS = `ERR a transaction reads at most ${PAST_KEYS_MAX} keys of the past`;
 
 export class CommandQueue implements QueuedCommands {
-  readonly requests: RequestArguments[] = [];
+  count = 0;
   /** Whether a command was refused, so that EXEC does nothing. */
   isSpoiled = false;
   /** The bucket that the last queued SELECT or USE will choose. */
   bucket: string | null = null;
   /** The size of all arguments. */
   byteCount = 0;
-  /** The memory of the whole list. */
-  heldBytes = 0;
   /** Whether all commands only read and write keys. */
   isOnKeys = true;
+  #bytes: Uint8Array = EMPTY_BYTES;
+  #usedBytes = 0;
+  /** For each command the number of its arguments, and then their lengths. */
+  readonly #lengths: number[] = [];
   #argumentCount = 0;
   #pastKeyCount = 0;
   readonly #bytesMax: number;
@@ -49,12 +53,44 @@ export class CommandQueue implements QueuedCommands {
   add(entry: CommandInfo, request: RequestArguments): string | null {
     const problem = this.#problemWith(entry, request);
     if (problem === null) {
-      const own = request.detached();
-      this.requests.push(own);
+      this.#pack(request);
       this.isOnKeys &&= entry.isOnKeys && !runsAsScript(entry, request);
-      this.heldBytes += COMMAND_BYTES + own.bytes.length + own.starts.byteLength + own.ends.byteLength;
     } else this.isSpoiled = true;
     return problem;
+  }
+
+  get heldBytes(): number {
+    return this.#bytes.length + this.#lengths.length * LENGTH_BYTES;
+  }
+
+  /** Each request stays valid. */
+  *requests(): Generator<RequestArguments, void> {
+    const lengths = this.#lengths;
+    for (let at = 0, start = 0; at < lengths.length; ) {
+      const request = new RequestArguments();
+      let end = 0;
+      for (let left = lengths[at++]!; left > 0; left--) {
+        request.push(end, end + lengths[at]!);
+        end += lengths[at++]!;
+      }
+      request.bytes = this.#bytes.subarray(start, start + end);
+      start += end;
+      yield request;
+    }
+  }
+
+  #pack(request: RequestArguments): void {
+    if (this.byteCount > this.#bytes.length) {
+      const roomBytes = Math.max(BYTES_AT_FIRST, this.byteCount, Math.min(this.#bytesMax, 2 * this.#usedBytes));
+      this.#bytes = copyWithRoom(this.#bytes.subarray(0, this.#usedBytes), roomBytes);
+    }
+    this.count += 1;
+    this.#lengths.push(request.count);
+    for (let i = 0; i < request.count; i++) {
+      copyBytes(request.bytes, request.starts[i]!, request.ends[i]!, this.#bytes, this.#usedBytes);
+      this.#lengths.push(request.byteCount(i));
+      this.#usedBytes += request.byteCount(i);
+    }
   }
 
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
@@ -64,7 +100,7 @@ export class CommandQueue implements QueuedCommands {
     if (this.#pastKeyCount > PAST_KEYS_MAX) return MANY_PAST_KEYS;
     this.#argumentCount += request.count;
     if (this.#argumentCount > ARGUMENTS_MAX) return MANY_KEYS_QUEUED;
-    if (this.requests.length >= QUEUED_COMMANDS_MAX)
+    if (this.count >= QUEUED_COMMANDS_MAX)
       return `ERR too many commands in a transaction, the limit is ${QUEUED_COMMANDS_MAX}`;
     for (let i = 0; i < request.count; i++) this.byteCount += request.byteCount(i);
     return this.byteCount > this.#bytesMax

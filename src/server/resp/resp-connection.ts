@@ -10,6 +10,7 @@
  * handlers. So no command needs an object or a closure of its own. Main thread only.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
+import type { ErrorCode } from "../../core/errors.ts";
 import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { NO_BYTES, Write } from "../../cluster/api/write.ts";
@@ -163,6 +164,34 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       this.transactions.heldBytes +
       (this.subscriptions?.heldBytes ?? 0)
     );
+  }
+
+  get arrivingBytes(): number {
+    return this.#intake.parser.pendingBytes + this.transactions.queuedBytes;
+  }
+
+  get announcedBytes(): number {
+    return this.#intake.parser.announcedBytes + this.transactions.queuedBytes;
+  }
+
+  get completedCount(): number {
+    return this.commandCount - (this.transactions.queuedCount ?? 0) - (this.#intake.hasWaitingCommand ? 1 : 0);
+  }
+
+  protected get underwayCount(): number {
+    return this.replies.openCount;
+  }
+
+  protected isUnanswered(tag: number): boolean {
+    return this.replies.isOpen(tag);
+  }
+
+  protected get mayHoldLocks(): boolean {
+    return this.transactions.open !== null;
+  }
+
+  protected addLastError(_code: ErrorCode, message: string): void {
+    this.replyError(`ERR ${message}`);
   }
 
   protected get outputBytes(): number {

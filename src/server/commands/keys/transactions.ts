@@ -52,7 +52,7 @@ function exec(client: ConnectedClient): void {
   client.transactions.watches = null;
   if (queue.isSpoiled) return client.replyError(ABORTED);
   const { commands, maxMemoryBytes } = client.port;
-  if (maxMemoryBytes !== 0 && queue.requests.some((request) => addsData(commands.at(request)!)))
+  if (maxMemoryBytes !== 0 && queue.requests().some((request) => addsData(commands.at(request)!)))
     return client.replyError(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
   const conditions = watches === null ? [] : watches.conditions;
   if (conditions !== null) return client.transactions.run(queue, conditions);

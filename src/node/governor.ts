@@ -1,0 +1,78 @@
+/**
+ * Slows the intake of requests when the real memory of the process nears its plan. No account knows all that the
+ * runtime allocates, so this is the remedy for costs that nobody has counted. It scales the room for requests
+ * (server/port/arrivals.ts and underway.ts), which never holds back short requests of quiet connections or the links
+ * between nodes.
+ *
+ *   memory / plan    up to 3/4    13/16    7/8     15/16 and more
+ *   share of room    1            1/4      1/16    1/64
+ *
+ * Main thread only.
+ */
+import { collectFully } from "../core/bytes/allocation.ts";
+import type { Timer } from "../env/clock.ts";
+import type { Environment } from "../env/environment.ts";
+
+const SLOWING_FROM = 3 / 4;
+const SLOWEST_FROM = 15 / 16;
+const SHARE_MIN = 1 / 64;
+const LOOK_MS = 100;
+/** The pause between two full collections of this thread. It doubles while the memory stays high. */
+const COLLECTION_MS = { min: 500, max: 60_000 };
+/** The plan is too small if the memory stays high for this time. */
+const TOO_SMALL_MS = 30_000;
+
+export interface Governed {
+  /** Null if the system does not tell. */
+  anonymousBytes(): number | null;
+  setShare(share: number): void;
+}
+
+export class Governor {
+  /** The share of their room that requests may use. */
+  share = 1;
+  isPlanTooSmall = false;
+  readonly #environment: Pick<Environment, "clock" | "log">;
+  readonly #plannedBytes: number;
+  readonly #governed: Governed;
+  #timer: Timer;
+  /** When the memory was last low, on the monotonic clock. */
+  #lowMs: number;
+  #collectedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(environment: Pick<Environment, "clock" | "log">, plannedBytes: number, governed: Governed) {
+    this.#environment = environment;
+    this.#plannedBytes = plannedBytes;
+    this.#governed = governed;
+    this.#lowMs = environment.clock.monotonicMs();
+    this.#timer = environment.clock.after(LOOK_MS, this.#look);
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  readonly #look = (): void => {
+    const { clock, log } = this.#environment;
+    const anonymousBytes = this.#governed.anonymousBytes() ?? 0;
+    const excess = (anonymousBytes / this.#plannedBytes - SLOWING_FROM) / (SLOWEST_FROM - SLOWING_FROM);
+    const share = SHARE_MIN ** Math.min(1, Math.max(0, excess));
+    if (share !== this.share) this.#governed.setShare(share);
+    this.share = share;
+    const nowMs = clock.monotonicMs();
+    if (share === 1) this.#lowMs = nowMs;
+    else this.#collectIfDue(nowMs);
+    const isTooSmall = nowMs - this.#lowMs >= TOO_SMALL_MS;
+    const fields = { anonymousBytes, plannedBytes: this.#plannedBytes };
+    if (isTooSmall && !this.isPlanTooSmall) log.warn("memoryBytes is too small, so requests are slowed", fields);
+    this.isPlanTooSmall = isTooSmall;
+    this.#timer = clock.after(LOOK_MS, this.#look);
+  };
+
+  #collectIfDue(nowMs: number): void {
+    const pauseMs = Math.min(COLLECTION_MS.max, Math.max(COLLECTION_MS.min, this.#collectedMs - this.#lowMs));
+    if (nowMs - this.#collectedMs < pauseMs) return;
+    this.#collectedMs = nowMs;
+    collectFully();
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * The memory of the requests that have been taken and have no answer: their bytes, and an estimate of their objects.
+ * While it is full, connections wait in turn before they take their next request. So a node holds at most this much
+ * and one more request, wherever they wait: for the log, a leader, a lock or a move. Each of these waits ends by
+ * itself. Main thread only.
+ */
+import type { Clock } from "../../env/clock.ts";
+
+/** The objects of one argument, and of one operation in a transaction or batch. */
+export const ARGUMENT_BYTES = 96;
+export const OPERATION_BYTES = 1024;
+/** Shorter requests are not counted one by one: each counts like the last one of its connection. */
+const LONG_BYTES_MIN = 2048;
+/** Some requests may stay open for any time, such as WAIT. So the queue advances at least this often. */
+const STALL_MS = 3000;
+
+export interface Taker {
+  /** Takes further requests, or waits again. */
+  tryContinue(): void;
+}
+
+/** The requests of one connection. */
+export class UnderwayAccount {
+  bytes = 0;
+  readonly #underway: Underway;
+  readonly #isOpen: (tag: number) => boolean;
+  #long: Map<number, number> | null = null;
+  #shortBytes = 0;
+
+  /** `isOpen` tells whether the request with this tag has no answer yet. */
+  constructor(underway: Underway, isOpen: (tag: number) => boolean) {
+    this.#underway = underway;
+    this.#isOpen = isOpen;
+  }
+
+  /** A request has been taken. */
+  add(tag: number, byteCount: number): void {
+    if (byteCount < LONG_BYTES_MIN) this.#shortBytes = byteCount;
+    else if (this.#isOpen(tag)) {
+      this.#long ??= new Map();
+      this.#long.set(tag, (this.#long.get(tag) ?? 0) + byteCount);
+      this.#set(this.bytes + byteCount);
+    }
+  }
+
+  /** Call it after requests were taken or answered. */
+  count(openCount: number): void {
+    let byteCount = 0;
+    const long = this.#long;
+    if (long !== null) {
+      for (const [tag, bytes] of long) {
+        if (this.#isOpen(tag)) byteCount += bytes;
+        else long.delete(tag);
+      }
+      if (long.size === 0) this.#long = null;
+    }
+    this.#set(byteCount + Math.max(0, openCount - (long?.size ?? 0)) * this.#shortBytes);
+  }
+
+  close(): void {
+    this.#long = null;
+    this.#set(0);
+  }
+
+  #set(byteCount: number): void {
+    if (byteCount === this.bytes) return;
+    this.#underway.change(byteCount - this.bytes);
+    this.bytes = byteCount;
+  }
+}
+
+export class Underway {
+  bytes = 0;
+  capacityBytes = Number.POSITIVE_INFINITY;
+  /** Whether a further request must wait. */
+  isFull = false;
+  /** The part of the capacity that may be used at present. */
+  #bytesMax = Number.POSITIVE_INFINITY;
+  readonly #clock: Pick<Clock, "after" | "soon">;
+  /** In the order of arrival. */
+  readonly #waiting = new Set<Taker>();
+  #isServing = false;
+  #isServeDue = false;
+  #isWatching = false;
+  #hasAdvanced = false;
+
+  constructor(clock: Pick<Clock, "after" | "soon">) {
+    this.#clock = clock;
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
+  resize(capacityBytes: number, share: number): void {
+    this.capacityBytes = capacityBytes;
+    this.#bytesMax = capacityBytes * share;
+    this.change(0);
+  }
+
+  change(byteCount: number): void {
+    this.bytes += byteCount;
+    const hasRoom = this.bytes < this.#bytesMax;
+    const hasQueue = this.#waiting.size > 0 && !this.#isServing;
+    this.isFull = !hasRoom || hasQueue;
+    if (!hasRoom || !hasQueue || this.#isServeDue) return;
+    this.#isServeDue = true;
+    this.#clock.soon(() => {
+      this.#isServeDue = false;
+      this.#serve(this.#bytesMax);
+    });
+  }
+
+  /** `tryContinue` is called when it is the taker's turn. */
+  wait(taker: Taker): void {
+    this.#waiting.add(taker);
+    if (!this.#isWatching) this.#watch();
+  }
+
+  forget(taker: Taker): void {
+    if (this.#waiting.delete(taker)) this.change(0);
+  }
+
+  #serve(bytesMax: number): void {
+    const usualBytesMax = this.#bytesMax;
+    this.#bytesMax = bytesMax;
+    this.#isServing = true;
+    this.change(0);
+    for (const taker of this.#waiting) {
+      if (this.isFull) break;
+      this.#hasAdvanced = true;
+      this.#waiting.delete(taker);
+      taker.tryContinue();
+    }
+    this.#bytesMax = usualBytesMax;
+    this.#isServing = false;
+    this.change(0);
+  }
+
+  #watch(): void {
+    this.#isWatching = true;
+    this.#hasAdvanced = false;
+    this.#clock.after(STALL_MS, () => {
+      if (!this.#hasAdvanced) this.#serve(this.bytes + 1);
+      this.#isWatching = false;
+      if (this.#waiting.size > 0) this.#watch();
+    });
+  }
+}
