@@ -41,6 +41,7 @@ const counts = {
 };
 const burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 let collector: Collector | null = null;
+let hasProcessGrown: (() => boolean) | null = null;
 let release: ((bytes: Uint8Array) => void) | null = null;
 
 /** May pause the thread for a collection, which changes nothing that the caller can see. */
@@ -80,6 +81,15 @@ export function releaseLater(byteCount: number, clock: { after(delayMs: number, 
   clock.after(RELEASE_MS, () => {
     collect(byteCount);
   });
+}
+
+/** Call this regularly during long work. It finds garbage that was not noted, by the real memory of the process. */
+export function collectIfGrown(): void {
+  if (hasProcessGrown?.() === true) collect();
+}
+
+export function setGrowthCheck(next: typeof hasProcessGrown): void {
+  hasProcessGrown = next;
 }
 
 export function collectFully(): void {

@@ -6,7 +6,7 @@
  * module.
  */
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
-import { setCollector, setPageRelease } from "../../core/bytes/allocation.ts";
+import { setCollector, setGrowthCheck, setPageRelease } from "../../core/bytes/allocation.ts";
 import { adviseUnneeded } from "../memory-advice.ts";
 import { anonymousBytes } from "../system-figures.ts";
 
@@ -39,6 +39,12 @@ const ROOMY_SHARE = 5 / 8;
 /** The allocator keeps freed pages for 100 ms. Above this share of the plan, a full collection returns them at once. */
 const CRAMPED_SHARE = 3 / 4;
 
+/** A thread that applies its log looks at the memory of the process this often, and collects after so much growth. */
+const LOOK_MS = 20;
+const PROCESS_GROWTH_BYTES = 4 * 1024 * 1024;
+
+let lookedMs = 0;
+let leastProcessBytes = 0;
 let garbageShare = GARBAGE_SHARE_MAX;
 let roomyBytes = 0;
 let crampedBytes = 0;
@@ -57,6 +63,18 @@ export function startCollecting(plannedBytes = Number.POSITIVE_INFINITY): void {
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect : collectTightly, Math.min(1, share));
   setPageRelease(share < 1 ? adviseUnneeded : null);
+  setGrowthCheck(Number.isFinite(plannedBytes) ? hasProcessGrown : null);
+}
+
+/** Whether memory is short, and the process has grown since this last returned true. */
+function hasProcessGrown(): boolean {
+  const nowMs = performance.now();
+  if (nowMs - lookedMs < LOOK_MS) return false;
+  lookedMs = nowMs;
+  const byteCount = anonymousBytes() ?? 0;
+  const isGrown = byteCount >= roomyBytes && byteCount - leastProcessBytes >= PROCESS_GROWTH_BYTES;
+  if (isGrown || byteCount < leastProcessBytes) leastProcessBytes = byteCount;
+  return isGrown;
 }
 
 function collect(releasedBytes: number): void {

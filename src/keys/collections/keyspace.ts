@@ -2,6 +2,7 @@
  * The keys as one command on collections sees them. All changes wait here until the command has returned, so it may
  * refuse at any point. Keys and members are strings with one character for each byte. Any thread.
  */
+import { noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
 import { memberHash, u32Text } from "../../record/collections/page-format.ts";
 import { eventCode, type KeyEvent } from "../../record/notice-format.ts";
@@ -37,6 +38,10 @@ export const STORING = excess(
 /** The room that a command leaves for its heads and keys, as a share of `valueBytesMax`. */
 const HEADS_SHARE = 1 / 64;
 
+/** The garbage of a command depends on the pages that it visits, and not on its length. */
+const COMMAND_WORK_BYTES = 256;
+const VISIT_WORK_BYTES = 128;
+
 /** Most commands name a few keys, and a Map would cost more than the search. */
 const UNINDEXED_SLOTS_MAX = 8;
 
@@ -69,6 +74,7 @@ export class Keyspace implements CollectionHost {
   constructor(versions: OpenKeyVersions, excess: Excess) {
     this.#versions = versions;
     this.#excess = excess;
+    noteWork(COMMAND_WORK_BYTES);
     this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
     this.#writeBytesLeft = (1 - HEADS_SHARE) * versions.valueBytesMax;
   }
@@ -181,6 +187,7 @@ export class Keyspace implements CollectionHost {
   spend(readBytes: number): void {
     this.willRead(readBytes);
     this.#readBytesLeft -= readBytes;
+    noteWork(VISIT_WORK_BYTES);
   }
 
   /** Refuses the command before it does work that would exceed its limit. */

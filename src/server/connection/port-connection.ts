@@ -33,6 +33,8 @@ import type { TurnTaker } from "../port/turn-shares.ts";
 const SENT_AT_ONCE_BYTES = 16 * 1024;
 /** A connection with fewer unanswered requests is quiet, and its short requests do not wait for those of others. */
 const QUIET_COUNT = 4;
+/** The depth of a pipeline while the node is behind. Its own answers resume the connection. */
+const SHALLOW_COUNT = 16;
 
 /** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
 export type SendOutcome = "sent" | "full" | "more" | "gone";
@@ -422,6 +424,7 @@ export abstract class PortConnection
   #isBlocked(): boolean {
     const { port } = this;
     if (this.isHeldUp || this.wait !== null || this.replies.openCount >= port.settings.requestsInflightMax) return true;
+    if (port.underway.isBehind && this.underwayCount >= SHALLOW_COUNT && !this.mayHoldLocks) return true;
     if (this.#isAhead() || this.#lacksRoom()) return true;
     return port.coordinator.clients.congested || !this.#isAdmitted();
   }

@@ -20,7 +20,7 @@ import {
   type NodeResponse,
   tooSlow,
 } from "./exchange.ts";
-import { errorJson, type HttpError, jsonText } from "./http-reply.ts";
+import { errorJson, HttpError, jsonText } from "./http-reply.ts";
 import { type HttpParsers, IDLE_MS_MAX, type ParserEvents } from "./http-parsers.ts";
 
 const HTTP2_START = Buffer.from("PRI ");

@@ -2,7 +2,10 @@
  * The memory of the requests that have been taken and have no answer: their bytes, and an estimate of their objects.
  * While it is full, connections wait in turn before they take their next request. So a node holds at most this much
  * and one more request, wherever they wait: for the log, a leader, a lock or a move. Each of these waits ends by
- * itself. Main thread only.
+ * itself.
+ *
+ * Short commands may also be slow, and would time out behind each other long before their memory matters. So while more
+ * are open than the node has recently answered in PACE_MS, pipelines become shallow. Main thread only.
  */
 import type { Clock } from "../../env/clock.ts";
 
@@ -13,6 +16,9 @@ export const OPERATION_BYTES = 1024;
 const LONG_BYTES_MIN = 2048;
 /** Some requests may stay open for any time, such as WAIT. So the queue advances at least this often. */
 const STALL_MS = 3000;
+const PACE_MS = 500;
+/** So many commands may always be open. */
+const PACED_COUNT_MIN = 2048;
 
 export interface Taker {
   /** Takes further requests, or waits again. */
@@ -26,6 +32,7 @@ export class UnderwayAccount {
   readonly #isOpen: (tag: number) => boolean;
   #long: Map<number, number> | null = null;
   #shortBytes = 0;
+  #openCount = 0;
 
   /** `isOpen` tells whether the request with this tag has no answer yet. */
   constructor(underway: Underway, isOpen: (tag: number) => boolean) {
@@ -45,6 +52,8 @@ export class UnderwayAccount {
 
   /** Call it after requests were taken or answered. */
   count(openCount: number): void {
+    if (openCount !== this.#openCount) this.#underway.changeCount(openCount - this.#openCount);
+    this.#openCount = openCount;
     let byteCount = 0;
     const long = this.#long;
     if (long !== null) {
@@ -59,7 +68,7 @@ export class UnderwayAccount {
 
   close(): void {
     this.#long = null;
-    this.#set(0);
+    this.count(0);
   }
 
   #set(byteCount: number): void {
@@ -74,9 +83,16 @@ export class Underway {
   capacityBytes = Number.POSITIVE_INFINITY;
   /** Whether a further request must wait. */
   isFull = false;
+  /** Whether more commands are open than the node will answer soon. */
+  isBehind = false;
+  #openCount = 0;
+  /** The commands that were answered since `#pacedMs`, and in the PACE_MS before that. */
+  #answeredCount = 0;
+  #earlierCount = 0;
+  #pacedMs = 0;
   /** The part of the capacity that may be used at present. */
   #bytesMax = Number.POSITIVE_INFINITY;
-  readonly #clock: Pick<Clock, "after" | "soon">;
+  readonly #clock: Pick<Clock, "monotonicMs" | "after" | "soon">;
   /** In the order of arrival. */
   readonly #waiting = new Set<Taker>();
   #isServing = false;
@@ -84,7 +100,7 @@ export class Underway {
   #isWatching = false;
   #hasAdvanced = false;
 
-  constructor(clock: Pick<Clock, "after" | "soon">) {
+  constructor(clock: Pick<Clock, "monotonicMs" | "after" | "soon">) {
     this.#clock = clock;
   }
 
@@ -109,6 +125,22 @@ export class Underway {
       this.#isServeDue = false;
       this.#serve(this.#bytesMax);
     });
+  }
+
+  changeCount(count: number): void {
+    this.#openCount += count;
+    if (count < 0) this.#answeredCount -= count;
+    this.isBehind = this.#openCount >= PACED_COUNT_MIN && this.#openCount >= this.#pace();
+  }
+
+  #pace(): number {
+    const elapsedMs = this.#clock.monotonicMs() - this.#pacedMs;
+    if (elapsedMs >= PACE_MS) {
+      this.#earlierCount = (this.#answeredCount * PACE_MS) / elapsedMs;
+      this.#answeredCount = 0;
+      this.#pacedMs += elapsedMs;
+    }
+    return Math.max(this.#earlierCount, this.#answeredCount);
   }
 
   /** `tryContinue` is called when it is the taker's turn. */

@@ -6,6 +6,7 @@
  * memtable frozen half-way through an entry is flushed: the flushed position holds the last whole entry and the last
  * stamp, and the replay leaves out the commands that the tables already have. Shard thread.
  */
+import { collectIfGrown } from "../../core/bytes/allocation.ts";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, SESSION_BUCKET, SYSTEM_BUCKET, type Term } from "../../core/ids.ts";
@@ -84,6 +85,9 @@ import { applyChangeSchema } from "./apply-schema.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
+
+/** A replica cannot refuse its log, so it looks for garbage after so many commands. */
+const COMMANDS_PER_LOOK = 64;
 
 const YES = (): boolean => true;
 const NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
@@ -180,6 +184,7 @@ export class Applier {
     const command = context.command;
     while (this.#ordinal < this.#commandCount) {
       if (this.#ordinal % KEYS_AHEAD_MAX === 0) this.#lookAhead();
+      if (this.#ordinal % COMMANDS_PER_LOOK === 0) collectIfGrown();
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
