@@ -18,7 +18,7 @@ import { LiveSettings } from "./live-settings.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownFigures, type PortState } from "./own-figures.ts";
 import { anonymousBytes } from "../env/system-figures.ts";
-import { Governor } from "./governor.ts";
+import { Governor } from "../server/port/governor.ts";
 import { ownMemory } from "./own-memory.ts";
 import { poolBytes, requestBytes } from "./resource-plan.ts";
 

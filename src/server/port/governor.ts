@@ -1,7 +1,7 @@
 /**
  * Slows the intake of requests when the real memory of the process nears its plan. No account knows all that the
  * runtime allocates, so this is the remedy for costs that nobody has counted. It scales the room for requests
- * (server/port/arrivals.ts and underway.ts), which never holds back short requests of quiet connections or the links
+ * (arrivals.ts and underway.ts), which never holds back short requests of quiet connections or the links
  * between nodes.
  *
  *   memory / plan    up to 3/4    13/16    7/8     15/16 and more
@@ -9,9 +9,9 @@
  *
  * Main thread only.
  */
-import { collectFully } from "../core/bytes/allocation.ts";
-import type { Timer } from "../env/clock.ts";
-import type { Environment } from "../env/environment.ts";
+import { collectFully } from "../../core/bytes/allocation.ts";
+import type { Timer } from "../../env/clock.ts";
+import type { Environment } from "../../env/environment.ts";
 
 const SLOWING_FROM = 3 / 4;
 const SLOWEST_FROM = 15 / 16;
