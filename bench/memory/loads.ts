@@ -164,8 +164,10 @@ async function put(_port: number, httpAddress: string): Promise<Client> {
 
 /** Each client sends a whole pipeline into a hash of its own. */
 async function expiringFields(port: number): Promise<Client> {
-  const write = (key: string, i: number): Argument[] => `HSETEX ${key} EX 3600 FIELDS 1 field:${i} value:${i}`.split(" ");
-  return (number) => converse(port, exchangeOf(...times(FIELD_COUNT, (i) => [write(`h:${number}`, i), integer(1)] as const)));
+  const write = (key: string, i: number): Argument[] =>
+    `HSETEX ${key} EX 3600 FIELDS 1 field:${i} value:${i}`.split(" ");
+  return (number) =>
+    converse(port, exchangeOf(...times(FIELD_COUNT, (i) => [write(`h:${number}`, i), integer(1)] as const)));
 }
 
 /** The first client moves the bucket, and all write until it has arrived. */

@@ -5,8 +5,7 @@
  *   bun bench/memory/main.ts [LOAD… | all] [--clients 10] [--plan 256|512] [--nodes 3] [--follower] [--minutes 30]
  *                            [--from CHECKOUT] [--node-flags="--workers 0"]
  *
- *   LOAD         zset, search, lrange, find, exists, mset or jobs. `all` runs the first six at once. The default is
- *                each, and then all.
+ *   LOAD         a name of loads.ts. `all` runs the first six at once. The default is each, and then all.
  *   --clients    multiplies the number of clients
  *   --follower   The clients use a node that does not lead.
  *   --minutes    repeats the load on the same nodes, and prints a row each minute
@@ -79,7 +78,11 @@ async function measure(name: string): Promise<boolean> {
   const loads = name === "all" ? Object.values(COMBINED_LOADS) : [LOADS[name]!];
   const planMib = Number(values.plan ?? Math.max(...loads.map((load) => load.planMib)));
   const nodeCount = values.follower === true ? 3 : Math.max(...loads.map((load) => load.nodeCount));
-  using nodes = await start(Number(values.nodes ?? nodeCount), planMib, Math.max(...loads.map((load) => load.shardCount ?? 1)));
+  using nodes = await start(
+    Number(values.nodes ?? nodeCount),
+    planMib,
+    Math.max(...loads.map((load) => load.shardCount ?? 1)),
+  );
   await using observer = new Observer({ pids: nodes.pids, port: nodes.ports[0]! });
   const clients: (() => Promise<void>)[] = [];
   for (const load of loads) {

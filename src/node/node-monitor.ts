@@ -75,7 +75,11 @@ export class NodeMonitor implements NodeReports {
       this.#day = new DayRecorder(core.environment, core.settings.data, () => readingOf(core, port));
     const schedule = watchSchedule();
     this.#sources = {
-      figures: () => ({ ...ownFigures(core, port, state()), mainThread: schedule() }),
+      figures: () => ({
+        ...ownFigures(core, port, state()),
+        mainThread: schedule(),
+        ...(this.#governor?.isPlanTooSmall === true && { isPlanTooSmall: true }),
+      }),
       day: () => this.#day?.report() ?? decodeDay(new Uint8Array(0), core.environment.clock.wallMs()),
       slow: () => port.operations.slow.newest(SLOW_REPORTED_MAX),
       events: () => core.logs.events(),

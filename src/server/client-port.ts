@@ -36,7 +36,13 @@ import { Scripts } from "./scripts/scripts.ts";
 import { SlotMaps } from "./slots/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";
-import { type ClientPortSettings, type IntakeLimit, intakeRoom, outputPauseBytes, respLimits } from "./port/settings.ts";
+import {
+  type ClientPortSettings,
+  type IntakeLimit,
+  intakeRoom,
+  outputPauseBytes,
+  respLimits,
+} from "./port/settings.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 import { Monitors } from "./messages/monitors.ts";

@@ -67,6 +67,8 @@ export interface NodeFigures {
   readonly cpuMs: number;
   /** Absent where the system does not tell, and in older releases. */
   readonly mainThread?: ThreadSchedule | undefined;
+  /** The memory has stayed near its plan, so the node slows its clients. */
+  readonly isPlanTooSmall?: true;
   /** The cores that the node plans with. Older releases do not report them. */
   readonly cores?: number;
   /** Null where the system does not tell. */

@@ -220,7 +220,8 @@ export abstract class PortConnection
 
   holdInput(isHeld: boolean): void {
     // The time of a request does not run while its bytes wait for the node.
-    if (!isHeld && this.frameWatch.sinceMs !== 0 && this.#arrival.state === "admitted") this.#watchFrame(FRAME_PROGRESS_BYTES);
+    if (!isHeld && this.frameWatch.sinceMs !== 0 && this.#arrival.state === "admitted")
+      this.#watchFrame(FRAME_PROGRESS_BYTES);
     this.#gate.hold(isHeld);
   }
 

@@ -265,7 +265,8 @@ export class Arrivals {
         arrival.sinceMs = nowMs;
       } else if (nowMs - arrival.sinceMs < slowMs) continue;
       // After a long turn of the node, the bytes may wait in the socket.
-      else if (inputState !== "reading" || (arrival.sender.peek(SHORT_BYTES) ?? 0) < SHORT_BYTES) this.#dismiss(arrival);
+      else if (inputState !== "reading" || (arrival.sender.peek(SHORT_BYTES) ?? 0) < SHORT_BYTES)
+        this.#dismiss(arrival);
     }
   }
 

@@ -14,8 +14,8 @@ test("half a request and silence, or one byte at a time, is closed; idling betwe
   const drip = setInterval(() => slow.send("x"), 20);
   const idle = await RawClient.open(server.port);
   idle.send("PING\r\n");
-  expect(await silent.untilClosed()).toBe("");
-  expect(await slow.untilClosed()).toBe("");
+  const error = "-ERR the connection is closed: half a request for more than 200 ms\r\n";
+  expect([await silent.untilClosed(), await slow.untilClosed()]).toEqual([error, error]);
   clearInterval(drip);
   expect(await idle.send("PING\r\n").until("PONG\r\n+PONG\r\n")).toBe("+PONG\r\n+PONG\r\n");
   idle.close();

@@ -149,7 +149,9 @@ test("half a request survives a stop of the node, but not a client that stays si
   await client.send("$4\r\nrest\r\n*1\r\n").until("rest");
   clock.resumeAfter(SETTINGS.frameIdleMs);
   clock.resumeAfter(SETTINGS.frameIdleMs);
-  expect(await client.untilClosed()).toEndWith("-ERR the connection is closed: half a request for more than 30000 ms\r\n");
+  expect(await client.untilClosed()).toEndWith(
+    "-ERR the connection is closed: half a request for more than 30000 ms\r\n",
+  );
 });
 
 test("the HTTP port does not count a stop of the node against its connections", () => {

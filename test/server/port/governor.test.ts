@@ -1,0 +1,24 @@
+/** The governor follows the real memory, and reports a plan that is too small once. */
+import { expect, test } from "bun:test";
+import { Governor } from "../../../src/server/port/governor.ts";
+
+test("the intake shrinks above three quarters of the plan, never to nothing, and grows back", () => {
+  const state = { nowMs: 0, bytes: 700, share: 1, look: null, warnings: [] };
+  const clock = { monotonicMs: () => state.nowMs, after: (_, run) => void (state.look = run) };
+  const log = { warn: (message) => state.warnings.push(message) };
+  const governed = { anonymousBytes: () => state.bytes, setShare: (share) => (state.share = share) };
+  const governor = new Governor({ clock, log }, 1024, governed);
+  const shareAt = (bytes: number, afterMs = 100): number => {
+    Object.assign(state, { bytes, nowMs: state.nowMs + afterMs });
+    state.look();
+    return Math.round(1 / state.share);
+  };
+  expect([768, 832, 896, 960, 5000, 700].map((bytes) => shareAt(bytes))).toEqual([1, 4, 16, 64, 64, 1]);
+  shareAt(900, 29_000);
+  expect([governor.isPlanTooSmall, state.warnings]).toEqual([false, []]);
+  shareAt(900, 2_000);
+  shareAt(900);
+  expect([governor.isPlanTooSmall, state.warnings.length]).toEqual([true, 1]);
+  shareAt(700);
+  expect(governor.isPlanTooSmall).toBe(false);
+});
