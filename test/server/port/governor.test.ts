@@ -4,9 +4,9 @@ import { Governor } from "../../../src/server/port/governor.ts";
 
 test("the intake shrinks above three quarters of the plan, never to nothing, and grows back", () => {
   const state = { nowMs: 0, bytes: 700, share: 1, look: null, warnings: [] };
-  const clock = { monotonicMs: () => state.nowMs, after: (_, run) => void (state.look = run) };
+  const clock = { monotonicMs: () => state.nowMs, after: (_, look) => Object.assign(state, { look }) };
   const log = { warn: (message) => state.warnings.push(message) };
-  const governed = { anonymousBytes: () => state.bytes, setShare: (share) => (state.share = share) };
+  const governed = { anonymousBytes: () => state.bytes, setShare: (share) => Object.assign(state, { share }) };
   const governor = new Governor({ clock, log }, 1024, governed);
   const shareAt = (bytes: number, afterMs = 100): number => {
     Object.assign(state, { bytes, nowMs: state.nowMs + afterMs });
