@@ -176,8 +176,7 @@ export class ClusterNode implements NodeParts {
         onConnected: (peer) => {
           log.info("peer connected", { peer: this.health.nameOf(peer) });
           this.health.hasNews = true;
-          this.quorum.connected();
-          this.peerCalls.connected(peer);
+          this.subsystems.connected(peer);
           this.turns.wake();
         },
         onJoin: (body, say, isNamed) => this.membership.joins.asked(body, say, isNamed),
@@ -226,8 +225,7 @@ export class ClusterNode implements NodeParts {
       if (lane instanceof EnvelopeError) return this.#failed(lanes.length, lane.code, lane.message);
       lanes.push(lane);
       this.turns.add(lane.group);
-      this.coordinator.changes.addShard(lane.group);
-      this.coordinator.indexes.addShard(lane.group);
+      this.subsystems.addShard(lane.group);
     }
   }
 
@@ -424,9 +422,7 @@ export class ClusterNode implements NodeParts {
   #onLost(peer: NodeId): void {
     if (this.turns.isStopped) return;
     this.environment.log.info("peer lost", { peer: this.health.nameOf(peer) });
-    for (const { forwarder } of this.lanes) forwarder.onLost(peer);
-    this.servers.lost(peer);
-    this.quorum.lost(peer);
+    this.subsystems.lost(peer);
     this.turns.wake();
   }
 }

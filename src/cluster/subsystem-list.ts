@@ -33,21 +33,14 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     groupsSubsystem(node, dispatcher),
     forwarding(node),
     { tick: () => node.health.tickRoom() },
-    {
-      tick: ({ nowMs }) => changes.tick(nowMs),
-      frames: { [FrameType.changes]: (from, { shard, body }) => changes.received(from, shard, body) },
-    },
-    {
-      tick: () => waits.tick(),
-      frames: { [FrameType.waits]: (from, { shard, body }) => waits.received(from, shard, body) },
-      figures: () => ({ blocked_commands: waits.blockedCount }),
-    },
+    changes,
+    waits,
     indexes,
     { figures: () => scripts.figures },
     quorumBuckets(node),
     relay,
     gossip(node),
-    { tick: ({ isDue }) => comparisons.tick(isDue(GOSSIP_MS)), figures: () => comparisons.figures() },
+    comparisons,
     bucketCopies(node, dispatcher.buckets, relay),
     leaderBalance(node),
     catalogUpkeep(node, coordinator),
@@ -58,9 +51,9 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     },
     handOvers(node),
     peerCalls(node),
-    { tick: () => node.exclusion.tick() },
-    { tick: ({ nowMs }) => node.master.tick(nowMs) },
-    { tick: ({ nowMs }) => node.membership.shards.tick(nowMs) },
+    node.exclusion,
+    node.master,
+    node.membership.shards,
     coordinator.growth,
     stalledChanges(node),
   ];
@@ -73,6 +66,10 @@ function forwarding({ lanes, servers, settings, time, turns }: NodeParts): Subsy
   };
   return {
     tick: ({ nowMs }) => servers.expire(nowMs, nowMs - settings.requestTimeoutMs),
+    lost(peer) {
+      for (const { forwarder } of lanes) forwarder.onLost(peer);
+      servers.lost(peer);
+    },
     figures() {
       const sums: Record<string, number> = {};
       for (const { forwarder } of lanes)
@@ -95,6 +92,8 @@ function forwarding({ lanes, servers, settings, time, turns }: NodeParts): Subsy
 function quorumBuckets({ quorum, ring, times }: NodeParts): Subsystem {
   return {
     tick: () => quorum.tick(times.tickMs),
+    connected: () => quorum.connected(),
+    lost: (peer) => quorum.lost(peer),
     frames: {
       [FrameType.replicaAsks]: (from, { body }, session) => quorum.links.asked(from, session, body),
       [FrameType.replicaAnswers]: (from, { body }) => quorum.links.answered(from, body),
@@ -203,5 +202,5 @@ function peerCalls(node: NodeParts): Subsystem {
   const frames: Record<number, FrameHandler> = {};
   for (const type of Object.values(CALL_FRAMES))
     frames[type] = (from, { shard, body }) => node.peerCalls.received({ node: from, shard }, type, body);
-  return { frames };
+  return { frames, connected: (peer) => node.peerCalls.connected(peer) };
 }

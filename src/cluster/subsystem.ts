@@ -1,7 +1,8 @@
-/** Runs the subsystems of a node (subsystem-list.ts): their ticks, frames and figures. Main thread only. */
+/** Runs the subsystems of a node (subsystem-list.ts): their ticks, frames, events and figures. Main thread only. */
 import { assert } from "../core/assert.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { Frame, FrameType } from "../wire/peer-frame-format.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 
 export interface Tick {
   /** The first tick of a process has the number 1. */
@@ -14,11 +15,17 @@ export interface Tick {
 
 /** `session` identifies the sender's process. Throws PROTOCOL if the frame does not parse. */
 export type FrameHandler = (from: NodeId, frame: Frame, session: number) => void;
+export type Frames = Readonly<Partial<Record<FrameType, FrameHandler>>>;
 type Figures = Readonly<Record<string, number>>;
 
+/** A part of a node that works without being asked. It has only the members that it needs. */
 export interface Subsystem {
   tick?(tick: Tick): void;
-  readonly frames?: Readonly<Partial<Record<FrameType, FrameHandler>>>;
+  readonly frames?: Frames;
+  connected?(peer: NodeId): void;
+  lost?(peer: NodeId): void;
+  /** The node has opened a shard after its start. */
+  addShard?(group: ShardGroup): void;
   /** The numbers that it adds to INFO, the status and the metrics. */
   figures?(): Figures;
 }
@@ -43,6 +50,18 @@ export class Subsystems {
     const isDue = (intervalMs: number): boolean => number % Math.max(1, Math.round(intervalMs / this.#tickMs)) === 0;
     const tick = { number, nowMs, isDue };
     for (const subsystem of this.#list) subsystem.tick?.(tick);
+  }
+
+  connected(peer: NodeId): void {
+    for (const subsystem of this.#list) subsystem.connected?.(peer);
+  }
+
+  lost(peer: NodeId): void {
+    for (const subsystem of this.#list) subsystem.lost?.(peer);
+  }
+
+  addShard(group: ShardGroup): void {
+    for (const subsystem of this.#list) subsystem.addShard?.(group);
   }
 
   /** The frames of the handshake have no handler. */

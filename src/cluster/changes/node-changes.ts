@@ -25,13 +25,18 @@ import { type NoticeListener, NoticeStreams } from "./notice-streams.ts";
 import { Watches } from "./watches.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./watching.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
+import type { Frames, Subsystem, Tick } from "../subsystem.ts";
 
 /** Frames for a peer with more unsent bytes are dropped, which leaves room for Raft. */
 const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** A stream is renewed once in an election timeout, and ends after this many without a sign of life. */
 const SILENT_ELECTIONS_MAX = 3;
 
-export class NodeChanges implements Changes {
+export class NodeChanges implements Changes, Subsystem {
+  readonly frames: Frames = {
+    [FrameType.changes]: (from, { shard, body }) =>
+      this.#take(from, shard, CHANGES_FRAME.read(this.#reader.over(body))),
+  };
   onPublished: (message: Publication) => void = () => undefined;
   subscribersOf: Changes["subscribersOf"] = () => [];
   readonly #node: NodeParts;
@@ -104,12 +109,7 @@ export class NodeChanges implements Changes {
     );
   }
 
-  /** Throws PROTOCOL. */
-  received(from: NodeId, shard: number, body: Uint8Array): void {
-    this.#take(from, shard, CHANGES_FRAME.read(this.#reader.over(body)));
-  }
-
-  tick(nowMs: number): void {
+  tick({ nowMs }: Tick): void {
     const { electionTicks, heartbeatTicks } = this.#node.times;
     const silentTicksMax = SILENT_ELECTIONS_MAX * electionTicks;
     this.#ticks += 1;

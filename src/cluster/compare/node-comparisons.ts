@@ -17,10 +17,12 @@ import { type CompareParts, Replicas } from "./replicas.ts";
 import { replicaRoots } from "./replica-roots.ts";
 import { RootWatch } from "./root-watch.ts";
 import { successorOf } from "../../core/key-bounds.ts";
+import { GOSSIP_MS } from "../health/gossip.ts";
+import type { Subsystem, Tick } from "../subsystem.ts";
 
 const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "comparing replicas needs a newer build on every member");
 
-export class NodeComparisons {
+export class NodeComparisons implements Subsystem {
   readonly background: BackgroundPass;
   readonly #parts: CheckParts;
   readonly #roots: RootWatch;
@@ -64,12 +66,11 @@ export class NodeComparisons {
     return this.#answer(checkStep(this.#parts, cursor));
   }
 
-  /** `isRound`: a round of gossip is due. */
-  tick(isRound: boolean): void {
+  tick({ isDue }: Tick): void {
     const { node, walk } = this.#parts;
     walk.tick();
     if (!node.features.isAgreed(Feature.compare)) return;
-    if (isRound) this.#start("tick", this.#roots.tick());
+    if (isDue(GOSSIP_MS)) this.#start("tick", this.#roots.tick());
     if (this.#roots.hasDue) this.#start("roots", this.#roots.compareDue());
     if (this.background.isDue) this.#start("pass", this.#pass());
     const due = this.#running.has("again") ? undefined : walk.differences.takeDue();

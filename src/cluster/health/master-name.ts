@@ -25,6 +25,7 @@ import type { Members } from "../members/members.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { Lane } from "../routing/lane.ts";
 import type { NodeHealth } from "./node-health.ts";
+import type { Tick } from "../subsystem.ts";
 
 /** The leader takes the name from a holder that has been silent for so many election timeouts. */
 const SILENT_ELECTIONS_MAX = 2;
@@ -90,7 +91,7 @@ export class MasterName {
     this.#review();
   }
 
-  tick(nowMs: number): void {
+  tick({ nowMs }: Tick): void {
     const { lanes, times, transport, members } = this.#host;
     const isHeard = (node: NodeId): boolean => node === this.#self || transport.heardMs(node) >= this.#lastTickMs;
     const hearsHolder = isHeard(this.#holder);

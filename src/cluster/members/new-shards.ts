@@ -33,6 +33,7 @@ import type { LogLimits } from "./log-limits.ts";
 import type { MemberParts } from "./member-admin.ts";
 import { placement, storedPlacementOf } from "./placement.ts";
 import type { ShardView } from "./removal.ts";
+import type { Tick } from "../subsystem.ts";
 
 /** The part of a growth that adds empty shards. */
 export interface NewShards {
@@ -159,7 +160,7 @@ export class ShardAdmin implements NewShards {
     return added === undefined ? identity.shardCount : usableCountAt(added, stamp);
   }
 
-  tick(nowMs: number): void {
+  tick({ nowMs }: Tick): void {
     const { members, lanes } = this.#node;
     if (lanes.length < members.shardCount && nowMs >= this.#nextOpeningMs) this.#open(nowMs);
     if (this.#access.shardCount < lanes.length) this.#reach();

@@ -18,11 +18,15 @@ import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
 import { WaitQueues } from "./wait-queues.ts";
 import { WaitTickets } from "./wait-tickets.ts";
 import type { NoticeTerms, Waits, WaitTerms } from "./waits.ts";
+import type { Frames, Subsystem } from "../subsystem.ts";
 
 /** A session is renewed once in an election timeout, and ends after this many without a sign of life. */
 const SILENT_ELECTIONS_MAX = 3;
 
-export class NodeWaits implements Waits {
+export class NodeWaits implements Waits, Subsystem {
+  readonly frames: Frames = {
+    [FrameType.waits]: (from, { shard, body }) => this.#take(from, shard, WAIT_FRAME.read(this.#reader.over(body))),
+  };
   readonly #node: NodeParts;
   readonly #host: CallHost;
   /** By shard, from the first frame on. */
@@ -68,9 +72,8 @@ export class NodeWaits implements Waits {
     return supports(bucket.settings, "collections") && this.#node.features.isAgreed(Feature.collections);
   }
 
-  /** Throws PROTOCOL. */
-  received(from: NodeId, shard: number, body: Uint8Array): void {
-    this.#take(from, shard, WAIT_FRAME.read(this.#reader.over(body)));
+  figures(): Readonly<Record<string, number>> {
+    return { blocked_commands: this.blockedCount };
   }
 
   tick(): void {
