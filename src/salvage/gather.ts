@@ -47,7 +47,7 @@ export interface GatheredShard {
   readonly system: ReadonlyMap<string, SystemRecord>;
   /** The buckets of users that have keys. */
   readonly buckets: readonly number[];
-  /** The buckets in which a value is lost that a later version had replaced. */
+  /** The buckets in which an earlier version of a key may be lost or doubtful. */
   readonly lostPasts: ReadonlySet<number>;
   readonly cutLedgers: ReadonlyMap<number, number>;
 }
@@ -73,7 +73,13 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   shard.flush();
   const { stamp } = shard;
   const isDamaged = doubts.any || loss !== null;
-  const losses = { gaps, isDamaged, loss, lostPasts, cutLedgers: replay.cutLedgers };
+  const losses = {
+    gaps,
+    isDamaged,
+    loss,
+    lostPasts: lostPasts.union(replay.doubtfulPasts),
+    cutLedgers: replay.cutLedgers,
+  };
   return { work, stamp, maxStamp: laterStamp(stamp, maxStamp), system, buckets, ...losses };
 }
 

@@ -126,7 +126,7 @@ export class NewShard {
       this.#say(id, { kind: "range", from, to, what: `${missing} in this range may be missing` });
     }
     if (profile.historyMs && (lacksSettings || lostPasts.has(id) || hasGapIn(pageSpaceOf(id))))
-      this.#say(id, { kind: "bucket", what: "its history may lack earlier versions" });
+      this.#say(id, { kind: "bucket", what: "its history may lack earlier versions, or have doubtful ones" });
     if (!isDamaged || !isLedger(profile)) return;
     const ledger = new LedgerRewrite(doubts, id, profile.batch);
     const soundRecords = ledger.takeSound(cutLedgers.get(id) ?? Number.POSITIVE_INFINITY);

@@ -46,6 +46,8 @@ interface BucketKey {
 export class Replay {
   /** For each ledger that has lost a record, the number of its sound records. */
   readonly cutLedgers = new Map<number, number>();
+  /** The buckets that have got a doubtful version. A later write leaves it in the key's history. */
+  readonly doubtfulPasts = new Set<number>();
   readonly #doubts: Doubts;
   readonly #refused: readonly Refused[];
   /** The buckets in which a unique index may judge a write otherwise than it did. */
@@ -132,6 +134,7 @@ export class Replay {
     );
     if (!wasDoubtful && others.length === 0) return;
     for (const key of written) doubts.mark(bucket, key, "computed");
+    this.doubtfulPasts.add(bucket);
     for (const read of others) if (read.bucket === SESSION_BUCKET) doubts.mark(SESSION_BUCKET, read.key, "computed");
     if (shard.store.settings.withUnique.has(bucket)) this.#misjudging.add(bucket);
     if (ledgerSize !== null && written.length > 0) this.cutLedgers.set(bucket, ledgerSize);

@@ -5,6 +5,8 @@ import type { DiskFile } from "../env/disk.ts";
 import type { SalvageFinding, SalvageKind, SalvageOptions, SalvageSummary } from "./salvage-types.ts";
 
 const PENDING_CHARACTERS_MAX = 64 * 1024;
+/** The runtime frees dead buffers late while no event loop runs, so a collection follows so many bytes. */
+const COLLECTION_BYTES = 32 * 1024 * 1024;
 const STEPS_PER_PROGRESS = 4096;
 
 export class Report {
@@ -39,6 +41,7 @@ export class Report {
   /** Counts one version or command. */
   step(byteCount: number): void {
     this.#doneBytes += byteCount;
+    if (this.#doneBytes % COLLECTION_BYTES < byteCount) Bun.gc(true);
     if (this.#stepCount++ % STEPS_PER_PROGRESS === 0)
       this.#onProgress?.(this.#stepCount, Math.min(1, this.#doneBytes / this.totalBytes));
   }

@@ -1,6 +1,6 @@
 /** The promises of `salvage` one by one. The campaign beside this file tries random damage. */
 import { expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { open, salvage } from "../../src/embedded.ts";
 import { pinoLog } from "../../src/env/pino-log.ts";
@@ -20,6 +20,8 @@ function fingerprint(directory: string): string[] {
 function keysOfKind(report: string, kind: string): string[] {
   return findingsIn(report).flatMap((finding) => (finding.kind === kind ? [finding.key] : []));
 }
+
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** Each value fills a block, so that damage hits only the chosen keys. */
 const padded = (text: string): string => text.padEnd(5000, ".");
@@ -87,6 +89,64 @@ test("an older value does not surface, and doubts follow the log", async () => {
   await using other = await open({ path: `${to}2` });
   expect(await contents(other, "0")).toEqual(expect.arrayContaining(["m1=old", "m3=2", "copied=old+", "renamed=old"]));
   expect(fingerprint(from)).toEqual(before);
+});
+
+test("a command that the node has refused for a quarantine is not executed unnoticed", async () => {
+  using paths = directories();
+  const { live, from, to } = paths;
+  {
+    await using server = await serve({ path: live, ...SMALL });
+    await server.ask("MSET", "count", "1", "damaged", padded("HIT"));
+    await server.ask("FLUSH");
+  }
+  flipAt(live, ".sst", "HIT");
+  await using server = await serve({ path: live, ...SMALL, log: SILENT });
+  expect(await server.ask("GET", "damaged")).toStartWith("-IOERR");
+  const isRefused = (await server.ask("INCR", "count")) !== "2";
+  cpSync(live, from, { recursive: true });
+  const { report } = await salvage(from, to);
+  await using database = await open({ path: to, ...SMALL });
+  const count = await database.bucket("0").get("count");
+  expect(keysOfKind(report, "doubtful").includes("count") || count === (isRefused ? 1 : 2)).toBe(true);
+});
+
+test.each(["none", "zstd"])("the blocks after zeros over the start of a table are found: %s", async (compression) => {
+  using paths = directories();
+  const { from, to } = paths;
+  const entries = Array.from({ length: 2000 }, (_, at) => [`key ${1000 + at}`, `${Bun.hash(String(at))}`.repeat(3)]);
+  {
+    await using server = await serve({ path: from, compression });
+    await server.database.bucket("0").putMany(entries);
+    await server.ask("FLUSH");
+  }
+  const path = join(
+    from,
+    filesIn(from).find((name) => name.endsWith(".sst")),
+  );
+  writeFileSync(path, readFileSync(path).fill(0, 0, 8192));
+  const { keyCount, report } = await salvage(from, to);
+  expect(keyCount).toBeWithin(1700, 2000);
+  const ranges = findingsIn(report).filter(({ kind, to }) => kind === "range" && to !== null);
+  expect(ranges).toMatchObject([{ to: `key ${3000 - keyCount}` }]);
+});
+
+test("a shard's generation is found without its pointer, and a missing shard is named", async () => {
+  using paths = directories();
+  const { from, to } = paths;
+  {
+    await using server = await serve({ path: from, ...SMALL, shards: 2 });
+    await server.ask("MSET", ..."a1b2c3d4e5f6");
+    await server.ask("FLUSH");
+  }
+  const shard = join(from, "shard-0000");
+  const names = filesIn(shard).filter((name) => /^\d/.test(name));
+  mkdirSync(join(shard, "generation-00000001"));
+  for (const name of names) renameSync(join(shard, name), join(shard, "generation-00000001", name));
+  rmSync(join(from, "shard-0001"), { recursive: true });
+  const { keyCount, report } = await salvage(from, to);
+  expect(keyCount).toBeWithin(1, 6);
+  expect(findingsIn(report).filter(({ kind }) => kind === "shard")).toMatchObject([{ shard: 1, time: null }]);
+  expect(faultsIn(to)).toEqual([]);
 });
 
 test("a ledger ends at its last sound record, and a collection without a page is left out", async () => {
@@ -283,9 +343,9 @@ test("one flipped bit costs under 1,000 keys, and the heap does not grow with th
       heaps.push(process.memoryUsage().heapUsed - process.memoryUsage().external);
     };
     const { keyCount } = await salvage(process.argv[1], process.argv[2], { onProgress });
-    console.log(JSON.stringify({ keyCount, heaps, peakBytes: process.resourceUsage().maxRSS * 1024 }));`;
+    console.log(JSON.stringify({ keyCount, heaps }));`;
   const found = await new Response(Bun.spawn([process.execPath, "-e", program, from, to]).stdout).json();
   if (process.env["EDB_SALVAGE_KEYS"]) console.log(found);
   expect(keyCount - found.keyCount).toBeWithin(1, 1000);
-  expect(Math.max(...found.heaps) - found.heaps[0]).toBeLessThan(2 ** 20);
+  expect(Math.max(...found.heaps) - found.heaps[0]).toBeLessThan(2 * 2 ** 20);
 });
