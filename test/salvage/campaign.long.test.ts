@@ -25,6 +25,7 @@ for (const [group, seeds] of groups) {
     seed: group + 1,
     isKilled: group % 4 !== 3,
     isEncrypted: group % 3 === 1,
+    hasVectors: group % 8 < 2,
     shards: [2, 3, 1, 2, 2][group % 5],
     compression: group % 7 === 4 ? "zstd" : "none",
   };

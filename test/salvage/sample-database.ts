@@ -13,6 +13,7 @@ const FAR_MS = Date.UTC(2200, 0);
 /** Small files, so that little data fills several levels and segments. */
 export const SMALL = {
   logLevel: "error",
+  scrubBytesPerSecond: 0,
   memtableBytes: 256 * KIB,
   segmentBytes: 128 * KIB,
   tableBytes: 64 * KIB,
@@ -44,6 +45,8 @@ export interface Shape {
   readonly isEncrypted: boolean;
   /** Whether the directory is that of a killed process, with writes that only the log has. */
   readonly isKilled: boolean;
+  /** A vector index starts a thread at each opening, which makes a case much slower. */
+  readonly hasVectors: boolean;
   readonly shards: number;
   readonly compression: "none" | "zstd";
 }
@@ -70,7 +73,8 @@ export async function buildSample(path: string, shape: Shape) {
   const people = database.bucket("people");
   await people.schemas.add({ required: ["email"] });
   await people.indexes.create("byEmail", { fields: { email: "string" }, unique: true });
-  await people.indexes.create("byPlace", { fields: { place: { type: "vector", dimensions: 2, metric: "l2" } } });
+  if (shape.hasVectors)
+    await people.indexes.create("byPlace", { fields: { place: { type: "vector", dimensions: 2, metric: "l2" } } });
   await ask("USER", "ADD", "root", "PASSWORD", PASSWORD, "ROLES", "admin,cluster");
   await ask("AUTH", "root", PASSWORD);
   await using client = await connect({ nodes: [server.address], user: "root", password: PASSWORD });
