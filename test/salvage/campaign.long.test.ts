@@ -10,7 +10,8 @@ import { FIRST_SEED } from "../seed.ts";
 import { checkSalvage, damage, TARGETS } from "./damage-case.ts";
 import { buildSample, type Shape } from "./sample-database.ts";
 
-const GROUP_CASES = 50;
+const GROUP_CASES = 100;
+const GROUP_TIMEOUT_MS = 30 * 60_000;
 const ORDERED_COUNT = process.env["EDB_SALVAGE_CASES"];
 /** By default each target is damaged once, at the end of a plain group and the start of an encrypted one. */
 const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - 5 : FIRST_SEED;
@@ -29,23 +30,27 @@ for (const [group, seeds] of groups) {
     shards: [2, 3, 1, 2, 2][group % 5],
     compression: group % 7 === 4 ? "zstd" : "none",
   };
-  test(`every difference after a salvage is in its report: seeds ${seeds[0]} to ${seeds.at(-1)}`, async () => {
-    using directory = temporaryDirectory();
-    const path = join(directory.path, "sample");
-    const sample = { path, shape, ...(await buildSample(path, shape)) };
-    const failed: number[] = [];
-    for (const seed of seeds) {
-      const random = new Random(seed);
-      let harm = "";
-      try {
-        await checkSalvage(sample, random.chance(0.3), (from) => {
-          harm = damage(from, TARGETS[seed % TARGETS.length], random, shape);
-        });
-      } catch (cause) {
-        console.error(`seed ${seed}: ${harm}; ${JSON.stringify(shape)}`, cause);
-        failed.push(seed);
+  test(
+    `every difference after a salvage is in its report: seeds ${seeds[0]} to ${seeds.at(-1)}`,
+    async () => {
+      using directory = temporaryDirectory();
+      const path = join(directory.path, "sample");
+      const sample = { path, shape, ...(await buildSample(path, shape)) };
+      const failed: number[] = [];
+      for (const seed of seeds) {
+        const random = new Random(seed);
+        let harm = "";
+        try {
+          await checkSalvage(sample, random.chance(0.3), (from) => {
+            harm = damage(from, TARGETS[seed % TARGETS.length], random, shape);
+          });
+        } catch (cause) {
+          console.error(`seed ${seed}: ${harm}; ${JSON.stringify(shape)}`, cause);
+          failed.push(seed);
+        }
       }
-    }
-    expect(failed).toEqual([]);
-  });
+      expect(failed).toEqual([]);
+    },
+    GROUP_TIMEOUT_MS,
+  );
 }
