@@ -8,6 +8,8 @@ const QUOTED_BYTES_MAX = 160;
 export interface Exchange {
   readonly requests: Buffer;
   readonly replies: Buffer;
+  /** Called when the earlier exchanges have ended. */
+  begin?(): void;
 }
 
 /** Each step is a command and its encoded reply. */
@@ -37,10 +39,11 @@ export async function converse(port: number, ...exchanges: readonly Exchange[]):
   const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data, drain: send, close } });
   const silence = setTimeout(() => fail(`no reply for ${SILENCE_MS_MAX} ms`), SILENCE_MS_MAX);
   try {
-    for (const [i, { requests, replies }] of exchanges.entries()) {
+    for (const [i, { requests, replies, begin }] of exchanges.entries()) {
       if (i > 0) answered = Promise.withResolvers<void>();
       unsent = requests;
       awaited = replies;
+      begin?.();
       send(socket);
       await answered.promise;
     }

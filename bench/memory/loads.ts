@@ -3,6 +3,7 @@ import { type Argument, encodeRequest } from "../../src/cli/resp/request.ts";
 import { connect } from "../../src/client.ts";
 import { KeptJobs } from "../../test/process/collections/kept-jobs.ts";
 import { converse, type Exchange, exchangeOf } from "./exchange.ts";
+import { RECEIVER_LOADS } from "./receivers.ts";
 
 /** Starts one client. It rejects if an answer is missing or wrong. */
 export type Client = (number: number) => Promise<void>;
@@ -193,6 +194,7 @@ export const COMBINED_LOADS: Readonly<Record<string, Load>> = {
 
 export const LOADS: Readonly<Record<string, Load>> = {
   ...COMBINED_LOADS,
+  ...RECEIVER_LOADS,
   jobs: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: removeJobs },
   multi: { clientCount: 40, planMib: 512, nodeCount: 1, prepare: multi },
   crowd: { clientCount: 5_000, planMib: 512, nodeCount: 1, prepare: crowd },

@@ -45,6 +45,7 @@ import {
 } from "./port/settings.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
+import { SharedMessages } from "./messages/message-queue.ts";
 import { Monitors } from "./messages/monitors.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
@@ -66,6 +67,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly slotMaps: SlotMaps;
   readonly scripts: Scripts;
   readonly channels: Channels;
+  readonly messages: SharedMessages;
   readonly tracking: Tracking;
   readonly monitors = new Monitors();
   readonly #notifications: KeyspaceNotifications;
@@ -152,6 +154,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       clock,
     );
     this.slotMaps = new SlotMaps(coordinator, clock);
+    this.messages = new SharedMessages(this.memory);
     this.channels = new Channels(coordinator.changes);
     publishSwitches(coordinator, this.channels);
     this.tracking = new Tracking(coordinator, clock);

@@ -24,6 +24,7 @@ import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import type { Channels, Subscriptions } from "../messages/channels.ts";
+import type { SharedMessages } from "../messages/message-queue.ts";
 import type { Monitors } from "../messages/monitors.ts";
 import type { Receiver } from "../messages/push.ts";
 import type { Tracker } from "../messages/tracker.ts";
@@ -260,6 +261,7 @@ export interface CommandPort {
   readonly slotMaps: SlotMaps;
   readonly scripts: Scripting;
   readonly channels: Channels;
+  readonly messages: SharedMessages;
   readonly tracking: Tracking;
   readonly monitors: Monitors;
   readonly traffic: Traffic;

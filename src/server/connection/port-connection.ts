@@ -264,7 +264,8 @@ export abstract class PortConnection
 
   isStillSince(sinceMs: number): boolean {
     const isStill = (): boolean => this.#isSocketFull && this.outputWatch.sinceMs <= sinceMs && !this.isGone;
-    if (!isStill() || this.grant.heldBytes <= this.port.memory.pool.smallBytes) return false;
+    const heldBytes = Math.max(this.grant.heldBytes, this.replies.unsentBytes);
+    if (!isStill() || heldBytes <= this.port.memory.pool.smallBytes) return false;
     // A socket reports room only when much of its buffer is free, so a slow reader shows only in a write.
     this.onDrain();
     return isStill();

@@ -64,9 +64,9 @@ export class Channels {
     return this.deliver(message, message.channel);
   }
 
-  /** The number that `publish` would return. */
-  receiverCount({ bucket, channel, isSharded }: Omit<Publication, "payload">): number {
-    return this.#matching(channel, isSharded).reduce((sum, topic) => sum + readersOf(topic, bucket, channel).length, 0);
+  /** Those to whom `publish` would deliver on this node, once for each delivery. */
+  receivers({ bucket, channel, isSharded }: Omit<Publication, "payload">): Receiver[] {
+    return this.#matching(channel, isSharded).flatMap((topic) => readersOf(topic, bucket, channel));
   }
 
   /** Delivers to the subscribers on this node that may read `key` in the message's bucket. */

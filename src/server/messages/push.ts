@@ -3,6 +3,7 @@ import { BufferPool } from "../../wire/buffer-pool.ts";
 import { type RespVersion, RespWriter } from "../../wire/resp-writer.ts";
 import type { Principal } from "../access/principal.ts";
 import type { Session } from "../port/session.ts";
+import type { MessageQueue } from "./message-queue.ts";
 
 export interface Receiver {
   readonly id: number;
@@ -14,6 +15,8 @@ export interface Receiver {
   /** `open`: the interactive transaction since BEGIN. */
   readonly transactions: { readonly open: object | null };
   readonly isSubscribed: boolean;
+  /** Its unsent messages, once it has had to queue one. */
+  readonly messages?: MessageQueue | null;
   /** False if another node sends this client the keyspace notifications of the key. */
   isNotifiedOf(bucket: string, key: Uint8Array): boolean;
   /** Sends a message after the replies to all earlier commands, even with CLIENT REPLY OFF. */

@@ -19,9 +19,15 @@ import type { Session } from "../port/session.ts";
 import type { Traffic } from "../port/traffic.ts";
 import { valueBytesOf } from "../port/value-bytes.ts";
 import { SlotRing } from "./slot-ring.ts";
-import type { PortConnection } from "../connection/port-connection.ts";
+import type { SendOutcome } from "../connection/port-connection.ts";
+import type { MessageQueue } from "../messages/message-queue.ts";
 
 const OK_LINE = utf8("+OK\r\n");
+
+/** The answer of a slot that holds the place of a message. */
+const MESSAGE = new Uint8Array(0);
+/** A message is copied, which is quicker than sharing it, if the unsent output stays as short as this. */
+const COPIED_BYTES_MAX = 4096;
 
 const MINUS = 0x2d;
 const NO_SLOT = -1;
@@ -53,6 +59,8 @@ export class ReplyStream {
   readonly #traffic: Traffic;
   /** Bytes at the front of the output that the socket has taken. */
   #sent = 0;
+  /** What leaves before the output. Null until the first message that is shared. */
+  messages: MessageQueue | null = null;
   /** Open slots whose answers may be as large as a value. */
   openReadCount = 0;
   readonly #grant: Grant;
@@ -78,10 +86,10 @@ export class ReplyStream {
   }
 
   get unsentBytes(): number {
-    return this.#output.length - this.#sent + this.#slots.waitingBytes;
+    return this.#output.length - this.#sent + this.#slots.waitingBytes + (this.messages?.byteCount ?? 0);
   }
 
-  /** The memory of the unsent replies. */
+  /** The memory of the unsent replies. The port counts that of the messages. */
   get heldBytes(): number {
     return this.#output.bytes.length + this.#slots.waitingBytes;
   }
@@ -187,7 +195,15 @@ export class ReplyStream {
    * Hands the output to the socket, at most `bytesMax` of it: "sent" all of it, "full", there is "more" than was to be
    * sent, or the connection is "gone".
    */
-  send(connection: Connection, bytesMax: number): "sent" | "full" | "more" | "gone" {
+  send(connection: Connection, bytesMax: number): SendOutcome {
+    const { messages } = this;
+    if (messages === null || messages.byteCount === 0) return this.#sendOutput(connection, bytesMax);
+    const before = messages.byteCount;
+    const outcome = messages.send(connection, bytesMax);
+    return outcome === "sent" ? this.#sendOutput(connection, bytesMax - before + messages.byteCount) : outcome;
+  }
+
+  #sendOutput(connection: Connection, bytesMax: number): SendOutcome {
     const output = this.#output;
     const all = output.length - this.#sent;
     const unsent = Math.min(all, bytesMax);
@@ -211,9 +227,13 @@ export class ReplyStream {
   }
 
   /** Adds an encoded message after all replies, also those that are still to come. It keeps the bytes. */
-  push(bytes: Uint8Array): void {
-    if (this.#slots.count === 0) this.#output.encoded(bytes);
-    else this.#slots.keep(this.#slots.open(ReplyShape.plain), bytes);
+  push(bytes: Uint8Array, newQueue: () => MessageQueue): void {
+    const slots = this.#slots;
+    if (slots.count === 0 && this.unsentBytes + bytes.length <= COPIED_BYTES_MAX) return this.#output.encoded(bytes);
+    this.messages ??= newQueue();
+    this.messages.add(bytes);
+    if (slots.count === 0) this.#admitMessage();
+    else slots.keep(slots.open(ReplyShape.plain), MESSAGE);
   }
 
   /** Whether this is the tag of a slot that is still open. */
@@ -285,26 +305,15 @@ export class ReplyStream {
 
   /** Call it after the head is written. Writes the answers that have waited for the head. */
   #advance(): void {
-    for (let answer = this.#slots.pop(); answer !== null; answer = this.#slots.pop()) this.#output.encoded(answer);
+    for (let answer = this.#slots.pop(); answer !== null; answer = this.#slots.pop()) {
+      if (answer === MESSAGE) this.#admitMessage();
+      else this.#output.encoded(answer);
+    }
   }
-}
 
-// Adds a message to a connection's output. It cannot wait for a slow reader as a reply does, so the limits are checked
-// at once.
-
-/** A subscriber with less unsent output stays connected when all clients together hold too much. */
-const SMALL_OUTPUT_BYTES = 64 * 1024;
-
-/** False if the connection has been closed instead. */
-export function addPush(connection: PortConnection, replies: ReplyStream, bytes: Uint8Array): boolean {
-  const { memory, settings, traffic } = connection.port;
-  const unsentBytes = replies.unsentBytes + bytes.length;
-  if (unsentBytes > (memory.bytes > memory.bytesMax ? SMALL_OUTPUT_BYTES : settings.outputBytesMax)) {
-    traffic.slowReaderCount += 1;
-    connection.abort(`${unsentBytes} bytes of messages were not read`);
-    return false;
+  #admitMessage(): void {
+    const { bytes, length } = this.#output;
+    this.messages!.admit(length === this.#sent ? EMPTY_BYTES : bytes.slice(this.#sent, length));
+    this.release();
   }
-  replies.push(bytes);
-  memory.count(connection);
-  return true;
 }

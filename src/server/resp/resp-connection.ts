@@ -37,7 +37,8 @@ import { CommandIntake } from "./command-intake.ts";
 import { PortConnection, type SendOutcome } from "../connection/port-connection.ts";
 import { ReplyShape } from "../command/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
-import { addPush, ReplyStream, SHAPE_LOOK_UP } from "./reply-stream.ts";
+import { MessageQueue } from "../messages/message-queue.ts";
+import { ReplyStream, SHAPE_LOOK_UP } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
 import { errorReply, noPermission, STOPPED_BEFORE_RESULT } from "../command/texts.ts";
@@ -133,6 +134,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   protected release(): void {
     this.#intake.timer.closed();
     this.replies.release();
+    this.replies.messages?.clear();
     this.transactions.end();
     this.subscriptions?.clear();
     this.port.monitors.clients.delete(this);
@@ -259,8 +261,26 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.port.slotMaps.recent(this.session.bucket).isOwn(key);
   }
 
+  get messages(): MessageQueue | null {
+    return this.replies.messages;
+  }
+
+  /** A message cannot wait for a slow reader as a reply does, so the limits are checked at once. */
   push(message: Message): void {
-    if (this.isOpen && addPush(this, this.replies, message.bytes(this.session.version))) this.touch();
+    if (!this.isOpen) return;
+    const { messages, settings } = this.port;
+    const bytes = message.bytes(this.session.version);
+    const unsentBytes = this.replies.unsentBytes + bytes.length;
+    if (unsentBytes > settings.outputBytesMax)
+      return this.#fellBehind(`${unsentBytes} bytes of messages were not read`);
+    this.replies.push(bytes, () => new MessageQueue(messages, (reason) => this.#fellBehind(reason)));
+    this.touch();
+    messages.relieve();
+  }
+
+  #fellBehind(reason: string): void {
+    this.port.traffic.slowReaderCount += 1;
+    this.abort(reason);
   }
 
   setTracker(tracker: Tracker | null): void {

@@ -41,7 +41,8 @@ function stopped(reason: string, advice?: string): Result {
   return errorResult("INVALID_ARGUMENT", advice === undefined ? message : `${message}; ${advice}`);
 }
 
-const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together; nothing was done");
+/** No client gets this. The job runs again when it may overdraw. */
+export const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together");
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
 const DELAYS_OTHERS = stopped("it delays the scripts before it");
 const NOT_AT_HOME = stopped("it must run on the node of its client");
@@ -55,6 +56,8 @@ export class Batch implements Stage {
   outputBytes = 0;
   /** Whether the last finished job needs a version of its own. */
   isClosed = false;
+  /** Whether it continues although the scripts together have too much memory. */
+  mayOverdraw = false;
   readonly #grant: Grant;
   /** A batch that holds locks does not wait for memory. */
   readonly #isLocked: boolean;
@@ -204,7 +207,8 @@ export class Batch implements Stage {
     const { principal } = run.caller.login;
     scheduler.hold(principal.name, bytes);
     if (slow !== null) scheduler.slowJobs.add(slow);
-    if (!scheduler.hasMemoryFor(principal) && bytes > MODEST_BYTES) view.failure = NO_MEMORY;
+    const lacksMemory = bytes > MODEST_BYTES && !this.mayOverdraw && !scheduler.hasMemoryFor(principal, bytes);
+    if (lacksMemory) view.failure = NO_MEMORY;
     else if (awaited !== null) yield* awaited;
     if (view.failure === null && !scheduler.hasTime) yield scheduler.nextSlice(slow !== null);
     scheduler.hold(principal.name, -bytes);

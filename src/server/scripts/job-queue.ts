@@ -24,8 +24,8 @@ import type { BucketKey } from "../../keys/overlay.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
-import { Batch, declaredKeys } from "./batch.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD, OVERLAP } from "./key-view.ts";
+import { Batch, declaredKeys, NO_MEMORY } from "./batch.ts";
 import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
@@ -86,6 +86,8 @@ export class JobQueue extends ScriptLane {
   #misreadCount = 0;
   #coldKeys: readonly BucketKey[] = [];
   #hold: KeyHold | null = null;
+  /** Whether the first job has lacked memory. */
+  #needsOverdraft = false;
   /** The runs of the present attempt. */
   readonly #batches: Batch[] = [];
   /** The batch that has run during the last commit. */
@@ -102,6 +104,14 @@ export class JobQueue extends ScriptLane {
   }
 
   protected *attempt(): Waiting {
+    if (!this.#needsOverdraft) return yield* this.#attempt();
+    yield* this.scheduler.takeOverdraft();
+    if (this.jobs[0]!.caller.isGone) this.#needsOverdraft = false;
+    else yield* this.#attempt();
+    this.scheduler.returnOverdraft();
+  }
+
+  *#attempt(): Waiting {
     const ahead = this.#ahead;
     this.#ahead = null;
     if (ahead !== null) this.#batches.push(ahead.batch);
@@ -256,6 +266,7 @@ export class JobQueue extends ScriptLane {
     if (caller.guest !== undefined) caller.guest.dismiss();
     else if (this.way === "together") this.scatter(bucket);
     else if (place > 0) this.#batchSize = place;
+    else if (failure === NO_MEMORY) this.#needsOverdraft = true;
     else this.#fail(failure, hasCode(failure, "UNAVAILABLE", ...OF_ONE_JOB) ? jobs.length : 1);
   }
 
@@ -276,6 +287,7 @@ export class JobQueue extends ScriptLane {
 
   #newBatch(haste: Haste, onSlow: () => void): Batch {
     const batch = new Batch(this.scheduler, this.#ordering, haste, onSlow);
+    batch.mayOverdraw = this.#needsOverdraft;
     this.#batches.push(batch);
     return batch;
   }
@@ -337,6 +349,7 @@ export class JobQueue extends ScriptLane {
     this.#conflictCount = 0;
     this.#chanceCount = 0;
     this.#misreadCount = 0;
+    this.#needsOverdraft = false;
     this.#coldKeys = [];
     this.#waryCount -= 1;
     this.#batchSize = Math.min(BATCH_JOBS_MAX, Math.ceil(BATCH_GROWTH * this.#batchSize));

@@ -89,7 +89,7 @@ function publish(program: ScriptProgram, request: RequestArguments, isSharded: b
   const problem = lengthProblem("channel", [message.channel]);
   if (problem !== null) return errorTable(problem);
   program.afterCommit(message.channel.length + message.payload.length, () => host.channels.publish(message));
-  return host.channels.receiverCount(message);
+  return host.channels.receivers(message).length;
 }
 
 /** The keys with the pattern's prefix. Null only if it `isOptional` and they are too many. */

@@ -6,7 +6,7 @@
 import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
 import { Random } from "../../core/random.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
-import type { Wait } from "../../core/waiting.ts";
+import type { Wait, Waiting } from "../../core/waiting.ts";
 import type { Principal } from "../access/principal.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -25,7 +25,7 @@ export interface ScriptHost {
   readonly commands: CommandTable;
   readonly cursors: ScanCursors;
   readonly maxMemoryBytes: number;
-  readonly channels: Pick<CommandPort["channels"], "publish" | "receiverCount">;
+  readonly channels: Pick<CommandPort["channels"], "publish" | "receivers">;
   readonly settings: Pick<
     ClientPortSettings,
     | "keyBytesMax"
@@ -40,7 +40,7 @@ export interface ScriptHost {
 
 /** A slice as a share of `scriptStallMs`. A write takes several turns, and each may have two slices. */
 const SLICE_SHARE = 1 / 25;
-/** All unfinished scripts may have so many times the memory of one. */
+/** All unfinished scripts may have so many times the memory of one, but not more than the node's pool. */
 const MEMORY_SHARES = 4;
 /** The scripts of a user with any right may hold this much together, whatever those of other users hold. */
 const ASSURED_BYTES = 4 * 1024 * 1024;
@@ -67,6 +67,8 @@ export class ScriptScheduler {
   /** The memory of paused and waiting scripts, in total and by user. */
   #heldBytes = 0;
   readonly #heldBy = new Map<string, number>();
+  #isOverdraftTaken = false;
+  readonly #waitingForOverdraft: (() => void)[] = [];
   readonly #quick: (() => void)[] = [];
   readonly #slow: (() => void)[] = [];
   #spentMs = 0;
@@ -92,10 +94,24 @@ export class ScriptScheduler {
     else this.#heldBy.delete(user);
   }
 
-  hasMemoryFor(principal: Principal): boolean {
+  /** Whether a script that holds so many bytes may continue. */
+  hasMemoryFor(principal: Principal, byteCount: number): boolean {
     const { scriptMemoryBytes } = this.host.settings;
-    if (this.#heldBytes <= MEMORY_SHARES * scriptMemoryBytes) return true;
+    const bytesMax = Math.min(MEMORY_SHARES * scriptMemoryBytes, this.host.coordinator.memory.capacityBytes);
+    if (this.#heldBytes <= Math.max(bytesMax, byteCount)) return true;
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
+  }
+
+  /** Waits in turn for the right to overdraw the memory of scripts. The other scripts give way to its holder. */
+  *takeOverdraft(): Waiting {
+    if (this.#isOverdraftTaken) yield (resume) => this.#waitingForOverdraft.push(resume);
+    this.#isOverdraftTaken = true;
+  }
+
+  returnOverdraft(): void {
+    const next = this.#waitingForOverdraft.shift();
+    if (next === undefined) this.#isOverdraftTaken = false;
+    else this.host.clock.soon(next);
   }
 
   /** Work begins. */

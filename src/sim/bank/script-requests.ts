@@ -46,7 +46,7 @@ const SETTINGS = {
   scriptTimeMs: 1000,
   notifyKeyspaceEvents: "",
 };
-const NO_CHANNELS = { publish: () => 0, receiverCount: () => 0 };
+const NO_CHANNELS = { publish: () => 0, receivers: () => [] };
 const CALLER = { isGone: false, login: { principal: ANYBODY, refused: () => false }, share: { worked() {} } };
 const COMMANDS = commandTable();
 const scriptsOf = new WeakMap<Coordinator, Scripts>();

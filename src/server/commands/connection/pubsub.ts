@@ -18,6 +18,7 @@ import {
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
 import { notificationRefusal } from "../../command/quorum-refusals.ts";
+import { afterReceivers } from "../../messages/publisher-pace.ts";
 import { unknownForm } from "../../command/texts.ts";
 import { reply, replyLater } from "../../command/replies.ts";
 
@@ -126,7 +127,7 @@ function publish(isSharded: boolean): CommandHandler {
     client.transactions.afterCommit(() => {
       const count = client.port.channels.publish(message);
       client.share.worked(count);
-      answer(null, count);
+      afterReceivers(client.port, message, () => answer(null, count));
     });
   };
 }
