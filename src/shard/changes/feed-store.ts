@@ -1,4 +1,5 @@
 /** Reads the feeds of a shard (record/feed-format.ts). Damage throws CORRUPTION. Shard thread. */
+import { willCopy } from "../../core/read-meter.ts";
 import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
@@ -54,6 +55,7 @@ export function readFeed(store: VersionStore, read: ReadOf<"feed">, nowMs: numbe
   const last = Math.min(head, through + EXAMINED_MAX);
   const apart = (part: number): Uint8Array | undefined => {
     const found = findInFeed(store, bucket, changeKey(through, part), nowMs);
+    willCopy(found?.remaining ?? 0, PAGE_BYTES);
     return found?.raw(found.remaining).slice();
   };
   const changes: NumberedChange[] = [];

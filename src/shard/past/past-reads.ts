@@ -34,6 +34,8 @@ import { keyExpiryOf } from "../../record/collections/field-expiry-format.ts";
 const STEP_COST = 4096;
 /** Comparing so many bytes of values costs as much as a move. */
 const MOVE_BYTES = 256;
+/** A shorter value is copied for a comparison without a grant. */
+const COMPARED_BYTES_FREE = 4096;
 /** Estimate of an encoded entry besides its key and value. */
 const ENTRY_BYTES = 32;
 
@@ -154,14 +156,20 @@ function difference(walk: VersionWalk, from: Stamp, to: Stamp, keysOnly: boolean
   if (isThere && !isAbove(stampOf(cursor), from)) return null;
   const after = isThere ? entryAt(walk, false) : removalAt(walk);
   // Every change of a collection changes its head.
-  const value = after.keyType === undefined ? after.value : cursor.value.slice();
+  const seen = after.keyType === undefined ? after.value : cursor.value;
+  if (seen.length > COMPARED_BYTES_FREE) willCopy(seen.length, 2 * seen.length);
+  const value = seen.slice();
   const wasThere = walk.descendTo(from, false) && isVisibleAt(cursor, from);
   if (!isThere) return wasThere ? withKeyType(after, keyTypeOf(cursor.kind)) : null;
   walk.cost += value.length / MOVE_BYTES;
   const isAlike =
     wasThere && cursor.kind === kindOfType(after.keyType) && keyExpiryOf(cursor, () => cursor.value) === after.expiryMs;
   if (isAlike && equalBytes(cursor.value, value)) return null;
-  return { ...after, value: keysOnly ? EMPTY_BYTES : after.value, change: wasThere ? "changed" : "added" };
+  return {
+    ...after,
+    value: keysOnly || after.keyType !== undefined ? EMPTY_BYTES : value,
+    change: wasThere ? "changed" : "added",
+  };
 }
 
 function count(
@@ -208,12 +216,13 @@ class FillingPage {
     this.#leftBytes = bytesMax;
   }
 
-  /** False if the entry does not fit. The first one always does. */
+  /** Copies the entry's value. False if the entry does not fit; the first one always does. */
   add(entry: PastEntry): boolean {
     const { length } = this.#entries;
     this.#leftBytes -= entry.key.length + entry.value.length;
     if (length > 0 && (length >= this.#entriesMax || this.#leftBytes < 0)) return false;
-    this.#entries.push(entry);
+    willCopy(entry.key.length + entry.value.length + ENTRY_BYTES, Math.max(ENTRY_BYTES, this.#leftBytes));
+    this.#entries.push({ ...entry, value: entry.value.slice() });
     return true;
   }
 
@@ -230,9 +239,10 @@ function isVisibleAt({ kind, expiryMs }: Pick<VersionCursor, "kind" | "expiryMs"
   return isVisible(kind, expiryMs, stampMs(stamp));
 }
 
+/** Its value is valid until the walk moves. */
 function entryAt({ key, cursor }: VersionWalk, keysOnly: boolean): PastEntry {
   const keyType = keyTypeOf(cursor.kind);
-  const value = keysOnly || keyType !== undefined ? EMPTY_BYTES : (cursor.copyValue?.() ?? cursor.value.slice());
+  const value = keysOnly || keyType !== undefined ? EMPTY_BYTES : cursor.value;
   const expiryMs = keyExpiryOf(cursor, () => cursor.value);
   return withKeyType({ key, expiryMs, value, stamp: stampOf(cursor), change: null }, keyType);
 }

@@ -142,6 +142,28 @@ test("a pin ends with its lease unless it is renewed, and only a durable one sur
   expect(stamps.map((stamp) => scan(shard, stamp, true))).toEqual([GONE, ["k=1"], GONE]);
 });
 
+test("a read of the past copies no long value before it has a grant for it", () => {
+  using replicas = new Replicas(1);
+  const shard = replicas.all[0]!;
+  replicas.write(keep(HOUR_MS), put("a", ""));
+  const since = replicas.stamps.next();
+  replicas.write(put("k", "x".repeat(10_000)));
+  const stamp = replicas.stamps.next();
+  replicas.write(put("z", ""));
+  const limits = { entriesMax: 5, bytesMax: 999 };
+  const range = { kind: "scan", ...ALL, ...limits, stamp, isPinned: false, isReverse: false, keysOnly: false };
+  const lower = { key: utf8("k"), isInclusive: true };
+  const versions = { kind: "versions", key: utf8("k"), before: null, ...limits };
+  for (const query of [versions, { ...range, lower, since: null }, { ...range, since }]) {
+    using copy = spyOn(Uint8Array.prototype, "slice");
+    const read = { type: "past", bucket: BUCKET, query };
+    shard.send({ type: "read", requestId: 999, minIndex: 0, grantBytes: 1, read });
+    shard.shard.turn();
+    expect(copy.mock.contexts.filter(({ length }) => length >= 10_000)).toHaveLength(0);
+    expect(page(shard, query).entries[0].value).toHaveLength(10_000);
+  }
+});
+
 test("a dropped bucket stays readable at an earlier moment, and its space is freed after the release", () => {
   using replicas = new Replicas(1);
   const shard = replicas.all[0]!;
