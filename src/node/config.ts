@@ -23,6 +23,7 @@ import {
 } from "../core/settings/setting-table.ts";
 import type { Parsed } from "../core/settings/setting-types.ts";
 import { readToml, type SettingsFile } from "./config-file.ts";
+import { planWithin } from "../core/reports/node-figures.ts";
 import { defaultShards, type MemoryPlan, planResources, type ResourceRequest } from "./resource-plan.ts";
 
 const MIB = 1024 * 1024;
@@ -276,11 +277,13 @@ function resourceRequest(
   machine: Machine,
 ): ResourceRequest {
   const { cores, workers, compactors, memtableArenas, tableIo, replayBytes } = parsed;
-  const memoryBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
+  const threads = { cores: cores ?? machine.cores, workers, compactors };
+  const wholeBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
+  if (wholeBytes === null) return { ...threads, memory: null };
+  const memoryBytes = parsed.memoryBytes ?? planWithin(wholeBytes);
   const follows = PLANNED.filter((key) => !origins.has(key));
   const ceiling = parsed.memoryBytes === undefined ? Object.fromEntries(follows.map((key) => [key, parsed[key]])) : {};
-  const memory = memoryBytes === null ? null : { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling };
-  return { cores: cores ?? machine.cores, workers, compactors, memory };
+  return { ...threads, memory: { memoryBytes, wholeBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } };
 }
 
 function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<string, unknown>>): Found | null {

@@ -1,9 +1,12 @@
 /** Where the memory of this node is. It is cheap, because many clients send INFO at every connect. Main thread. */
+import { totalmem } from "node:os";
 import type { MemoryFigures } from "../core/reports/node-figures.ts";
-import { anonymousBytes } from "../env/system-figures.ts";
+import { anonymousBytes, memoryLimit } from "../env/system-figures.ts";
 import { sumOf } from "../overview/latencies.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
+
+let limitBytes: number | undefined;
 
 export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort): MemoryFigures {
   const numbers = [...shards.plan.meters.keys()];
@@ -30,10 +33,12 @@ export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort
   const usedBytes = anonymousBytes() ?? rss;
   const runtime = Math.max(0, usedBytes - sumOf(Object.values(counted), (byteCount) => byteCount));
   const { capacityBytes, grantedBytes, waitingCount } = node.memory;
+  limitBytes ??= memoryLimit() ?? totalmem();
   return {
     memoryBytes: { ...counted, runtime },
     memoryUse: {
       plannedBytes: settings.requested.memory?.memoryBytes ?? 0,
+      limitBytes,
       anonymousBytes: usedBytes,
       poolBytes: capacityBytes,
       poolGrantedBytes: grantedBytes,

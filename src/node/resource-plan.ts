@@ -72,6 +72,11 @@ export type LocalPlan = Readonly<Record<"memtableBytes" | "blockCacheBytes" | "r
 /** The planned memory, and the settings that depend on it. */
 export interface MemoryRequest {
   readonly memoryBytes: number;
+  /**
+   * The same, or the whole limit of a container if the plan follows from that. It decides the number of shards and the
+   * limits beyond which something is refused, so that the headroom of a plan refuses nothing.
+   */
+  readonly wholeBytes: number;
   readonly memtableArenas: number;
   readonly tableIo: "mmap" | "direct";
   /** Limit of log that a restart has to replay. A memtable is flushed before that, so a larger one is useless. */
@@ -99,9 +104,9 @@ export interface ThreadPlan {
 
 /** A single node gets one shard for each worker, as far as the planned memory allows memtables of this size. */
 export function defaultShards(request: ResourceRequest, memtableBytesMin: number): number {
+  const whole = { ...request, memory: request.memory && { ...request.memory, memoryBytes: request.memory.wholeBytes } };
   let shards = Math.max(1, Math.min(SHARDS_DEFAULT_MAX, request.workers ?? request.cores - 1));
-  while (shards > 1 && (planResources(request, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin)
-    shards -= 1;
+  while (shards > 1 && (planResources(whole, shards).memtableBytes ?? memtableBytesMin) < memtableBytesMin) shards -= 1;
   return shards;
 }
 
@@ -117,12 +122,12 @@ export function planResources(request: ResourceRequest, shards: number): ThreadP
 }
 
 function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Partial<MemoryPlan> {
-  const { memoryBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } = request;
+  const { memoryBytes, wholeBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } = request;
   /** Number of threads with shards; 1 if only the main thread has some. */
   const hosts = Math.max(1, Math.min(workers, shards));
-  const part = (share: number, count: number): number => Math.floor((memoryBytes * share) / count);
-  const partWithin = (share: number, { min, max }: typeof TABLE_BYTES, count = shards): number =>
-    Math.max(min, Math.min(max, part(share, count)));
+  const part = (share: number, count: number, of = memoryBytes): number => Math.floor((of * share) / count);
+  const partWithin = (share: number, { min, max }: typeof TABLE_BYTES, count = shards, of = memoryBytes): number =>
+    Math.max(min, Math.min(max, part(share, count, of)));
   const blocksShare = tableIo === "direct" ? DIRECT_BLOCKS_SHARE : UNPACKED_BLOCKS_SHARE;
   const memtableBytesMax = Math.min(MEMTABLE_BYTES_MAX, Math.max(MEMTABLE_BYTES_USUAL, replayBytes));
   const plan: MemoryPlan = {
@@ -133,9 +138,9 @@ function planMemory(request: MemoryRequest, { shards, workers }: ThreadPlan): Pa
     uncommittedBytes: partWithin(UNCOMMITTED_SHARE, UNCOMMITTED_BYTES),
     inflightBytes: partWithin(INFLIGHT_SHARE, INFLIGHT_BYTES),
     tableBytes: partWithin(TABLES_SHARE, TABLE_BYTES),
-    stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards)),
-    vectorBytes: part(VECTORS_SHARE, 1),
-    clientMemoryBytes: partWithin(BUFFERED_REQUESTS_SHARE, CLIENT_MEMORY_BYTES, 1),
+    stateBytes: Math.min(STATE_BYTES_MAX, part(STATES_SHARE, shards, wholeBytes)),
+    vectorBytes: part(VECTORS_SHARE, 1, wholeBytes),
+    clientMemoryBytes: partWithin(BUFFERED_REQUESTS_SHARE, CLIENT_MEMORY_BYTES, 1, wholeBytes),
   };
   return Object.fromEntries(follows.map((key) => [key, Math.min(plan[key], ceiling[key] ?? plan[key])]));
 }

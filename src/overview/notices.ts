@@ -1,7 +1,7 @@
 /** Advice of `doctor` and of the console about slow machines and stalled work. It changes no check's status. */
 import type { GrowthProgress } from "../core/reports/growth-report.ts";
-import { type NodeFigures, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
-import { showMs, showPercent } from "../core/text/quantities.ts";
+import { type NodeFigures, planWithin, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
+import { showBytes, showMs, showPercent } from "../core/text/quantities.ts";
 import { stallText } from "./growth-text.ts";
 import { intervalOf } from "./overview.ts";
 import { type Figures, figuresOf } from "./shard-rows.ts";
@@ -10,11 +10,14 @@ import { MORE_CORES, starvedShare } from "./starvation.ts";
 /** A rolling restart of three nodes, with the balancing after it, causes fewer changes in a shard. */
 const LEADER_CHANGES_MIN = 5;
 
+/** Above this share of its limit, a node may soon be killed. */
+const NEAR_LIMIT_SHARE = 0.9;
+
 export const MEMBERS_ADVICE =
   "Start or remove the members that are not connected. Then check the disks and the logs of the shards' leaders and learners.";
 
 export interface Notice {
-  readonly topic: "elections" | "processor" | "progress";
+  readonly topic: "elections" | "memory" | "processor" | "progress";
   /** Null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly message: string;
@@ -23,7 +26,12 @@ export interface Notice {
 
 export function noticesIn(earlier: Figures | null, figures: Figures): readonly Notice[] {
   const starved = [...starvedNodes(earlier, figures)];
-  return [...frequentElections(figures, starved.length > 0), ...starved, ...stalledMembers(figures)];
+  return [
+    ...frequentElections(figures, starved.length > 0),
+    ...starved,
+    ...shortMemory(figures),
+    ...stalledMembers(figures),
+  ];
 }
 
 /** Every node watches the members, so the view of the node that was asked is enough. */
@@ -50,6 +58,20 @@ function* starvedNodes(earlier: Figures | null, figures: Figures): Iterable<Noti
     const when = present === null ? "since its start" : "during this check";
     const message = `${name} is starved of processor time: it waited for a core ${showPercent(share)} of the time ${when}.`;
     yield { topic: "processor", node: name, message, advice: MORE_CORES };
+  }
+}
+
+function* shortMemory({ nodes }: Figures): Iterable<Notice> {
+  for (const { name, report } of nodes) {
+    const { plannedBytes = 0, anonymousBytes = 0, limitBytes } = report?.memoryUse ?? {};
+    if (limitBytes === undefined) continue;
+    const limit = `${showBytes(limitBytes)} that its container or machine has`;
+    const advice = `Give it more memory, or set memoryBytes to at most ${Math.floor(planWithin(limitBytes) / 2 ** 20)}MiB.`;
+    const notice = (message: string): Notice => ({ topic: "memory", node: name, message, advice });
+    if (anonymousBytes > NEAR_LIMIT_SHARE * limitBytes)
+      yield notice(`${name} uses ${showBytes(anonymousBytes)} of the ${limit}.`);
+    else if (plannedBytes > planWithin(limitBytes))
+      yield notice(`${name} plans for ${showBytes(plannedBytes)}, which leaves too little headroom in the ${limit}.`);
   }
 }
 

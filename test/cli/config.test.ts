@@ -148,7 +148,12 @@ describe("settings", () => {
   test("the limit of a cgroup lowers the defaults, and refuses nothing", () => {
     const MIB = 2 ** 20;
     const within = (mib: number, flags = {}) => resolveSettings({ ...NOTHING, memoryLimit: mib * MIB, flags });
-    expect(within(256)).toMatchObject({ shards: 1, blockCacheBytes: 16 * MIB, valueBytesMax: 16 * MIB });
+    expect(within(384)).toMatchObject({ shards: 1, blockCacheBytes: 16 * MIB, valueBytesMax: 16 * MIB });
+    expect(within(768).requested.memory.memoryBytes).toBe(512 * MIB);
+    for (const mib of [200, 400, 600, 768, 1200, 3000]) {
+      const { shards, clientMemoryBytes, stateBytes, vectorBytes } = within(mib, { memoryBytes: `${mib}MiB` });
+      expect(within(mib)).toMatchObject({ shards, clientMemoryBytes, stateBytes, vectorBytes });
+    }
     expect(within(64, { shards: "8" }).memtableBytes).toBeWithin(17 * MIB, 18 * MIB);
     expect(within(65_536)).toMatchObject({ memtableBytes: 64 * MIB, blockCacheBytes: 64 * MIB });
     expect(within(256, { memoryBytes: "3GiB", shards: "1" }).memtableBytes).toBe(128 * MIB);

@@ -174,6 +174,20 @@ test("frequent elections give one notice, and change no check", () => {
   expect(findingsOf(now)).toEqual([]);
 });
 
+test("memory without headroom gives a notice, and changes no check", () => {
+  const MIB = 2 ** 20;
+  const using = (plannedMib: number, usedMib: number, limitBytes: number | undefined) => {
+    const now = figuresAt(1000);
+    now.nodes[1].report.memoryUse = { plannedBytes: plannedMib * MIB, anonymousBytes: usedMib * MIB, limitBytes };
+    expect(findingsOf(now)).toEqual([]);
+    return noticesOf(now);
+  };
+  expect(using(512, 500, 768 * MIB)).toEqual([]);
+  expect(using(768, 760, undefined)).toEqual([]);
+  expect(using(768, 100, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 plans .* at most 512MiB/)]);
+  expect(using(0, 700, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 uses 700/)]);
+});
+
 test("a stalled change of members gives one notice, and changes no check", () => {
   const now = figuresAt(1000);
   for (const { report } of now.nodes) report.stalls = [{ name: "n3", stall: "The removal of n3 has stalled." }];

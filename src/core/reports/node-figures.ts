@@ -150,14 +150,21 @@ export type MemoryPurpose = keyof typeof MEMORY_PARTS;
 export interface MemoryFigures {
   readonly memoryBytes: Readonly<Record<MemoryPurpose, number>>;
   readonly memoryUse: {
-    /** `memoryBytes`, or else the limit of the cgroup; 0 without either. */
+    /** `memoryBytes`, or else the plan within the limit of the cgroup; 0 without either. */
     readonly plannedBytes: number;
+    /** The limit of the cgroup, or else the memory of the machine. Older releases do not report it. */
+    readonly limitBytes?: number;
     /** Resident memory without files. The system cannot take it back. */
     readonly anonymousBytes: number;
     readonly poolBytes: number;
     readonly poolGrantedBytes: number;
     readonly poolWaitingCount: number;
   };
+}
+
+/** The largest plan that leaves the headroom for peaks and the page cache. */
+export function planWithin(limitBytes: number): number {
+  return Math.floor(limitBytes / 1.5);
 }
 
 export interface ConnectionFigures {

@@ -55,9 +55,9 @@ export function roomObjection(running: NodeSettings, shardCount: number, freeByt
   const { memory } = running.requested;
   const memtableBytes = memory?.follows.includes("memtableBytes") === false ? running.memtableBytes : undefined;
   const leastMiB = leastMemoryMiB({ ...running, shards: shardCount }, memtableBytes);
-  if (memory !== null && memory.memoryBytes < leastMiB * MIB) {
+  if (memory !== null && memory.wholeBytes < leastMiB * MIB) {
     const advice = memtableBytes === undefined ? "valueBytesMax" : "memtableBytes";
-    return `has too little memory for ${shardCount} shards: it has ${showBytes(memory.memoryBytes)} and needs ${leastMiB}MiB (a lower ${advice} needs less)`;
+    return `has too little memory for ${shardCount} shards: it has ${showBytes(memory.wholeBytes)} and needs ${leastMiB}MiB (a lower ${advice} needs less)`;
   }
   const neededBytes = ((shardCount - running.shards) * SEGMENTS_OF_SHARD + RESERVE_SEGMENTS) * running.segmentBytes;
   if (freeBytes >= neededBytes) return null;
