@@ -58,3 +58,6 @@ export interface Network {
   /** Connects; on success `opened` returns the handler, otherwise `failed` is called once. */
   dial(address: string, opened: Accept, failed: (reason: string) => void): void;
 }
+
+/** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
+export type SendOutcome = "sent" | "full" | "more" | "gone";

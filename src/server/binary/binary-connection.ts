@@ -11,7 +11,7 @@
 import { crc32Range } from "../../core/bytes/crc32.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
-import type { Connection } from "../../env/network.ts";
+import type { Connection, SendOutcome } from "../../env/network.ts";
 import {
   BINARY_MAGIC,
   type BinaryFrame,
@@ -29,7 +29,7 @@ import { RequestTimer } from "./request-timer.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
 import { errorReply } from "../command/texts.ts";
-import { type OwedReplies, PortConnection, type SendOutcome } from "../connection/port-connection.ts";
+import { type OwedReplies, PortConnection } from "../connection/port-connection.ts";
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";

@@ -16,7 +16,7 @@
 import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Grant } from "../../core/memory-pool.ts";
-import type { Connection, ConnectionHandler } from "../../env/network.ts";
+import type { Connection, ConnectionHandler, SendOutcome } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import { type Arrival, type Sender, SHORT_BYTES } from "../port/arrivals.ts";
 import { UnderwayAccount } from "../port/underway.ts";
@@ -35,9 +35,6 @@ const SENT_AT_ONCE_BYTES = 16 * 1024;
 const QUIET_COUNT = 4;
 /** The depth of a pipeline while the node is behind. Its own answers resume the connection. */
 const SHALLOW_COUNT = 16;
-
-/** All replies were sent, the socket is full, there are more than were to be sent, or the connection is gone. */
-export type SendOutcome = "sent" | "full" | "more" | "gone";
 
 /** The replies that a connection owes. */
 export interface OwedReplies {

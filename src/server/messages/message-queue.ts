@@ -10,8 +10,7 @@
  */
 import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import type { Connection } from "../../env/network.ts";
-import type { SendOutcome } from "../connection/port-connection.ts";
+import type { Connection, SendOutcome } from "../../env/network.ts";
 import type { ClientMemory } from "../port/client-memory.ts";
 
 /** The memory of a shared message besides its bytes, and that of a reference to it. */

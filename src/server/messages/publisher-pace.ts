@@ -4,7 +4,9 @@
  * cause it only once, because a subscriber must not hold up the others. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
-import type { CommandPort } from "../command/command-client.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { Channels } from "./channels.ts";
+import type { SharedMessages } from "./message-queue.ts";
 
 /** Publishers wait only while the messages of all receivers take this share of `outputBytesMax`. */
 const PACED_SHARE = 1 / 8;
@@ -15,7 +17,12 @@ const POLL_MS = 4;
 const PROGRESS_BYTES_MIN = 1024 * 1024;
 const PROGRESS_POLLS = 250;
 
-type Port = Pick<CommandPort, "channels" | "messages" | "settings" | "clock">;
+interface Port {
+  readonly channels: Channels;
+  readonly messages: SharedMessages;
+  readonly settings: { readonly outputBytesMax: number };
+  readonly clock: Clock;
+}
 
 export function afterReceivers(
   { channels, messages, settings, clock }: Port,

@@ -9,7 +9,7 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Grant } from "../../core/memory-pool.ts";
-import type { Connection } from "../../env/network.ts";
+import type { Connection, SendOutcome } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
@@ -19,7 +19,6 @@ import type { Session } from "../port/session.ts";
 import type { Traffic } from "../port/traffic.ts";
 import { valueBytesOf } from "../port/value-bytes.ts";
 import { SlotRing } from "./slot-ring.ts";
-import type { SendOutcome } from "../connection/port-connection.ts";
 import type { MessageQueue } from "../messages/message-queue.ts";
 
 const OK_LINE = utf8("+OK\r\n");
