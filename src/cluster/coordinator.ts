@@ -28,7 +28,7 @@ import type { Growth } from "./growth/growth.ts";
 import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
-import type { NodeIndexes } from "./indexes/node-indexes.ts";
+import type { NodeIndexes } from "../modules/search/node.ts";
 import type { Integrity } from "./integrity/integrity.ts";
 import type { LedgerWaits } from "./integrity/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";

@@ -19,7 +19,7 @@ import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 import { NodeGrowth } from "./growth/node-growth.ts";
-import { NodeIndexes } from "./indexes/node-indexes.ts";
+import { NodeIndexes } from "../modules/search/node.ts";
 import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";

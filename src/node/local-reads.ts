@@ -16,7 +16,7 @@ import { isUnready } from "../indexing/index-reads.ts";
 import { planQuery, RACE_VISITS_FIRST } from "../indexing/planner.ts";
 import { runQuery, type ShardStep } from "../indexing/query-run.ts";
 import type { QueryAnswer } from "../indexing/query-step.ts";
-import { type Found, foundOf } from "../server/find/queries.ts";
+import { type Found, foundOf } from "../modules/search/ports/queries.ts";
 import {
   DirectMoment,
   type DirectPage,

@@ -26,7 +26,7 @@ import { logSpareBytes } from "../log/disk-room.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
 import type { ShardOptions } from "../shard/shard-options.ts";
-import type { GraphOptions } from "../shard/vectors/graph-protocol.ts";
+import type { GraphOptions } from "../modules/search/shard/graph-protocol.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
 import { hasLocalWorker, type LocalPlan, planLocalShard } from "./resource-plan.ts";

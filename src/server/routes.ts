@@ -10,7 +10,7 @@ import { BUCKET_ROUTES } from "./http/routes/buckets.ts";
 import { CHANGE_ROUTES } from "./http/routes/changes.ts";
 import { COMPARISON_ROUTES } from "./http/routes/comparisons.ts";
 import { CONSOLE_ROUTES } from "./http/routes/console.ts";
-import { FIND_ROUTES } from "./http/routes/find.ts";
+import { FIND_ROUTES } from "../modules/search/ports/rest.ts";
 import { GROWTH_ROUTES } from "./http/routes/growth.ts";
 import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./http/routes/health.ts";

@@ -7,7 +7,7 @@ import type { Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
 import type { BlockCache } from "../storage/table/block-cache.ts";
 import type { Compactors } from "./maintenance/compactors.ts";
-import type { GraphLink, GraphOptions } from "./vectors/graph-protocol.ts";
+import type { GraphLink, GraphOptions } from "../modules/search/shard/graph-protocol.ts";
 
 export interface ShardOptions {
   readonly shard: ShardId;

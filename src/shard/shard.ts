@@ -30,7 +30,7 @@ import { bootOf, continueWith, recover, type Recovered } from "./recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
-import { ShardVectors } from "./vectors/shard-vectors.ts";
+import { ShardVectors } from "../modules/search/shard/shard-vectors.ts";
 import { DefectLog } from "../core/defects.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;

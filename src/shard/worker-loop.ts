@@ -17,7 +17,7 @@ import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { HeldReport } from "./held-report.ts";
 import { Shard } from "./shard.ts";
-import { type GraphThread, graphThread } from "./vectors/graph-thread.ts";
+import { type GraphThread, graphThread } from "../modules/search/shard/graph-thread.ts";
 
 /** Values are copied without an object for each, so a reply `values` counts as this much work that leaves garbage. */
 const VALUES_WORK_BYTES = 512;

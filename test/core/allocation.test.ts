@@ -5,7 +5,7 @@ import { concatBytes } from "../../src/core/bytes/bytes.ts";
 import { slabBytes, unclearedBytes } from "../../src/core/bytes/slab-bytes.ts";
 import { hitValue } from "../../src/indexing/hash-document.ts";
 import { VersionKind } from "../../src/record/version.ts";
-import { StoreRows } from "../../src/shard/indexes/store-rows.ts";
+import { StoreRows } from "../../src/modules/search/shard/store-rows.ts";
 
 const KIB = 1024;
 const VALUE = new Uint8Array(1024 * KIB);

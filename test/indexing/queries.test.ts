@@ -13,7 +13,7 @@ import { runQuery } from "../../src/indexing/query-run.ts";
 import { queryStep } from "../../src/indexing/query-step.ts";
 import { jsonOfValue } from "../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../src/indexing/rows.ts";
-import { changesOfStep } from "../../src/shard/indexes/upkeep.ts";
+import { changesOfStep } from "../../src/modules/search/shard/upkeep.ts";
 import { newSeed } from "../seed.ts";
 import { longTest, scaled } from "../scale.ts";
 

@@ -31,7 +31,7 @@ import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
-import { FindRequests } from "./find-requests.ts";
+import { FindRequests } from "../../modules/search/ports/binary.ts";
 import { IntegrityRequests } from "./integrity-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";

@@ -22,7 +22,7 @@ import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
 import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
-import { entryMessage, findMethods } from "./find-methods.ts";
+import { entryMessage, findMethods } from "../../modules/search/ports/grpc.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
 import { schemaMethods } from "./schema-methods.ts";
 

@@ -78,7 +78,7 @@ import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
-import { ShardIndexes } from "../indexes/shard-indexes.ts";
+import { ShardIndexes } from "../../modules/search/shard/shard-indexes.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 import { applyChangeSchema } from "./apply-schema.ts";

@@ -16,10 +16,16 @@ import { type ErrorResult, isError, type Result } from "../../record/result.ts";
 import { UNRECORDED } from "../../server/access/audit-log.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import type { Actor } from "../../server/admin/actor.ts";
-import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "../../server/find/indexes.ts";
-import { type Nearest, nearest } from "../../server/find/nearest.ts";
-import { countFound, type Found, find } from "../../server/find/queries.ts";
-import type { Asker } from "../../server/find/shard-reads.ts";
+import {
+  checkIndex,
+  createIndex,
+  dropIndex,
+  type IndexStatus,
+  listIndexes,
+} from "../../modules/search/ports/indexes.ts";
+import { type Nearest, nearest } from "../../modules/search/ports/nearest.ts";
+import { countFound, type Found, find } from "../../modules/search/ports/queries.ts";
+import type { Asker } from "../../modules/search/ports/shard-reads.ts";
 import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
 import { working } from "../requests.ts";
 import type { Task } from "../tasks.ts";
@@ -297,7 +303,7 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | ErrorR
   }
 }
 
-/** Calls a function of server/find/ as a port does. */
+/** Calls a function of modules/search/ports/ as a port does. */
 export function call<Value>(bucket: string, work: (asker: Asker) => Waiting<Value>): Task<Value | ErrorResult> {
   return asked((node) =>
     work({ actor: actorAt(node), bucket, grant: node.memory.open("passing"), isAbandoned: () => false }),

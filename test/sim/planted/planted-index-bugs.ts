@@ -7,13 +7,13 @@ function bug(seedCount: number, file: string, text: string, replacement: string)
 export const PLANTED_INDEX_BUGS = {
   "an index keeps an entry after an overwrite": bug(
     20,
-    "shard/indexes/entry-writer",
+    "modules/search/shard/entry-writer",
     "of without(old, added))",
     "of added.length === 0 ? old : [])",
   ),
   "an index misses a write during its build": bug(
     50,
-    "shard/indexes/entry-writer",
+    "modules/search/shard/entry-writer",
     "const added = entriesOf(part, { key, document: after });",
     'const added = state === "building" ? [] : entriesOf(part, { key, document: after });',
   ),
@@ -25,19 +25,19 @@ export const PLANTED_INDEX_BUGS = {
   ),
   "an index finds an expired key": bug(
     20,
-    "shard/indexes/shard-indexes",
+    "modules/search/shard/shard-indexes",
     "queryStep(new StoreRows(this.#context.store, bucket, nowMs), step)",
     "queryStep(new StoreRows(this.#context.store, bucket, step.plan.number === 0 ? nowMs : 0), step)",
   ),
   "an index is used before every shard has it": bug(
     200,
-    "server/find/queries",
+    "modules/search/ports/queries",
     "const unready = answers.find(isUnready);\n  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);",
     "const unready = answers.every(isUnready) ? answers[0] : undefined;\n  if (unready === undefined) run.next = run.steps.next(answers.map((one) => (isUnready(one) ? { hits: [], matchCount: 0, reached: null } : one)));",
   ),
   "a search for the nearest ends although its candidates have failed": bug(
     20,
-    "shard/vectors/shard-vectors",
+    "modules/search/shard/shard-vectors",
     "farthest <= near.reach ? ranking.hits : null",
     "farthest >= 0 ? ranking.hits : null",
   ),

@@ -6,7 +6,7 @@ import { parseDefinition } from "../../../../src/indexing/definition.ts";
 import { matches } from "../../../../src/indexing/filter.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
 import { planQuery } from "../../../../src/indexing/planner.ts";
-import { parseSearchQuery } from "../../../../src/server/commands/search/query-syntax.ts";
+import { parseSearchQuery } from "../../../../src/modules/search/ports/query-syntax.ts";
 import { scaled } from "../../../scale.ts";
 
 const SEED = Number(process.env.EDB_SEED ?? 1);

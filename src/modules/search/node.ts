@@ -1,0 +1,149 @@
+/**
+ * A node's part in indexes: it changes their definitions in the catalog, sends reads to the leaders of the shards, and
+ * logs the steps of builds in the shards that it leads (indexing/upkeep-format.ts). Main thread only.
+ */
+import { encode } from "@msgpack/msgpack";
+import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import type { Grant } from "../../core/memory-pool.ts";
+import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
+import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
+import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
+import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { isError, orThrow, type Result } from "../../record/result.ts";
+import { Feature } from "../../cluster/api/features.ts";
+import { awaitedOk, type BucketRef, resultOf } from "../../cluster/api/request.ts";
+import type { ShardGroup } from "../../cluster/group/shard-group.ts";
+import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
+import { expiryBy } from "../../cluster/routing/own-times.ts";
+
+/** A change is tried so often while others change the same bucket. */
+const CHANGE_TRIES = 64;
+const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "indexes and queries need a newer build on every member");
+const CONTENDED = new EnvelopeError("UNAVAILABLE", "others keep changing the bucket; nothing was done");
+const TOO_MANY = new EnvelopeError(
+  "TOO_LARGE",
+  `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${DEFINITIONS_BYTES_MAX} bytes`,
+);
+
+/**
+ * Returns the new definitions of a bucket, or its present ones to change nothing. A new index gets the given number.
+ * It may throw an EnvelopeError, and may be called again.
+ */
+export type IndexChange = (bucket: BucketRef, number: number) => readonly IndexDefinition[];
+
+export class NodeIndexes {
+  /** The visits of keys in one step of a query or a build: about two milliseconds. The simulator lowers it. */
+  visitsMax = 2048;
+  readonly #node: RoutingParts;
+  readonly #dispatcher: Dispatcher;
+  /** The shards in which a step is under way. */
+  readonly #advancing = new Set<number>();
+  #stepCount = 0;
+  #readCount = 0;
+
+  constructor(node: RoutingParts, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    for (const { group } of node.lanes) this.addShard(group);
+  }
+
+  addShard(group: ShardGroup): void {
+    group.indexes.onUnfinished = () => this.#tickSoon();
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    const unfinished = this.#node.lanes.reduce((sum, { group }) => sum + group.indexes.unfinished.size, 0);
+    return { index_builds_unfinished: unfinished, index_build_steps: this.#stepCount, index_reads: this.#readCount };
+  }
+
+  /** Returns once every shard has the definitions. */
+  *change(bucket: BucketRef, change: IndexChange): Waiting {
+    const { features } = this.#node;
+    const { buckets } = this.#dispatcher;
+    if (!features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
+    for (let tries = 0; tries < CHANGE_TRIES; tries++) {
+      yield* awaitedOk((done) => buckets.lookUp(bucket.name, done));
+      const { id: ifId, revision: ifRevision } = bucket;
+      const indexes = change(bucket, ifRevision + 1);
+      if (indexes === bucket.indexes) return yield* awaitedOk((done) => buckets.settings.ensure(bucket, done));
+      if (indexes.some(({ on }) => on === "hash") && !features.isAgreed(Feature.collections)) throw NOT_UPGRADED;
+      if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) throw TOO_MANY;
+      const altering = awaitedOk((done) => buckets.alter(bucket.name, { indexes, ifId, ifRevision }, done));
+      const conflict = yield* catching(altering, "CONFLICT");
+      if (conflict === undefined) return;
+    }
+    throw CONTENDED;
+  }
+
+  /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */
+  *read<Query extends IndexQuery>(
+    bucket: BucketRef,
+    shard: number,
+    query: Query,
+    grant: Grant,
+  ): Waiting<IndexAnswer<Query>> {
+    if (!this.#node.features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
+    this.#readCount += 1;
+    const read = { type: "index", bucket: bucket.id, query } as const;
+    const answer = yield* resultOf(
+      (waiter, tag) =>
+        this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, grant, waiter, tag }),
+      decodeIndexAnswer<Query>,
+    );
+    return orThrow<IndexAnswer<Query>>(answer);
+  }
+
+  /** Converts the expiry in an answer to this node's clock. */
+  ownExpiry(expiryMs: number): number {
+    return expiryBy(expiryMs, -this.#node.time.aheadMs);
+  }
+
+  /** Calls `resume` after the waiting events of the process. */
+  soon(resume: () => void): void {
+    this.#node.time.soon(resume);
+  }
+
+  /** Called regularly. A step that fails is tried again at the next call. */
+  tick(): void {
+    for (const { group } of this.#node.lanes) {
+      const { unfinished } = group.indexes;
+      // Records vanish without notice when a replica is given up, or is replaced by a snapshot from another member.
+      for (const bucket of unfinished)
+        if (group.appliedIndex === 0 || (group.fences.has(bucket) && !group.fences.awaits(bucket)))
+          unfinished.delete(bucket);
+      if (unfinished.size > 0 && group.accepting && !this.#advancing.has(group.shard)) run(this.#advance(group));
+    }
+  }
+
+  #tickSoon(): void {
+    this.soon(() => this.#node.later(() => this.tick()));
+  }
+
+  /**
+   * The buckets take turns. The read of a step waits for the locks that its bucket has. So a transaction that began
+   * before a unique index, and is not checked against it, has ended before the search for duplicates.
+   */
+  *#advance({ shard, indexes: { unfinished } }: ShardGroup): Waiting {
+    const dispatcher = this.#dispatcher;
+    this.#advancing.add(shard);
+    const query = { kind: "upkeep", visitsMax: this.visitsMax } as const;
+    let hasAdvanced = false;
+    for (const bucket of [...unfinished]) {
+      const work = { kind: "read", read: { type: "index", bucket, query } } as const;
+      const step = decodeIndexAnswer<typeof query>(
+        yield* awaited((answer) => dispatcher.submitOwn(shard, work, answer)),
+      );
+      if (step === null || isError(step)) continue;
+      const value = encodeStep(step);
+      const result = yield* awaited<Result>((answer) =>
+        dispatcher.command(shard, CommandType.indexStep, indexesKey(bucket), value, answer),
+      );
+      hasAdvanced ||= !isError(result);
+      this.#stepCount += 1;
+    }
+    this.#advancing.delete(shard);
+    if (hasAdvanced) this.#tickSoon();
+  }
+}

@@ -1,0 +1,103 @@
+/** Passes one client's requests about indexes, and its queries, to modules/search/ports/. Main thread only. */
+import { unreachable } from "../../../core/assert.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { parseExact } from "../../../core/text/exact-json.ts";
+import { runCatching, type Waiting } from "../../../core/waiting.ts";
+import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import { type FindRequest, unpackVector } from "../../../wire/find-request-format.ts";
+import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
+import { nearest } from "./nearest.ts";
+import { countFound, countFoundBy, find } from "./queries.ts";
+import type { Asker } from "./shard-reads.ts";
+import { actorOf, failureOf } from "../../../server/binary/bucket-requests.ts";
+import type { SessionParts } from "../../../server/binary/pending-requests.ts";
+import { DONE, failure } from "../../../server/binary/replies.ts";
+import { mayWrite } from "../../../server/binary/rights.ts";
+
+const OPTIONS_LENGTH_MAX = 1024 * 1024;
+const VECTOR_BYTES_MAX = 64 * 1024;
+
+export class FindRequests {
+  readonly #session: SessionParts;
+
+  constructor(session: SessionParts) {
+    this.#session = session;
+  }
+
+  handle(id: number, request: FindRequest, deadlineMs: number): void {
+    const { coordinator, pending, sink, guard } = this.#session;
+    // The bytes of a request are valid only during this call.
+    const options = caught(() => optionsOf(request));
+    if (options instanceof EnvelopeError) return sink.reply(id, failure(options.code, options.message));
+    const isWrite = mayWrite(request);
+    const isAnswered = (): boolean => begun.isAnswered;
+    const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
+    const grant = sink.readGrant.openRequest();
+    const asker = { actor, bucket: request.bucket, grant, isAbandoned: isAnswered };
+    const begun = pending.beginOther(id, deadlineMs, isWrite);
+    const done = (outcome: BinaryReply | EnvelopeError): void => {
+      const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
+      pending.finish(begun, reply);
+    };
+    begun.stop = () => grant.close();
+    if (isWrite) runCatching(findRequest(asker, request, options), done);
+    else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
+  }
+}
+
+export function* findRequest(asker: Asker, request: FindRequest, options: object): Waiting<BinaryReply> {
+  switch (request.type) {
+    case "createIndex":
+      return indexesReply([yield* createIndex(asker, request.name, options)]);
+    case "dropIndex":
+      yield* dropIndex(asker, request.name);
+      return DONE.sync;
+    case "listIndexes":
+      return indexesReply(yield* listIndexes(asker));
+    case "verifyIndex":
+      return { type: "indexReport", ...(yield* checkIndex(asker, request.name, "verify")) };
+    case "find":
+      return { type: "found", ...(yield* find(asker, options)) };
+    case "countFound":
+      return { type: "counted", ...(yield* countFound(asker, options)) };
+    case "countFoundBy":
+      return { type: "grouped", ...(yield* countFoundBy(asker, request.field, options)) };
+    case "nearest":
+      return { type: "neighbours", ...(yield* nearest(asker, options)) };
+    default:
+      return unreachable(request);
+  }
+}
+
+/** Throws INVALID_ARGUMENT and TOO_LARGE. */
+export function optionsOf(request: FindRequest): object {
+  if (!("options" in request)) return {};
+  const { options, prefixes } = request;
+  if (options.length > OPTIONS_LENGTH_MAX)
+    throw new EnvelopeError("TOO_LARGE", `a query or definition has at most ${OPTIONS_LENGTH_MAX} characters`);
+  const given = {
+    ...parseObject(options, "the options"),
+    ...(prefixes.length > 0 && { prefix: prefixes.map((one) => new Uint8Array(one)) }),
+  };
+  if (request.type !== "nearest") return given;
+  if (request.vector.length > VECTOR_BYTES_MAX) throw invalidArgument("the vector is longer than that of any index");
+  return { ...given, field: request.field, vector: unpackVector(request.vector) };
+}
+
+/** Parses a JSON object, whose numbers keep their digits. Throws INVALID_ARGUMENT. */
+export function parseObject(json: string, what: string): object {
+  try {
+    if (/^\s*\{/.test(json)) return parseExact(json) as object;
+  } catch (cause) {
+    // A text that is nested too deeply overflows the stack.
+    if (!(cause instanceof SyntaxError || cause instanceof RangeError)) throw cause;
+  }
+  throw invalidArgument(`${what} must be a JSON object`);
+}
+
+function indexesReply(all: readonly IndexStatus[]): BinaryReply {
+  const indexes = all.map(({ definition: { prefix, ...definition }, ...status }) => {
+    return { ...status, definition: JSON.stringify(definition), prefixes: prefix };
+  });
+  return { type: "indexes", indexes };
+}

@@ -1,0 +1,63 @@
+/** Indexes and queries, as REST and gRPC share them. Main thread only. */
+import { assert } from "../../../core/assert.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import type { ShownDefinition } from "../../../indexing/definition.ts";
+import type { BinaryReply, ReplyIndex } from "../../../wire/binary-reply-format.ts";
+import type { FindRequest } from "../../../wire/find-request-format.ts";
+import { findRequest, optionsOf } from "./binary.ts";
+import type { Caller } from "../../../server/http/calls/caller.ts";
+
+const REPLIES = {
+  createIndex: "indexes",
+  dropIndex: "done",
+  listIndexes: "indexes",
+  verifyIndex: "indexReport",
+  find: "found",
+  countFound: "counted",
+  countFoundBy: "grouped",
+  nearest: "neighbours",
+} as const;
+
+type Question<Type> = Omit<Extract<FindRequest, { type: Type }>, "type" | "deadlineMs" | "options"> & {
+  readonly options?: object;
+};
+
+export async function askAbout<Type extends FindRequest["type"]>(
+  caller: Caller,
+  type: Type,
+  { options, ...fields }: Question<Type>,
+): Promise<Extract<BinaryReply, { type: (typeof REPLIES)[Type] }>> {
+  const request = { type, deadlineMs: 0, ...fields, ...(options && { options: jsonOf(options) }) };
+  const reply = await answer(caller, request as unknown as FindRequest);
+  assert(reply.type === REPLIES[type], "each request about indexes has one kind of reply");
+  return reply as Extract<BinaryReply, { type: (typeof REPLIES)[Type] }>;
+}
+
+/** Queries bring values, so they run in a session, which limits their memory. The rest is administration. */
+function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
+  const { type, bucket } = request;
+  if (type === "find" || type === "countFound" || type === "countFoundBy" || type === "nearest")
+    return caller.ask(request);
+  return caller.adminWith({
+    shownAs: request,
+    start: (actor, isAbandoned) => {
+      const grant = actor.coordinator.memory.open("passing");
+      return findRequest({ actor, bucket, grant, isAbandoned }, request, optionsOf(request));
+    },
+  });
+}
+
+function jsonOf(options: object): string {
+  try {
+    return JSON.stringify(options);
+  } catch (cause) {
+    if (cause instanceof RangeError) throw new EnvelopeError("TOO_LARGE", "the request is nested too deeply");
+    throw cause;
+  }
+}
+
+/** The status of an index, with its definition parsed. */
+export function parsedIndex({ definition, ...status }: ReplyIndex) {
+  const { fields, unique, separate, on }: ShownDefinition = JSON.parse(definition);
+  return { ...status, fields: [...fields], unique, separate, ...(on && { on }) };
+}

@@ -1,0 +1,216 @@
+/** The administration of indexes, for all ports. Main thread only. */
+import { kindRefusal } from "../../../core/bucket-kinds.ts";
+import { Feature } from "../../../cluster/api/features.ts";
+import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
+import { bytesOfString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { catching, type Waiting } from "../../../core/waiting.ts";
+import { type AuditCounts, type AuditStep, noCounts } from "../../../indexing/audit.ts";
+import {
+  commonPrefixes,
+  covers,
+  hasWords,
+  type IndexDefinition,
+  parseDefinition,
+  quoted,
+  type ShownDefinition,
+  showDefinition,
+} from "../../../indexing/definition.ts";
+import { isUnready } from "../../../indexing/index-reads.ts";
+import { indexNamed } from "../../../indexing/planner.ts";
+import { typeWarning } from "../../../indexing/type-sample.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import { act, query, type Task } from "../../../server/admin/actor.ts";
+import type { AdminOperation } from "../../../server/command/command-rights.ts";
+import { type Asker, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
+import { shardsOf } from "../../../core/token-table.ts";
+
+export interface IndexStatus {
+  readonly name: string;
+  readonly definition: ShownDefinition;
+  /** `ready` once every shard has finished. */
+  readonly state: "building" | "ready" | "failed";
+  /** The keys that the build has read so far; 0 for a user who may not read them all. */
+  readonly keysRead: number;
+  readonly shardsReady: number;
+  readonly shardCount: number;
+  /** Why the build has failed. A ready index has an error while its vectors do not fit into memory. */
+  readonly error: string | null;
+  /** Present if most values have another type in a field, and the user may read them all. */
+  readonly warning?: string;
+}
+
+export interface IndexCheck extends Readonly<AuditCounts> {
+  /** The first key with a fault. */
+  readonly faultyKey: Uint8Array | null;
+}
+
+const FULL = "the vectors do not fit into vectorBytes, so searches read all stored vectors; raise the setting";
+const HIDDEN_REASON = "the stored values break the rule of the unique index";
+
+/**
+ * Answers when every shard has the definition; the build continues. An equal definition changes nothing, unless its
+ * build has failed: then it begins again. With `mustBeNew`, any index of this name is a CONFLICT.
+ */
+export function createIndex(asker: Asker, name: string, given: unknown, mustBeNew = false): Waiting<IndexStatus> {
+  return performing(asker, indexAct(asker, "index|create", name), function* (bucket) {
+    const definition = parseDefinition(name, given);
+    if (definition.fields.some(hasWords)) requireFeature(asker, Feature.words, "a field of the type words");
+    const { features } = asker.actor.coordinator.status;
+    const listsStrays = definition.on === "json" && features.isAgreed(Feature.strays);
+    const failed = (yield* statuses(asker, bucket)).find(
+      (one) => one.status.name === name && one.status.state === "failed",
+    );
+    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes, settings }, number) => {
+      const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
+      if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
+      if (definition.isUnique) checkOneShard(bucket, features.isAgreed(Feature.growth));
+      const same = indexes.find((index) => index.name === name);
+      if (same === undefined || same.number === failed?.number)
+        return [
+          ...indexes.filter((index) => index !== same),
+          { ...definition, number, ...(listsStrays && { listsStrays }) },
+        ];
+      if (!mustBeNew && JSON.stringify({ ...same, number: 0, listsStrays: undefined }) === JSON.stringify(definition))
+        return indexes;
+      throw new EnvelopeError(
+        "CONFLICT",
+        `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
+      );
+    });
+    const all = yield* statuses(asker, bucket);
+    const index = indexNamed(bucket.indexes, name);
+    return yield* withWarning(asker, bucket, index, all[bucket.indexes.indexOf(index)]!.status);
+  });
+}
+
+/** Members that cannot grow know the shard of a bucket only if its placement is `single`. */
+function checkOneShard({ name, shard, width, settings }: BucketRef, canGrow: boolean): void {
+  if (settings.placement === "single" || (canGrow && shard !== null)) return;
+  const word = /^[\w.:-]+$/.test(name) ? name : JSON.stringify(name);
+  const remedy = canGrow
+    ? `'${name}' is a plain bucket that is spread over ${width} shards; move it first with BUCKET MOVE ${word} SHARD 0`
+    : 'a plain bucket is spread over all; create the bucket with the placement "single", or upgrade every member';
+  throw invalidArgument(`a unique index needs a bucket in one shard, and ${remedy}`);
+}
+
+/** The entries are removed in the background. Fails with NO_INDEX. */
+export function dropIndex(asker: Asker, name: string): Waiting {
+  return performing(asker, indexAct(asker, "index|drop", name), function* (bucket) {
+    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes }) =>
+      indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1),
+    );
+  });
+}
+
+/** Leaves out indexes on keys that do not concern the user. Warnings cost a sample of the values for each index. */
+export function listIndexes(asker: Asker, { hasWarnings = true } = {}): Waiting<readonly IndexStatus[]> {
+  const task = query("index|list", asker.bucket);
+  return performing(asker, task, function* (bucket) {
+    const all = yield* statuses(asker, bucket);
+    const { principal } = asker.actor;
+    const readable = principal.readablePrefixes(bucket.name);
+    const isAdmin = principal.may(Right.admin, bucket.name, null);
+    const isShown = ({ prefixes }: IndexDefinition): boolean =>
+      isAdmin || prefixes[0] === "" || commonPrefixes(prefixes, readable).length > 0;
+    const shown: IndexStatus[] = [];
+    for (const [at, index] of bucket.indexes.entries()) {
+      const { status } = all[at]!;
+      if (isShown(index)) shown.push(hasWarnings ? yield* withWarning(asker, bucket, index, status) : status);
+    }
+    return shown;
+  });
+}
+
+/**
+ * Reads all values that the index covers, and needs the right to. `count` fills only `keys`, `documents` and
+ * `notIndexed`. `verify` also compares the entries with the values, at the leader of each shard.
+ */
+export function checkIndex(asker: Asker, name: string, depth: "count" | "verify"): Waiting<IndexCheck> {
+  const { actor } = asker;
+  const task = query(`index|${depth}`, asker.bucket);
+  return performing(asker, task, function* (bucket) {
+    yield* lookUp(asker, bucket);
+    const index = indexNamed(bucket.indexes, name);
+    if (!mayReadAll(asker, index)) throw actor.refuse(task);
+    return yield* inOneLayout(bucket, function* () {
+      const check = { ...noCounts(), faultyKey: null };
+      for (const pass of depth === "count" ? [depth] : (["values", "entries"] as const))
+        yield* audit(asker, bucket, { index, pass }, check);
+      return check;
+    });
+  });
+}
+
+function* audit(
+  asker: Asker,
+  bucket: BucketRef,
+  { index, pass }: { readonly index: IndexDefinition; readonly pass: AuditStep["pass"] },
+  sums: AuditCounts & { faultyKey: Uint8Array | null },
+): Waiting {
+  let open = shardsOf(bucket).map((shard) => ({ shard, from: null as string | null }));
+  while (open.length > 0) {
+    const queries = open.map(({ shard, from }) => ({
+      shard,
+      query: (visitsMax: number) => ({ kind: "audit", number: index.number, step: { pass, from, visitsMax } }) as const,
+    }));
+    open = (yield* readShards(asker, bucket, queries)).flatMap((answer, at) => {
+      if (isUnready(answer)) throw unreadyError(index, answer);
+      for (const [name, count] of Object.entries(answer.counts)) sums[name as keyof AuditCounts] += count;
+      if (answer.faultyKey !== null) sums.faultyKey ??= bytesOfString(answer.faultyKey);
+      return answer.reached === null ? [] : { shard: queries[at]!.shard, from: answer.reached };
+    });
+  }
+}
+
+/** In the order of `bucket.indexes`, which is up to date afterwards. */
+function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: number; status: IndexStatus }[]> {
+  yield* lookUp(asker, bucket);
+  const answers = yield* inOneLayout(bucket, function* () {
+    const queries = shardsOf(bucket).map((shard) => ({ shard, query: () => ({ kind: "progress" }) as const }));
+    return bucket.indexes.length === 0 ? [] : yield* readShards(asker, bucket, queries);
+  });
+  return bucket.indexes.map((index) => {
+    const { name, number } = index;
+    const mayKnowKeys = mayReadAll(asker, index);
+    const shards = answers.flatMap((ofShard) => ofShard.find(({ definition }) => definition.number === number) ?? []);
+    const shardsReady = shards.filter(({ state }) => state === "ready").length;
+    const why = shards.find((one) => one.why !== null)?.why ?? null;
+    const state = why !== null ? "failed" : shardsReady === answers.length ? "ready" : "building";
+    const keysRead = mayKnowKeys ? shards.reduce((sum, { keyCount }) => sum + keyCount, 0) : 0;
+    const room = shards.some(({ isFull }) => isFull) ? FULL : null;
+    const error = why === null ? room : mayKnowKeys ? why : HIDDEN_REASON;
+    const progress = { state, keysRead, shardsReady, shardCount: answers.length, error } as const;
+    return { number, status: { name, definition: showDefinition(index), ...progress } };
+  });
+}
+
+/** The bytes in a hash have no type, so only an index on JSON values gets a warning. */
+function* withWarning(
+  asker: Asker,
+  bucket: BucketRef,
+  definition: IndexDefinition,
+  status: IndexStatus,
+): Waiting<IndexStatus> {
+  const isAgreed = asker.actor.coordinator.status.features.isAgreed(Feature.groups);
+  if (!isAgreed || definition.on !== "json" || !mayReadAll(asker, definition)) return status;
+  const query = (visitsMax: number) => ({ kind: "types", definition, visitsMax }) as const;
+  const reading = inOneLayout(bucket, () => {
+    const steps = shardsOf(bucket).map((shard) => ({ shard, query }));
+    return readShards(asker, bucket, steps);
+  });
+  // A damaged value must not hide the status, or fail the creation of an index that exists by now.
+  const answers = yield* catching(reading, "CORRUPTION");
+  const samples = answers instanceof EnvelopeError ? [] : answers.map(({ sample }) => sample);
+  const warning = typeWarning(definition, samples);
+  return warning === null ? status : { ...status, warning };
+}
+
+function mayReadAll({ actor, bucket }: Asker, { prefixes }: IndexDefinition): boolean {
+  const readable = actor.principal.readablePrefixes(bucket);
+  return prefixes.every((prefix) => covers(readable, prefix));
+}
+
+function indexAct({ bucket }: Asker, command: AdminOperation, name: string): Task {
+  return { ...act(command, bucket), target: name };
+}

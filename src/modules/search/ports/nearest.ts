@@ -1,0 +1,211 @@
+/**
+ * The search for the nearest vectors, for all ports. Each shard gives its k best hits, and the best of these are the
+ * result. Main thread only.
+ *
+ * A shard first asks its graph for candidates. If too few of them pass the filter, two ways take turns, with about the
+ * same effort each: the graph gives more and more candidates, and a walk compares the query with every document that an
+ * index lists for the filter. The first to finish gives the answer, so no estimate of the filter is needed. The walk
+ * alone answers for a shard whose graph lacks vectors.
+ */
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import { bytesOfString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { isRawNumber } from "../../../core/text/exact-json.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import {
+  commonPrefixes,
+  countOf,
+  covers,
+  type IndexDefinition,
+  optionsOf,
+  parsePrefixes,
+  pathText,
+  quoted,
+} from "../../../indexing/definition.ts";
+import { type Part, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
+import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
+import { compareHits, type NearestTerms, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
+import { LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
+import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
+import { rangeOfPrefix } from "../../../indexing/rows.ts";
+import type { ScanEntry } from "../../../record/result.ts";
+import { readingTask } from "./queries.ts";
+import { type Asker, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
+import { shardsOf } from "../../../core/token-table.ts";
+
+const OPTIONS = ["field", "vector", "k", "where", "prefix", "index", "keysOnly", "efSearch"];
+const DEFAULT_K = 10;
+const EF_SEARCH_MAX = 4096;
+const CANDIDATES_MAX = 16_384;
+/** Testing so many candidates takes about as long as one step of a walk. */
+const CANDIDATES_PER_WALK_STEP = 256;
+
+export interface Nearest {
+  /** The nearest first. They own their bytes. */
+  readonly hits: readonly (ScanEntry & { readonly distance: number })[];
+  readonly index: string;
+}
+
+interface Search {
+  readonly index: IndexDefinition;
+  readonly terms: NearestTerms;
+  readonly efSearch: number;
+  /** The possible walks, the best first. The last one reads the vectors themselves. */
+  readonly walks: readonly Pick<WalkStep, "number" | "ranges">[];
+}
+
+type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unknown>;
+
+export function nearest(asker: Asker, options: unknown): Waiting<Nearest> {
+  return performing(asker, readingTask(asker, "find|nearest"), function* (bucket) {
+    const plan = (): Search => planSearch(bucket.indexes, options, asker);
+    return yield* withDefinitions(asker, bucket, plan, (search) => runSearch(asker, bucket, search));
+  });
+}
+
+/** Returns an error if some shard cannot use the index. */
+function* runSearch(asker: Asker, bucket: BucketRef, search: Search): Waiting<Nearest | EnvelopeError> {
+  const found: NearHit[] = [];
+  let open = shardsOf(bucket).map((shard) => {
+    const steps = searchShard(search);
+    return { shard, steps, query: steps.next().value as (visitsMax: number) => NearestQuery };
+  });
+  while (open.length > 0) {
+    const answers = yield* readShards(asker, bucket, open);
+    const asked = open;
+    open = [];
+    for (const [at, { shard, steps }] of asked.entries()) {
+      const next = steps.next(answers[at]);
+      if (next.done !== true) open.push({ shard, steps, query: next.value });
+      else if (next.value instanceof EnvelopeError) return next.value;
+      else for (const hit of next.value) found.push(hit);
+    }
+  }
+  const { indexes } = asker.actor.coordinator;
+  const hits = bestOf(found, search.terms.k).map(([distance, key, value, expiryMs]) => {
+    if (value !== null) return { key: bytesOfString(key), value, expiryMs: indexes.ownExpiry(expiryMs), distance };
+    throw new EnvelopeError("TOO_LARGE", `the hits have more than ${PAGE_BYTES_MAX} bytes; lower k, or use keysOnly`);
+  });
+  return { hits, index: search.index.name };
+}
+
+function* searchShard({ index, terms, efSearch, walks }: Search): Asking<readonly NearHit[] | EnvelopeError> {
+  const hasPrefixes = !index.prefixes.every((prefix) => covers(terms.prefixes, prefix));
+  const firstCount = terms.filter === null && !hasPrefixes ? terms.k : Math.min(4 * terms.k, CANDIDATES_MAX);
+  const walk = walkShard(index, terms, walks);
+  let walked = walk.next();
+  for (let candidateCount = firstCount; ; candidateCount *= 4) {
+    const step = { candidateCount, efSearch, testsPrefixes: hasPrefixes && candidateCount > firstCount };
+    const answer = yield* ask(() => ({ kind: "graph", terms, step }));
+    if (isUnready(answer)) return unreadyError(index, answer);
+    if (answer.hits !== null) return answer.hits;
+    const isLast = !answer.isUsable || 4 * candidateCount > CANDIDATES_MAX;
+    for (let effort = 0; isLast || effort < candidateCount; effort += CANDIDATES_PER_WALK_STEP) {
+      if (walked.done !== true) walked = walk.next(yield walked.value);
+      if (walked.done === true) return walked.value;
+    }
+  }
+}
+
+function* walkShard(
+  index: IndexDefinition,
+  terms: NearestTerms,
+  walks: Search["walks"],
+): Asking<NearHit[] | EnvelopeError> {
+  let hits: NearHit[] = [];
+  let from: string | null = null;
+  for (let at = 0; ; ) {
+    const step: Omit<WalkStep, "visitsMax"> = { ...walks[at]!, from, distanceMax: hits[terms.k - 1]?.[0] ?? null };
+    const answer = yield* ask((visitsMax) => ({ kind: "walk", terms, step: { ...step, visitsMax } }));
+    if (isUnready(answer)) {
+      if (++at === walks.length) return unreadyError(index, answer);
+      from = null;
+      continue;
+    }
+    // A document that has changed between two steps may have been met twice.
+    hits = bestOf([...new Map([...hits, ...answer.hits].map((hit) => [hit[1], hit])).values()], terms.k);
+    from = answer.reached;
+    if (from === null) return hits;
+  }
+}
+
+function* ask<const Query extends NearestQuery>(query: (visitsMax: number) => Query): Asking<IndexAnswer<Query>> {
+  return (yield query) as IndexAnswer<Query>;
+}
+
+/** Drops the values that a page has no room for. */
+function bestOf(hits: NearHit[], k: number): NearHit[] {
+  let byteCount = 0;
+  const best = hits.sort(compareHits).slice(0, k);
+  return best.map((hit, at) => {
+    byteCount += hit[1].length + (hit[2]?.length ?? 0);
+    return at > 0 && byteCount > PAGE_BYTES_MAX ? [hit[0], hit[1], null, hit[3]] : hit;
+  });
+}
+
+/** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
+function planSearch(indexes: readonly IndexDefinition[], given: unknown, asker: Asker): Search {
+  const options = optionsOf(given, "a search for the nearest", OPTIONS);
+  const { where, keysOnly, prefix, index: name } = options;
+  const asked = commonPrefixes(parsePrefixes(prefix), asker.actor.principal.readablePrefixes(asker.bucket));
+  const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options["field"], asked);
+  const { dimensions, efSearch } = fields[0]!.vector!;
+  const vector = Buffer.from(parseVector(options["vector"], dimensions).buffer).toString("base64");
+  const query = planQuery(
+    indexes,
+    { where, keysOnly, index: name, scan: true },
+    commonPrefixes(asked, index.prefixes),
+    asker.hashFields,
+  );
+  const { filter, prefixes, hashFields } = query.plans[0]!.plan;
+  checkFilter(asker, filter);
+  const k = countOf(options, "k", [1, LIMIT_MAX], DEFAULT_K);
+  const { number } = index;
+  const hasFilter = filter.kind !== "all" || filter.of.length > 0;
+  const indexed = query.plans.slice(0, -1).map(({ plan }) => ({
+    number: plan.number,
+    ranges: [...plan.ranges, rangeOfPrefix(plan.head + WIDE)],
+  }));
+  return {
+    index,
+    terms: {
+      number,
+      head,
+      vector,
+      k,
+      filter: hasFilter ? filter : null,
+      prefixes,
+      keysOnly: query.keysOnly,
+      hashFields,
+    },
+    efSearch: countOf(options, "efSearch", [1, EF_SEARCH_MAX], efSearch),
+    walks: [...indexed, { number, ranges: prefixes.map((one) => rangeOfPrefix(head + VECTOR + one)) }],
+  };
+}
+
+/** Of several indexes with the field, the first that covers all asked keys is taken. */
+function vectorPart(indexes: readonly IndexDefinition[], name: unknown, asked: readonly string[]): Part {
+  if (typeof name !== "string") throw invalidArgument("field is the name of a vector field of an index");
+  const parts = indexes.flatMap(partsOf).filter(({ fields: [field] }) => {
+    return field?.type === "vector" && (field.name === name || [name, `$.${name}`].includes(pathText(field.path)));
+  });
+  const covering = parts.find(({ index }) => asked.every((prefix) => covers(index.prefixes, prefix)));
+  if (covering !== undefined || parts.length === 1) return covering ?? parts[0]!;
+  throw parts.length === 0
+    ? new EnvelopeError("NO_INDEX", `no index has a vector field ${quoted(name)}`)
+    : invalidArgument(`several indexes have the vector field ${quoted(name)}; give the option index or prefix`);
+}
+
+function parseVector(given: unknown, dimensions: number): Float32Array {
+  const isList = Array.isArray(given) || given instanceof Float32Array || given instanceof Float64Array;
+  if (!isList) throw invalidArgument("the vector is a list of numbers");
+  if (given.length !== dimensions)
+    throw invalidArgument(`the vector has ${given.length} numbers, and the index has ${dimensions} dimensions`);
+  const floats = new Float32Array(dimensions);
+  for (let i = 0; i < dimensions; i++) {
+    const value: unknown = given[i];
+    floats[i] = typeof value === "number" ? value : isRawNumber(value) ? Number(value.rawJSON) : Number.NaN;
+    if (!Number.isFinite(floats[i])) throw invalidArgument(`element ${i} of the vector is no finite 32-bit number`);
+  }
+  return floats;
+}

@@ -1,0 +1,141 @@
+/** Queries of documents, for all ports. A user finds only the keys that the user may read. Main thread only. */
+import { isUnready, type Unready } from "../../../indexing/index-reads.ts";
+import { Feature } from "../../../cluster/api/features.ts";
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { Coordinator } from "../../../cluster/coordinator.ts";
+import type { EnvelopeError } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../../../indexing/planner.ts";
+import { type Page, runQuery, type ShardStep } from "../../../indexing/query-run.ts";
+import type { Plan, QueryAnswer } from "../../../indexing/query-step.ts";
+import { jsonOfValue } from "../../../indexing/value-format.ts";
+import type { ScanEntry } from "../../../record/result.ts";
+import { Right } from "../../../record/system/access-format.ts";
+import type { Task } from "../../../server/admin/actor.ts";
+import {
+  type Asker,
+  checkFilter,
+  performing,
+  readShards,
+  requireFeature,
+  unreadyError,
+  withDefinitions,
+} from "./shard-reads.ts";
+import { shardsOf } from "../../../core/token-table.ts";
+
+export interface Found {
+  /** They own their bytes. */
+  readonly entries: ScanEntry[];
+  /** The option `after` of the next page; null if this is the last. */
+  readonly cursor: string | null;
+  /** Null if the keys were scanned. */
+  readonly index: string | null;
+}
+
+export interface Counted {
+  readonly count: number;
+  readonly index: string | null;
+}
+
+export interface Grouped {
+  /** In the order of their values, which are JSON. */
+  readonly groups: readonly { readonly value: string; readonly count: number }[];
+  readonly index: string | null;
+}
+
+interface Answered {
+  readonly page: Page;
+  readonly plan: Plan;
+  readonly index: string | null;
+}
+
+/** A plan that is under way. */
+interface Run {
+  readonly planned: IndexPlan;
+  readonly steps: ReturnType<typeof runQuery>;
+  next: IteratorResult<readonly ShardStep[], Page>;
+  /** Bounds the next step, besides the node's own bound. */
+  visitsMax: number;
+}
+
+/** One page. indexing/planner.ts checks the options. */
+export function find(asker: Asker, options: unknown): Waiting<Found> {
+  return performing(asker, readingTask(asker, "find"), function* (bucket) {
+    return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator);
+  });
+}
+
+export function foundOf({ page, plan, index }: Answered, { indexes }: Coordinator): Found {
+  const entries = page.hits.map(({ key, value, expiryMs }) => ({ key, value, expiryMs: indexes.ownExpiry(expiryMs) }));
+  return { entries, cursor: page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null, index };
+}
+
+/** Counts the documents that `find` would give on all its pages. */
+export function countFound(asker: Asker, options: unknown): Waiting<Counted> {
+  return performing(asker, readingTask(asker, "find|count"), function* (bucket) {
+    const { page, index } = yield* answer(asker, bucket, options, true);
+    return { count: page.matchCount, index };
+  });
+}
+
+/** Counts the same documents by the values that they have in a field. */
+export function countFoundBy(asker: Asker, field: string, options: object): Waiting<Grouped> {
+  return performing(asker, readingTask(asker, "find|count"), function* (bucket) {
+    requireFeature(asker, Feature.groups, "countBy");
+    const { page, index } = yield* answer(asker, bucket, { ...options, after: null }, true, field);
+    const sorted = page.groups!.toSorted(([one], [other]) => (one < other ? -1 : 1));
+    return { groups: sorted.map(([value, count]) => ({ value: jsonOfValue(value), count })), index };
+  });
+}
+
+/** Needs the right to read some keys of the bucket. */
+export function readingTask({ bucket }: Asker, command: string): Task {
+  const permits: Task["permits"] = (principal) => principal.readablePrefixes(bucket).length > 0;
+  return { command, permits, rights: Right.read, isAct: false };
+}
+
+function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean, by?: string): Waiting<Answered> {
+  const readable = asker.actor.principal.readablePrefixes(bucket.name);
+  const plan = (): Query => planQuery(bucket.indexes, options, readable, counts ? [] : asker.hashFields, by);
+  return withDefinitions(asker, bucket, plan, (query) => tryPlans(asker, bucket, query, counts));
+}
+
+/**
+ * The best plan and its rival take one round of steps in turn. If some shard cannot use their indexes, the other plans
+ * follow one after the other. Returns an error if none is usable.
+ */
+function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolean): Waiting<Answered | EnvelopeError> {
+  const { plans, rival } = query;
+  checkFilter(asker, plans[0]!.plan.filter);
+  const begin = (planned: IndexPlan): Run => {
+    const steps = runQuery(planned.plan, shardsOf(bucket), counts ? { ...query, limit: 0 } : query);
+    return { planned, steps, next: steps.next([]), visitsMax: rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY };
+  };
+  const [best, ...spare] = plans.filter((one) => one !== rival);
+  const runs = rival === undefined ? [begin(best!)] : [begin(best!), begin(rival)];
+  let error: EnvelopeError | null = null;
+  for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
+    const { plan, index } = run.planned;
+    const unready = yield* advance(asker, bucket, run, runs.length + 1);
+    if (run.next.done === true) return { page: run.next.value, plan, index: index?.name ?? null };
+    if (unready === undefined) runs.push(run);
+    else error ??= unreadyError(index!, unready);
+    if (runs.length === 0 && spare.length > 0) runs.push(begin(spare.shift()!));
+  }
+  return error!;
+}
+
+/** Takes the next round of steps. Each of the `runCount` runs of the request keeps a page. */
+function* advance(asker: Asker, bucket: BucketRef, run: Run, runCount: number): Waiting<Unready | undefined> {
+  if (run.next.done === true) return undefined;
+  const { visitsMax } = run;
+  run.visitsMax *= 2;
+  const queries = run.next.value.map(({ shard, step }) => ({
+    shard,
+    query: (bound: number) => ({ kind: "query", step: { ...step, visitsMax: Math.min(bound, visitsMax) } }) as const,
+  }));
+  const answers = yield* readShards(asker, bucket, queries, runCount);
+  const unready = answers.find(isUnready);
+  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);
+  return unready;
+}

@@ -1,0 +1,174 @@
+/** Routes for indexes and queries. The schemas give the types; modules/search/ports/ checks the rest for all ports. */
+import { z } from "zod";
+import { parseExact } from "../../../core/text/exact-json.ts";
+import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
+import { packVector } from "../../../wire/find-request-format.ts";
+import { askAbout, parsedIndex } from "./http-calls.ts";
+import { TIMEOUT } from "../../../server/http/json-operations.ts";
+import { bytesFields, bytesFrom, bytesJson } from "../../../server/http/json-values.ts";
+import { type Route, route } from "../../../server/http/route.ts";
+import { ENTRY, entryJson } from "../../../server/http/routes/scan.ts";
+
+/** A schema for records would drop a field named `__proto__`. */
+const OBJECT = z.unknown().meta({ type: "object", additionalProperties: true });
+const FIELD = z
+  .strictObject({
+    name: z.string(),
+    type: z.string().describe("string, number, boolean, words, text or vector."),
+    path: z.string().optional().describe("Default: the name, such as `address.city`."),
+    caseSensitive: z.boolean().optional(),
+    separator: z.string().optional().describe("Splits a string into several values."),
+    dimensions: z.int().optional(),
+    metric: z.string().optional().describe("cosine, l2 or ip."),
+    algorithm: z.string().optional().describe("hnsw or flat."),
+    m: z.int().optional(),
+    efConstruction: z.int().optional(),
+    efSearch: z.int().optional(),
+  })
+  .meta({ id: "IndexField" });
+const INDEX = z
+  .object({
+    name: z.string(),
+    fields: z.array(FIELD),
+    unique: z.boolean(),
+    separate: z.boolean().describe("Each field has entries of its own, as in an index of FT.CREATE."),
+    on: z.literal("hash").optional().describe("Present if FT.CREATE has made it for hashes."),
+    prefixes: z.array(z.object(bytesFields("prefix"))),
+    state: z.enum(["building", "ready", "failed"]),
+    keysRead: z.int().describe("The keys that the build has read so far."),
+    shardsReady: z.int(),
+    shardCount: z.int(),
+    error: z.string().nullable().describe("Why the build has failed, or why a ready index searches slowly."),
+    warning: z.string().optional().describe("Present if most values have another type than a field declares."),
+  })
+  .meta({ id: "Index" });
+const FILTER = {
+  where: OBJECT.optional().describe('Such as `{"country":"AT","population":{"gte":50000}}`.'),
+  ...bytesFields("prefix"),
+  index: z.string().optional().describe("Uses only this index."),
+};
+const SCAN = z.boolean().optional().describe("Lets the query read all keys if no index fits.");
+const USED = z.string().nullable().describe("The index that was used; null if the keys were scanned.");
+const QUERY = { access: "login", query: TIMEOUT, carriesValues: true, exactField: "where" } as const;
+
+export const FIND_ROUTES: readonly Route[] = [
+  route("listIndexes", "GET /v1/buckets/{bucket}/indexes", {
+    summary: "The indexes of a bucket, with the progress of their builds",
+    access: "login",
+    reply: z.object({ indexes: z.array(INDEX) }),
+    handle: async ({ params, caller }) => ({
+      indexes: (await askAbout(caller, "listIndexes", params)).indexes.map(indexJson),
+    }),
+  }),
+  route("putIndex", "PUT /v1/buckets/{bucket}/indexes/{name}", {
+    summary: "Creates an index, which is built in the background; an equal one is no error",
+    access: "login",
+    body: z.strictObject({
+      fields: z.union([z.array(FIELD), OBJECT]).describe('A list, or an object such as `{"country":"string"}`.'),
+      unique: z.boolean().optional(),
+      ...bytesFields("prefix"),
+    }),
+    reply: INDEX,
+    handle: async ({ params, body, caller }) =>
+      indexJson((await askAbout(caller, "createIndex", { ...params, ...split(body) })).indexes[0]!),
+  }),
+  route("dropIndex", "DELETE /v1/buckets/{bucket}/indexes/{name}", {
+    summary: "Removes an index",
+    access: "login",
+    handle: async ({ params, caller }) => void (await askAbout(caller, "dropIndex", params)),
+  }),
+  route("verifyIndex", "POST /v1/buckets/{bucket}/indexes/{name}/verify", {
+    summary: "Compares an index with all values",
+    access: "login",
+    query: TIMEOUT,
+    reply: z.object({
+      ok: z.boolean().describe("Whether missing, stale and duplicates are all 0."),
+      ...{ keys: z.int(), documents: z.int(), notIndexed: z.int(), entries: z.int() },
+      ...{ missing: z.int(), stale: z.int(), duplicates: z.int(), ...bytesFields("faultyKey") },
+    }),
+    handle: async ({ params, caller }) => {
+      const { type: _, faultyKey, ...counts } = await askAbout(caller, "verifyIndex", params);
+      const ok = counts.missing + counts.stale + counts.duplicates === 0;
+      return { ok, ...counts, ...(faultyKey && bytesJson("faultyKey", faultyKey)) };
+    },
+  }),
+  route("find", "POST /v1/buckets/{bucket}/find", {
+    summary: "One page of the JSON values that match a query",
+    ...QUERY,
+    body: z.strictObject({
+      ...FILTER,
+      scan: SCAN,
+      orderBy: z.string().optional(),
+      reverse: z.boolean().optional(),
+      includeMissing: z.boolean().optional().describe("Also returns values without the field of orderBy, last."),
+      limit: z.int().min(1).optional().describe("Default: 100."),
+      after: z.string().nullable().optional().describe("The cursor of the previous page."),
+      keysOnly: z.boolean().optional(),
+    }),
+    reply: z.object({
+      entries: z.array(ENTRY),
+      cursor: z.string().nullable().describe("Null on the last page."),
+      index: USED,
+    }),
+    handle: async ({ params, body, caller }) => {
+      const { entries, cursor, index } = await askAbout(caller, "find", {
+        ...params,
+        ...split({ ...body, after: body.after || null }),
+      });
+      return { entries: entries.map((entry) => entryJson(entry, body.keysOnly)), cursor, index };
+    },
+  }),
+  route("countFound", "POST /v1/buckets/{bucket}/count", {
+    summary: "The number of JSON values that match a query",
+    ...QUERY,
+    body: z.strictObject({ ...FILTER, scan: SCAN }),
+    reply: z.object({ count: z.int(), index: USED }),
+    handle: async ({ params, body, caller }) => {
+      const { count, index } = await askAbout(caller, "countFound", { ...params, ...split(body) });
+      return { count, index };
+    },
+  }),
+  route("countFoundBy", "POST /v1/buckets/{bucket}/count-by", {
+    summary: "The number of matches for each value of a field",
+    ...QUERY,
+    body: z.strictObject({ field: z.string(), ...FILTER, scan: SCAN }),
+    reply: z.object({
+      groups: z.array(z.object({ value: z.unknown().describe("A string, number or boolean."), count: z.int() })),
+      index: USED,
+    }),
+    handle: async ({ params, body: { field, ...rest }, caller }) => {
+      const { groups, index } = await askAbout(caller, "countFoundBy", { ...params, ...split(rest), field });
+      return { groups: groups.map(({ value, count }) => ({ value: parseExact(value), count })), index };
+    },
+  }),
+  route("nearest", "POST /v1/buckets/{bucket}/nearest", {
+    summary: "The values whose vectors are nearest to a given one, the nearest first",
+    ...QUERY,
+    body: z.strictObject({
+      field: z.string(),
+      vector: z.array(z.number()),
+      k: z.int().min(1).optional().describe("Default: 10."),
+      efSearch: z.int().min(1).optional(),
+      keysOnly: z.boolean().optional(),
+      ...FILTER,
+    }),
+    reply: z.object({ hits: z.array(z.object({ ...ENTRY.shape, distance: z.number() })), index: z.string() }),
+    handle: async ({ params, body: { field, vector, ...rest }, caller }) => {
+      const question = { ...params, ...split(rest), field, vector: packVector(vector) };
+      const { hits, index } = await askAbout(caller, "nearest", question);
+      return { hits: hits.map((hit) => ({ ...entryJson(hit, rest.keysOnly), distance: hit.distance })), index };
+    },
+  }),
+];
+
+function split<Body extends { prefix?: string | undefined; prefixBase64?: string | undefined }>(body: Body) {
+  const prefix = bytesFrom("prefix", body);
+  return {
+    options: { ...body, prefix: undefined, prefixBase64: undefined },
+    prefixes: prefix === null ? [] : [prefix],
+  };
+}
+
+function indexJson(index: ReplyIndex): z.input<typeof INDEX> {
+  return { ...parsedIndex(index), prefixes: index.prefixes.map((prefix) => bytesJson("prefix", prefix)) };
+}

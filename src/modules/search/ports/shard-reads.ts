@@ -1,0 +1,135 @@
+/** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
+import { kindRefusal, supports } from "../../../core/bucket-kinds.ts";
+import type { IndexAnswer, IndexQuery, Unready } from "../../../indexing/index-reads.ts";
+import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
+import { Feature } from "../../../cluster/api/features.ts";
+import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
+import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import type { Grant } from "../../../core/memory-pool.ts";
+import { runAll, type Waiting } from "../../../core/waiting.ts";
+import { type IndexDefinition, quoted } from "../../../indexing/definition.ts";
+import { type Filter, hasSearch } from "../../../indexing/filter.ts";
+import type { HitFields } from "../../../indexing/hash-document.ts";
+import type { Actor, Task } from "../../../server/admin/actor.ts";
+import { pagedKeys, untilShare } from "../../../server/scan/key-walk.ts";
+import { onBucket } from "../../../server/admin/buckets.ts";
+
+/** The hits of a page pin the answers that they come from. */
+const MERGED_BYTES_MAX = 2 * PAGE_BYTES_MAX;
+
+/** The requests that have read shards before. */
+const BEGUN = new WeakSet<Asker>();
+
+/** A client's request about one bucket. */
+export interface Asker {
+  /** Without it, a query on hashes finds only keys. */
+  readonly hashFields?: HitFields;
+  readonly actor: Actor;
+  readonly bucket: string;
+  /** The account for the answers of the shards. */
+  readonly grant: Grant;
+  /** The bytes of earlier pages that the request still holds. Default: none. */
+  readonly keptBytes?: () => number;
+  /** Asked between two steps. True ends the work, because the client has gone or its deadline has passed. */
+  readonly isAbandoned: () => boolean;
+}
+
+export interface ShardQuery<Query> {
+  readonly shard: number;
+  readonly query: (visitsMax: number) => Query;
+}
+
+/** Runs `work` if the actor has the right. */
+export function performing<Value>(
+  asker: Asker,
+  task: Task,
+  work: (bucket: BucketRef) => Waiting<Value>,
+): Waiting<Value> {
+  const { actor, bucket: name } = asker;
+  return onBucket(actor, name, { ...task, bucket: name }, () => work(actor.coordinator.buckets.ref(name)));
+}
+
+/** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
+export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
+  yield* actor.coordinator.buckets.lookUp(bucket.name);
+  const refusal = kindRefusal(bucket.settings, "indexes");
+  if (refusal !== null) throw invalidArgument(refusal);
+}
+
+/**
+ * Plans a query by the bucket's definitions, and runs it. This node's definitions may be old. They are read again only
+ * if the plan fails, or if `runPlan` returns the error that no index is usable. After a move it runs the query again.
+ */
+export function withDefinitions<Planned, Value>(
+  asker: Asker,
+  bucket: BucketRef,
+  plan: () => Planned,
+  runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
+): Waiting<Value> {
+  return inOneLayout(bucket, () => planAndRun(asker, bucket, plan, runPlan));
+}
+
+function* planAndRun<Planned, Value>(
+  asker: Asker,
+  bucket: BucketRef,
+  plan: () => Planned,
+  runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
+): Waiting<Value> {
+  const planned = bucket.id === 0 || !supports(bucket.settings, "indexes") ? null : caught(plan);
+  const first = planned === null || planned instanceof EnvelopeError ? null : yield* runPlan(planned);
+  if (first !== null && !(first instanceof EnvelopeError)) return first;
+  yield* lookUp(asker, bucket);
+  const second = yield* runPlan(plan());
+  if (second instanceof EnvelopeError) throw second;
+  return second;
+}
+
+/**
+ * Sends the reads at once, when the user has a share of the node. The request is filling `pageCount` pages. Throws the
+ * first error.
+ */
+export function* readShards<Query extends IndexQuery>(
+  asker: Asker,
+  bucket: BucketRef,
+  queries: readonly ShardQuery<Query>[],
+  pageCount = 1,
+): Waiting<readonly IndexAnswer<Query>[]> {
+  const { coordinator, pace } = asker.actor;
+  const { grant } = asker;
+  const keptBytes = asker.keptBytes?.() ?? 0;
+  // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
+  if (BEGUN.has(asker)) yield (resume) => coordinator.indexes.soon(resume);
+  else {
+    BEGUN.add(asker);
+    if (asker.grant.kind === "request") yield* asker.grant.begin();
+  }
+  yield* untilShare(pace);
+  if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
+  const { seed } = bucket;
+  const { indexes } = coordinator;
+  // The pages that earlier steps have brought are merged into one by now.
+  grant.keep(Math.min(0, keptBytes + pageCount * MERGED_BYTES_MAX - grant.keptBytes));
+  const answers = yield* runAll(
+    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)), grant)),
+  );
+  // Another bucket of the same name may have other indexes with the same numbers.
+  if (bucket.seed !== seed) throw new EnvelopeError("UNAVAILABLE", "the bucket was created anew; it is safe to retry");
+  return answers;
+}
+
+/** Throws UNAVAILABLE until every member has the feature. */
+export function requireFeature({ actor }: Asker, feature: Feature, what: string): void {
+  if (!actor.coordinator.status.features.isAgreed(feature))
+    throw new EnvelopeError("UNAVAILABLE", `${what} needs a newer build on every member; nothing was done`);
+}
+
+/** An older member would take the condition `search` for one that nothing matches. Throws UNAVAILABLE. */
+export function checkFilter(asker: Asker, filter: Filter): void {
+  if (hasSearch(filter)) requireFeature(asker, Feature.words, "the condition search");
+}
+
+export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {
+  return unready === "failed"
+    ? new EnvelopeError("NO_INDEX", `the build of the index ${quoted(name)} has failed; the list of indexes says why`)
+    : new EnvelopeError("UNAVAILABLE", `the index ${quoted(name)} is still being built; it is safe to retry`);
+}

@@ -1,0 +1,193 @@
+/**
+ * Keeps the entries of indexes equal to the values of their bucket (indexing/entry-format.ts). The entries are written
+ * ahead of their keys. A command that runs again after a crash finds the same old values, and writes the same entries.
+ *
+ * An entry has the stamp of its value, not that of the command. A two-phase commit brings an older stamp than the
+ * commands before it, and could not remove an entry that a build had written with theirs. Shard thread.
+ */
+import { NewVersion } from "../../../bridge/memtable/new-version.ts";
+import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../../core/bytes/bytes.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
+import { COMPANIONS, companionId } from "../../../core/companions.ts";
+import { covers, type IndexDefinition } from "../../../indexing/definition.ts";
+import {
+  ENTRY_BOUNDS,
+  type Entry,
+  entriesOf,
+  HAS_WIDE,
+  isWide,
+  type Part,
+  partsOf,
+  VECTOR,
+} from "../../../indexing/entry-format.ts";
+import { HashDocument } from "../../../indexing/hash-document.ts";
+import { type Document, documentOf } from "../../../indexing/json-document.ts";
+import type { HashFields, Version } from "../../../indexing/rows.ts";
+import type { ShardIndex } from "../../../indexing/upkeep-format.ts";
+import { pageKey } from "../../../record/collections/page-format.ts";
+import { FOREIGN_ORIGIN, VersionKind } from "../../../record/version.ts";
+import { storedPage } from "../../../shard/collection-versions.ts";
+import type { CommandContext } from "../../../shard/command-context.ts";
+import type { Companion, CompanionSteps, CompanionWrites } from "../../../shard/companion-writes.ts";
+import type { ShardVersion } from "../../../shard/store/open-versions.ts";
+import { storedHash } from "../../../record/collections/stored-hash.ts";
+
+type Stamped = Omit<Version, "kind" | "value">;
+
+/** The document of a key before a command and after it. */
+interface Documents {
+  readonly before: Document | null;
+  readonly after: Document | null;
+  readonly hasSameExpiry: boolean;
+  /** Whether some of the old value could not be read so far. */
+  isBeforeUnknown(): boolean;
+}
+
+/** A null value removes the entry. */
+export interface EntryChange {
+  readonly key: string;
+  readonly value: Uint8Array | null;
+  readonly of: Stamped;
+}
+
+/** The pages that the command writes, by their keys. */
+type NewPages = ReadonlyMap<string, ShardVersion>;
+const NO_PAGES: NewPages = new Map();
+
+export class EntryWriter implements Companion {
+  readonly kind = COMPANIONS.index;
+  readonly bounds = ENTRY_BOUNDS;
+  /** The live indexes of each bucket that has any. */
+  readonly buckets = new Map<number, readonly ShardIndex[]>();
+  readonly #context: CommandContext;
+  readonly #writes: CompanionWrites;
+  readonly #version: ShardVersion = new NewVersion();
+
+  constructor(context: CommandContext, writes: CompanionWrites) {
+    this.#context = context;
+    this.#writes = writes;
+  }
+
+  *follow(bucket: number, versions: readonly ShardVersion[], pages: readonly ShardVersion[]): CompanionSteps {
+    const indexes = this.buckets.get(bucket)!;
+    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
+    for (const version of versions) {
+      for (const change of this.#changesOf(indexes, version, newPages)) while (!this.write(bucket, change)) yield;
+    }
+  }
+
+  forget(): void {
+    // Nothing of the space is kept in memory.
+  }
+
+  /** False if the memtable is full. */
+  write(bucket: number, { key, value, of }: EntryChange): boolean {
+    const space = companionId(this.kind, bucket);
+    const bytes = bytesOfString(key);
+    const version = this.#version.setKey(space, bytes, 0, bytes.length, murmur3(bytes, 0, bytes.length, space));
+    version.setStamp(of.stampHigh, of.stampLow, FOREIGN_ORIGIN);
+    const { store } = this.#context;
+    return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
+  }
+
+  #changesOf(indexes: readonly ShardIndex[], version: ShardVersion, pages: NewPages): readonly EntryChange[] {
+    const changes: EntryChange[] = [];
+    const key = byteString(version.keyBytes);
+    const read: Partial<Record<IndexDefinition["on"], Documents>> = {};
+    for (const { definition, state } of indexes) {
+      const { on, prefixes } = definition;
+      if (!covers(prefixes, key)) continue;
+      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
+      const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
+      for (const part of partsOf(definition)) {
+        const added = entriesOf(part, { key, document: after });
+        const known = entriesOf(part, { key, document: before });
+        // The entry of a vector does not depend on the old value, so it is never left behind.
+        const isBlind = isBeforeUnknown() && part.fields[0]!.type === "vector";
+        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
+        // During a build, the old value may have no entries yet.
+        const kept = hasSameExpiry && state !== "building" ? old : [];
+        for (const { key } of without(old, added)) changes.push({ key, value: null, of: version });
+        for (const entry of without(added, kept, equalBytes)) addEntry(part, entry, version, changes);
+      }
+    }
+    return changes;
+  }
+
+  #jsonDocuments(version: ShardVersion): Documents {
+    const { old: before, isDamaged } = this.#previous(version, documentOf);
+    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
+    return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
+  }
+
+  /** The new hash has the pages of the command over those of the store. A damaged page counts as missing. */
+  #hashDocuments(version: ShardVersion, pages: NewPages): Documents {
+    const { store } = this.#context;
+    const { bucket } = version;
+    const stored = (id: string, number: number): Uint8Array | null =>
+      this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
+    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
+    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
+      const page = pages.get(byteString(pageKey(id, number)));
+      return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
+    });
+    const documentFor = (hash: HashFields | null): Document | null => hash && new HashDocument(hash);
+    return {
+      before: documentFor(before),
+      after: documentFor(after),
+      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
+      isBeforeUnknown: () => isDamaged || before?.isIncomplete === true,
+    };
+  }
+
+  /** Reads the old value. The entries of an expired one have expired too. */
+  #previous<Value>(
+    { bucket, keyBytes }: ShardVersion,
+    read: (bytes: Uint8Array) => Value | null,
+  ): { readonly old: Value | null; readonly isDamaged: boolean } {
+    const { store } = this.#context;
+    const found = this.#unlessDamaged(bucket, () => {
+      const isPresent = this.#context.isPresentAt(keyBytes, bucket);
+      return { old: isPresent ? read(store.valueBytes.subarray(store.valueStart, store.valueEnd)) : null };
+    });
+    return { old: found?.old ?? null, isDamaged: found === null };
+  }
+
+  /** Damage leaves stale entries, which queries pass over. */
+  #unlessDamaged<Value>(bucket: number, read: () => Value): Value | null {
+    try {
+      return read();
+    } catch (cause) {
+      this.#writes.damaged(bucket, cause);
+      return null;
+    }
+  }
+}
+
+export function documentIn({ kind, valueBytes }: ShardVersion): Document | null {
+  return kind === VersionKind.tombstone ? null : documentOf(valueBytes);
+}
+
+export function addEntry({ head }: Part, entry: Entry, of: Stamped, changes: EntryChange[]): void {
+  changes.push({ key: entry.key, value: entry.value, of });
+  if (!isWide(entry)) return;
+  changes.push({
+    key: head + HAS_WIDE,
+    value: EMPTY_BYTES,
+    of: { stampHigh: of.stampHigh, stampLow: of.stampLow, expiryMs: 0 },
+  });
+}
+
+/** The entries whose key is not among the others, or is there with a value that fails `isSame`. */
+function without(
+  entries: readonly Entry[],
+  others: readonly Entry[],
+  isSame: (one: Uint8Array, other: Uint8Array) => boolean = () => true,
+): readonly Entry[] {
+  if (entries.length === 0 || others.length === 0) return entries;
+  const byKey = others.length === 1 ? null : new Map(others.map((other) => [other.key, other]));
+  return entries.filter(({ key, value }) => {
+    const other = byKey === null ? others[0] : byKey.get(key);
+    return other?.key !== key || !isSame(value, other.value);
+  });
+}
