@@ -41,14 +41,15 @@ const ARROWS: Record<string, readonly string[]> = {
   raft: ["core"],
   schema: ["core"],
   lua: ["core"],
-  vectors: ["core"],
   proofs: [],
   bridge: ["indexing", "record", "core"],
-  shard: ["vectors", "indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
+  shard: ["indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
   wire: ["record", "core"],
   cluster: ["schema", "indexing", "proofs", "keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
   server: ["schema", "indexing", "proofs", "lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
+  // Each layer of a module has the arrows of its layer in the core: see MODULE_LAYERS.
+  modules: ["shard", "cluster", "server"],
   client: ["proofs", "wire", "core"],
   "verify.ts": ["proofs"],
   "client.ts": ["client"],
@@ -125,7 +126,19 @@ const ARROWS: Record<string, readonly string[]> = {
   embedded: ["indexing", "core", "env", "record", "wire", "cluster", "server", "client", "node", "backup"],
   "embedded.ts": ["embedded", "salvage", "client.ts", "env"],
   "main.ts": ["cli"],
-  workers: ["core", "env", "bridge", "shard", "storage", "sim"],
+  workers: ["core", "env", "bridge", "shard", "storage", "sim", "node"],
+};
+
+/** The first name in the folder of a module → the part of the core that it extends. Any other name is a library. */
+const MODULE_LAYERS: Record<string, string> = { shard: "shard", node: "cluster", ports: "server" };
+
+/** The only importers of modules, besides the exceptions. */
+const MODULE_LISTS = /^(src\/node\/((shard|port|http)-)?modules\.ts$|src\/sim\/|workers\/)/;
+
+/** The start of a path → why it may import a module. */
+const MODULE_EXCEPTIONS: Record<string, string> = {
+  "src/node/local-reads.ts": "it answers a query of an embedded database without a request",
+  "src/salvage/": "it rebuilds the data of modules without a running shard",
 };
 
 /** They read and print replies, and run in a browser too. */
@@ -213,15 +226,53 @@ function partOf(path: string): string {
   return top === "src" ? second : top;
 }
 
+/** `src/modules/search/shard.ts` and `src/modules/search/shard/x.ts` → `shard`. */
+function layerOf(path: string): string {
+  return path.split("/")[3]?.replace(".ts", "") ?? "";
+}
+
+function moduleOf(path: string): string | undefined {
+  return partOf(path) === "modules" ? path.split("/")[2] : undefined;
+}
+
+function arrowsInModule(path: string): readonly string[] {
+  const part = MODULE_LAYERS[layerOf(path)];
+  return part === undefined ? ["core"] : [part, ...(ARROWS[part] ?? [])];
+}
+
+const importsOfModules = production.flatMap((path) =>
+  importsOf(path).flatMap(({ target }) => (moduleOf(target) === undefined ? [] : [{ path, target }])),
+);
+
+test("only the lists import modules, and no module imports another", () => {
+  const strays = importsOfModules.filter(
+    ({ path, target }) => moduleOf(path) !== moduleOf(target) && !MODULE_LISTS.test(path),
+  );
+  const exceptions = Object.keys(MODULE_EXCEPTIONS);
+  const named = strays.map(
+    ({ path, target }) => exceptions.find((start) => path.startsWith(start)) ?? `${path} imports ${target}`,
+  );
+  expect([...new Set(named)].sort()).toEqual(exceptions.toSorted());
+  expect(exceptions.length).toBeLessThanOrEqual(5);
+});
+
+test("within a module, only its ports import another layer, and that is its node", () => {
+  const strays = importsOfModules.filter(({ path, target }) => {
+    const [from, to] = [layerOf(path), layerOf(target)];
+    return moduleOf(path) !== undefined && from !== to && to in MODULE_LAYERS && (from !== "ports" || to !== "node");
+  });
+  expect(strays).toEqual([]);
+});
+
 test("imports follow the arrows of the layout and no others", () => {
   const strays: string[] = [];
   for (const path of production) {
     const from = partOf(path);
-    const allowed = ARROWS[from];
+    const allowed = from === "modules" ? arrowsInModule(path) : ARROWS[from];
     if (allowed === undefined) strays.push(`${path} lies in no part of the layout`);
     for (const { target } of importsOf(path)) {
       const to = partOf(target);
-      if (to === from || target.endsWith(".json") || BUILT.test(target)) continue;
+      if (to === from || to === "modules" || target.endsWith(".json") || BUILT.test(target)) continue;
       const viaInterface = allowed?.includes("env-interfaces") === true && ENV_INTERFACES.includes(target);
       const isReplyCode = allowed?.includes("cli-replies") === true && CLI_REPLIES.includes(target);
       if (!viaInterface && !isReplyCode && allowed?.includes(to) !== true) strays.push(`${path} imports ${target}`);

@@ -15,6 +15,7 @@ import type { ShardOptions } from "../src/shard/shard-options.ts";
 import { BlockCache } from "../src/storage/table/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 import { assert } from "../src/core/assert.ts";
+import { modulesOfThread } from "../src/node/shard-modules.ts";
 
 parentPort?.once("message", host);
 
@@ -25,7 +26,8 @@ function host(data: WorkerData<ShardOptions>): void {
   const compactors = new Compactors(data.compactors);
   const blockCache = new BlockCache(data.blockCacheBytes);
   const disk = data.isScratch === true ? new MemoryDisk() : diskUnder(data.hold, data.dataKey);
-  runWorker({ disk, clock: new RealClock(), log, compactors, blockCache }, data, nextShard);
+  const { modules, sideThread } = modulesOfThread(data.shards[0]?.options.graphs, data.rings.requests);
+  runWorker({ disk, clock: new RealClock(), log, compactors, blockCache, modules }, data, nextShard, sideThread);
   if (data.isScratch !== true) return;
   Bun.gc(true);
   parentPort?.once("message", host);

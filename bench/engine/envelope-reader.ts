@@ -12,6 +12,7 @@ import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import type { VersionStore } from "../../src/shard/store/version-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
 import type { BenchReader, StoreOptions } from "./bench-store.ts";
+import { SHARD_MODULES } from "../../src/node/shard-modules.ts";
 
 export class EnvelopeReader implements BenchReader {
   readonly #store: VersionStore;
@@ -23,7 +24,13 @@ export class EnvelopeReader implements BenchReader {
     const settings = benchSettings(options);
     const memory = createShardMemory(settings.memtableBytes, settings.memtableArenas);
     const blockCache = new BlockCache(settings.blockCacheBytes);
-    const env = { disk: benchDisk(options.isSynced), clock: new RealClock(), log: LOG, blockCache };
+    const env = {
+      disk: benchDisk(options.isSynced),
+      clock: new RealClock(),
+      log: LOG,
+      blockCache,
+      modules: SHARD_MODULES,
+    };
     this.#store = recover(env, benchOptions(settings), memory).store;
   }
 

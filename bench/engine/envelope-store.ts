@@ -23,6 +23,7 @@ import { Shard } from "../../src/shard/shard.ts";
 import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import type { BenchStore, StoreOptions } from "./bench-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
+import { SHARD_MODULES } from "../../src/node/shard-modules.ts";
 
 const COMPACTOR = new URL("../../workers/compactor.worker.ts", import.meta.url);
 const ORIGIN = 1;
@@ -68,6 +69,7 @@ export class EnvelopeStore implements BenchStore {
     const compactors = new Compactors(ends);
     startCollecting();
     const env = {
+      modules: SHARD_MODULES,
       disk: benchDisk(options.isSynced),
       clock: new RealClock(),
       log: LOG,

@@ -52,11 +52,12 @@ import type { Refused } from "./members/peer-refusals.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
 import { KnownRing } from "./quorum/known-ring.ts";
-import { Subsystems } from "./subsystem.ts";
+import { type Subsystem, Subsystems } from "./subsystem.ts";
 import { listSubsystems } from "./subsystem-list.ts";
 import { Transfers } from "./routing/transfers.ts";
 import { TokenTable } from "../core/token-table.ts";
 import { Turns } from "./turns.ts";
+import type { NodeModule } from "./node-module.ts";
 
 /** A step of long work leaves as much garbage as this many bytes of messages. */
 const STEP_WORK_BYTES = 512 * 1024;
@@ -97,6 +98,7 @@ export class ClusterNode implements NodeParts {
   readonly transfers: Transfers;
   readonly accessCatalog = new AccessCatalog();
   readonly subsystems: Subsystems;
+  readonly modules: readonly Subsystem[];
   groupLimits: GroupLimits;
   /** Null: any number of shards fits. */
   shardRoom: ShardRoom | null = null;
@@ -107,7 +109,13 @@ export class ClusterNode implements NodeParts {
   /** Set when this node begins to stop. */
   #departure: Departure | null = null;
 
-  constructor(environment: Environment, settings: ClusterSettings, identity: Identity, openShard: OpenShard) {
+  constructor(
+    environment: Environment,
+    settings: ClusterSettings,
+    identity: Identity,
+    openShard: OpenShard,
+    modules: readonly NodeModule[],
+  ) {
     const { clock, log } = environment;
     const { nodeId, shardCount } = identity;
     this.environment = environment;
@@ -149,6 +157,7 @@ export class ClusterNode implements NodeParts {
     this.health.onMaster = (record) => this.master.heard(record);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
+    this.modules = modules.map((module) => module.start(this, this.coordinator));
     this.subsystems = new Subsystems(listSubsystems(this, this.coordinator), this.times.tickMs);
     this.turns.start(this.lanes);
     this.quorum.open();

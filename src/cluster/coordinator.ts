@@ -28,7 +28,6 @@ import type { Growth } from "./growth/growth.ts";
 import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
-import type { NodeIndexes } from "../modules/search/node.ts";
 import type { Integrity } from "./integrity/integrity.ts";
 import type { LedgerWaits } from "./integrity/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
@@ -39,6 +38,7 @@ import type { Moments } from "./moments/moments.ts";
 import type { SchemaAdmin } from "./routing/schema-admin.ts";
 import type { ScriptRoutes } from "./script-routes.ts";
 import type { Waits } from "./waits/waits.ts";
+import type { PartClass } from "../core/parts.ts";
 
 export type { ShardStats };
 
@@ -64,7 +64,6 @@ export interface Coordinator {
   readonly backups: BackupAdmin;
   /** Signed heads, proofs and the records of ledgers. */
   readonly integrity: Integrity;
-  readonly indexes: Pick<NodeIndexes, "change" | "read" | "ownExpiry" | "soon" | "visitsMax">;
   readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   readonly scripts: ScriptRoutes;
@@ -73,6 +72,8 @@ export interface Coordinator {
   readonly ledgerWaits: Pick<LedgerWaits, "until">;
   /** Blocking commands. */
   readonly waits: Waits;
+  /** Gives the ports of a module its part of this node. */
+  partOf<Part>(kind: PartClass<Part>): Part;
   wallMs(): number;
 }
 

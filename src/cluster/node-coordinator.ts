@@ -19,7 +19,6 @@ import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 import { NodeGrowth } from "./growth/node-growth.ts";
-import { NodeIndexes } from "../modules/search/node.ts";
 import { LedgerWaits } from "./integrity/ledger-waits.ts";
 import { NodeIntegrity } from "./integrity/node-integrity.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
@@ -37,6 +36,7 @@ import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
 import { ScriptRoutes } from "./script-routes.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
+import { type PartClass, partIn } from "../core/parts.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -55,7 +55,6 @@ export class NodeCoordinator implements Coordinator {
   readonly waits: NodeWaits;
   readonly backups: BackupAdmin;
   readonly integrity: NodeIntegrity;
-  readonly indexes: NodeIndexes;
   readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
   readonly quorum: NodeQuorum;
@@ -79,7 +78,6 @@ export class NodeCoordinator implements Coordinator {
     this.master = node.master;
     this.exclusion = node.exclusion;
     this.memory = node.memory;
-    this.indexes = new NodeIndexes(node, dispatcher);
     this.clients = new NodeClients(node, dispatcher);
     this.schemas = new SchemaAdmin(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher, {
@@ -106,6 +104,10 @@ export class NodeCoordinator implements Coordinator {
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
     this.#router.transactLocked(ordering, work, waiter, tag);
+  }
+
+  partOf<Part>(kind: PartClass<Part>): Part {
+    return partIn(this.#node.modules, kind);
   }
 
   wallMs(): number {

@@ -46,6 +46,7 @@ import type { OpenPorts } from "../node/node-ports.ts";
 import { binaryServices } from "../server/binary/binary-session.ts";
 import { resolve } from "node:path";
 import { parseKey } from "../env/encryption/master-key.ts";
+import { REQUEST_HANDLERS } from "../node/modules.ts";
 
 /** Replaces the codec `bytes`: every value that is read inside the process is a copy already. */
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
@@ -115,7 +116,7 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
     await core.until(() => core.node.hasLeaders);
     await untilMoveOpens(core);
     const settings = { ...core.settings, version: packageJson.version };
-    const services = binaryServices(core.node.coordinator, core.environment.clock, settings);
+    const services = binaryServices(core.node.coordinator, core.environment.clock, settings, REQUEST_HANDLERS);
     const writes = new OpenWrites();
     const gate = gateOf(core);
     let newest: EmbeddedChannel;

@@ -29,6 +29,7 @@ import {
   readValue,
 } from "../shard/reads/direct-reads.ts";
 import { shardsOf } from "../core/token-table.ts";
+import { NodeIndexes } from "../modules/search/node.ts";
 
 export type { BucketRef, DirectPage, Found, PageQuery };
 
@@ -103,20 +104,18 @@ export class LocalReads {
   find(bucket: BucketRef, options: unknown): Found | typeof NOT_NOW {
     const { id, indexes } = bucket;
     const { time, coordinator } = this.#node;
+    const ofNode = coordinator.partOf(NodeIndexes);
     const shards = this.#shardsFor(bucket);
     const query = caught(() => planQuery(indexes, options, ALL_KEYS));
     if (shards === null || query instanceof EnvelopeError) return NOT_NOW;
     const { plan, index } = query.plans[0]!;
     const steps = runQuery(plan, shardsOf(bucket), query);
-    const visitsMax = Math.min(
-      coordinator.indexes.visitsMax,
-      query.rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY,
-    );
+    const visitsMax = Math.min(ofNode.visitsMax, query.rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY);
     const answers = (steps.next([]).value as readonly ShardStep[]).map(({ shard, step }) =>
       readQuery(shards[shard]!, id, { ...step, visitsMax }, time),
     );
     const next = answers.some(isUnready) ? null : steps.next(answers as QueryAnswer[]);
-    return next?.done === true ? foundOf({ page: next.value, plan, index: index?.name ?? null }, coordinator) : NOT_NOW;
+    return next?.done === true ? foundOf({ page: next.value, plan, index: index?.name ?? null }, ofNode) : NOT_NOW;
   }
 
   /** Null unless all shards show every acknowledged write of the bucket. */

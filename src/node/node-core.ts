@@ -34,6 +34,7 @@ import { isLoopback, splitAddress } from "../core/address.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 import { roomObjection } from "./growth/added-shards.ts";
+import { NODE_MODULES } from "./modules.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */
@@ -212,7 +213,7 @@ export class NodeCore {
       gate === null ? shards.open : (shard, onReply) => shards.open(shard, (reply) => gate.run(onReply, reply));
     const ofCluster = { ...this.environment, network, log: logs.of("cluster"), raftLog: logs.of("raft") };
     try {
-      this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, open);
+      this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, open, NODE_MODULES);
     } catch (cause) {
       shards.stop();
       throw cause;

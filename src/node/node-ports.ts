@@ -25,6 +25,7 @@ import type { NodeControl } from "../server/port/node-control.ts";
 import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
 import { hostname } from "node:os";
 import { itemsOf } from "../core/settings/setting-types.ts";
+import { PORT_MODULES } from "./port-modules.ts";
 
 /**
  * File descriptors that are not available to clients: for the runtime, ports and HTTP; for the log, tables and jobs of
@@ -90,6 +91,7 @@ export async function openPorts(
     door.access,
     clientSettings,
     control,
+    PORT_MODULES,
   );
   node.onTurnEnd(() => clients.turnEnded());
   clients.scripts.attach(node.questions);
@@ -150,7 +152,8 @@ function openRedisCluster(
 /** Loading the code of the HTTP port takes about 70 ms and 10 MB, and many nodes never get a request. */
 function loadHttp(node: HttpNode): HttpPort {
   const code = require("../server/http-port.ts") as typeof import("../server/http-port.ts");
-  return new code.HttpPort(node);
+  const { HTTP_MODULES } = require("./http-modules.ts") as typeof import("./http-modules.ts");
+  return new code.HttpPort(node, HTTP_MODULES);
 }
 
 /** Warns if the node encrypts its files but not its connections. */

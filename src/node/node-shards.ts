@@ -25,8 +25,7 @@ import { RealDisk } from "../env/disk/real-disk.ts";
 import { logSpareBytes } from "../log/disk-room.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ValueOptions } from "../storage/tree-options.ts";
-import type { ShardOptions } from "../shard/shard-options.ts";
-import type { GraphOptions } from "../modules/search/shard/graph-protocol.ts";
+import type { GraphOptions, ShardOptions } from "../shard/shard-options.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
 import { hasLocalWorker, type LocalPlan, planLocalShard } from "./resource-plan.ts";
@@ -112,16 +111,16 @@ export class WorkerGroup {
 export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => void): RunningShards {
   const { environment, settings, code } = housing;
   assert(code.local !== null, "shards on this thread have their code");
-  const { BlockCache, Compactors, graphThread, Shard } = code.local;
+  const { BlockCache, Compactors, modulesOfThread, Shard } = code.local;
   const threads = compactorThreads(code.compactor, settings.compactors, 1, environment.log, accessOf(housing));
   const blockCache = new BlockCache(settings.blockCacheBytes);
   const local: Shard[] = [];
   let ofQuorum: Shard | undefined;
   const options = { graphs: graphOptions(housing) };
-  const graphs = graphThread(options.graphs, () => {
-    for (const [shard, { hasVectorWork }] of local.entries()) if (hasVectorWork) stir?.(shard);
+  const { modules, sideThread } = modulesOfThread(options.graphs, () => {
+    for (const [shard, { servicesDueInMs }] of local.entries()) if (servicesDueInMs === 0) stir?.(shard);
   });
-  const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)), graphs };
+  const shardEnvironment = { ...environment, blockCache, compactors: new Compactors(at(threads.ends, 0)), modules };
   threads.start();
   const plan = new ShardPlan(housing);
   const open = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
@@ -134,10 +133,10 @@ export function shardsOnThisThread(housing: Housing, stir?: (shard: number) => v
   };
   const stop = (): void => {
     threads.stop();
-    graphs?.stop();
+    sideThread?.stop();
   };
   const poll = (): void => {
-    graphs?.drain();
+    sideThread?.drain();
     for (const shard of [...local, ofQuorum]) shard?.turn();
   };
   return {

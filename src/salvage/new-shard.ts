@@ -33,6 +33,7 @@ import { LedgerRewrite, removeIncompleteCollections } from "./structures.ts";
 import type { SystemRecords } from "./system-records.ts";
 import { copyOpenTransactions, TORN, tornAfter } from "./transactions.ts";
 import { NewTables, ORIGIN, type ShardHome, WorkShard } from "./work-shard.ts";
+import { ShardIndexes } from "../modules/search/shard/shard-indexes.ts";
 
 /** The keys that one step of the build of an index visits. */
 const INDEX_VISITS_MAX = 16_384;
@@ -201,7 +202,8 @@ export class NewShard {
     for (const [id] of indexed) {
       const key = indexesKey(id);
       const fixed = { type: CommandType.indexStep, modifiers: 0, bucket: SYSTEM_BUCKET, expiryMs: 0 };
-      const next = (): UpkeepStep | null => shard.applier.indexes.answer(id, query, shard.nowMs) as UpkeepStep | null;
+      const next = (): UpkeepStep | null =>
+        shard.applier.modules.partOf(ShardIndexes).answer(id, query, shard.nowMs) as UpkeepStep | null;
       for (let step = next(); step !== null; step = next()) {
         shard.apply({ ...fixed, key: rangeOf(key), value: rangeOf(encodeStep(step)) }, shard.tick(), NO_NODE);
         this.#from.report.step(0);

@@ -28,6 +28,7 @@ import { Manifest } from "../storage/manifest.ts";
 import { tableName } from "../storage/table/table-format.ts";
 import { TableWriter } from "../storage/table/table-writer.ts";
 import { Tree } from "../storage/tree.ts";
+import { SHARD_MODULES } from "../node/shard-modules.ts";
 
 /** A memtable of this size takes a command with the longest value that any setting allows. */
 export const REPLAY_MEMTABLE_BYTES: number = 64 * 1024 * 1024;
@@ -123,7 +124,7 @@ export class WorkShard implements Disposable {
     this.stamp = stampOf(tree.flushed);
     this.store = new WatchedStore(tree, memory, state, null, env.clock, options);
     this.context = new CommandContext(this.store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
-    this.applier = new Applier(this.context);
+    this.applier = new Applier(this.context, SHARD_MODULES);
     this.applier.continueBehind(tree.flushed);
     loadSystem(this.context, this.applier, systemContent(this.store, this.nowMs));
     this.#maintenance = new Maintenance(this.store, state, fences, env, options, {

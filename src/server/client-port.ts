@@ -25,9 +25,9 @@ import { Arrivals } from "./port/arrivals.ts";
 import { Underway } from "./port/underway.ts";
 import { ClientMemory } from "./port/client-memory.ts";
 import type { CommandTable } from "./command/command-table.ts";
-import { commandTable } from "./commands.ts";
+import { commandTable, type RespModules } from "./commands.ts";
 import type { DrainingPort } from "./port/drain.ts";
-import { NO_CONTROL, type NodeControl } from "./port/node-control.ts";
+import type { NodeControl } from "./port/node-control.ts";
 import { type PortClient, refusingWith } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
@@ -53,6 +53,11 @@ const SWEEP_MS_MIN = 5;
 /** A scratch array grown beyond this is not kept. */
 const SCRATCH_BYTES_KEPT = 256 * 1024;
 
+/** What modules add to the client port. */
+export interface PortModules extends RespModules {
+  readonly handlers: BinaryServices["handlers"];
+}
+
 export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
@@ -62,7 +67,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly respLimits: RespLimits;
   outputPauseBytes: number;
   readonly operations: Operations;
-  readonly commands: CommandTable = commandTable();
+  readonly commands: CommandTable;
   readonly cursors = new ScanCursors();
   readonly slotMaps: SlotMaps;
   readonly scripts: Scripts;
@@ -121,7 +126,8 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     log: Logger,
     access: Access,
     settings: ClientPortSettings,
-    control: NodeControl = NO_CONTROL,
+    control: NodeControl,
+    modules: PortModules,
   ) {
     this.coordinator = coordinator;
     this.#network = network;
@@ -134,12 +140,13 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     });
     this.settings = settings;
     this.control = control;
+    this.commands = commandTable(modules);
     this.operations = new Operations(clock, (bucket) => control.hasBucket(bucket));
     this.refusals = new RefusalLog(clock, log, "client");
     this.refusals.onRefused = (from, why) => access.connectionRefused("client", from, why);
     this.respLimits = respLimits(settings);
     this.outputPauseBytes = outputPauseBytes(settings);
-    this.binary = binaryServices(coordinator, clock, settings);
+    this.binary = binaryServices(coordinator, clock, settings, modules.handlers);
     this.shares = new TurnShares(clock, settings.rateDelayMs, {
       isTurnAhead: () => coordinator.clients.isTurnAhead,
       rateOf: (name) => this.#rateOf(name),

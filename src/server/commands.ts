@@ -1,4 +1,4 @@
-/** The list of all commands. */
+/** The list of the commands of the core. */
 import { COLLECTION_COMMANDS } from "../keys/collections/commands.ts";
 import { ENCODING_COMMAND } from "../keys/collections/encoding.ts";
 import { collectionCommands } from "./command/collection-command.ts";
@@ -29,7 +29,6 @@ import { MEMBER_COMMANDS } from "./commands/admin/members.ts";
 import { OBJECT_COMMANDS } from "./commands/keys/objects.ts";
 import { SCAN_COMMANDS } from "./commands/keys/scan.ts";
 import { SCRIPTING_COMMANDS } from "./commands/connection/scripting.ts";
-import { SEARCH_COMMANDS } from "../modules/search/ports/resp.ts";
 import { SENTINEL_COMMANDS } from "./commands/connection/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/admin/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/keys/snapshots.ts";
@@ -66,7 +65,6 @@ const ALL: readonly CommandEntry[] = [
   ...readCommands(COMMANDS_ON_KEYS),
   ...SNAPSHOT_COMMANDS,
   ...INTEGRITY_COMMANDS,
-  ...SEARCH_COMMANDS,
   ...CLIENT_COMMANDS,
   ...PUBSUB_COMMANDS,
   ...COMMAND_COMMANDS,
@@ -87,6 +85,10 @@ const ALL: readonly CommandEntry[] = [
   ...ACL_COMMANDS,
 ];
 
-export function commandTable(): CommandTable {
-  return new CommandTable(ALL);
+export interface RespModules {
+  readonly commands: readonly CommandEntry[];
+}
+
+export function commandTable(modules: RespModules): CommandTable {
+  return new CommandTable([...ALL, ...modules.commands]);
 }

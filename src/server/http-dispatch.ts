@@ -8,20 +8,30 @@ import type { HttpNode } from "./http/http-node.ts";
 import { refuseUnknownTags } from "./http/preconditions.ts";
 import { bodyBytesMax, bodyOf, queryOf } from "./http/request-input.ts";
 import { parseTarget, type RequestTarget, RouteTable } from "./http/route-table.ts";
-import { isApiPath } from "./http/route.ts";
-import { ROUTES } from "./routes.ts";
+import { isApiPath, type Route } from "./http/route.ts";
+import { allRoutes } from "./routes.ts";
 import { reconnectionReply } from "./http/routes/changes.ts";
 import { PREFLIGHT } from "./http/login/site-rules.ts";
+import type { ModuleMethods } from "./grpc/database-service.ts";
 
 const GRPC_PATH_START = "/envelopedb.v1.";
+
+/** What modules add to the HTTP port. */
+export interface HttpModules {
+  readonly routes: readonly Route[];
+  readonly methods: ModuleMethods;
+}
 
 export class Dispatch {
   readonly #node: HttpNode;
   readonly #gate: Gate;
-  readonly #routes = new RouteTable(ROUTES);
+  readonly #routes: RouteTable;
+  readonly #methods: ModuleMethods;
   #grpc: Promise<GrpcCalls> | null = null;
 
-  constructor(node: HttpNode, gate: Gate) {
+  constructor(node: HttpNode, gate: Gate, { routes, methods }: HttpModules) {
+    this.#routes = new RouteTable(allRoutes(routes));
+    this.#methods = methods;
     this.#node = node;
     this.#gate = gate;
   }
@@ -53,7 +63,7 @@ export class Dispatch {
 
   async #loadGrpc(): Promise<GrpcCalls> {
     const code = await import("./grpc/grpc-calls.ts");
-    return new code.GrpcCalls(this.#gate, (cause) => this.#expected(cause));
+    return new code.GrpcCalls(this.#gate, this.#methods, (cause) => this.#expected(cause));
   }
 
   async #runRoute(exchange: Exchange, target: RequestTarget): Promise<HttpReply> {

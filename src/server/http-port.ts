@@ -8,7 +8,7 @@
 import type { Timer } from "../env/clock.ts";
 import type { Connection, ConnectionHandler } from "../env/network.ts";
 import type { ClientPort } from "./client-port.ts";
-import { Dispatch } from "./http-dispatch.ts";
+import { Dispatch, type HttpModules } from "./http-dispatch.ts";
 import type { Exchange } from "./http/exchange.ts";
 import { Gate } from "./http/calls/gate.ts";
 import { type ConnectionHome, HttpConnection, lastReply } from "./http/http-connection.ts";
@@ -36,11 +36,11 @@ export class HttpPort implements ConnectionHome, DrainingPort {
   #isClosed = false;
   #sweep: Timer | null = null;
 
-  constructor(node: HttpNode) {
+  constructor(node: HttpNode, modules: HttpModules) {
     this.port = node.port;
     this.#refuse = refusingWith(lastReply(FULL), node.port.traffic);
     this.#gate = new Gate(node);
-    this.#dispatch = new Dispatch(node, this.#gate);
+    this.#dispatch = new Dispatch(node, this.#gate, modules);
   }
 
   /** Call this after closing the listener. Open requests are answered, and watches end with SHUTTING_DOWN. */

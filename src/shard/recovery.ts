@@ -42,6 +42,7 @@ import { Quarantine } from "./repair/quarantine.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
 import { VersionStore } from "./store/version-store.ts";
+import type { ApplyModule } from "./apply/module-parts.ts";
 
 /** The parts of an open shard. */
 export interface Recovered {
@@ -66,7 +67,11 @@ export interface Recovered {
   readonly configurations: readonly LoggedConfiguration[];
 }
 
-export function recover(env: ShardEnvironment, options: ShardOptions, memory: ShardMemory): Recovered {
+export interface ApplyEnvironment extends ShardEnvironment {
+  readonly modules: readonly ApplyModule[];
+}
+
+export function recover(env: ApplyEnvironment, options: ShardOptions, memory: ShardMemory): Recovered {
   const { disk } = env;
   disk.makeDirectory(options.directory);
   const hardState = HardStateFile.open(disk, options.directory, options.log);
@@ -95,7 +100,7 @@ type FoundGeneration = Pick<PreparedGeneration, "generation" | "directory" | "ta
  * checked before tables are removed.
  */
 export function continueWith(
-  env: ShardEnvironment,
+  env: ApplyEnvironment,
   options: ShardOptions,
   memory: ShardMemory,
   hardState: HardStateFile,
@@ -113,7 +118,7 @@ export function continueWith(
   const fences = new Fences();
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
   const { flushed } = tree;
-  const applier = new Applier(context);
+  const applier = new Applier(context, env.modules);
   applier.continueBehind(flushed);
   const isAlone = (): boolean => isLone(options, applier);
   const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
@@ -172,7 +177,7 @@ export function loadSystem(context: CommandContext, applier: Applier, system: re
   for (const change of system) {
     noteFence(fences, change.key);
     noteLimits(context, change);
-    applier.indexes.learn(change);
+    applier.modules.learn(change);
   }
   loadPast(store, system);
   fences.flushed(fences.size);

@@ -3,11 +3,11 @@ import type { ShardId } from "../core/ids.ts";
 import type { LogOptions } from "../log/log-options.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
 import type { Clock } from "../env/clock.ts";
-import type { Disk } from "../env/disk.ts";
+import type { DataKey, Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
 import type { BlockCache } from "../storage/table/block-cache.ts";
 import type { Compactors } from "./maintenance/compactors.ts";
-import type { GraphLink, GraphOptions } from "../modules/search/shard/graph-protocol.ts";
+import type { HeldDirectory } from "../bridge/worker-data.ts";
 
 export interface ShardOptions {
   readonly shard: ShardId;
@@ -49,6 +49,19 @@ export interface ShardOptions {
   readonly scrubIntervalMs: number;
 }
 
+/** The settings of the graphs of a node. */
+export interface GraphOptions {
+  /** The URL of the thread's code; null if the graphs run on the threads of their shards. */
+  readonly code: string | null;
+  readonly bytesMax: number;
+  /** A BigInt64 with the bytes that all graphs of the node have reserved. */
+  readonly reserved: SharedArrayBuffer;
+  /** False if the shards have no real disk. */
+  readonly areSaved: boolean;
+  readonly hold: HeldDirectory | undefined;
+  readonly dataKey?: DataKey | undefined;
+}
+
 /** A shard's access to the world outside its own memory. */
 export interface ShardEnvironment {
   readonly disk: Disk;
@@ -58,6 +71,4 @@ export interface ShardEnvironment {
   readonly blockCache: BlockCache;
   /** Without any, flushes and compactions run on the shard's own thread, in steps. */
   readonly compactors?: Compactors;
-  /** Without it, the graphs of vector indexes work on the shard's own thread, in steps. */
-  readonly graphs?: GraphLink | undefined;
 }

@@ -27,11 +27,11 @@ import { ShardMeters } from "../bridge/shard-meters.ts";
 import { MemberExchange } from "./repair/member-exchange.ts";
 import { ReadRequests } from "./reads/read-requests.ts";
 import { bootOf, continueWith, recover, type Recovered } from "./recovery.ts";
-import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
+import type { ShardOptions } from "./shard-options.ts";
 import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
-import { ShardVectors } from "../modules/search/shard/shard-vectors.ts";
 import { DefectLog } from "../core/defects.ts";
+import type { ModularEnvironment, ShardService } from "./shard-module.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
@@ -47,7 +47,8 @@ export class Shard {
   readonly #reply: (reply: ShardReply) => void;
   readonly #exchange: MemberExchange;
   readonly #hardStates: HardStateSaves;
-  readonly #vectors: ShardVectors;
+  readonly #env: ModularEnvironment;
+  readonly #services: readonly ShardService[];
   /** The end of the log at the start. */
   readonly #openedIndex: LogIndex;
   #data: Generation;
@@ -71,7 +72,7 @@ export class Shard {
    * CORRUPTION, IO, DISKFULL, MISSING_FILE, FOREIGN_DIRECTORY, NEWER_FORMAT, CONFIG.
    */
   static open(
-    env: ShardEnvironment,
+    env: ModularEnvironment,
     options: ShardOptions,
     memory: ShardMemory,
     reply: (reply: ShardReply) => void,
@@ -85,7 +86,7 @@ export class Shard {
   }
 
   private constructor(
-    env: ShardEnvironment,
+    env: ModularEnvironment,
     options: ShardOptions,
     memory: ShardMemory,
     parts: Recovered,
@@ -97,17 +98,20 @@ export class Shard {
     this.#reply = reply;
     const clearing = new FileClearing(env.disk);
     const meters = new ShardMeters(memory.meters);
-    this.#vectors = new ShardVectors(parts, env, options, meters.storage);
+    this.#env = env;
+    this.#services = env.modules.flatMap((one) => one.serve?.({ parts, env, options, figures: meters.storage }) ?? []);
     this.#host = {
       env,
       options,
       clearing,
       meters,
       reply,
-      reads: new ReadRequests(parts, env.clock, reply, this.#vectors),
+      reads: new ReadRequests(parts, env.clock, reply, Object.assign({}, ...this.#services.map(({ reads }) => reads))),
       written: (lastIndex, lastTerm, hasEntries) => this.#written(lastIndex, lastTerm, hasEntries),
       failed: (failure) => this.#fail(failure),
-      repaired: () => this.#vectors.repaired(),
+      repaired: () => {
+        for (const service of this.#services) service.repaired();
+      },
     };
     this.#data = new Generation(parts, this.#host);
     this.#openedIndex = this.#data.commit.persistedIndex;
@@ -135,12 +139,14 @@ export class Shard {
 
   /** Milliseconds for which nothing is due if no request comes. */
   get idleMs(): number {
-    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs, this.#vectors.dueInMs);
+    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs, this.servicesDueInMs);
   }
 
-  /** Whether the graphs of vector indexes have given the shard work. */
-  get hasVectorWork(): boolean {
-    return this.#vectors.dueInMs === 0;
+  /** It is 0 when a side thread has given the shard work. */
+  get servicesDueInMs(): number {
+    let dueInMs = Number.POSITIVE_INFINITY;
+    for (const service of this.#services) dueInMs = Math.min(dueInMs, service.dueInMs);
+    return dueInMs;
   }
 
   /** Queues a request for the next turn. */
@@ -193,9 +199,11 @@ export class Shard {
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();
     const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
-    const isLinking = this.#vectors.step(applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex));
+    const hasAppliedLog = applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex);
+    let isServing = false;
+    for (const service of this.#services) if (service.step(hasAppliedLog)) isServing = true;
     const isEnding = this.#data.quarantineEnd.step(this.#data.stepBytes, Number.isFinite(this.#exchange.holdIndex));
-    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isLinking;
+    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isServing;
     this.#owesSteps = isBehind || isEnding || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
     this.#data.publishRoom();
     this.#data.figures.update();
@@ -212,7 +220,7 @@ export class Shard {
       return;
     }
     this.#hardStates.retry();
-    this.#vectors.resume();
+    for (const service of this.#services) service.resume();
     do {
       const requests = this.#queue;
       this.#queue = this.#emptyQueue;
@@ -344,12 +352,20 @@ export class Shard {
     switchGeneration(env.disk, root);
     store.end();
     old.close();
-    const parts = continueWith(env, options, this.#memory, hardState, loss, prepared, store.arenas.activeArena + 1);
+    const parts = continueWith(
+      this.#env,
+      options,
+      this.#memory,
+      hardState,
+      loss,
+      prepared,
+      store.arenas.activeArena + 1,
+    );
     this.#data = new Generation(parts, this.#host);
     this.#data.retainedBytes = old.retainedBytes;
     this.reader.continueOn(parts.store);
     reads.continueOn(parts);
-    this.#vectors.continueOn(parts);
+    for (const service of this.#services) service.continueOn(parts);
     this.#exchange.continueOn(this.#data, prepared);
     this.#isRecalled = false;
     for (const { what, done } of old.maintenance.takeRequests()) this.#data.maintenance.request(what, done);
@@ -367,7 +383,7 @@ export class Shard {
   // ---- the end ---------------------------------------------------------------------------------------------------
 
   #stopIfAsked(): void {
-    if (!this.#isStopping || this.#isStopped || !this.#vectors.close("save") || !this.#data.commit.finish()) return;
+    if (!this.#isStopping || this.#isStopped || !this.#closeServices(false) || !this.#data.commit.finish()) return;
     const isReplaced = this.#exchange.prepared !== null;
     this.#exchange.close();
     if (!isReplaced) this.#data.tidy(this.#tidyUntilMs);
@@ -375,6 +391,10 @@ export class Shard {
     this.#data.parts.hardState.close();
     this.#isStopped = true;
     this.#reply({ type: "stopped" });
+  }
+
+  #closeServices(hasFailed: boolean): boolean {
+    return this.#services.filter((service) => !service.close(hasFailed)).length === 0;
   }
 
   /** Runs work of the shard. An EnvelopeError ends the shard. */
@@ -395,7 +415,7 @@ export class Shard {
   #fail(cause: EnvelopeError): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    this.#vectors.close("keep");
+    this.#closeServices(true);
     this.#data.parts.state.setWritable(false);
     this.#host.env.log.error("the shard has failed", {
       shard: this.#host.options.shard,

@@ -11,25 +11,24 @@ import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
 import type { Clock } from "../env/clock.ts";
-import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
+import type { ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { HeldReport } from "./held-report.ts";
 import { Shard } from "./shard.ts";
-import { type GraphThread, graphThread } from "../modules/search/shard/graph-thread.ts";
+import type { ModularEnvironment, SideThread } from "./shard-module.ts";
 
 /** Values are copied without an object for each, so a reply `values` counts as this much work that leaves garbage. */
 const VALUES_WORK_BYTES = 512;
 
 /** `nextShard` returns a shard that main has added after the start. */
 export function runWorker(
-  given: ShardEnvironment,
+  env: ModularEnvironment,
   data: WorkerData<ShardOptions>,
   nextShard: () => WorkerShard<ShardOptions>,
+  sideThread: SideThread | undefined,
 ): void {
-  const graphs = graphThread(data.shards[0]?.options.graphs, data.rings.requests);
-  const env = { ...given, graphs };
   const port = new WorkerRingPort(data.rings, data.queueBytesMax);
   const shards = new Map<ShardId, { readonly shard: HostedShard; readonly report: HeldReport }>();
   const all: HostedShard[] = [];
@@ -65,15 +64,15 @@ export function runWorker(
       hosted.report.noteRequest(request);
       hosted.shard.handle(request);
     });
-    graphs?.drain();
+    sideThread?.drain();
     for (const shard of all) shard.takeAndWrite();
     port.flush();
     for (const shard of all) shard.applyCommitted();
     for (const report of reports) report.sendIfDue();
     port.flush();
-    if (!stepAll(all)) sleep(port, all, reports, env.clock, graphs);
+    if (!stepAll(all)) sleep(port, all, reports, env.clock, sideThread);
   }
-  graphs?.stop();
+  sideThread?.stop();
   sendRest(port);
 }
 
@@ -89,13 +88,13 @@ function sleep(
   shards: readonly HostedShard[],
   reports: readonly HeldReport[],
   clock: Clock,
-  graphs?: GraphThread,
+  sideThread?: SideThread,
 ): void {
   port.flush();
   let idleMs = collectAtRest(clock);
   for (const shard of shards) if (!shard.stopped) idleMs = Math.min(idleMs, shard.idleMs);
   for (const report of reports) idleMs = Math.min(idleMs, report.dueInMs);
-  if (shards.some((shard) => !shard.stopped)) port.wait(idleMs, graphs);
+  if (shards.some((shard) => !shard.stopped)) port.wait(idleMs, sideThread);
 }
 
 /** Sends the last replies before the thread ends. */
@@ -122,7 +121,7 @@ export interface HostedShard {
 }
 
 function openShard(
-  env: ShardEnvironment,
+  env: ModularEnvironment,
   options: ShardOptions,
   memory: ShardMemory,
   reply: (reply: ShardReply) => void,

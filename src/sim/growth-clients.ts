@@ -19,6 +19,7 @@ import { censusOf, holds } from "./faults/rest.ts";
 import { idAt, type Request, transact, working, writing } from "./requests.ts";
 import type { SimNode } from "./sim-node.ts";
 import { type Task, type Tasks, takeMoment } from "./tasks.ts";
+import { NodeIndexes } from "../modules/search/node.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => utf8(`wide/${i}`));
 const ALL_KEYS = {
@@ -183,10 +184,12 @@ export class GrowthClients {
 /** Gives a spread bucket a unique index while it has only one shard, as the command does. */
 function* indexUniquely(tasks: Tasks): Task {
   const definition = parseDefinition("email", { fields: { email: "string" }, unique: true });
-  const create = working(({ buckets, indexes }) =>
-    indexes.change(buckets.ref(WITH_UNIQUE_INDEX), (bucket, number) =>
-      bucket.width > 1 || bucket.indexes.length > 0 ? bucket.indexes : [{ ...definition, number }],
-    ),
+  const create = working((coordinator) =>
+    coordinator
+      .partOf(NodeIndexes)
+      .change(coordinator.buckets.ref(WITH_UNIQUE_INDEX), (bucket, number) =>
+        bucket.width > 1 || bucket.indexes.length > 0 ? bucket.indexes : [{ ...definition, number }],
+      ),
   );
   while (isError(yield create) && !tasks.isClosing);
 }

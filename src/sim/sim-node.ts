@@ -35,6 +35,8 @@ import type { Trace } from "./world/trace.ts";
 import type { SimClusterShape } from "./weathers.ts";
 import { encrypted } from "./world/sim-encryption.ts";
 import { firstVotersOf } from "../record/system/added-shards-format.ts";
+import { NodeIndexes } from "../modules/search/node.ts";
+import { NODE_MODULES } from "../node/modules.ts";
 
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
@@ -316,14 +318,15 @@ export class SimNode {
       return opened.port;
     };
     const options = { ...settingsOf(shape, identity, this.#lifeCount), rack: this.rack };
-    const node = new ClusterNode(env, options, identity, openShard);
+    const node = new ClusterNode(env, options, identity, openShard, NODE_MODULES);
     node.shardRoom = { objection: () => null, prepare: () => settingsOf(shape, identity, this.#lifeCount) };
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND / (shape.stretch ?? 1);
     if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
-    node.coordinator.indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
-    node.coordinator.growth.visitsMax = 4 * node.coordinator.indexes.visitsMax;
+    const indexes = node.coordinator.partOf(NodeIndexes);
+    indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
+    node.coordinator.growth.visitsMax = 4 * indexes.visitsMax;
     life.node = node;
     node.start();
   }

@@ -12,6 +12,7 @@ import { logSpareBytes } from "../log/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
 import { type NodeLog, watchedLink } from "./checks/node-log.ts";
+import { SHARD_MODULES } from "../node/shard-modules.ts";
 
 const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;
@@ -70,7 +71,12 @@ export function openSimShard(
     scrubIntervalMs: 0,
     receiptBytesMax,
   };
-  const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB) }, options, memory, reply);
+  const opened = Shard.open(
+    { ...env, blockCache: new BlockCache(64 * KIB), modules: SHARD_MODULES },
+    options,
+    memory,
+    reply,
+  );
   const link = new DirectLink(opened);
   const state = new SharedState(memory.state);
   const memtables = new MemtableSet(state, memory.arenas);

@@ -8,11 +8,12 @@ import { commandTable } from "../../src/server/commands.ts";
 import { detailsOf } from "../../src/server/commands/connection/command.ts";
 import { rowsUnder } from "./pages.ts";
 import groups from "./redis-7.0-commands.json" with { type: "json" };
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 const PAGE = "docs/reference/redis.md";
 const redis = Object.entries(groups).flatMap(([group, names]) => names.split(" ").map((name) => ({ group, name })));
 const groupOf = new Map(redis.map(({ group, name }) => [name, group]));
-const entries = new Map(commandTable().entries.map((entry) => [entry.name, entry]));
+const entries = new Map(commandTable(PORT_MODULES).entries.map((entry) => [entry.name, entry]));
 
 /** "CLIENT (ID, INFO), PING" is client|id, client|info and ping. */
 function namesIn(cell) {

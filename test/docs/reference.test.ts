@@ -13,6 +13,7 @@ import { isSetting } from "../../src/core/settings/setting-table.ts";
 import { parseSetting, resolveSettings, scopeOf, settingDocs } from "../../src/node/config.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { blocksIn, codeIn, PAGES, ROOT, rowsUnder, textOf } from "./pages.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 let database: Awaited<ReturnType<typeof open>>;
 let client: string;
@@ -171,7 +172,7 @@ test("every command of clients is in redis.md or commands.md, with its subcomman
   const own = new Set(["bucket", "member", "user", "role", "token", "read"]);
   const lines = `${textOf("docs/reference/redis.md")}\n${textOf("docs/reference/commands.md")}`.split("\n");
   const has = (line: string, word: string): boolean => new RegExp(`\\b${word.toUpperCase()}\\b`).test(line);
-  const missing = commandTable().entries.flatMap(({ name, subcommands }) => {
+  const missing = commandTable(PORT_MODULES).entries.flatMap(({ name, subcommands }) => {
     const about = lines.filter((line) => has(line, name));
     if (about.length === 0) return ofHttp.includes(name) ? [] : [name];
     const subs = own.has(name) ? subcommands.filter((sub) => sub.name !== "help") : [];

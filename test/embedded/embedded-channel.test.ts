@@ -50,7 +50,7 @@ beforeEach(() => {
   coordinator = new ForgetfulCoordinator();
   heard = [];
   channel = new EmbeddedChannel(
-    binaryServices(coordinator, new RealClock(), SETTINGS),
+    binaryServices(coordinator, new RealClock(), SETTINGS, {}),
     new NodeGate(null, () => undefined),
     new OpenWrites(),
     {

@@ -5,8 +5,9 @@
 import type { CommandInfo } from "../../src/server/command/command-info.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import type { Examples } from "./claims.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
-export const COMMANDS: readonly CommandInfo[] = commandTable().entries;
+export const COMMANDS: readonly CommandInfo[] = commandTable(PORT_MODULES).entries;
 
 /** Examples that are separated by commas or lines. */
 const list = (text: string): string[] => text.trim().split(/\s*[,\n]\s*/);

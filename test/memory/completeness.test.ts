@@ -1,6 +1,6 @@
 /** Every command, route and request has an example, whose memory examples.long.test.ts measures. */
 import { expect, test } from "bun:test";
-import { ROUTES } from "../../src/server/routes.ts";
+import { allRoutes } from "../../src/server/routes.ts";
 import { RequestType } from "../../src/wire/binary-request-format.ts";
 import { claimed } from "./claims.ts";
 import {
@@ -11,6 +11,7 @@ import {
   subjectOf,
 } from "./command-examples.ts";
 import { requestExamples, routeExamples } from "./port-examples.ts";
+import { HTTP_MODULES } from "../../src/node/http-modules.ts";
 
 const NO_DATA = { bucket: "", keys: [], since: "" };
 const distinct = (names: readonly string[]): string[] => [...new Set(names)].sort();
@@ -22,7 +23,9 @@ test("each command has its largest example in command-examples.ts", () => {
 
 test("each route has its largest example in port-examples.ts", () => {
   const routes = claimed(routeExamples(NO_DATA)).map(([, [route]]) => route);
-  expect(distinct(routes)).toEqual(distinct(ROUTES.map(({ method, path }) => `${method} ${path}`)));
+  expect(distinct(routes)).toEqual(
+    distinct(allRoutes(HTTP_MODULES.routes).map(({ method, path }) => `${method} ${path}`)),
+  );
 });
 
 test("each request has its largest example in port-examples.ts", () => {

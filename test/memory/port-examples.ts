@@ -6,7 +6,7 @@ import { packVector } from "../../src/wire/find-request-format.ts";
 import type { Examples } from "./claims.ts";
 import { LONG, type Shape } from "./stored-data.ts";
 
-/** The method and path of a row of ROUTES; the values of its parameters and its query; and its body. */
+/** The method and path of a route; the values of its parameters and its query; and its body. */
 export type RouteExample = readonly [route: string, parameters?: Record<string, string | number>, body?: unknown];
 
 const B = "/v1/buckets/{bucket}";

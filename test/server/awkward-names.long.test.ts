@@ -6,10 +6,12 @@ import { expect, test } from "bun:test";
 import { encodeRequest } from "../../src/cli/resp/request.ts";
 import { connect } from "../../src/client.ts";
 import { commandTable } from "../../src/server/commands.ts";
-import { ROUTES } from "../../src/server/routes.ts";
+import { allRoutes } from "../../src/server/routes.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { cli } from "../cli/import/served-database.ts";
 import { serve } from "./http/served.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
+import { HTTP_MODULES } from "../../src/node/http-modules.ts";
 
 /** The low bytes of 不上 are CR and LF. */
 const NAMES = ["不上", 'x] "FLUSHALL" a=b,c:d\\', "=}{<b>&%2F?#😀", "a\u2028\u202eb", "a\r\n+OK\x1b[2J", "__proto__"];
@@ -30,7 +32,7 @@ const LEFT_OUT =
 
 /** Each command and subcommand without arguments, and with the name as its first. */
 function* commandsWith(name) {
-  for (const entry of commandTable().entries) {
+  for (const entry of commandTable(PORT_MODULES).entries) {
     const forms = entry.forms ?? entry.subcommands;
     for (const words of forms.length === 0 ? [[entry.name]] : forms.map((form) => [entry.name, form.name])) {
       if (!entry.isWrite && !words.some((word) => LEFT_OUT.test(word))) yield* [words, [...words, name]];
@@ -83,7 +85,7 @@ test.each(NAMES)("%j stays text", async (name) => {
     expect(line).toMatch(MONITOR_LINE);
   }
 
-  for (const { method, path } of ROUTES) {
+  for (const { method, path } of allRoutes(HTTP_MODULES.routes)) {
     if (method !== "GET" || /watch|changes|events/.test(path)) continue;
     const { status, text } = await served.ask(`GET ${path.replace(/\{[^}]*\}/g, encodeURIComponent(name))}`);
     expect([path, status]).not.toEqual([path, 500]);

@@ -6,6 +6,7 @@ import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../src/keys/collections
 import { Crc64 } from "../../src/record/rdb/rdb-input.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 const ROOM_BYTES = 40_000;
 const ROUNDS = 60;
@@ -122,7 +123,7 @@ function repeat(line, count) {
 
 test("every write has a case", () => {
   const names = [
-    ...commandTable().entries.flatMap((entry) => (entry.isWrite && entry.isOnKeys ? entry.name : [])),
+    ...commandTable(PORT_MODULES).entries.flatMap((entry) => (entry.isWrite && entry.isOnKeys ? entry.name : [])),
     ...COLLECTION_COMMANDS.filter(isWrite).map((row) => nameOf(row).replace("|", " ")),
   ];
   const lines = [...GROWING, ...FREE, ...EXPIRING, ...OTHERS];

@@ -6,6 +6,7 @@ import type { Access } from "../../src/server/access/access.ts";
 import type { HttpNode, NodeStatus } from "../../src/server/http/http-node.ts";
 import { HttpPort } from "../../src/server/http-port.ts";
 import { type StartedPort, startPort } from "./started-port.ts";
+import { HTTP_MODULES } from "../../src/node/http-modules.ts";
 
 export interface StartedHttp {
   readonly address: string;
@@ -21,7 +22,7 @@ export function startHttp(
   const clients = startPort({}, { access });
   const settings = { hasTls: false, hosts: [], corsOrigins: [], sessionMs: 60_000 };
   try {
-    const http = new HttpPort({ port: clients.clientPort, settings, status } as HttpNode);
+    const http = new HttpPort({ port: clients.clientPort, settings, status } as HttpNode, HTTP_MODULES);
     const listener = network.listen(`127.0.0.1:${port}`, (connection) => http.accept(connection));
     const stop = (): void => {
       listener.close();

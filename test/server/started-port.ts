@@ -11,6 +11,7 @@ import { NO_CONTROL, type NodeControl } from "../../src/server/port/node-control
 import type { ClientPortSettings } from "../../src/server/port/settings.ts";
 import { fakeAccess } from "./fake-access.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 export const SETTINGS: ClientPortSettings = {
   keyBytesMax: 65_536,
@@ -62,7 +63,7 @@ export function startPort(changes: Partial<ClientPortSettings> = {}, parts: Port
   const { access = fakeAccess().access, network = new RealNetwork(clock), log = QUIET } = parts;
   coordinator.random = random;
   const settings = { ...SETTINGS, ...changes };
-  const clientPort = new ClientPort(coordinator, network, clock, log, access, settings, control);
+  const clientPort = new ClientPort(coordinator, network, clock, log, access, settings, control, PORT_MODULES);
   const port = clientPort.listen("127.0.0.1:0");
   const deliveries =
     random === null

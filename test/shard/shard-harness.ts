@@ -33,6 +33,7 @@ import type { Compactors } from "../../src/shard/maintenance/compactors.ts";
 import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import { Shard } from "../../src/shard/shard.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
+import { SHARD_MODULES } from "../../src/node/shard-modules.ts";
 
 export const KIB = 1024;
 export const BUCKET = 1;
@@ -443,6 +444,7 @@ export class ShardHarness implements Disposable {
         clock: this.clock,
         log: this.#settings.log ?? SILENT,
         blockCache: new BlockCache(64 * KIB),
+        modules: SHARD_MODULES,
         ...(compactors === undefined ? {} : { compactors }),
       },
       testOptions(join(this.directory, "shard-0000"), options),

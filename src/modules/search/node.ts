@@ -17,6 +17,8 @@ import { awaitedOk, type BucketRef, resultOf } from "../../cluster/api/request.t
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
 import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
 import { expiryBy } from "../../cluster/routing/own-times.ts";
+import type { NodeModule } from "../../cluster/node-module.ts";
+import type { Subsystem } from "../../cluster/subsystem.ts";
 
 /** A change is tried so often while others change the same bucket. */
 const CHANGE_TRIES = 64;
@@ -33,7 +35,9 @@ const TOO_MANY = new EnvelopeError(
  */
 export type IndexChange = (bucket: BucketRef, number: number) => readonly IndexDefinition[];
 
-export class NodeIndexes {
+export const SEARCH: NodeModule = { start: (node, { dispatcher }) => new NodeIndexes(node, dispatcher) };
+
+export class NodeIndexes implements Subsystem {
   /** The visits of keys in one step of a query or a build: about two milliseconds. The simulator lowers it. */
   visitsMax = 2048;
   readonly #node: RoutingParts;

@@ -24,27 +24,27 @@ import {
   PAST_REQUESTS,
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
-import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import { actorOf, failureOf, type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
-import { FindRequests } from "../../modules/search/ports/binary.ts";
 import { IntegrityRequests } from "./integrity-requests.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
-import { type PendingRequest, PendingRequests, type ReplySink } from "./pending-requests.ts";
+import { type PendingRequest, PendingRequests, type ReplySink, type SessionParts } from "./pending-requests.ts";
 import type { Guard } from "./guard.ts";
 import { mayWrite } from "./rights.ts";
 import { DONE, failure } from "./replies.ts";
 import { TopologyWatch } from "./topology-watch.ts";
 import { type ClientPortSettings, respLimits } from "../port/settings.ts";
+import { MODULE_REQUESTS, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
 const SHOWN_LENGTH_MAX = 128;
+const NO_MODULE = failure("INVALID_ARGUMENT", "this node was built without the module of the request");
 const GREETED_TWICE = failure("PROTOCOL", "a connection has one hello");
 
 /** Shared by all sessions of a node. */
@@ -54,6 +54,7 @@ export interface BinaryServices {
   readonly topology: TopologyWatch;
   readonly limits: BinaryLimits;
   readonly serverVersion: string;
+  readonly handlers: Partial<RequestHandlers>;
 }
 
 export class BinarySession {
@@ -65,9 +66,9 @@ export class BinarySession {
   readonly #sink: ReplySink;
   readonly #guard: Guard;
   readonly #pending: PendingRequests;
+  readonly #parts: SessionParts;
   readonly #past: PastRequests;
   readonly integrity: IntegrityRequests;
-  readonly find: FindRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -88,12 +89,12 @@ export class BinarySession {
     this.#sink = sink;
     this.#pending = new PendingRequests(services.clock, sink);
     const parts = { ...services, pending: this.#pending, sink, guard };
+    this.#parts = parts;
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
     this.waits = new ClientWaits(parts);
     this.#past = new PastRequests(parts);
     this.integrity = new IntegrityRequests(parts);
-    this.find = new FindRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
   }
@@ -269,9 +270,15 @@ export class BinarySession {
         if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
         if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
         if (isIn(INTEGRITY_REQUESTS, request)) return this.integrity.handle(id, request, deadlineMs);
-        if (isIn(FIND_REQUESTS, request)) return this.find.handle(id, request, deadlineMs);
+        if (isIn(MODULE_REQUESTS, request)) return this.#moduleRequest(id, request, deadlineMs);
         return this.transactions.handle(id, request, deadlineMs);
     }
+  }
+
+  #moduleRequest(id: number, request: Parameters<RequestHandler>[2], deadlineMs: number): void {
+    const handler = this.#services.handlers[request.type] as RequestHandler | undefined;
+    if (handler === undefined) this.#sink.reply(id, NO_MODULE);
+    else handler(this.#parts, id, request, deadlineMs);
   }
 
   #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
@@ -309,13 +316,19 @@ const OPERATIONS_MAX = 65_536;
 const FRAME_SLACK_BYTES = 128 * 1024;
 
 /** The services and limits that all sessions of a node share. */
-export function binaryServices(coordinator: Coordinator, clock: Clock, settings: ClientPortSettings): BinaryServices {
+export function binaryServices(
+  coordinator: Coordinator,
+  clock: Clock,
+  settings: ClientPortSettings,
+  handlers: Partial<RequestHandlers>,
+): BinaryServices {
   const { keyBytesMax, valueBytesMax, requestsInflightMax, version } = settings;
   return {
     coordinator,
     clock,
     topology: new TopologyWatch(coordinator, clock),
     serverVersion: version,
+    handlers,
     limits: {
       keyBytesMax,
       valueBytesMax,

@@ -74,7 +74,7 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "trust":
       return true;
     default:
-      // The functions of server/admin/buckets.ts and modules/search/ports/ check the rights of these.
+      // The functions of server/admin/buckets.ts and the modules check the rights of these.
       return isIn(BUCKET_REQUESTS, request) || isIn(FIND_REQUESTS, request) || unreachable(request);
   }
 }

@@ -1,4 +1,4 @@
-/** The methods of envelopedb.proto. They make the same calls as the routes of REST. Main thread only. */
+/** The core's methods of envelopedb.proto. They make the same calls as the routes of REST. Main thread only. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import * as proto from "../../../packaging/generated/envelopedb_pb.js";
@@ -22,14 +22,18 @@ import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
 import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
-import { entryMessage, findMethods } from "../../modules/search/ports/grpc.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
 import { schemaMethods } from "./schema-methods.ts";
+import { entryMessage } from "./entry-message.ts";
 
 /** Set before a method runs. */
 export const CALLER = createContextKey<Caller | null>(null);
 
-export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
+export type Methods = ServiceImpl<typeof proto.Database>;
+export type CallerOf = (context: HandlerContext) => Caller;
+export type ModuleMethods = (callerOf: CallerOf) => Partial<Methods>;
+
+export const DATABASE_SERVICE = {
   get: (value, context) => one({ case: "get", value }, context, readOptionsOf(value.consistency)),
   put: (value, context) => one({ case: "put", value }, context),
   delete: (value, context) => one({ case: "delete", value }, context),
@@ -97,7 +101,6 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
     }
   },
 
-  ...findMethods(callerOf),
   ...schemaMethods(callerOf),
 
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
@@ -115,9 +118,9 @@ export const DATABASE_SERVICE: ServiceImpl<typeof proto.Database> = {
   }),
   cancelMove: async ({ bucket }, context) => ({ cancelled: await cancelBucketMove(callerOf(context), bucket) }),
   getGrowth: async (_, context) => ({ json: JSON.stringify(await callerOf(context).admin(growthProgress)) }),
-};
+} satisfies Partial<Methods>;
 
-function callerOf({ values }: HandlerContext): Caller {
+export function callerOf({ values }: HandlerContext): Caller {
   return values.get(CALLER)!;
 }
 

@@ -18,7 +18,7 @@ import { TIMER_MS_MAX } from "../../core/text/units.ts";
 import type { Exchange } from "../http/exchange.ts";
 import type { Gate } from "../http/calls/gate.ts";
 import { HttpError, HttpReply } from "../http/http-reply.ts";
-import { CALLER, DATABASE_SERVICE } from "./database-service.ts";
+import { CALLER, callerOf, DATABASE_SERVICE, type ModuleMethods } from "./database-service.ts";
 import { replyPieces } from "./reply-pieces.ts";
 import { GZIP, readMessage } from "./request-message.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
@@ -31,7 +31,7 @@ export class GrpcCalls {
   readonly #handlers: ReadonlyMap<string, UniversalHandler>;
 
   /** `expected` logs a defect, and gives the error for its client. */
-  constructor(gate: Gate, expected: (cause: unknown) => EnvelopeError) {
+  constructor(gate: Gate, methods: ModuleMethods, expected: (cause: unknown) => EnvelopeError) {
     this.#gate = gate;
     this.#expected = expected;
     const { handlers } = createConnectRouter({
@@ -41,7 +41,7 @@ export class GrpcCalls {
       jsonOptions: { ignoreUnknownFields: false },
       requestGate: (context) => this.#admit(context).catch(this.#fail),
       interceptors: [this.#withStatuses],
-    }).service(proto.Database, DATABASE_SERVICE);
+    }).service(proto.Database, { ...DATABASE_SERVICE, ...methods(callerOf) });
     this.#handlers = new Map(handlers.map((handler) => [handler.requestPath, handler]));
   }
 

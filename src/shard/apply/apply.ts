@@ -71,20 +71,20 @@ import {
   OUTCOME_BYTES_MAX,
   OUTCOME_VERSIONS_MAX,
 } from "./apply-session.ts";
-import { applyCommitStep, locksOfAttempt } from "./apply-commit.ts";
+import { applyCommitStep } from "./apply-commit.ts";
 import { applySetBucket, applySetLimits } from "./apply-settings.ts";
 import { applyOnCollection, applyTransaction } from "./apply-transaction.ts";
 import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
-import { ShardIndexes } from "../../modules/search/shard/shard-indexes.ts";
 import { ShardIntegrity } from "../integrity/shard-integrity.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
 import { applyChangeSchema } from "./apply-schema.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
+import { type ApplyModule, type ModuleCommand, ModuleParts } from "./module-parts.ts";
 
 /** A replica cannot refuse its log, so it looks for garbage after so many commands. */
 const COMMANDS_PER_LOOK = 64;
@@ -98,7 +98,7 @@ export class Applier {
   readonly #collections: OpenCollections;
   readonly changes: ShardChanges;
   readonly integrity: ShardIntegrity;
-  readonly indexes: ShardIndexes;
+  readonly modules: ModuleParts;
   /** Index and term of the entry begun last. */
   index = 0 as LogIndex;
   entryTerm = 0 as Term;
@@ -132,13 +132,13 @@ export class Applier {
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
 
-  constructor(context: CommandContext) {
+  constructor(context: CommandContext, modules: readonly ApplyModule[]) {
     this.#context = context;
     this.#companions = new CompanionWrites(context, this);
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.integrity = new ShardIntegrity(context, this.#companions, this);
-    this.indexes = new ShardIndexes(context, this.#companions);
+    this.modules = new ModuleParts(modules, { context, companions: this.#companions });
   }
 
   /** The position of the command that is being applied in its entry. */
@@ -295,8 +295,8 @@ export class Applier {
     if (type === CommandType.prove) return this.integrity.states.prove();
     if (type === CommandType.hashPage) return this.integrity.pages.hash(this.index);
     if (type === CommandType.judgePage) return this.integrity.pages.judge();
-    if (type === CommandType.indexStep) return this.indexes.step();
-    if (type === CommandType.checkUnique) return this.indexes.judgeLocks(locksOfAttempt(context));
+    const ofModule = this.modules.functions[type]!;
+    if (ofModule !== null) return ofModule();
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
 
@@ -304,11 +304,10 @@ export class Applier {
   #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
     const { ledgers } = this.integrity;
     const isLedger = ledgers.buckets.size > 0 && ledgers.buckets.has(bucket);
-    const { withUnique } = this.#context.store.settings;
-    const hasUnique = withUnique.size > 0 && withUnique.has(bucket);
+    const judges = this.modules.judgesOf(bucket);
     try {
-      const decided = decide();
-      const result = hasUnique && decided !== null ? this.indexes.judge(decided) : decided;
+      let result = decide();
+      for (let i = 0; i < judges.length && result !== null; i++) result = judges[i]!.judge(result);
       return isLedger && result !== null ? ledgers.judge(result) : result;
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
@@ -319,7 +318,7 @@ export class Applier {
         throw cause;
       if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key())) throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
-      if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()])) throw cause;
+      if ((isLedger || judges.length > 0) && !this.onUndecided(bucket, [command.key()])) throw cause;
       if (!noteRefusedPages(this.#context, this)) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
@@ -330,7 +329,7 @@ export class Applier {
 type Apply = (context: CommandContext) => Result | null;
 
 type Rowless =
-  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | "indexStep" | "checkUnique" | "noteAnswer">
+  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | ModuleCommand | "noteAnswer">
   | keyof typeof SessionCommand
   | "transaction";
 

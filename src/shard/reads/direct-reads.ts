@@ -76,7 +76,7 @@ export function readValue(
 /** One step of a query. Throws CORRUPTION. */
 export function readQuery(parts: ReadableParts, bucket: number, step: QueryStep, clock: Clock): QueryAnswer | Unready {
   try {
-    return parts.applier.indexes.query(bucket, step, readingMs(parts, clock));
+    return parts.applier.modules.query(bucket, step, readingMs(parts, clock));
   } catch (cause) {
     parts.quarantine.note(cause);
     throw cause;

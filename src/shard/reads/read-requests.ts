@@ -8,19 +8,16 @@
  */
 import type { WantedKey } from "../../bridge/gets-format.ts";
 import { outlivesFence, type ReadOf, type ReadRequest } from "../../bridge/read-request-format.ts";
-import { encodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { owningBucket } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { BeyondGrant, metered } from "../../core/read-meter.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { NearestQuery } from "../../indexing/index-reads.ts";
-import type { ShardIndex } from "../../indexing/upkeep-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import { Gets } from "./gets.ts";
-import { answerDeferred, answerRead, type Walk } from "./reads.ts";
+import { answerDeferred, answerRead, type ModuleRead, type Walk } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
 import type { ReadState } from "../store/read-points.ts";
 
@@ -29,6 +26,7 @@ type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 /** A resumed read with a larger grant runs in a background step, so that new requests pass it. */
 const AT_ONCE_BYTES_MAX = 256 * 1024;
 const DROPPED = errorResult("FENCED", "the bucket was emptied, dropped or moved during the read");
+const NO_MODULE = errorResult("INVALID_ARGUMENT", "this node was built without the module of the read");
 
 interface Task {
   requestId: number;
@@ -39,14 +37,20 @@ interface Task {
   state: ReadState | null;
 }
 
-/** The vector indexes of the shard (vectors/shard-vectors.ts). */
-interface Vectors {
-  search(bucket: number, query: NearestQuery, nowMs: number, done: (result: Result) => void): void;
-  isFull(bucket: number, number: number): boolean;
+/** The two ways in which a module answers a read. It uses one of them, once. */
+export interface Answering {
+  /** Computes the result now, within the read's grant. `answer` may throw CORRUPTION. */
+  run(answer: () => Result): void;
+  /** Passes a result that was computed otherwise, now or later. */
+  finish(result: Result): void;
 }
 
+export type ModuleReads = {
+  readonly [Type in ModuleRead["type"]]: (read: ReadOf<Type>, nowMs: number, answering: Answering) => void;
+};
+
 export class ReadRequests {
-  readonly #vectors: Vectors;
+  readonly #ofModules: Partial<ModuleReads>;
   #parts: Recovered;
   readonly #clock: Clock;
   readonly #reply: (reply: ShardReply) => void;
@@ -59,8 +63,8 @@ export class ReadRequests {
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
-  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void, vectors: Vectors) {
-    this.#vectors = vectors;
+  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void, ofModules: Partial<ModuleReads>) {
+    this.#ofModules = ofModules;
     this.#parts = parts;
     this.#clock = clock;
     this.#reply = reply;
@@ -124,7 +128,7 @@ export class ReadRequests {
 
   #begin(task: Task, nowMs: number): void {
     const { read } = task;
-    if (read.type === "index") this.#readIndex(task, read, nowMs);
+    if (read.type === "index") this.#askModule(task, read.type, read, nowMs);
     else this.#run(task, () => answerRead(this.#parts, read, nowMs));
   }
 
@@ -136,17 +140,10 @@ export class ReadRequests {
     else this.#begin(task, this.#readingMs(nowMs));
   }
 
-  #readIndex(task: Task, { bucket, query }: ReadOf<"index">, nowMs: number): void {
-    if (query.kind === "graph" || query.kind === "walk")
-      return this.#vectors.search(bucket, query, nowMs, (result) => this.#finish(task, result));
-    this.#run(task, () => {
-      const answer = this.#parts.applier.indexes.answer(bucket, query, nowMs);
-      const withRoom = (index: ShardIndex) => ({
-        ...index,
-        isFull: this.#vectors.isFull(bucket, index.definition.number),
-      });
-      return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
-    });
+  #askModule<Type extends ModuleRead["type"]>(task: Task, type: Type, read: ReadOf<Type>, nowMs: number): void {
+    const answer: ModuleReads[Type] | undefined = this.#ofModules[type];
+    if (answer === undefined) return this.#finish(task, NO_MODULE);
+    answer(read, nowMs, { run: (compute) => this.#run(task, compute), finish: (result) => this.#finish(task, result) });
   }
 
   #run(task: Task, read: () => Result | Walk): void {

@@ -56,12 +56,10 @@ export interface Walk {
   step(): Result | Walk | null;
 }
 
-/** Reads of indexes may wait for another thread, so read-requests.ts answers those. */
-export function answerRead(
-  parts: Recovered,
-  read: Exclude<ReadRequest, ReadOf<"index">>,
-  nowMs: number,
-): Result | Walk {
+/** The reads that modules answer. node/shard-modules.ts does not compile unless each has its function. */
+export type ModuleRead = ReadOf<"index">;
+
+export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRead>, nowMs: number): Result | Walk {
   const { store, context, applier } = parts;
   const { fences, valueBytesMax } = context;
   switch (read.type) {

@@ -15,6 +15,7 @@ import { ScanCursors } from "../../server/command/scan-cursors.ts";
 import { Scripts } from "../../server/scripts/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import { promiseOf, type Request } from "../requests.ts";
+import { PORT_MODULES } from "../../node/port-modules.ts";
 
 /** Posts by reading and replacing, so that a lost update shows. Arguments: bucket, key and posting of each account. */
 export const TRANSFER_SCRIPT = `
@@ -48,7 +49,7 @@ const SETTINGS = {
 };
 const NO_CHANNELS = { publish: () => 0, receivers: () => [] };
 const CALLER = { isGone: false, login: { principal: ANYBODY, refused: () => false }, share: { worked() {} } };
-const COMMANDS = commandTable();
+const COMMANDS = commandTable(PORT_MODULES);
 const scriptsOf = new WeakMap<Coordinator, Scripts>();
 
 export interface ScriptCall {

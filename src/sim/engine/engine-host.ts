@@ -11,7 +11,7 @@ import { shardId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import { Shard } from "../../shard/shard.ts";
 import { BlockCache } from "../../storage/table/block-cache.ts";
-import type { ShardEnvironment, ShardOptions } from "../../shard/shard-options.ts";
+import type { ShardOptions } from "../../shard/shard-options.ts";
 import type { ValueOptions } from "../../storage/tree-options.ts";
 import { type Scheduler, SimProcess } from "../world/scheduler.ts";
 import { SimClock } from "../world/sim-clock.ts";
@@ -20,6 +20,8 @@ import type { Survival } from "../world/sim-inode.ts";
 import type { Trace } from "../world/trace.ts";
 import type { Disk } from "../../env/disk.ts";
 import { encrypted, isEncryptedSeed } from "../world/sim-encryption.ts";
+import { SHARD_MODULES } from "../../node/shard-modules.ts";
+import type { ModularEnvironment } from "../../shard/shard-module.ts";
 
 export const DIRECTORY = "/shard-0000";
 const CAPACITY_BYTES = 1 << 28;
@@ -212,9 +214,15 @@ export class EngineHost {
     return this.#hadFailedCalls && this.disk.files().some((path) => path.endsWith(".quarantine"));
   }
 
-  #environment(name: string): ShardEnvironment {
+  #environment(name: string): ModularEnvironment {
     const log = this.#trace.logger(name);
-    return { disk: this.#files, clock: this.#clock(), log, blockCache: new BlockCache(8 * KIB) };
+    return {
+      disk: this.#files,
+      clock: this.#clock(),
+      log,
+      blockCache: new BlockCache(8 * KIB),
+      modules: SHARD_MODULES,
+    };
   }
 
   #clock(): SimClock {

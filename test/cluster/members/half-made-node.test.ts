@@ -76,6 +76,6 @@ test("a node of which a shard could not be opened has no turns", () => {
     inflightCountMax: 10,
     tailBytesMax: 1000,
   };
-  expect(() => new ClusterNode(environment, settings, identity, openShard)).toThrow("the disk is gone");
+  expect(() => new ClusterNode(environment, settings, identity, openShard, [])).toThrow("the disk is gone");
   for (let run = clock.turns.shift(); run !== undefined; run = clock.turns.shift()) expect(run).not.toThrow();
 });

@@ -5,6 +5,7 @@ import { detailsOf } from "../../../src/server/commands/connection/command.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import groups from "../../docs/redis-7.0-commands.json" with { type: "json" };
 import { REDIS_SERVER, startRedis } from "../differential/redis-process.ts";
+import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 
 const version = REDIS_SERVER === null ? "" : Bun.spawnSync([REDIS_SERVER, "--version"]).stdout.toString();
 const isThere = version.includes("v=7.0.");
@@ -39,7 +40,7 @@ test.skipIf(!isThere)("the list of its commands, by group (redis-server 7.0 must
 });
 
 test.skipIf(!isThere)("flags, categories and tips of the commands that are here as well", async () => {
-  const entries = commandTable().entries.filter(({ name }) =>
+  const entries = commandTable(PORT_MODULES).entries.filter(({ name }) =>
     Object.values(groups).some((all) => all.split(" ").includes(name)),
   );
   const told = await client.call("COMMAND", "INFO", ...entries.map(({ name }) => name));

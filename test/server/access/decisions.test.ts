@@ -7,8 +7,9 @@ import { ANYBODY, NOBODY, Principal } from "../../../src/server/access/principal
 import { BUILT_IN_ROLES, parseRights, rightsText } from "../../../src/server/access/roles.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import { RequestArguments } from "../../../src/wire/request-arguments.ts";
+import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 
-const TABLE = commandTable();
+const TABLE = commandTable(PORT_MODULES);
 const { read, write, admin, cluster } = Right;
 
 function requestOf(line: string): RequestArguments {

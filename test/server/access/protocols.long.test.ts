@@ -8,6 +8,7 @@ import { commandTable } from "../../../src/server/commands.ts";
 import { BinaryClient, HELLO, operation } from "../binary/binary-client.ts";
 import { command, RawClient, type StartedPort } from "../started-port.ts";
 import { startClosedPort } from "./closed-port.ts";
+import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 
 const key = utf8("k");
 const always: Condition = { kind: "always" };
@@ -164,7 +165,7 @@ test("who may only write is answered the same whatever the value is, over both p
       await check(`${one.type} in a batch`, () => both.binary({ type: "batch", ...rest, isAtomic, operations: [one] }));
     }
   }
-  for (const { name, keys, flags } of commandTable().entries) {
+  for (const { name, keys, flags } of commandTable(PORT_MODULES).entries) {
     if (keys[0] > 0 && flags.includes("write")) await check(name, () => both.resp(`${name} ${ARGUMENTS[name] ?? "k"}`));
   }
   await check("SET GET", () => both.resp("SET k 7 GET"));

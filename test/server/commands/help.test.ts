@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { commandTable } from "../../../src/server/commands.ts";
 import { serve } from "../../cli/import/served-database.ts";
+import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 
 test("HELP lists the commands, and gives the syntax of each that takes arguments", async () => {
   await using server = await serve({ shards: 1 });
@@ -11,7 +12,7 @@ test("HELP lists the commands, and gives the syntax of each that takes arguments
     expect.any(String),
   ]);
   expect(await server.ask("HELP", "a\r\nb")).toStartWith("-ERR no such command");
-  for (const { name, arity, subcommands } of commandTable().entries) {
+  for (const { name, arity, subcommands } of commandTable(PORT_MODULES).entries) {
     if (subcommands.length > 0 || ["quit", "post", "host:"].includes(name)) continue;
     const words = (await server.ask("HELP", name))[0].split(" ").length;
     const fits = arity > 0 ? words === arity : words >= Math.max(2, -arity);

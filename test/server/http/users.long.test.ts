@@ -3,8 +3,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROUTES } from "../../../src/server/routes.ts";
+import { allRoutes } from "../../../src/server/routes.ts";
 import { asker, basic, eventsOf, type Served, serve, until } from "./served.ts";
+import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 
 const KEYS = "/v1/buckets/shop/keys";
 const OWN = { bucket: "shop", prefix: "ann:", rights: ["read", "write"] };
@@ -44,7 +45,7 @@ afterAll(async () => {
 });
 
 test("every route under /v1 needs a login, except the session and the descriptions", async () => {
-  for (const { method, path: pattern } of ROUTES) {
+  for (const { method, path: pattern } of allRoutes(HTTP_MODULES.routes)) {
     if (!/^\/v1\/(?!session$|openapi\.json$|envelopedb\.proto$)/.test(pattern)) continue;
     const line = `${method} ${pattern.replace(/\{.*?\}/g, "x")}`;
     expect([line, (await served.ask(line)).outcome]).toEqual([line, "401 UNAUTHENTICATED"]);

@@ -11,6 +11,7 @@ import { Drain, DRAIN_MS_MAX } from "../../../src/server/port/drain.ts";
 import { BinaryClient, operation } from "../binary/binary-client.ts";
 import { asker, until } from "../http/served.ts";
 import { RawClient, startPort } from "../started-port.ts";
+import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 
 const endings: (() => void)[] = [];
 afterEach(() => {
@@ -20,7 +21,7 @@ afterEach(() => {
 function start() {
   const { coordinator, clientPort, port, stop } = startPort();
   const real = new RealClock();
-  const http = new HttpPort({ port: clientPort, settings: { hosts: [], corsOrigins: [] } });
+  const http = new HttpPort({ port: clientPort, settings: { hosts: [], corsOrigins: [] } }, HTTP_MODULES);
   const listener = new RealNetwork(real).listen("127.0.0.1:0", (socket) => http.accept(socket));
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs, after: (ms, run) => real.after(ms, run) };
   const drain = new Drain(clock, () => false);

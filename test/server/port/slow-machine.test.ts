@@ -10,6 +10,7 @@ import { Batch } from "../../../src/server/scripts/batch.ts";
 import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
 import { ScriptScheduler } from "../../../src/server/scripts/scheduler.ts";
 import { command, RawClient, SETTINGS, startPort } from "../started-port.ts";
+import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 
 /** Each reading of the time takes `stepMs` of work, which lasts `slowness` times as long. */
 class SlowClock implements Clock {
@@ -159,7 +160,10 @@ test("the HTTP port does not count a stop of the node against its connections", 
   using _stop = { [Symbol.dispose]: server.stop };
   const clock = new SlowClock(0, 1);
   Object.assign(server.clientPort.clock, { monotonicMs: clock.monotonicMs, after: clock.after });
-  const http = new HttpPort({ port: server.clientPort, settings: { hosts: [], corsOrigins: [] } } as never);
+  const http = new HttpPort(
+    { port: server.clientPort, settings: { hosts: [], corsOrigins: [] } } as never,
+    HTTP_MODULES,
+  );
   const socket = { remoteAddress: "127.0.0.1:1", write: () => 0, end() {}, close() {}, terminate() {} };
   const connection = http.accept(socket as never);
   clock.resumeAfter(600_000);

@@ -21,6 +21,7 @@ import {
   START_MS,
   testOptions,
 } from "../shard-harness.ts";
+import { SHARD_MODULES } from "../../../src/node/shard-modules.ts";
 
 /** A store whose tables contain old=1, with an observer of BUCKET. */
 function observed(needsIsNew = true) {
@@ -28,7 +29,13 @@ function observed(needsIsNew = true) {
   harness.run(put("old", "1"));
   harness.maintain("flush");
   harness.stop();
-  const env = { disk: new RealDisk(), clock: harness.clock, log: SILENT, blockCache: new BlockCache(64 * KIB) };
+  const env = {
+    disk: new RealDisk(),
+    clock: harness.clock,
+    log: SILENT,
+    blockCache: new BlockCache(64 * KIB),
+    modules: SHARD_MODULES,
+  };
   const parts = recover(env, testOptions(join(harness.directory, "shard-0000")), createShardMemory(64 * KIB, 3));
   const seen = [];
   parts.store.observe(BUCKET, {

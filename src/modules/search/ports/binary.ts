@@ -1,49 +1,41 @@
-/** Passes one client's requests about indexes, and its queries, to modules/search/ports/. Main thread only. */
+/** The requests of the binary protocol about indexes, and its queries. Main thread only. */
 import { unreachable } from "../../../core/assert.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
-import { type FindRequest, unpackVector } from "../../../wire/find-request-format.ts";
+import { FIND_REQUESTS, type FindRequest, unpackVector } from "../../../wire/find-request-format.ts";
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, countFoundBy, find } from "./queries.ts";
 import type { Asker } from "./shard-reads.ts";
 import { actorOf, failureOf } from "../../../server/binary/bucket-requests.ts";
-import type { SessionParts } from "../../../server/binary/pending-requests.ts";
 import { DONE, failure } from "../../../server/binary/replies.ts";
 import { mayWrite } from "../../../server/binary/rights.ts";
+import { handlersFor } from "../../../server/binary/module-requests.ts";
 
 const OPTIONS_LENGTH_MAX = 1024 * 1024;
 const VECTOR_BYTES_MAX = 64 * 1024;
 
-export class FindRequests {
-  readonly #session: SessionParts;
-
-  constructor(session: SessionParts) {
-    this.#session = session;
-  }
-
-  handle(id: number, request: FindRequest, deadlineMs: number): void {
-    const { coordinator, pending, sink, guard } = this.#session;
-    // The bytes of a request are valid only during this call.
-    const options = caught(() => optionsOf(request));
-    if (options instanceof EnvelopeError) return sink.reply(id, failure(options.code, options.message));
-    const isWrite = mayWrite(request);
-    const isAnswered = (): boolean => begun.isAnswered;
-    const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
-    const grant = sink.readGrant.openRequest();
-    const asker = { actor, bucket: request.bucket, grant, isAbandoned: isAnswered };
-    const begun = pending.beginOther(id, deadlineMs, isWrite);
-    const done = (outcome: BinaryReply | EnvelopeError): void => {
-      const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
-      pending.finish(begun, reply);
-    };
-    begun.stop = () => grant.close();
-    if (isWrite) runCatching(findRequest(asker, request, options), done);
-    else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
-  }
-}
+export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, request, deadlineMs) => {
+  const { coordinator, pending, sink, guard } = session;
+  // The bytes of a request are valid only during this call.
+  const options = caught(() => optionsOf(request));
+  if (options instanceof EnvelopeError) return sink.reply(id, failure(options.code, options.message));
+  const isWrite = mayWrite(request);
+  const isAnswered = (): boolean => begun.isAnswered;
+  const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
+  const grant = sink.readGrant.openRequest();
+  const asker = { actor, bucket: request.bucket, grant, isAbandoned: isAnswered };
+  const begun = pending.beginOther(id, deadlineMs, isWrite);
+  const done = (outcome: BinaryReply | EnvelopeError): void => {
+    const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
+    pending.finish(begun, reply);
+  };
+  begun.stop = () => grant.close();
+  if (isWrite) runCatching(findRequest(asker, request, options), done);
+  else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
+});
 
 export function* findRequest(asker: Asker, request: FindRequest, options: object): Waiting<BinaryReply> {
   switch (request.type) {

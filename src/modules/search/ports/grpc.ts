@@ -1,18 +1,17 @@
 /** The methods of envelopedb.proto for indexes and queries. Main thread only. */
-import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import type * as proto from "../../../../packaging/generated/envelopedb_pb.js";
-import type { ScanReplyEntry } from "../../../wire/binary-messages.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";
 import { parseObject } from "./binary.ts";
-import type { Caller } from "../../../server/http/calls/caller.ts";
 import { askAbout, parsedIndex } from "./http-calls.ts";
+import { entryMessage } from "../../../server/grpc/entry-message.ts";
+import type { CallerOf, Methods } from "../../../server/grpc/database-service.ts";
 
-type Methods = Pick<
-  ServiceImpl<typeof proto.Database>,
+type FindMethods = Pick<
+  Methods,
   "createIndex" | "listIndexes" | "dropIndex" | "verifyIndex" | "find" | "count" | "countBy" | "nearest"
 >;
 
-export function findMethods(callerOf: (context: HandlerContext) => Caller): Methods {
+export function findMethods(callerOf: CallerOf): FindMethods {
   return {
     async createIndex({ bucket, name, fields, unique, prefixes }, context) {
       const options = { fields: fields.map(({ $typeName: _, $unknown: __, ...field }) => field), unique };
@@ -56,10 +55,6 @@ export function findMethods(callerOf: (context: HandlerContext) => Caller): Meth
       return { hits: hits.map((hit) => ({ entry: entryMessage(hit), distance: hit.distance })), index };
     },
   };
-}
-
-export function entryMessage({ key, value, expiryMs, keyType }: ScanReplyEntry) {
-  return { key, value, expiresAtMs: BigInt(expiryMs), keyType: keyType ?? "" };
 }
 
 /** An empty field stands for an option that is not given. */

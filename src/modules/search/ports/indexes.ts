@@ -24,6 +24,7 @@ import { act, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command/command-rights.ts";
 import { type Asker, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
+import { NodeIndexes } from "../node.ts";
 
 export interface IndexStatus {
   readonly name: string;
@@ -61,7 +62,7 @@ export function createIndex(asker: Asker, name: string, given: unknown, mustBeNe
     const failed = (yield* statuses(asker, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
-    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes, settings }, number) => {
+    yield* asker.actor.coordinator.partOf(NodeIndexes).change(bucket, ({ indexes, settings }, number) => {
       const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
       if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
       if (definition.isUnique) checkOneShard(bucket, features.isAgreed(Feature.growth));
@@ -97,9 +98,9 @@ function checkOneShard({ name, shard, width, settings }: BucketRef, canGrow: boo
 /** The entries are removed in the background. Fails with NO_INDEX. */
 export function dropIndex(asker: Asker, name: string): Waiting {
   return performing(asker, indexAct(asker, "index|drop", name), function* (bucket) {
-    yield* asker.actor.coordinator.indexes.change(bucket, ({ indexes }) =>
-      indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1),
-    );
+    yield* asker.actor.coordinator
+      .partOf(NodeIndexes)
+      .change(bucket, ({ indexes }) => indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1));
   });
 }
 

@@ -32,6 +32,7 @@ import type { ScanEntry } from "../../../record/result.ts";
 import { readingTask } from "./queries.ts";
 import { type Asker, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
+import { NodeIndexes } from "../node.ts";
 
 const OPTIONS = ["field", "vector", "k", "where", "prefix", "index", "keysOnly", "efSearch"];
 const DEFAULT_K = 10;
@@ -81,7 +82,7 @@ function* runSearch(asker: Asker, bucket: BucketRef, search: Search): Waiting<Ne
       else for (const hit of next.value) found.push(hit);
     }
   }
-  const { indexes } = asker.actor.coordinator;
+  const indexes = asker.actor.coordinator.partOf(NodeIndexes);
   const hits = bestOf(found, search.terms.k).map(([distance, key, value, expiryMs]) => {
     if (value !== null) return { key: bytesOfString(key), value, expiryMs: indexes.ownExpiry(expiryMs), distance };
     throw new EnvelopeError("TOO_LARGE", `the hits have more than ${PAGE_BYTES_MAX} bytes; lower k, or use keysOnly`);

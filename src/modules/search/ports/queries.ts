@@ -2,7 +2,6 @@
 import { isUnready, type Unready } from "../../../indexing/index-reads.ts";
 import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
-import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../../../indexing/planner.ts";
@@ -22,6 +21,7 @@ import {
   withDefinitions,
 } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
+import { NodeIndexes } from "../node.ts";
 
 export interface Found {
   /** They own their bytes. */
@@ -61,11 +61,11 @@ interface Run {
 /** One page. indexing/planner.ts checks the options. */
 export function find(asker: Asker, options: unknown): Waiting<Found> {
   return performing(asker, readingTask(asker, "find"), function* (bucket) {
-    return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator);
+    return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator.partOf(NodeIndexes));
   });
 }
 
-export function foundOf({ page, plan, index }: Answered, { indexes }: Coordinator): Found {
+export function foundOf({ page, plan, index }: Answered, indexes: NodeIndexes): Found {
   const entries = page.hits.map(({ key, value, expiryMs }) => ({ key, value, expiryMs: indexes.ownExpiry(expiryMs) }));
   return { entries, cursor: page.hasMore ? cursorAt(plan, page.hits.at(-1)!.position) : null, index };
 }

@@ -1,4 +1,4 @@
-/** Routes for indexes and queries. The schemas give the types; modules/search/ports/ checks the rest for all ports. */
+/** Routes for indexes and queries. The schemas give the types; the shared functions check the rest. */
 import { z } from "zod";
 import { parseExact } from "../../../core/text/exact-json.ts";
 import type { ReplyIndex } from "../../../wire/binary-reply-format.ts";

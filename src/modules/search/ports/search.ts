@@ -1,4 +1,4 @@
-/** Runs FT.SEARCH on modules/search/ports/, and shapes its reply as Redis does. Main thread only. */
+/** Runs FT.SEARCH as a query, and shapes its reply as Redis does. Main thread only. */
 import { bytesOfString, byteString, text } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";

@@ -13,6 +13,7 @@ import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { Actor, Task } from "../../../server/admin/actor.ts";
 import { pagedKeys, untilShare } from "../../../server/scan/key-walk.ts";
 import { onBucket } from "../../../server/admin/buckets.ts";
+import { NodeIndexes } from "../node.ts";
 
 /** The hits of a page pin the answers that they come from. */
 const MERGED_BYTES_MAX = 2 * PAGE_BYTES_MAX;
@@ -98,7 +99,7 @@ export function* readShards<Query extends IndexQuery>(
   const { grant } = asker;
   const keptBytes = asker.keptBytes?.() ?? 0;
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
-  if (BEGUN.has(asker)) yield (resume) => coordinator.indexes.soon(resume);
+  if (BEGUN.has(asker)) yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
   else {
     BEGUN.add(asker);
     if (asker.grant.kind === "request") yield* asker.grant.begin();
@@ -106,7 +107,7 @@ export function* readShards<Query extends IndexQuery>(
   yield* untilShare(pace);
   if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
-  const { indexes } = coordinator;
+  const indexes = coordinator.partOf(NodeIndexes);
   // The pages that earlier steps have brought are merged into one by now.
   grant.keep(Math.min(0, keptBytes + pageCount * MERGED_BYTES_MAX - grant.keptBytes));
   const answers = yield* runAll(

@@ -12,7 +12,8 @@ import type { Disk } from "../../../env/disk.ts";
 import type { VectorShape } from "../vectors/graph-format.ts";
 import type { Metric } from "../vectors/kernel.ts";
 import { type Candidates, type MemoryBudget, VectorSet } from "../vectors/vector-set.ts";
-import type { GraphOptions, GraphOrder, GraphReply } from "./graph-protocol.ts";
+import type { GraphOrder, GraphReply } from "./graph-protocol.ts";
+import type { GraphOptions } from "../../../shard/shard-options.ts";
 
 /** A graph is saved after this many steps, or after a quarter of its size if that is more. */
 const UNSAVED_STEPS_MIN = 10_000;

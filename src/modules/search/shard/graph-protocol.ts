@@ -3,7 +3,6 @@
  * search sees every change that was sent before it. Any thread.
  */
 import type { RingPair } from "../../../bridge/ring-port.ts";
-import type { HeldDirectory } from "../../../bridge/worker-data.ts";
 import {
   type Field,
   record,
@@ -17,7 +16,7 @@ import {
   variants,
   words,
 } from "../../../core/bytes/message-fields.ts";
-import type { DataKey } from "../../../env/disk.ts";
+import type { GraphOptions } from "../../../shard/shard-options.ts";
 
 const decimal: Field<number> = {
   write: (value, into) => into.text(String(value)),
@@ -71,19 +70,6 @@ export interface GraphLink {
   flush(): void;
   /** One step of the host's own work, if it runs on this thread. True if there is more to do. */
   step(): boolean;
-}
-
-/** The settings of the graphs of a node. */
-export interface GraphOptions {
-  /** The URL of the thread's code; null if the graphs run on the threads of their shards. */
-  readonly code: string | null;
-  readonly bytesMax: number;
-  /** A BigInt64 with the bytes that all graphs of the node have reserved. */
-  readonly reserved: SharedArrayBuffer;
-  /** False if the shards have no real disk. */
-  readonly areSaved: boolean;
-  readonly hold: HeldDirectory | undefined;
-  readonly dataKey?: DataKey | undefined;
 }
 
 /** The start data of the thread of the graphs. */

@@ -7,17 +7,17 @@ import { NOT_KEPT, RingProducer } from "../../../bridge/ring.ts";
 import { createRingPair, MainRingPort, WorkerRingPort } from "../../../bridge/ring-port.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { messageOf } from "../../../core/errors.ts";
-import type { ShardEnvironment } from "../../../shard/shard-options.ts";
+import type { GraphOptions, ShardEnvironment } from "../../../shard/shard-options.ts";
 import { GraphHost } from "./graph-host.ts";
 import {
   GRAPH_ORDER,
   GRAPH_REPLY,
   type GraphLink,
-  type GraphOptions,
   type GraphOrder,
   type GraphReply,
   type GraphThreadData,
 } from "./graph-protocol.ts";
+import type { SideThread } from "../../../shard/shard-module.ts";
 
 const RING_BYTES = 1024 * 1024;
 /** Each report wakes the shards' thread, so figures are not sent for every change. */
@@ -27,7 +27,7 @@ const ALL_GRAPHS = 0;
 
 type Listener = (reply: GraphReply) => void;
 /** The ring on which a worker sleeps, or on the main thread the callback for news from the graphs. */
-type Wake = SharedArrayBuffer | (() => void);
+export type Wake = SharedArrayBuffer | (() => void);
 
 export class InlineGraphs implements GraphLink {
   readonly queuedBytes = 0;
@@ -62,7 +62,7 @@ export function graphThread(options: GraphOptions | undefined, wake: Wake): Grap
 }
 
 /** The shards' side. It never blocks. */
-export class GraphThread implements GraphLink {
+class GraphThread implements GraphLink, SideThread {
   readonly #options: GraphOptions;
   readonly #wake: Wake;
   readonly #listeners = new Map<number, Listener>();

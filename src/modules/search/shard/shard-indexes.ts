@@ -31,8 +31,15 @@ import type { CompanionSteps, CompanionWrites } from "../../../shard/companion-w
 import { documentIn, EntryWriter } from "./entry-writer.ts";
 import { StoreRows } from "./store-rows.ts";
 import { changesOfStep, nextStep } from "./upkeep.ts";
+import { locksOfAttempt } from "../../../shard/apply/apply-commit.ts";
+import type { ApplyHost, Judge, ModulePart } from "../../../shard/apply/module-parts.ts";
 
-export class ShardIndexes {
+export class ShardIndexes implements ModulePart {
+  readonly commands = {
+    indexStep: () => this.#applyStep(),
+    checkUnique: () => this.#judgeLocks(locksOfAttempt(this.#context)),
+  };
+  readonly judge: Judge;
   /** Counts the changes of `live`. */
   changeCount = 0;
   readonly #context: CommandContext;
@@ -42,7 +49,8 @@ export class ShardIndexes {
   /** The step that has found the memtable full. */
   #steps: CompanionSteps | null = null;
 
-  constructor(context: CommandContext, writes: CompanionWrites) {
+  constructor({ context, companions: writes }: ApplyHost) {
+    this.judge = { buckets: context.store.settings.withUnique, judge: (result) => this.#judge(result) };
     this.#context = context;
     this.#writes = writes;
     this.#entries = new EntryWriter(context, writes);
@@ -73,7 +81,7 @@ export class ShardIndexes {
   }
 
   /** Applies the command `indexStep`. Null if the memtable is full: the next call continues. */
-  step(): Result | null {
+  #applyStep(): Result | null {
     this.#steps ??= this.#step();
     if (this.#steps.next().done !== true) return null;
     this.#steps = null;
@@ -84,7 +92,7 @@ export class ShardIndexes {
    * Returns the result of the present command on a bucket with a unique index. Its staged versions stay only if it
    * makes no duplicate. Throws CORRUPTION.
    */
-  judge(result: Result): Result {
+  #judge(result: Result): Result {
     const { store, command, nowMs } = this.#context;
     const staged = store.takeStaged();
     const writes = staged.map((version) => {
@@ -97,7 +105,7 @@ export class ShardIndexes {
   }
 
   /** Judges the staged writes of a two-phase commit, which keeps all other writers out of their buckets. */
-  judgeLocks(locks: readonly Lock[]): Result {
+  #judgeLocks(locks: readonly Lock[]): Result {
     const writes = locks.flatMap(({ keys, staged }) =>
       staged.map(({ position, value }) => ({ ...keys[position]!, value })),
     );

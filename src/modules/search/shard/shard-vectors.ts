@@ -19,10 +19,15 @@ import { graphFileName, isGraphFile } from "../../../storage/shard-directories.t
 import { StoreRows } from "./store-rows.ts";
 import type { Recovered } from "../../../shard/recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "../../../shard/shard-options.ts";
-import type { FileFate, GraphLink } from "./graph-protocol.ts";
+import type { GraphLink } from "./graph-protocol.ts";
 import { InlineGraphs } from "./graph-thread.ts";
 import { Ranking } from "./ranking.ts";
 import { KEY_START, type NearKeys, ShardGraph } from "./shard-graph.ts";
+import type { ReadOf } from "../../../bridge/read-request-format.ts";
+import type { ShardIndex } from "../../../indexing/upkeep-format.ts";
+import type { Answering, ModuleReads } from "../../../shard/reads/read-requests.ts";
+import type { ServiceHost, ShardService } from "../../../shard/shard-module.ts";
+import { ShardIndexes } from "./shard-indexes.ts";
 
 const RANKED_VISITS_PER_STEP = 2048;
 /** A graph is saved only if this many times the log's reserve stays free on the disk. */
@@ -34,11 +39,13 @@ interface Job {
   readonly done: (result: Result) => void;
 }
 
-export class ShardVectors {
+export class ShardVectors implements ShardService {
+  readonly reads: Pick<ModuleReads, "index"> = { index: (read, nowMs, to) => this.#answer(read, nowMs, to) };
   readonly #env: ShardEnvironment;
   readonly #options: ShardOptions;
   readonly #figures: Float64Array;
   #parts: Recovered;
+  #indexes: ShardIndexes;
   #link: GraphLink | undefined;
   /** By bucket and head. */
   readonly #graphs = new Map<string, ShardGraph>();
@@ -48,13 +55,14 @@ export class ShardVectors {
   #followed: number | null = null;
   #isClosing = false;
 
-  /** `figures` are the shard's storage meters. */
-  constructor(parts: Recovered, env: ShardEnvironment, options: ShardOptions, figures: Float64Array) {
+  /** Without a link, the graphs work on the shard's own thread, in steps. */
+  constructor({ parts, env, options, figures }: ServiceHost, link: GraphLink | undefined) {
+    this.#indexes = parts.applier.modules.partOf(ShardIndexes);
     this.#parts = parts;
     this.#env = env;
     this.#options = options;
     this.#figures = figures;
-    this.#link = env.graphs;
+    this.#link = link;
   }
 
   get dueInMs(): number {
@@ -69,6 +77,7 @@ export class ShardVectors {
   /** A snapshot has replaced the shard's data. */
   continueOn(parts: Recovered): void {
     this.#parts = parts;
+    this.#indexes = parts.applier.modules.partOf(ShardIndexes);
     this.#observed.clear();
     this.#followed &&= -1;
     this.repaired();
@@ -78,15 +87,22 @@ export class ShardVectors {
     for (const graph of this.#graphs.values()) graph.markStale();
   }
 
-  /** Answers a step of a search, now or later. */
-  search(bucket: number, query: NearestQuery, nowMs: number, done: (result: Result) => void): void {
+  /** A step of a search may wait for the thread of the graphs. */
+  #answer({ bucket, query }: ReadOf<"index">, nowMs: number, { run, finish: done }: Answering): void {
+    if (query.kind !== "graph" && query.kind !== "walk") {
+      const withRoom = (index: ShardIndex) => ({ ...index, isFull: this.#isFull(bucket, index.definition.number) });
+      return run(() => {
+        const answer = this.#indexes.answer(bucket, query, nowMs);
+        return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
+      });
+    }
     this.#follow();
     const job: Job = { steps: this.#search(bucket, query, nowMs, () => this.#ready.push(job)), done };
     this.#run(job);
   }
 
   /** Whether the vectors of an index do not fit into memory. */
-  isFull(bucket: number, number: number): boolean {
+  #isFull(bucket: number, number: number): boolean {
     const isOwn = ({ place }: ShardGraph): boolean => place.bucket === bucket && place.part.index.number === number;
     return this.#graphs.values().some((graph) => graph.figures.isFull && isOwn(graph));
   }
@@ -118,8 +134,8 @@ export class ShardVectors {
   }
 
   /** Closes the graphs. True when that is done; until then, call it again. */
-  close(file: FileFate): boolean {
-    if (!this.#isClosing) for (const graph of this.#graphs.values()) graph.close(file);
+  close(hasFailed: boolean): boolean {
+    if (!this.#isClosing) for (const graph of this.#graphs.values()) graph.close(hasFailed ? "keep" : "save");
     this.#isClosing = true;
     if (this.#areClosed) this.#graphs.clear();
     return this.#graphs.size === 0;
@@ -149,7 +165,7 @@ export class ShardVectors {
 
   /** Opens the graphs of new vector fields, and closes those of dropped ones. */
   #follow(): void {
-    const { indexes } = this.#parts.applier;
+    const indexes = this.#indexes;
     if (this.#followed === indexes.changeCount || this.#isClosing) return;
     const wanted = new Map<string, ShardGraph["place"]>();
     const { shard, directory, tree } = this.#options;
@@ -217,13 +233,13 @@ export class ShardVectors {
   /** Each `yield` waits for a call of `wake`. */
   *#search(bucket: number, query: NearestQuery, nowMs: number, wake: () => void): Job["steps"] {
     const { terms } = query;
-    const unready = () => this.#parts.applier.indexes.unready(bucket, terms.number);
+    const unready = () => this.#indexes.unready(bucket, terms.number);
     const rows = () => new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs));
     const graph = this.#graphs.get(bucket + terms.head);
     if (unready() !== null || graph === undefined) return unready() ?? { unready: "absent" };
     const ranking = new Ranking(terms, graph.place.part.fields[0]!);
     if (query.kind === "walk")
-      return this.#parts.applier.indexes.unready(bucket, query.step.number) ?? ranking.walk(rows(), query.step);
+      return this.#indexes.unready(bucket, query.step.number) ?? ranking.walk(rows(), query.step);
     const near = yield* candidates(graph, ranking.vector, { ...terms, ...query.step }, wake);
     if (near === null) return { hits: null, isUsable: false };
     for (let at = 0; ; ) {

@@ -1,0 +1,13 @@
+/**
+ * The modules of every node's main thread. A process loads a list only if it needs that layer, so shard-modules.ts,
+ * port-modules.ts and http-modules.ts have the other ones.
+ */
+import type { NodeModule } from "../cluster/node-module.ts";
+import { SEARCH } from "../modules/search/node.ts";
+import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
+import type { RequestHandlers } from "../server/binary/module-requests.ts";
+
+/** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
+export const NODE_MODULES: readonly NodeModule[] = [SEARCH];
+
+export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS };

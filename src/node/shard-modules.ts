@@ -1,0 +1,30 @@
+/** The modules of a thread with shards. Companions are written in the order of the list. */
+import { searchInShard } from "../modules/search/shard.ts";
+import type { GraphLink } from "../modules/search/shard/graph-protocol.ts";
+import { graphThread, type Wake } from "../modules/search/shard/graph-thread.ts";
+import type { ModuleCommand } from "../shard/apply/module-parts.ts";
+import type { ModuleRead } from "../shard/reads/reads.ts";
+import type { ShardModule, SideThread } from "../shard/shard-module.ts";
+import type { GraphOptions } from "../shard/shard-options.ts";
+
+function listWith(graphs?: GraphLink) {
+  return [searchInShard(graphs)];
+}
+
+/** The commands and reads that a module has functions for. */
+type Handled<Module> =
+  | (Module extends { open(host: never): { commands: infer Commands } } ? keyof Commands : never)
+  | (Module extends { serve(host: never): { reads: infer Reads } } ? keyof Reads : never);
+type Unhandled = Exclude<ModuleCommand | ModuleRead["type"], Handled<ReturnType<typeof listWith>[number]>>;
+
+/** The list without side threads. It does not compile while a log command or a read lacks its function. */
+export const SHARD_MODULES: [Unhandled] extends [never] ? readonly ShardModule[] : Unhandled = listWith();
+
+/** The list for the shards of one thread, with the thread of their graphs if these get one. */
+export function modulesOfThread(
+  options: GraphOptions | undefined,
+  wake: Wake,
+): { readonly modules: readonly ShardModule[]; readonly sideThread: SideThread | undefined } {
+  const sideThread = graphThread(options, wake);
+  return { modules: listWith(sideThread), sideThread };
+}
