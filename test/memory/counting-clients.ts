@@ -10,6 +10,7 @@ const KEPT_BYTES = 1024;
 /** A stream of changes has no end, and is left after this much. */
 const STREAM_BYTES = 256 * 1024;
 const UNANSWERED = ["credit", "cancel", "trace"];
+const ENCODED = new WeakMap<object, Buffer>();
 
 export interface Outcome {
   readonly requestBytes: number;
@@ -51,14 +52,20 @@ export class CountingClient {
 
   /** A pipeline of RESP commands. */
   commands(...commands: readonly (readonly Argument[])[]): Send {
+    return this.pipeline(commands);
+  }
+
+  /** The same for any number of commands. Clients that are given one array share its encoding. */
+  pipeline(commands: readonly (readonly Argument[])[], replyCount = commands.length): Send {
+    if (!ENCODED.has(commands)) ENCODED.set(commands, Buffer.concat(commands.map(encodeRequest)));
     let error: string | null = null;
-    let missingCount = commands.length;
+    let missingCount = replyCount;
     const counter = new ReplyCounter((code, message) => (error ??= `${code} ${message}`));
     const isComplete = (bytes: Buffer): boolean => {
       missingCount -= counter.push(bytes);
       return missingCount <= 0;
     };
-    return this.#sender(Buffer.concat(commands.map(encodeRequest)), isComplete, () => error);
+    return this.#sender(ENCODED.get(commands), isComplete, () => error);
   }
 
   /** A request of the binary protocol, up to the end of its first frame. A ping follows one that has no reply. */

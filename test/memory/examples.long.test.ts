@@ -13,8 +13,8 @@ import { breachesOf, type Claim, claimed } from "./claims.ts";
 import { COMMAND_EXAMPLES, EMPTYING_EXAMPLES, subjectOf } from "./command-examples.ts";
 import { CountingClient, httpRequest, type Send } from "./counting-clients.ts";
 import { MeasuredNodes } from "./measured-nodes.ts";
-import { requestExamples, routeExamples } from "./port-examples.ts";
-import { LISTS, LONG, MANY, SCRIPT, type Shape, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
+import { requestExamples, routeExamples, routeUrl } from "./port-examples.ts";
+import { argumentsFor, LONG, MANY, SCRIPT, type Shape, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
 
 const CLAIMS: readonly Claim[] = ["control", "small", "read", "work", "take"];
 const IDLE_MS = 1000;
@@ -135,18 +135,13 @@ let freshCount = 0;
 
 /** The arguments for a word of an example. */
 async function argumentsOf(word: string, shape: Shape): Promise<Argument[]> {
-  if (word in LISTS) return shape.names.flatMap((_, i) => LISTS[word](shape, i));
-  if (word === "$long") return [LONG];
-  if (word === "$script") return [SCRIPT];
   if (word === "$sha") return [Bun.SHA1.hash(SCRIPT, "hex")];
   if (word === "$fresh") return [`fresh:${freshCount++}`];
-  if (word === "$short") return ["ab".repeat(500)];
   if (word === "$dump") return [await dumpOf(shape)];
   if (word === "$pin") return [/\w{16}-\d+/.exec(await nodes.run(words("BACKUP PIN 60000")))[0]];
   if (word === "$bucketId") return [/\bid\r\n:(\d+)/.exec(await nodes.run(["BUCKET", "INFO", shape.bucket]))[1]];
   if (word === "$bucketShard") return [String(await nodes.shardOf(shape.bucket))];
-  const texts = { $name: shape.names[0], $value: shape.values[0], $count: shape.names.length, $bucket: shape.bucket };
-  return [word.replace(/\$[a-z]+/, (name) => texts[name])];
+  return argumentsFor(word, shape);
 }
 
 async function dumpOf({ bucket }: Shape): Promise<Uint8Array> {
@@ -175,13 +170,11 @@ async function checkPorts(claim: Claim, shape: Shape, way: Way): Promise<string[
   const breaches: string[] = [];
   const node = await nodeFor(shape, way);
   const { httpAddress, clientAddress } = nodes.nodes[node];
-  for (const [route, given, body] of routeExamples(shape)[claim] ?? []) {
-    const [method, pattern] = words(route);
-    const parameters = { bucket: shape.bucket, key: "long", ...given };
-    const path = pattern.replace(/\{(.*?)\}/g, (_, name) => parameters[name] ?? "none");
-    const query = Object.entries(given ?? {}).filter(([name]) => !pattern.includes(`{${name}}`));
-    const send = httpRequest(method, `http://${httpAddress}${path}?${new URLSearchParams(query)}`, body);
-    if (shape === MANY && /\/keys\/long/.test(path)) continue;
+  for (const example of routeExamples(shape)[claim] ?? []) {
+    const [route, , body] = example;
+    const url = routeUrl(httpAddress, shape.bucket, example);
+    const send = httpRequest(words(route)[0], url, body);
+    if (shape === MANY && /\/keys\/long/.test(url)) continue;
     breaches.push(...(await check(claim, `${route} (${shape.bucket})`, way, node, send)));
   }
   for (const requests of requestExamples(shape)[claim] ?? []) {

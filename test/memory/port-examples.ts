@@ -32,6 +32,14 @@ const bare = (text: string): RouteExample[] =>
     .map((route) => [route]);
 
 /** A parameter that an example does not give is its bucket, the key `long`, or `none`. */
+export function routeUrl(address: string, bucket: string, [route, given]: RouteExample): string {
+  const pattern = route.split(" ")[1];
+  const parameters = { bucket, key: "long", ...given };
+  const path = pattern.replace(/\{(.*?)\}/g, (_, name) => parameters[name] ?? "none");
+  const query = Object.entries(given ?? {}).filter(([name]) => !pattern.includes(`{${name}}`));
+  return `http://${address}${path}?${new URLSearchParams(query as string[][])}`;
+}
+
 export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): Examples<RouteExample> {
   const operations = keys.slice(0, BATCH_MAX).map((key) => ({ type: "get", key }));
   return {

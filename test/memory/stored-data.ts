@@ -56,6 +56,16 @@ export const LISTS: Readonly<Record<string, Words>> = {
   $pairs: ({ names, values }, i) => [`copy:${names[i]}`, values[i]],
 };
 
+/** The arguments for a word of an example, unless they depend on a node. */
+export function argumentsFor(word: string, shape: Shape): Argument[] {
+  if (word in LISTS) return shape.names.flatMap((_, i) => LISTS[word](shape, i));
+  if (word === "$long") return [LONG];
+  if (word === "$script") return [SCRIPT];
+  if (word === "$short") return ["ab".repeat(500)];
+  const texts = { $name: shape.names[0], $value: shape.values[0], $count: shape.names.length, $bucket: shape.bucket };
+  return [word.replace(/\$[a-z]+/, (name) => texts[name])];
+}
+
 /** One command for each part of the values. */
 function inParts(shape: Shape, head: readonly string[], words: Words): Argument[][] {
   return Array.from({ length: Math.ceil(shape.names.length / WRITTEN_AT_ONCE) }, (_, part) => {
