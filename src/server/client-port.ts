@@ -112,6 +112,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   #flushRegistered = false;
   readonly #stalled = new Set<PortClient>();
   #reliefRegistered = false;
+  #prefersQuiet = false;
   #sweep: Timer | null = null;
   #intake: IntakeLimit = { bytesMax: Number.POSITIVE_INFINITY, share: 1 };
   /** The connections that the port had when it was closed; null until then. */
@@ -311,7 +312,10 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.#reliefRegistered = true;
     this.coordinator.clients.onRelief(() => {
       this.#reliefRegistered = false;
-      for (const stalled of [...this.#stalled]) {
+      // Quiet connections go first, but only every other time, so that they cannot keep the others out.
+      this.#prefersQuiet = !this.#prefersQuiet;
+      const all = [...this.#stalled];
+      for (const stalled of this.#prefersQuiet ? [...all.filter(({ isQuiet }) => isQuiet), ...all] : all) {
         // One of them may congest the node again; the others keep their places.
         if (this.coordinator.clients.congested) break;
         if (this.#stalled.delete(stalled)) stalled.tryContinue();

@@ -143,6 +143,11 @@ export class BinaryFrameReader {
     return this.#cursor < this.#limit;
   }
 
+  /** After a frame: whether further bytes have arrived. */
+  get hasMore(): boolean {
+    return this.insideFrame || this.#chunks.byteCount > 0;
+  }
+
   /** After `next` returned null: the length of the frame that is arriving, or 0. */
   get announcedBytes(): number {
     return this.#limit - this.#cursor < 4 ? 0 : Math.min(this.frameBytesMax, readU32(this.#bytes, this.#cursor));

@@ -106,6 +106,10 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return this.commandCount;
   }
 
+  protected get hasFurtherInput(): boolean {
+    return this.#frames.hasMore;
+  }
+
   protected get underwayCount(): number {
     return this.session.keyOperationCount;
   }

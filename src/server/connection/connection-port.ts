@@ -16,6 +16,8 @@ import type { Connection, ConnectionHandler } from "../../env/network.ts";
 export interface PortClient {
   readonly id: number;
   readonly commandCount: number;
+  /** It has only a few short requests. */
+  readonly isQuiet?: boolean;
   flush(): void;
   tryContinue(): void;
 }

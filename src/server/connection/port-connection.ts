@@ -121,6 +121,8 @@ export abstract class PortConnection
   abstract readonly arrivingBytes: number;
   abstract readonly announcedBytes: number;
   abstract readonly completedCount: number;
+  /** Something has arrived after the last request that was taken. */
+  protected abstract readonly hasFurtherInput: boolean;
   /** The operations without an answer that end by themselves. */
   protected abstract readonly underwayCount: number;
   protected abstract isUnanswered(tag: number): boolean;
@@ -248,6 +250,10 @@ export abstract class PortConnection
     if (!this.isOpen && !this.isGone) this.#closeIfDone();
     else if (this.#isStalled) this.tryContinue();
     if (!this.isGone) this.port.memory.count(this);
+  }
+
+  get isQuiet(): boolean {
+    return this.arrivingBytes <= SHORT_BYTES && this.underwayCount < QUIET_COUNT;
   }
 
   get heldBytes(): number {
@@ -431,10 +437,8 @@ export abstract class PortConnection
   /** Whether the next request must wait until less is under way. */
   #lacksRoom(): boolean {
     const { underway } = this.port;
-    if (!underway.isFull) return false;
-    if (this.mayHoldLocks && this.underway.bytes < underway.capacityBytes) return false;
-    const { arrivingBytes } = this;
-    return arrivingBytes > SHORT_BYTES || (arrivingBytes > 0 && this.underwayCount >= QUIET_COUNT);
+    if (!underway.isFull || !this.hasFurtherInput || this.isQuiet) return false;
+    return !this.mayHoldLocks || this.underway.bytes >= underway.capacityBytes;
   }
 
   /** Overdue requests do not wait for the rate. They are taken, and those beyond the rate are refused. */

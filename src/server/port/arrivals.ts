@@ -289,12 +289,17 @@ export class Arrivals {
     }
     for (const arrival of this.#trusted) if (nowMs - arrival.sinceMs >= SLOW_MS) this.#enter(arrival, "watched");
     for (const arrival of this.#watched) {
-      if (arrival.sender.inputState !== "reading") continue;
-      const byteCount = arrival.sender.peek(SHORT_BYTES + 1);
-      if (byteCount === 0) continue;
-      // A socket that cannot be peeked at is read.
-      if (byteCount === null || arrival.heldBytes + byteCount <= SHORT_BYTES) this.#enter(arrival, "trusted");
-      else this.#ask(arrival, Math.max(arrival.heldBytes + READ_BYTES, arrival.sender.announcedBytes));
+      if (arrival.sender.inputState === "reading") this.#peekAt(arrival);
+      else this.update(arrival);
     }
+  }
+
+  /** A socket that cannot be peeked at is read. */
+  #peekAt(arrival: Arrival): void {
+    const { sender, heldBytes } = arrival;
+    const byteCount = sender.peek(SHORT_BYTES + 1);
+    if (byteCount === 0) return;
+    if (byteCount === null || heldBytes + byteCount <= SHORT_BYTES) this.#enter(arrival, "trusted");
+    else this.#ask(arrival, Math.max(heldBytes + READ_BYTES, sender.announcedBytes));
   }
 }

@@ -7,7 +7,7 @@
  * Short commands may also be slow, and would time out behind each other long before their memory matters. So while more
  * are open than the node has recently answered in PACE_MS, pipelines become shallow. Main thread only.
  */
-import type { Clock } from "../../env/clock.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
 
 /** The objects of one argument, and of one operation in a transaction or batch. */
 export const ARGUMENT_BYTES = 96;
@@ -97,8 +97,7 @@ export class Underway {
   readonly #waiting = new Set<Taker>();
   #isServing = false;
   #isServeDue = false;
-  #isWatching = false;
-  #hasAdvanced = false;
+  #timer: Timer | null = null;
 
   constructor(clock: Pick<Clock, "monotonicMs" | "after" | "soon">) {
     this.#clock = clock;
@@ -146,11 +145,13 @@ export class Underway {
   /** `tryContinue` is called when it is the taker's turn. */
   wait(taker: Taker): void {
     this.#waiting.add(taker);
-    if (!this.#isWatching) this.#watch();
+    if (this.#timer === null) this.#watch();
   }
 
   forget(taker: Taker): void {
-    if (this.#waiting.delete(taker)) this.change(0);
+    if (!this.#waiting.delete(taker)) return;
+    this.change(0);
+    if (this.#waiting.size === 0) this.#watch();
   }
 
   #serve(bytesMax: number): void {
@@ -160,22 +161,17 @@ export class Underway {
     this.change(0);
     for (const taker of this.#waiting) {
       if (this.isFull) break;
-      this.#hasAdvanced = true;
       this.#waiting.delete(taker);
       taker.tryContinue();
     }
     this.#bytesMax = usualBytesMax;
     this.#isServing = false;
     this.change(0);
+    this.#watch();
   }
 
   #watch(): void {
-    this.#isWatching = true;
-    this.#hasAdvanced = false;
-    this.#clock.after(STALL_MS, () => {
-      if (!this.#hasAdvanced) this.#serve(this.bytes + 1);
-      this.#isWatching = false;
-      if (this.#waiting.size > 0) this.#watch();
-    });
+    this.#timer?.cancel();
+    this.#timer = this.#waiting.size === 0 ? null : this.#clock.after(STALL_MS, () => this.#serve(this.bytes + 1));
   }
 }

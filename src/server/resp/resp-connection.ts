@@ -180,6 +180,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.commandCount - (this.transactions.queuedCount ?? 0) - (this.#intake.hasWaitingCommand ? 1 : 0);
   }
 
+  protected get hasFurtherInput(): boolean {
+    return this.#intake.parser.hasMore || this.#intake.hasWaitingCommand;
+  }
+
   protected get underwayCount(): number {
     return this.replies.openCount;
   }

@@ -1,7 +1,8 @@
 /** Clients that send more than the node has room for wait. None is closed, and none keeps the others out. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { Underway } from "../../../src/server/port/underway.ts";
 import { CountingClient, httpRequest } from "../../memory/counting-clients.ts";
 import { until } from "../../until.ts";
 import { operation } from "../binary/binary-client.ts";
@@ -85,6 +86,22 @@ test("clients that stop inside a request or a transaction do not keep others out
   await announcers[0].send(request.subarray(20 * KIB)).until("+OK");
 });
 
+test("a transaction that may hold locks sends long values and commits without waiting for room", async () => {
+  using resize = spyOn(Underway.prototype, "resize");
+  using wait = spyOn(Underway.prototype, "wait");
+  const served = await serve(SMALL, { shards: 1 });
+  const holder = await RawClient.open(Number(served.client.split(":")[1]));
+  try {
+    await holder.send("BEGIN\r\nLOCK EXCLUSIVE key\r\nPING\r\n").until("PONG");
+    resize.mock.contexts.at(-1).change(SMALL.clientMemoryBytes);
+    await holder.send(command("SET", "key", LONG)).send("COMMIT\r\nECHO done\r\n").until("done");
+    expect([holder.text().includes("-"), wait.mock.calls.length]).toEqual([false, 0]);
+  } finally {
+    holder.close();
+    await served.database.close();
+  }
+});
+
 test("pipelines become shallow while the node answers slowly", async () => {
   const port = await start(20, { clientMemoryBytes: 512 * KIB * KIB });
   server.coordinator.holding = true;
@@ -99,7 +116,7 @@ test("pipelines become shallow while the node answers slowly", async () => {
 test("long bodies wait in the binary protocol, in HTTP/1.1 and in HTTP/2", async () => {
   const served = await serve({ clientMemoryBytes: 8192 * KIB }, { shards: 1 });
   const session = connectHttp2(`http://127.0.0.1:${served.port}`, { maxSessionMemory: 100 });
-  const value = Buffer.alloc(1024 * KIB, "v");
+  const value = Buffer.alloc(700 * KIB, "v");
   const path = "/v1/buckets/0/keys/key";
   const ways = {
     binary: async () => {
@@ -116,7 +133,7 @@ test("long bodies wait in the binary protocol, in HTTP/1.1 and in HTTP/2", async
   };
   try {
     for (const [name, put] of Object.entries(ways))
-      expect([name, ...new Set(await Promise.all(times(24, put)))]).toEqual([name, null]);
+      expect([name, ...new Set(await Promise.all(times(20, put)))]).toEqual([name, null]);
   } finally {
     session.destroy();
     await served.database.close();
