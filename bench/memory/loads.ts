@@ -25,6 +25,7 @@ const FIND_MS_MAX = 300_000;
 const QUORUM_KEY_COUNT = 40;
 const JOB_COUNT = 10_000;
 const MSET_BYTES = 821_000;
+const CLIENT = "#####";
 const MULTI_COUNT = 10_000;
 const FIELD_COUNT = 40_000;
 const MOVED_COUNT = 32;
@@ -37,6 +38,12 @@ const integer = (value: number): string => `:${value}\r\n`;
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const ask = (words: readonly Argument[], reply: string | Uint8Array = OK): Exchange => exchangeOf([words, reply]);
 const use = (bucket: string): Exchange => ask(["USE", bucket]);
+
+/** The exchange with the number of a client in place of CLIENT. Encoding it anew would delay the later clients. */
+function numbered({ requests, replies }: Exchange, number: number): Exchange {
+  const own = requests.toString("latin1").replaceAll(CLIENT, String(number).padStart(CLIENT.length, "0"));
+  return { requests: Buffer.from(own, "latin1"), replies };
+}
 
 function create(bucket: string, settings = "PLACEMENT single"): Exchange[] {
   return [ask(["BUCKET", "CREATE", bucket, ...settings.split(" ")]), use(bucket)];
@@ -141,11 +148,9 @@ async function removeJobs(port: number): Promise<Client> {
 async function multi(port: number): Promise<Client> {
   await converse(port, ...create("multi", "PLACEMENT spread"));
   const value = "v".repeat(200);
-  return (number) => {
-    const sets = times(MULTI_COUNT, (i) => [["SET", `key:${number}:${i}`, value], "+QUEUED\r\n"] as const);
-    const exec = [["EXEC"], `*${MULTI_COUNT}\r\n${OK.repeat(MULTI_COUNT)}`] as const;
-    return converse(port, use("multi"), exchangeOf([["MULTI"], OK], ...sets, exec));
-  };
+  const sets = times(MULTI_COUNT, (i) => [["SET", `key:${CLIENT}:${i}`, value], "+QUEUED\r\n"] as const);
+  const whole = exchangeOf([["MULTI"], OK], ...sets, [["EXEC"], `*${MULTI_COUNT}\r\n${OK.repeat(MULTI_COUNT)}`]);
+  return (number) => converse(port, use("multi"), numbered(whole, number));
 }
 
 /** The clients share their bytes, and so their key. */
@@ -165,10 +170,9 @@ async function put(_port: number, httpAddress: string): Promise<Client> {
 
 /** Each client sends a whole pipeline into a hash of its own. */
 async function expiringFields(port: number): Promise<Client> {
-  const write = (key: string, i: number): Argument[] =>
-    `HSETEX ${key} EX 3600 FIELDS 1 field:${i} value:${i}`.split(" ");
-  return (number) =>
-    converse(port, exchangeOf(...times(FIELD_COUNT, (i) => [write(`h:${number}`, i), integer(1)] as const)));
+  const write = (i: number): Argument[] => `HSETEX hash:${CLIENT} EX 3600 FIELDS 1 field:${i} value:${i}`.split(" ");
+  const whole = exchangeOf(...times(FIELD_COUNT, (i) => [write(i), integer(1)] as const));
+  return (number) => converse(port, numbered(whole, number));
 }
 
 /** The first client moves the bucket, and all write until it has arrived. */

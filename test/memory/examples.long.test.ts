@@ -14,7 +14,16 @@ import { COMMAND_EXAMPLES, EMPTYING_EXAMPLES, subjectOf } from "./command-exampl
 import { CountingClient, httpRequest, type Send } from "./counting-clients.ts";
 import { MeasuredNodes } from "./measured-nodes.ts";
 import { requestExamples, routeExamples, routeUrl } from "./port-examples.ts";
-import { argumentsFor, LONG, MANY, SCRIPT, type Shape, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
+import {
+  argumentsFor,
+  LONG,
+  MANY,
+  SCRIPT,
+  type Shape,
+  storingCollections,
+  storingStrings,
+  WIDE,
+} from "./stored-data.ts";
 
 const CLAIMS: readonly Claim[] = ["control", "small", "read", "work", "take"];
 const IDLE_MS = 1000;

@@ -63,12 +63,14 @@ describe("memory is not given for what is only announced:", () => {
   }
 });
 
+const HALF_REQUEST = `-ERR the connection is closed: half a request for more than ${FRAME_IDLE_MS} ms\r\n`;
+
 describe("half a request is closed after a while,", () => {
   test("when nothing more comes", async () => {
     const client = await RawClient.open();
     client.send("*2\r\n$3\r\nGET\r\n$3\r\na");
     await client.closed;
-    expect(client.received).toBe(0);
+    expect(client.received).toBe(HALF_REQUEST.length);
   });
 
   test("when one byte comes now and then", async () => {
@@ -77,7 +79,7 @@ describe("half a request is closed after a while,", () => {
     const drip = setInterval(() => client.send("x"), FRAME_IDLE_MS / 10);
     await client.closed;
     clearInterval(drip);
-    expect(client.received).toBe(0);
+    expect(client.received).toBe(HALF_REQUEST.length);
   });
 
   test("and one who only waits between requests is not", async () => {

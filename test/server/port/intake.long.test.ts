@@ -94,8 +94,11 @@ test("a transaction that may hold locks sends long values and commits without wa
   try {
     await holder.send("BEGIN\r\nLOCK EXCLUSIVE key\r\nPING\r\n").until("PONG");
     resize.mock.contexts.at(-1).change(SMALL.clientMemoryBytes);
-    await holder.send(command("SET", "key", LONG)).send("COMMIT\r\nECHO done\r\n").until("done");
-    expect([holder.text().includes("-"), wait.mock.calls.length]).toEqual([false, 0]);
+    await holder
+      .send(command("SET", "key", LONG))
+      .send("COMMIT\r\n")
+      .until("PONG\r\n+OK\r\n+OK\r\n");
+    expect(wait.mock.calls.length).toBe(0);
   } finally {
     holder.close();
     await served.database.close();
