@@ -13,12 +13,12 @@ import { gather, SharedRun, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, errorResult, isError, OK, type Result } from "../../record/result.ts";
-import { SWITCHING } from "../../record/system/move-format.ts";
 import { encodeRetirement, type Retirement } from "../../record/system/retirement-format.ts";
 import { awaitedValue } from "../api/request.ts";
 import { type Catalog, isCopiedToShards } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 
 /** Linearizable access to the system buckets of the shards, wherever their leaders are. */
 export interface SystemAccess {
@@ -178,7 +178,7 @@ export class BucketAdmin {
       if (result.kind === "version" && this.#catalog.dropCountOf(ref) > dropCount) return this.lookUp(name, done);
       if (result.kind !== "version") this.#catalog.forget(name, id);
       else if (!this.#catalog.learnEntry(name, result.value)) {
-        if (!this.#access.awaitSwitch(tries, () => this.lookUp(name, done, tries + 1))) done(SWITCHING);
+        if (!this.#access.awaitSwitch(tries, () => this.lookUp(name, done, tries + 1))) done(CAUSED.switching);
         return;
       }
       done(ref.id === 0 ? errorResult("NO_BUCKET", `no such bucket: ${name}`) : OK);

@@ -35,7 +35,7 @@ import {
   Wanted,
 } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result, writtenResult } from "../../record/result.ts";
-import { keptForm, longResultBytes, NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
+import { keptForm, longResultBytes } from "../../record/system/session-format.ts";
 import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import { noteOwnLock } from "../locks/claims.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
@@ -53,6 +53,7 @@ import {
   type ShardWork,
   stepCommand,
 } from "./steps.ts";
+import { hasCause } from "../../record/error-cause-format.ts";
 
 /** The lease is this share of `requestTimeoutMs`, so operations that meet a lost coordinator's locks still succeed. */
 const LEASE_SHARE = 0.4;
@@ -352,7 +353,7 @@ export class Attempt {
     if (cause.code === "FENCED") return { kind: "again", cause, fencedIn: shard };
     if (cause.code === "UNAVAILABLE") return { kind: "again", cause };
     // A lock changes nothing, whether it has arrived or not.
-    return cause.code === "UNKNOWN_OUTCOME" && cause.message !== NOT_KEPT_TEXT ? AGAIN : done(cause);
+    return cause.code === "UNKNOWN_OUTCOME" && !hasCause(cause, "resultNotKept") ? AGAIN : done(cause);
   }
 
   /** Reads the values for which the answer to a hold had no room. */

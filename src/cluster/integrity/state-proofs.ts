@@ -11,17 +11,11 @@ import type { Clock } from "../../env/clock.ts";
 import { NONCE_BYTES } from "../../proofs/note-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, type ErrorResult, errorResult, isError } from "../../record/result.ts";
-import {
-  NOT_BUILT,
-  PROVE,
-  PROVED,
-  type Prove,
-  type StateEntry,
-  type StateTop,
-} from "../../record/system/prove-format.ts";
+import { PROVE, PROVED, type Prove, type StateEntry, type StateTop } from "../../record/system/prove-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { shardWithIntegrity } from "./integrity-reads.ts";
+import { hasCause } from "../../record/error-cause-format.ts";
 
 /** Every proof lists all nonces of its command, so this limit also bounds the size of a proof. */
 const REQUESTS_MAX = 64;
@@ -129,7 +123,7 @@ export class StateProofs {
 
   #refused(bucket: BucketRef, error: ErrorResult, batchCount: number): void {
     const isFenced = error.code === "FENCED";
-    const mayRetry = isFenced || error.message === NOT_BUILT.message;
+    const mayRetry = isFenced || hasCause(error, "notBuilt");
     const waiting = this.#waiting.get(bucket)!;
     const nowMs = this.#clock.monotonicMs();
     const lateCount = waiting.findLastIndex(({ deadlineMs }) => deadlineMs <= nowMs) + 1;

@@ -4,7 +4,6 @@ import { CATALOG_SHARD, EMPTY_BUCKET, SESSION_BUCKET } from "../../core/ids.ts";
 import { awaited, run, runCatching, type Waiting } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
 import { type Done, integerResult, OK, orThrow, type Result } from "../../record/result.ts";
-import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { encodeTransaction } from "../../record/transaction-format.ts";
 import { CallType } from "../api/operation.ts";
 import type { LockReport } from "../locks/lock-report-format.ts";
@@ -22,6 +21,7 @@ import type { LockOwner } from "./wait-die-table.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { loggedCountAt } from "../../record/system/added-shards-format.ts";
 import { sessionKey, sessionOpening } from "../../record/system/session-format.ts";
+import { hasCause } from "../../record/error-cause-format.ts";
 
 /** A transaction that always ends with CONFLICT in the empty bucket. */
 const FAILING = rangeOf(encodeTransaction({ conditions: [{ kind: "present", key: EMPTY_BYTES }], operations: [] }));
@@ -143,7 +143,7 @@ export class NodeTransactions implements Interactive {
 }
 
 function isCommitted(outcome: Result): boolean {
-  return outcome.kind === "error" ? outcome.message === NOT_KEPT_TEXT : outcome.kind !== "nil";
+  return outcome.kind === "error" ? hasCause(outcome, "resultNotKept") : outcome.kind !== "nil";
 }
 
 /** Throws the error of a shard. */

@@ -11,7 +11,6 @@ import { shardsOf, type TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type Done, errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
-import { isSwitching } from "../../record/system/move-format.ts";
 import { type BucketRef, layoutOf, waiterOf } from "../api/request.ts";
 import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
@@ -33,6 +32,7 @@ import type { Features } from "../api/features.ts";
 import type { Lane } from "./lane.ts";
 import { splitRefusal } from "./transaction-command.ts";
 import { Write } from "../api/write.ts";
+import { hasCause } from "../../record/error-cause-format.ts";
 
 export const PAGE_BYTES_MAX = 256 * 1024;
 export const REPLACED = errorResult("UNAVAILABLE", "the bucket now lies in other shards; it is safe to retry");
@@ -142,7 +142,7 @@ export class Dispatcher implements SystemAccess {
     const write = new Write().set(type, rangeOf(key), rangeOf(value)).copy();
     const send = (tries: number): void =>
       this.submitOwn(shard, write, (result) => {
-        if (!isSwitching(result) || !this.awaitSwitch(tries, () => send(tries + 1))) done(result);
+        if (!hasCause(result, "switching") || !this.awaitSwitch(tries, () => send(tries + 1))) done(result);
       });
     send(0);
   }

@@ -29,7 +29,6 @@ import {
 } from "../../core/bytes/message-fields.ts";
 import { stampField } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
-import { errorResult, isError, type Result } from "../result.ts";
 
 export const MOVES_KEY = utf8("moves");
 
@@ -86,13 +85,6 @@ export type Move = ValueOf<typeof MOVE>;
 export type Moves = ValueOf<typeof MOVES>;
 
 const NO_MOVES: Moves = { version: 0, lastTicket: 0, goal: null, orders: [], move: null, outcomes: [] };
-
-/** The answer to a look-up or a change of a bucket whose entry has the mark `isArriving`. */
-export const SWITCHING = errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done");
-
-export function isSwitching(result: Result): boolean {
-  return isError(result) && result.message === SWITCHING.message;
-}
 
 /** Takes the stored value, which has been checked. */
 export function decodeMoves(value: Uint8Array | null): Moves {

@@ -23,7 +23,6 @@ import {
 } from "../../core/bytes/message-fields.ts";
 import { stampField } from "../../core/stamp.ts";
 import { type ByteRange, bytesIn } from "../command-format.ts";
-import { errorResult } from "../result.ts";
 
 /** `isCompared`: the replicas keep this head for their comparison, however many other heads follow it. */
 export const PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
@@ -49,9 +48,6 @@ export const PROVED = record({ head: HEAD, entries: list(ENTRY, 14) });
 export type Prove = ValueOf<typeof PROVE>;
 export type StateTop = ValueOf<typeof HEAD>;
 export type StateEntry = ValueOf<typeof ENTRY>;
-
-/** The answer of a replica that is rebuilding its trie, or that does not have the bucket's settings yet. */
-export const NOT_BUILT = errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry");
 
 /** The id of the bucket in the value of a `prove`; 0 if the value is too short. */
 export function provedBucket(value: ByteRange): number {

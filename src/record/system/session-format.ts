@@ -18,7 +18,8 @@ import { encodeWhole, record, u32 } from "../../core/bytes/message-fields.ts";
 import { type Stamp, stampField, ZERO_STAMP } from "../../core/stamp.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
-import { errorResult, type Result } from "../result.ts";
+import { type Result } from "../result.ts";
+import { CAUSED } from "../error-cause-format.ts";
 
 const OPEN_SESSIONS = 1;
 const RESULTS = 2;
@@ -112,7 +113,6 @@ export const SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KE
  * executed.
  */
 export const RESULT_BYTES_MAX = 4096;
-export const NOT_KEPT_TEXT = "the command was carried out; its result was too large to be kept";
 
 /**
  * The members that a pop has removed exist nowhere else. So a result with the reply of a command on collections is kept
@@ -132,5 +132,5 @@ function hasReply(result: Result): boolean {
 /** The result, or the error that a session keeps in its place. */
 export function keptForm(result: Result): Result {
   const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX;
-  return isLong ? errorResult("UNKNOWN_OUTCOME", NOT_KEPT_TEXT) : result;
+  return isLong ? CAUSED.resultNotKept : result;
 }

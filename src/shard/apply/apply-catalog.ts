@@ -29,13 +29,13 @@ import {
 } from "../../record/system/catalog-format.ts";
 import { encodeSettings, type ShardSettings, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { arrivalKey } from "../../record/system/arrival-format.ts";
-import { SWITCHING } from "../../record/system/move-format.ts";
 import { decodeRetirement } from "../../record/system/retirement-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { putIntoRing } from "./apply-ring.ts";
 import { keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { fencedBucket } from "../../record/command-format.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 
 const QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }): string => field);
 
@@ -120,7 +120,7 @@ function replaceBucket(context: CommandContext, name: string, given: Readonly<Re
   if (NUMBERED_BUCKETS.includes(name)) return notDroppable(name);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
-  if (known.profile?.isArriving === true) return SWITCHING;
+  if (known.profile?.isArriving === true) return CAUSED.switching;
   if (known.id !== replacedId) return OTHER_ID;
   const conflict = quorumConflictIn(profile);
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
@@ -150,7 +150,7 @@ export function applyDropBucket(context: CommandContext): Result | null {
   if (NUMBERED_BUCKETS.includes(name)) return notDroppable(name);
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
-  if (known.profile?.isArriving === true) return SWITCHING;
+  if (known.profile?.isArriving === true) return CAUSED.switching;
   const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
   if (ifId !== known.id) return OTHER_ID;
   if (isLedger(known.profile) && !isForced) return NEEDS_FORCE;
@@ -173,7 +173,7 @@ export function applyRenewBucket(context: CommandContext): Result | null {
   const name = text(context.command.key());
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
-  if (known.profile?.isArriving === true) return SWITCHING;
+  if (known.profile?.isArriving === true) return CAUSED.switching;
   if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id) return OTHER_ID;
   if (isLedger(known.profile)) return APPEND_ONLY;
   if (!context.hasRoom(FIXED_BYTES + known.entryBytes + 2 * name.length * 3, WRITES_MAX)) return null;
@@ -191,7 +191,7 @@ export function applyAlterBucket(context: CommandContext): Result | null {
   const name = text(context.command.key());
   const known = knownBucket(context, name);
   if (known === null) return noBucket(name);
-  if (known.profile?.isArriving === true) return SWITCHING;
+  if (known.profile?.isArriving === true) return CAUSED.switching;
   const changes = decodeProfile(context.command.value());
   if (changes === null || !isRecord(changes.value)) return errorResult("INVALID_ARGUMENT", "the changes are no map");
   const { id, seed, revision } = known;

@@ -5,10 +5,10 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { errorResult, integerResult, type Result } from "../../record/result.ts";
 import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format.ts";
-import { SWITCHING } from "../../record/system/move-format.ts";
 import { CHANGE_SCHEMA, keptVersions, SchemaChange, schemaKey } from "../../record/system/schema-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { noBucket, noCatalog, SCHEMA_KEY_BYTES } from "./apply-catalog.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 
 /** The smallest memtable takes this much in one command. */
 const WRITTEN_BYTES_MAX = 58 * 1024;
@@ -22,7 +22,7 @@ export function applyChangeSchema(context: CommandContext): Result | null {
   if (change === null) return errorResult("INVALID_ARGUMENT", "this is no change of a schema");
   if (known === null || known.profile.isHidden === true) return noBucket(name);
   const { id, seed, profile } = known;
-  if (profile.isArriving === true) return SWITCHING;
+  if (profile.isArriving === true) return CAUSED.switching;
   const refusal = kindRefusal(profile, "schemas");
   if (refusal !== null) return errorResult("INVALID_ARGUMENT", refusal);
   const { version: newest = 0, text: enforced = null } = profile.schema ?? {};

@@ -18,7 +18,7 @@ import { sha256 } from "../../core/bytes/sha256.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp, stampMilliseconds, stampMs, stampOf } from "../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { NOT_BUILT, PROVE, PROVED, type StateEntry, type StateTop } from "../../record/system/prove-format.ts";
+import { PROVE, PROVED, type StateEntry, type StateTop } from "../../record/system/prove-format.ts";
 import { rangesOverlap } from "../../storage/compaction/older-ranges.ts";
 import { type KeyRange, tableKeyOf } from "../../storage/table/key-ranges.ts";
 import type { CommandContext } from "../command-context.ts";
@@ -28,6 +28,7 @@ import type { Applied } from "./ledgers.ts";
 import { StateBucket } from "./state-bucket.ts";
 import type { StateTrie } from "./state-trie.ts";
 import { SLOT_BYTES, TrieSlots } from "./trie-slots.ts";
+import { CAUSED } from "../../record/error-cause-format.ts";
 
 /** The entries of one result end after this many bytes of values. */
 const VALUE_BYTES_MAX = 256 * 1024;
@@ -124,13 +125,14 @@ export class ShardStates {
     const prove = decodeWhole(PROVE, command.value());
     if (prove === null) return NO_PROVE;
     if (fences.has(prove.bucket)) return FENCED;
-    if (this.#around === null) return NOT_BUILT;
+    if (this.#around === null) return CAUSED.notBuilt;
     this.#provedMs = nowMs;
     if (prove.bucket === 0) return this.#recount();
     const bucket = this.#buckets.get(prove.bucket);
-    if (bucket === undefined) return NOT_BUILT;
+    if (bucket === undefined) return CAUSED.notBuilt;
     const trie = this.#advance(bucket, PROVE_STEP_BYTES);
-    if (trie === null) return this.#damaged.has(bucket) ? DAMAGED : this.#tooLarge.has(bucket) ? TOO_LARGE : NOT_BUILT;
+    if (trie === null)
+      return this.#damaged.has(bucket) ? DAMAGED : this.#tooLarge.has(bucket) ? TOO_LARGE : CAUSED.notBuilt;
     const { index } = this.#applied;
     const head = { index, stamp: stampOf(command), root: trie.root(), noncesHash: sha256(prove.nonces) };
     bucket.remember(head, prove.isCompared);

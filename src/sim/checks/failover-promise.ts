@@ -6,12 +6,12 @@
 import { WRITE_UNKNOWN } from "../../cluster/reads/pending-reads.ts";
 import { REPLACED } from "../../cluster/routing/dispatcher.ts";
 import type { ErrorResult } from "../../record/result.ts";
-import { NOT_KEPT_TEXT } from "../../record/system/session-format.ts";
 import { BUCKET_GONE } from "../../shard/reads/reads.ts";
 import { type Judge, JUDGES } from "../requests.ts";
 import { CLOCK_DRIFT_MAX, type NodeWorld, type SimNode } from "../sim-node.ts";
 import { errorsIn, OF_NETWORK } from "./client-errors.ts";
 import { Reach } from "./reach.ts";
+import { hasCause } from "../../record/error-cause-format.ts";
 
 /** The margin is the time to notice a new leader, and then to make some rounds of the slowest usual writes. */
 const MARGIN_ELECTIONS = 2;
@@ -70,7 +70,7 @@ export class FailoverPromise {
       // The promise is for clients whose node survives, and a node ends when one of its shards has failed.
       if (node.lanes.some(({ group }) => group.isStopped)) return;
       // The client has repeated a command of its session, which keeps no long results.
-      if (error.message === NOT_KEPT_TEXT) return;
+      if (hasCause(error, "resultNotKept")) return;
       // A read fails with the write before it, which has used up its own time.
       if (error.message === WRITE_UNKNOWN.message) return;
       // A later write has passed the read, and the state before that write was dropped with the bucket's old id.

@@ -7,12 +7,13 @@ import { sha256 } from "../../../src/core/bytes/sha256.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
-import { NOT_BUILT, PROVE, PROVED, RECOUNT } from "../../../src/record/system/prove-format.ts";
+import { PROVE, PROVED, RECOUNT } from "../../../src/record/system/prove-format.ts";
 import { SLOT_BYTES } from "../../../src/shard/integrity/trie-slots.ts";
 import { repair, Replica, Replicas } from "../repair/replicas.ts";
 import { BUCKET, command, KIB, put, testOptions, u32 } from "../shard-harness.ts";
 import { StateModel } from "./state-model.ts";
 import { longTestEach, scaled } from "../../scale.ts";
+import { CAUSED } from "../../../src/record/error-cause-format.ts";
 
 const SEPARATED = {
   ...testOptions("").tree,
@@ -69,7 +70,7 @@ longTestEach(SEEDS)("the root and the paths are those of the content, through re
   using shard = new Replica(seed === 2 ? { tree: SEPARATED } : {});
   // The settings arrive after the first writes.
   fill(shard, 400);
-  expect(proved(shard)).toEqual(NOT_BUILT);
+  expect(proved(shard)).toEqual(CAUSED.notBuilt);
   shard.run(settings());
   let waitCount = 0;
   for (let round = 0; round < 12; round++) {
@@ -105,7 +106,7 @@ test("a key is gone from the root at its expiry, also when thousands expire toge
   shard.stamps.pass(9);
   expect(text(proved(shard, { keys: ["k1"] }).entries[0].value)).toBe("v1");
   shard.stamps.pass(1);
-  expect(proved(shard)).toEqual(NOT_BUILT);
+  expect(proved(shard)).toEqual(CAUSED.notBuilt);
   shard.settle();
   expect(proved(shard).head.root).toEqual(root);
 });

@@ -1,0 +1,19 @@
+/**
+ * Errors whose cause a node must tell from other errors with the same code. A result has no field for a cause, so the
+ * text is its encoding: members of every release send and expect these texts, and sessions store the first. Never
+ * change one. No other file may decide by the text of a result.
+ */
+import { type ErrorResult, errorResult, isError } from "./result.ts";
+
+export const CAUSED = {
+  /** A session has executed the command, but has not stored its result. */
+  resultNotKept: errorResult("UNKNOWN_OUTCOME", "the command was carried out; its result was too large to be kept"),
+  /** The replica is rebuilding its trie, or does not have the bucket's settings yet. */
+  notBuilt: errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry"),
+  /** The bucket's entry in the catalog has the mark `isArriving`. */
+  switching: errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done"),
+} as const satisfies Record<string, ErrorResult>;
+
+export function hasCause(outcome: unknown, cause: keyof typeof CAUSED): boolean {
+  return isError(outcome) && outcome.message === CAUSED[cause].message;
+}
