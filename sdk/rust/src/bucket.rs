@@ -12,8 +12,7 @@ use crate::codec::decode;
 use crate::database::bounded;
 use crate::key::whole_key;
 use crate::transport::{Effect, Request, Route};
-use crate::wire::{Body, Reply, milliseconds, operation, reply, request};
-use crate::write::{expiry_after, expiry_at};
+use crate::wire::{Body, Reply, expiry_after, expiry_at, milliseconds, operation, reply, request};
 use crate::{Database, Decode, Error, Json, Key, Raw, Result, ToKey, Transaction};
 
 const WAVE_CALLS_MAX: usize = 128;

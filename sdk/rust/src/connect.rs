@@ -13,6 +13,7 @@ use crate::database::bounded;
 use crate::error::Flaw;
 use crate::proof::{Trust, Verifier};
 use crate::transport::{Address, Caller, Dial, Login};
+use crate::wire::unescaped;
 use crate::{Database, Error, Head, Result};
 
 /// Connects to a cluster, given some of its nodes as `host`, `host:port` or `[IPv6]:port`. It discovers the others.
@@ -55,18 +56,6 @@ fn parse_url(url: &str) -> Option<Connect> {
         ("", password) => builder.password("default", password),
         (user, password) => builder.password(user, password),
     })
-}
-
-/// Reverses percent-encoding.
-pub(crate) fn unescaped(text: &str) -> Option<String> {
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next()?.as_bytes().to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2).filter(|(digits, _)| !digits.starts_with('+'))?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8(bytes).ok()
 }
 
 /// The settings of a client, from [`connect`]. Await it to get the [`Database`].

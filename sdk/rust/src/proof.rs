@@ -10,9 +10,8 @@ use ring::rand::{SecureRandom, SystemRandom};
 use ring::signature::{ED25519, UnparsedPublicKey};
 use serde_json::Value;
 
-use crate::connect::unescaped;
 use crate::transport::{Effect, Request, Route};
-use crate::wire::{INT_MAX, reply, request};
+use crate::wire::{INT_MAX, reply, request, unescaped};
 use crate::{Code, Database, Error, Result, Retry, lock};
 
 const DOCUMENT_BYTES_MAX: usize = 96 << 20;

@@ -343,3 +343,26 @@ pub const INT_MAX: u64 = (1 << 53) - 1;
 pub fn milliseconds(duration: Duration) -> u64 {
     duration.as_nanos().div_ceil(1_000_000).min(INT_MAX.into()) as u64
 }
+
+pub fn expiry_after(ttl: Duration) -> Result<Body> {
+    if ttl.is_zero() { Err(Error::invalid("a ttl is above 0")) } else { Ok(body![2_u8, milliseconds(ttl)]) }
+}
+
+pub fn expiry_at(time: SystemTime) -> Result<Body> {
+    match milliseconds(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()) {
+        0 => Err(Error::invalid("an expiry is after 1970")),
+        ms => Ok(body![3_u8, ms]),
+    }
+}
+
+/// Reverses percent-encoding.
+pub fn unescaped(text: &str) -> Option<String> {
+    let mut pieces = text.split('%');
+    let mut bytes = pieces.next()?.as_bytes().to_vec();
+    for piece in pieces {
+        let (digits, rest) = piece.split_at_checked(2).filter(|(digits, _)| !digits.starts_with('+'))?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+        bytes.extend(rest.bytes());
+    }
+    String::from_utf8(bytes).ok()
+}

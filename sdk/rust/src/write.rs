@@ -9,19 +9,8 @@ use futures_util::future::BoxFuture;
 use crate::bucket::{Operation, Target};
 use crate::error::Flaw;
 use crate::key::whole_key;
-use crate::wire::{Body, Fields, Reply, milliseconds, operation, reply, request};
+use crate::wire::{Body, Fields, Reply, expiry_after, expiry_at, operation, reply, request};
 use crate::{Answer, Bucket, Code, Encode, Error, Json, Key, Result, ToKey};
-
-pub(crate) fn expiry_after(ttl: Duration) -> Result<Body> {
-    if ttl.is_zero() { Err(Error::invalid("a ttl is above 0")) } else { Ok(body![2_u8, milliseconds(ttl)]) }
-}
-
-pub(crate) fn expiry_at(time: SystemTime) -> Result<Body> {
-    match milliseconds(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()) {
-        0 => Err(Error::invalid("an expiry is after 1970")),
-        ms => Ok(body![3_u8, ms]),
-    }
-}
 
 /// The kind of [`Bucket::put`].
 #[derive(Debug)]
