@@ -4,6 +4,17 @@ import { type Argument, encodeRequest } from "../../src/cli/resp/request.ts";
 const SILENCE_MS_MAX = 300_000;
 const QUOTED_BYTES_MAX = 160;
 
+/** Starts one client. It rejects if an answer is missing or wrong. */
+export type Client = (number: number) => Promise<void>;
+
+export interface Load {
+  readonly clientCount: number;
+  readonly planMib: number;
+  readonly nodeCount: number;
+  readonly shardCount?: number;
+  prepare(port: number, httpAddress: string): Promise<Client>;
+}
+
 /** Requests that are sent as one pipeline, and their replies. */
 export interface Exchange {
   readonly requests: Buffer;

@@ -2,19 +2,8 @@
 import { type Argument, encodeRequest } from "../../src/cli/resp/request.ts";
 import { connect } from "../../src/client.ts";
 import { KeptJobs } from "../../test/process/collections/kept-jobs.ts";
-import { converse, type Exchange, exchangeOf } from "./exchange.ts";
+import { type Client, converse, type Exchange, exchangeOf, type Load } from "./exchange.ts";
 import { RECEIVER_LOADS } from "./receivers.ts";
-
-/** Starts one client. It rejects if an answer is missing or wrong. */
-export type Client = (number: number) => Promise<void>;
-
-export interface Load {
-  readonly clientCount: number;
-  readonly planMib: number;
-  readonly nodeCount: number;
-  readonly shardCount?: number;
-  prepare(port: number, httpAddress: string): Promise<Client>;
-}
 
 const OK = "+OK\r\n";
 const MEMBER_COUNT = 100_000;

@@ -15,7 +15,8 @@ import { parseArgs } from "node:util";
 import { processorMicros } from "../support/processes.ts";
 import { type Nodes, startNodes } from "../support/servers.ts";
 import { printTable } from "../support/table.ts";
-import { type Client, COMBINED_LOADS, LOADS } from "./loads.ts";
+import type { Client } from "./exchange.ts";
+import { COMBINED_LOADS, LOADS } from "./loads.ts";
 import { Observer, SMALL_KEY, SMALL_VALUE } from "./observer.ts";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,6 @@
 /** Loads in which many clients get the same bytes, or compute with much memory. */
 import { encodeRequest } from "../../src/cli/resp/request.ts";
-import { converse, exchangeOf } from "./exchange.ts";
-import type { Client, Load } from "./loads.ts";
+import { type Client, converse, exchangeOf, type Load } from "./exchange.ts";
 
 const MESSAGE = Buffer.alloc(1_000_000, "a long message ");
 const LONG_VALUE = Buffer.alloc(8 * 1024 * 1024, "a long value ");
