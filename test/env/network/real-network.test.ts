@@ -95,11 +95,14 @@ async function connectedPair(network: Network): Promise<Pair> {
   return { client, clientEar, server, serverEar, close: () => listener.close() };
 }
 
-/** When the keepalive timer of the connection to a local port fires, as Linux tells it; null: another timer is ahead, or none. */
-function keepaliveSeconds(remoteAddress: string): number | null {
-  const port = Number(remoteAddress.split(":").at(-1)).toString(16).toUpperCase().padStart(4, "0");
+/**
+ * When the keepalive timer of one end of a connection fires, as Linux tells it; null: another timer is ahead, or none.
+ * Connections of other programs may have one of the two ports.
+ */
+function keepaliveSeconds(localAddress: string, remoteAddress: string): number | null {
+  const port = (address: string) => Number(address.split(":").at(-1)).toString(16).toUpperCase().padStart(4, "0");
   const line = readFileSync("/proc/net/tcp", "latin1").match(
-    new RegExp(`^ *\\d+: \\S+ \\S+:${port} 01 \\S+ 02:(\\S+)`, "m"),
+    new RegExp(`^ *\\d+: \\S+:${port(localAddress)} \\S+:${port(remoteAddress)} 01 \\S+ 02:(\\S+)`, "m"),
   );
   return line === null ? null : Number.parseInt(line[1]!, 16) / TICKS_PER_SECOND;
 }
@@ -150,9 +153,10 @@ describe.each([
       serverEar.until(() => serverEar.byteCount === 1),
       clientEar.until(() => clientEar.byteCount === 1),
     ]);
-    for (const { remoteAddress } of [client, server]) {
-      while (keepaliveSeconds(remoteAddress) === null) await Bun.sleep(5);
-      expect(keepaliveSeconds(remoteAddress)).toBeWithin(280, 301);
+    const addresses = [client.remoteAddress, server.remoteAddress];
+    for (const ends of [addresses, addresses.toReversed()]) {
+      while (keepaliveSeconds(...ends) === null) await Bun.sleep(5);
+      expect(keepaliveSeconds(...ends)).toBeWithin(280, 301);
     }
     client.terminate();
     close();
