@@ -36,7 +36,7 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { SchemaAdmin } from "./routing/schema-admin.ts";
-import type { ScriptRoutes } from "./script-routes.ts";
+import type { ScriptRoutes } from "../modules/scripts/node.ts";
 import type { Waits } from "./waits/waits.ts";
 import type { PartClass } from "../core/parts.ts";
 

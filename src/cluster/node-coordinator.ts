@@ -34,7 +34,7 @@ import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
-import { ScriptRoutes } from "./script-routes.ts";
+import { ScriptRoutes } from "../modules/scripts/node.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
 

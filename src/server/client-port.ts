@@ -32,7 +32,7 @@ import { type PortClient, refusingWith } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./command/scan-cursors.ts";
-import { Scripts } from "./scripts/scripts.ts";
+import { Scripts } from "../modules/scripts/ports/scripts.ts";
 import { SlotMaps } from "./slots/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";

@@ -1,6 +1,6 @@
 /**
  * SORT and SORT_RO. A pattern with a star names further keys, which may lie in any shard and are not known in advance.
- * The rows cannot read those, so server/scripts/pattern-sort.ts runs the same steps with look-ups between them.
+ * The rows cannot read those, so modules/scripts/ports/pattern-sort.ts runs the same steps with look-ups between them.
  * Any thread.
  */
 import type { Reply } from "../../record/collections/reply-format.ts";

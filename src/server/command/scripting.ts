@@ -2,7 +2,7 @@
  * Scripts as commands and connections see them. Types only. Strings of bytes have one character for each. Main thread
  * only.
  */
-import type { Prototype } from "../../lua/instructions.ts";
+import type { Prototype } from "../../modules/scripts/lua/instructions.ts";
 import type { Result } from "../../record/result.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";

@@ -12,7 +12,7 @@ import { type ErrorResult, errorResult, type Result } from "../../record/result.
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command/scan-cursors.ts";
-import { Scripts } from "../../server/scripts/scripts.ts";
+import { Scripts } from "../../modules/scripts/ports/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import { promiseOf, type Request } from "../requests.ts";
 import { PORT_MODULES } from "../../node/port-modules.ts";

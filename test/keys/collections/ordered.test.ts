@@ -12,7 +12,7 @@ import { arcSine, cosine, sine } from "../../../src/keys/collections/sorted-sets
 import { streamReadIn } from "../../../src/keys/collections/streams/read-commands.ts";
 import { idOf, neighbourOf } from "../../../src/keys/collections/streams/stream-ids.ts";
 import { hasArity } from "../../../src/keys/command.ts";
-import { magnitudeText, numberText } from "../../../src/lua/numbers.ts";
+import { magnitudeText, numberText } from "../../../src/modules/scripts/lua/numbers.ts";
 import { decodeScore, encodeScore } from "../../../src/record/collections/sorted-set-format.ts";
 import { idText } from "../../../src/record/collections/stream-format.ts";
 import { eventCode } from "../../../src/record/notice-format.ts";

@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
-import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
+import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
 import { RespPeer, until } from "../../cluster/changes/resp-peer.ts";
 
 let held = new AsyncDisposableStack();

@@ -6,9 +6,9 @@ import type { Clock } from "../../../src/env/clock.ts";
 import { ANYBODY } from "../../../src/server/access/principal.ts";
 import { HttpPort } from "../../../src/server/http-port.ts";
 import { ClientMemory } from "../../../src/server/port/client-memory.ts";
-import { Batch } from "../../../src/server/scripts/batch.ts";
-import { ScriptCache, Topics } from "../../../src/server/scripts/cache.ts";
-import { ScriptScheduler } from "../../../src/server/scripts/scheduler.ts";
+import { Batch } from "../../../src/modules/scripts/ports/batch.ts";
+import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
+import { ScriptScheduler } from "../../../src/modules/scripts/ports/scheduler.ts";
 import { command, RawClient, SETTINGS, startPort } from "../started-port.ts";
 import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 

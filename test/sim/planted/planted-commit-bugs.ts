@@ -15,12 +15,12 @@ export const PLANTED_COMMIT_BUGS = {
     return done(result);`,
   ),
   "a script commits without checking what it has read": bug(
-    "server/scripts/key-view",
+    "modules/scripts/ports/key-view",
     "[...watched, ...this.#conditions, ...this.listings.conditions]",
     "[...watched]",
   ),
   "a script misses a key that was added to its listing": {
-    ...bug("server/scripts/key-view", "ranges: this.listings.ranges", "ranges: []"),
+    ...bug("modules/scripts/ports/key-view", "ranges: this.listings.ranges", "ranges: []"),
     seedCount: 500,
   },
   "a lock is lost with its leader": bug("cluster/locks/commit-locks", 'if (held.state !== "applied") this', "this"),

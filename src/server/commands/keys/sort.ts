@@ -1,12 +1,12 @@
 /**
  * SORT for clients. With patterns it runs as a script, which can read keys that it has not declared
- * (server/scripts/pattern-sort.ts). Without STORE it only reads, and is not logged.
+ * (modules/scripts/ports/pattern-sort.ts). Without STORE it only reads, and is not logged.
  */
 import { hasPatterns, sortPlanIn } from "../../../keys/collections/sort.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { argsOf } from "../../command/collection-command.ts";
 import type { CommandEntry, CommandHandler, KeyCommand } from "../../command/command-table.ts";
-import { runAsScript } from "../connection/scripting.ts";
+import { runAsScript } from "../../../modules/scripts/ports/resp.ts";
 
 /** The same commands, with other handlers for SORT and SORT_RO. */
 export function withSorting(commands: readonly KeyCommand[]): CommandEntry[] {

@@ -1,0 +1,241 @@
+/**
+ * Brings scripts and their keys together. The leader of a shard reads versions straight from its memtables, and a
+ * follower sends the scripts of a bucket in one shard to that leader. Main thread only.
+ */
+import { supports } from "../../core/bucket-kinds.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { slabBytes } from "../../core/bytes/slab-bytes.ts";
+import { copyBytes } from "../../core/bytes/bytes.ts";
+import type { NodeId } from "../../core/ids.ts";
+import type { Grant } from "../../core/memory-pool.ts";
+import type { MissingPage } from "../../keys/loaded-keys.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { type Done, NIL, OK, type Result, type StampedResult } from "../../record/result.ts";
+import type { Receipt } from "../../record/receipt-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { isCollection, VersionKind } from "../../record/version.ts";
+import { Feature } from "../../cluster/api/features.ts";
+import { CallType } from "../../cluster/api/operation.ts";
+import { type BucketRef, waiterOf } from "../../cluster/api/request.ts";
+import { type EarlySurroundings, earlySurroundingsOf, pagesWork } from "../../cluster/commit/page-steps.ts";
+import { peekPage } from "../../cluster/reads/head-reads.ts";
+import type { Admission } from "../../cluster/group/admission.ts";
+import type { ShardGroup } from "../../cluster/group/shard-group.ts";
+import type { ShardLocks } from "../../cluster/interactive/shard-locks.ts";
+import type { KeyUse } from "../../cluster/key-use/key-use.ts";
+import type { NodeParts } from "../../cluster/node-parts.ts";
+import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
+import { expiryBy } from "../../cluster/routing/own-times.ts";
+import { hasLateChecks, isEncodable } from "../../cluster/routing/transaction-command.ts";
+
+/** Longer values take the ordinary read, which measures them first. */
+const PEEKED_BYTES_MAX = 4096;
+
+/** Scripts that a follower has sent (modules/scripts/ports/script-call-format.ts). */
+export interface ScriptCall {
+  readonly body: Uint8Array;
+  /** The shard in which the sender looks for the notes if this node is lost. */
+  readonly shard: number;
+  /** If set, every commit of the scripts must have a note with their replies. */
+  readonly receipt?: Receipt | null;
+  /** Whether this node still leads in the term in which the call arrived, and its sender still waits. */
+  readonly isCurrent: () => boolean;
+  /** Nil: no script was executed. */
+  readonly answer: Done;
+}
+
+interface Routing {
+  readonly dispatcher: Dispatcher;
+  readonly keyUse: KeyUse;
+}
+
+interface KeyLocks {
+  locksIn(shard: number): ShardLocks | undefined;
+}
+
+export class ScriptRoutes {
+  /** Scripts of this node's clients that a leader has executed, and lanes of whole buckets that have scattered. */
+  readonly figures = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
+  onCall = (call: ScriptCall): void => call.answer(NIL);
+  readonly #node: NodeParts;
+  readonly #router: Routing;
+  readonly #interactive: KeyLocks;
+
+  constructor(node: NodeParts, router: Routing, interactive: KeyLocks) {
+    this.#node = node;
+    this.#router = router;
+    this.#interactive = interactive;
+    node.calls.serve(CallType.runScripts, ({ group, body, sender, answer }) => {
+      const { term } = group;
+      const isCurrent = (): boolean => group.term === term && group.accepting && sender?.isWaiting() !== false;
+      this.onCall({ body, shard: group.shard, receipt: sender?.receipt ?? null, answer, isCurrent });
+    });
+    // An older member then runs the scripts itself, and finds their commit in its own log (mark-format.ts).
+    node.calls.serve(CallType.runTracedScripts, ({ answer }) => answer(NIL));
+  }
+
+  /** How far the cluster's time is ahead of the clock that this node's scripts see. */
+  get aheadMs(): number {
+    return this.#node.time.aheadMs;
+  }
+
+  get requestTimeoutMs(): number {
+    return this.#node.settings.requestTimeoutMs;
+  }
+
+  /** The leader of the bucket's only shard. Null if the bucket has several shards, or if scripts cannot be sent. */
+  leaderOf(bucket: BucketRef): "self" | NodeId | null {
+    const lane = this.#onlyLane(bucket);
+    if (lane === undefined) return null;
+    if (lane.group.accepting) return "self";
+    return this.#node.features.isAgreed(Feature.leaderScripts) ? lane.leader : null;
+  }
+
+  /** Sends scripts to the leader of the bucket's only shard. */
+  send(bucket: BucketRef, body: Uint8Array, done: Done): void {
+    this.#router.dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
+  }
+
+  /** The term of the bucket's only shard, as far as this node knows. */
+  termOf(bucket: BucketRef): number {
+    return this.#onlyLane(bucket)?.group.term ?? 0;
+  }
+
+  /** Whether the transaction would be one command in the log of the bucket's only shard. */
+  isOneCommand(bucket: BucketRef, transaction: Transaction): boolean {
+    const isInOneShard = this.#onlyLane(bucket) !== undefined;
+    return isInOneShard && isEncodable(bucket.name, transaction) && !hasLateChecks(bucket, transaction);
+  }
+
+  /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
+  isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
+    return this.#interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
+  }
+
+  newSurroundings(): EarlySurroundings {
+    return earlySurroundingsOf(this.#node);
+  }
+
+  /** The bytes of the result are valid only during the call. */
+  readPages(missing: MissingPage, grant: Grant, done: Done): void {
+    const { shard, work } = pagesWork(this.#node, missing);
+    this.#router.dispatcher.submit(work, shard, {
+      bucket: null,
+      ordering: null,
+      grant,
+      waiter: waiterOf(done),
+      tag: 0,
+    });
+  }
+
+  newPeeks(): Peeks {
+    return new Peeks(this.#node, this.#router);
+  }
+
+  #onlyLane({ id, shard }: BucketRef): NodeParts["lanes"][number] | undefined {
+    return id === 0 || shard === null ? undefined : this.#node.lanes[shard];
+  }
+}
+
+/** A shard as it was at the first peek. */
+interface PeekedShard {
+  readonly group: ShardGroup;
+  readonly admission: Admission;
+  readonly term: number;
+  readonly commitIndex: number;
+  /** A key that expired later may still get a longer life from a write that is not applied yet. */
+  readonly settledMs: number;
+}
+
+/**
+ * Reads of one batch of scripts that need no round and no message to the shard. They show all that this node had
+ * committed at the first of them, but the node may have been deposed. So the batch must commit them as conditions, or
+ * call `confirm`.
+ */
+export class Peeks {
+  readonly #node: NodeParts;
+  readonly #router: Routing;
+  readonly #shards = new Map<number, PeekedShard>();
+  #hasMissedShard = false;
+
+  constructor(node: NodeParts, router: Routing) {
+    this.#node = node;
+    this.#router = router;
+  }
+
+  /** The newest stamp of the shards that were read, by this node's clock; 0 if there is none. */
+  get timeMs(): number {
+    let timeMs = 0;
+    for (const { group } of this.#shards.values())
+      timeMs = Math.max(timeMs, group.newestStampMs - this.#node.time.aheadMs);
+    return timeMs;
+  }
+
+  /** Whether all keys lie in one shard that has not changed since, so that they are of one moment. */
+  get isOneMoment(): boolean {
+    const [shard] = this.#shards.values();
+    if (shard === undefined || this.#shards.size > 1 || this.#hasMissedShard) return false;
+    return shard.group.term === shard.term && shard.group.openIndex === shard.commitIndex;
+  }
+
+  /** The version of a key, with a copy of its value. "unseen": only tables can have the key. Null: it must be read. */
+  peek(bucket: BucketRef, key: Uint8Array): StampedResult | "absent" | "unseen" | null {
+    const { id, name, settings } = bucket;
+    const shard = id === 0 || !supports(settings, "scripts") ? null : this.#shardOf(bucket, key);
+    this.#hasMissedShard ||= shard === null;
+    if (shard === null) return null;
+    const { group, admission, term, commitIndex, settledMs } = shard;
+    const { state, memtables } = group.port;
+    // The read that follows may pass delayed puts, and then the next peeks would fail too.
+    if (!state.hasApplied(commitIndex)) group.expectApplied(commitIndex);
+    if (group.term !== term || !state.readable(commitIndex) || group.isFenced(id)) return null;
+    if (group.locks.any && group.isLocked(id, rangeOf(key))) return null;
+    const found = memtables.find(id, key, 0, key.length, murmur3(key, 0, key.length, id));
+    if (found === null && !state.missIsFinal) return "unseen";
+    const { keyUse } = this.#router;
+    if (keyUse.isOn) keyUse.count(name, rangeOf(key), false);
+    if (found === null || found.kind === VersionKind.tombstone) return "absent";
+    const { stampHigh, stampLow, valueStart, valueEnd } = found;
+    if (found.expiryMs !== 0 && found.expiryMs <= admission.readingMs())
+      return found.expiryMs <= settledMs ? "absent" : null;
+    const valueBytes = valueEnd - valueStart;
+    const type = isCollection(found.kind) ? found.kind : undefined;
+    if (valueBytes > PEEKED_BYTES_MAX && type === undefined) return null;
+    const value = slabBytes(valueBytes);
+    copyBytes(found.valueBytes, valueStart, valueEnd, value, 0);
+    const expiryMs = expiryBy(found.expiryMs, -this.#node.time.aheadMs);
+    return { kind: "stamped", type, stampHigh, stampLow, valueBytes, expiryMs, value };
+  }
+
+  /** A page of the key's collection, at least as new as any head that this node has read. Null: it must be read. */
+  peekPage(bucket: BucketRef, key: Uint8Array, id: string, number: number): Uint8Array | null {
+    const shard = this.#shardOf(bucket, key);
+    if (shard === null || shard.group.term !== shard.term) return null;
+    const { port, commitIndex } = shard.group;
+    return port.state.readable(commitIndex) ? peekPage(port, bucket.id, id, number) : null;
+  }
+
+  /** Makes each peek a linearizable read: ok if this node has led their shards all the time, else nil or an error. */
+  confirm(done: Done): void {
+    const shards = this.#shards.values();
+    const next = (previous: Result): void => {
+      const shard = shards.next().value;
+      if (previous.kind === "error" || shard === undefined) done(previous.kind === "error" ? previous : OK);
+      else if (shard.group.term === shard.term && shard.group.accepting) shard.admission.confirm(next);
+      else done(NIL);
+    };
+    next(OK);
+  }
+
+  #shardOf(bucket: BucketRef, key: Uint8Array): PeekedShard | null {
+    const number = this.#node.tokens.shardOf(bucket, key, 0, key.length);
+    const known = this.#shards.get(number);
+    if (known !== undefined) return known;
+    const { group } = this.#node.lanes[number]!;
+    const { admission, term, commitIndex } = group;
+    if (admission === null) return null;
+    const shard = { group, admission, term, commitIndex, settledMs: admission.settledMs() };
+    this.#shards.set(number, shard);
+    return shard;
+  }
+}

@@ -1,0 +1,235 @@
+/**
+ * Runs jobs one after the other over one view, within their budgets. No effect is visible before the queue has
+ * committed the view. A view cannot undo a job, so if a later job fails or is slow, the queue runs the earlier ones
+ * again without it. Main thread only.
+ */
+import type { Ordering } from "../../../cluster/api/request.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
+import type { Grant } from "../../../core/memory-pool.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { CONFLICT } from "../../../keys/evaluation.ts";
+import { type BucketKey, isBlind, keysOf } from "../../../keys/overlay.ts";
+import { Halt } from "../lua/errors.ts";
+import { errorResult, type Result } from "../../../record/result.ts";
+import type { TransactionOperation } from "../../../record/transaction-format.ts";
+import { bytesOf } from "./conversions.ts";
+import { type Haste, KeyView } from "./key-view.ts";
+import { IN_PARTS } from "./listings.ts";
+import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
+import { ScriptRun, type Stage } from "./script-run.ts";
+import type { Job } from "../../../server/command/scripting.ts";
+
+/** A batch takes no further job after so many bytes of replies. */
+const OUTPUT_BYTES = 1024 * 1024;
+/** A job is slow when it has lasted this share of `scriptStallMs`. */
+const SLOW_SHARE = 1 / 4;
+/** The guesses of a running script are checked after so many slices without a new one. */
+const QUIET_SLICES_MAX = 4;
+/** So many light jobs fit into that time. */
+const LIGHT_JOBS_MIN = 50;
+/** Limit of the thread's work for all clients while a script is unfinished, beyond twice the script's own time. */
+const WAIT_MS_MAX = 20_000;
+/** A wait for a shard counts as this much work, so that a script that mostly waits also ends on an idle thread. */
+const WAIT_COST_MS = 0.1;
+/** A script with less memory is not ended for that of others. */
+const MODEST_BYTES = 64 * 1024;
+/** The scheduler paces longer work. As a debt it would stall all connections of the tenant. */
+const CHARGED_MS_MAX = 1;
+
+function stopped(reason: string, advice?: string): Result {
+  const message = `the script was stopped: ${reason}; nothing was done`;
+  return errorResult("INVALID_ARGUMENT", advice === undefined ? message : `${message}; ${advice}`);
+}
+
+/** No client gets this. The job runs again when it may overdraw. */
+export const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together");
+const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
+const DELAYS_OTHERS = stopped("it delays the scripts before it");
+const NOT_AT_HOME = stopped("it must run on the node of its client");
+
+export class Batch implements Stage {
+  readonly scheduler: ScriptScheduler;
+  readonly view: KeyView;
+  readonly effects: (() => void)[] = [];
+  /** The results of the finished jobs. */
+  readonly results: Result[] = [];
+  outputBytes = 0;
+  /** Whether the last finished job needs a version of its own. */
+  isClosed = false;
+  /** Whether it continues although the scripts together have too much memory. */
+  mayOverdraw = false;
+  readonly #grant: Grant;
+  /** A batch that holds locks does not wait for memory. */
+  readonly #isLocked: boolean;
+  readonly #onSlow: () => void;
+  #slow: SlowJob | null = null;
+  #spentMs = 0;
+  /** The unchecked guesses after the last slice, and the slices in a row that have added none. */
+  #guessCount = 0;
+  #quietSliceCount = 0;
+
+  /** `onSlow`: the first job has become slow, and stays the only one. */
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
+    this.scheduler = scheduler;
+    this.view = new KeyView(scheduler, ordering, haste);
+    this.#grant = ordering.grant;
+    this.#isLocked = haste === "none";
+    this.#onSlow = onSlow;
+  }
+
+  /**
+   * Runs the first jobs, or all. Returns null, or the error of the job behind `results`, which has spoiled the view,
+   * or MISREAD.
+   */
+  *run(jobs: readonly Job[]): Waiting<Result | null> {
+    yield* this.#runJobs(jobs);
+    if (this.view.failure !== KILLED) yield* this.view.checkGuesses();
+    return this.view.failure;
+  }
+
+  /** Whether its jobs take so long that they should get their slices in turns. */
+  get isHeavy(): boolean {
+    return this.#spentMs > this.#slowMs && this.results.length < LIGHT_JOBS_MIN;
+  }
+
+  *#runJobs(jobs: readonly Job[]): Waiting {
+    const { view, scheduler } = this;
+    for (const job of jobs) {
+      const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
+      if (replyBytes > 0 && !this.#grant.tryKeep(replyBytes)) {
+        if (this.results.length > 0) break;
+        yield* this.#grant.keepInTurn(replyBytes);
+      }
+      const results: Result[] = [];
+      for (const step of job.steps) {
+        if (view.failure !== null) return;
+        if (!scheduler.hasTime) yield scheduler.nextSlice(this.#slow !== null);
+        results.push(
+          step.kind === "script"
+            ? yield* this.#script(new ScriptRun(this, step, job.caller), step.script)
+            : yield* this.#operation(job, step),
+        );
+      }
+      if (job.caller.guest?.isGone === true) view.failure ??= NOT_AT_HOME;
+      if (view.failure !== null) return;
+      this.results.push({ kind: "results", results });
+      this.isClosed = !view.endJob();
+      if (this.isClosed) break;
+      if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
+    }
+  }
+
+  /** The size of a reply is known only after the run, so a script waits for as much room as it took last time. */
+  #expectedBytes({ steps }: Job): number {
+    const { longReplies } = this.scheduler;
+    let byteCount = 0;
+    for (const step of steps) if (step.kind === "script" && step.script) byteCount += longReplies.get(step.script) ?? 0;
+    return byteCount;
+  }
+
+  get #slowMs(): number {
+    return SLOW_SHARE * this.scheduler.host.settings.scriptStallMs;
+  }
+
+  /** The keys of an operation were declared, so only a locked batch can miss one. */
+  *#operation(job: Job, operation: TransactionOperation): Waiting<Result> {
+    const { view, scheduler } = this;
+    scheduler.start();
+    const result = view.execute(job.bucket, operation);
+    this.#spentMs += scheduler.stop();
+    if (result === null && view.missing.length === 0) {
+      yield* view.fetchMissing();
+      if (view.failure === null) return yield* this.#operation(job, operation);
+    }
+    view.failure ??= result === null ? CONFLICT : view.workspace.excess;
+    return result ?? CONFLICT;
+  }
+
+  *#script(run: ScriptRun, script: object | null): Waiting<Result> {
+    const { view, scheduler } = this;
+    scheduler.start();
+    const { startedMs, threadMs } = scheduler.timer;
+    for (let spentMs = 0, pauseCount = 0, waitCount = 0; view.failure === null; scheduler.start()) {
+      const stop = run.run();
+      spentMs += scheduler.stop();
+      if (stop === "done") {
+        this.#spentMs += spentMs;
+        run.caller.share.worked(1000 * Math.min(spentMs, CHARGED_MS_MAX));
+        const bytes = bytesOf(run.reply);
+        if (script !== null && bytes.length > MODEST_BYTES) scheduler.longReplies.set(script, bytes.length);
+        else if (script !== null) scheduler.longReplies.delete(script);
+        return { kind: "bytes", bytes };
+      }
+      if (stop === "waiting") waitCount += 1;
+      const ageMs = scheduler.host.clock.monotonicMs() - startedMs;
+      const sharedMs = scheduler.timer.threadMs - threadMs + waitCount * WAIT_COST_MS;
+      view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, sharedMs);
+      if (view.failure === null && stop !== "waiting") yield* this.#checkStaleGuesses();
+      // One long step may be a pause of the process.
+      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
+      if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
+    }
+    return view.failure;
+  }
+
+  /** `sharedMs`: the work of the thread since the script began. */
+  #overrun(spentMs: number, sharedMs: number): Result | null {
+    const { scriptTimeMs } = this.scheduler.host.settings;
+    if (spentMs > scriptTimeMs) return stopped(`it ran for more than its time limit of ${scriptTimeMs} ms`, IN_PARTS);
+    return sharedMs > 2 * scriptTimeMs + WAIT_MS_MAX
+      ? stopped("it waited too long for keys or for other scripts")
+      : null;
+  }
+
+  /**
+   * A wrong guess may be the reason for an endless loop. A script that still finds new keys continues, because its next
+   * run is the last one only if this one has named them all.
+   */
+  *#checkStaleGuesses(): Waiting {
+    const count = this.view.uncheckedGuessCount;
+    this.#quietSliceCount = count === this.#guessCount ? this.#quietSliceCount + 1 : 0;
+    this.#guessCount = count;
+    if (this.#quietSliceCount >= QUIET_SLICES_MAX) yield* this.view.checkGuesses();
+  }
+
+  #becomeSlow({ caller }: ScriptRun): void {
+    if (this.results.length > 0 || caller.guest !== undefined) this.view.failure = DELAYS_OTHERS;
+    else if (this.#slow === null) {
+      this.#slow = { user: caller.login.principal.name, isKilled: false };
+      this.#onSlow();
+    }
+  }
+
+  *#suspend(run: ScriptRun, awaited: Waiting | null): Waiting {
+    const { view, scheduler } = this;
+    const slow = this.#slow;
+    const bytes = run.bytes + view.byteCount + this.outputBytes;
+    const { principal } = run.caller.login;
+    scheduler.hold(principal.name, bytes);
+    if (slow !== null) scheduler.slowJobs.add(slow);
+    const lacksMemory = bytes > MODEST_BYTES && !this.mayOverdraw && !scheduler.hasMemoryFor(principal, bytes);
+    if (lacksMemory) view.failure = NO_MEMORY;
+    else if (awaited !== null) yield* awaited;
+    if (view.failure === null && !scheduler.hasTime) yield scheduler.nextSlice(slow !== null);
+    scheduler.hold(principal.name, -bytes);
+    if (slow !== null) scheduler.slowJobs.delete(slow);
+    if (slow?.isKilled === true) view.failure = KILLED;
+  }
+}
+
+export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
+  const keys: BucketKey[] = [];
+  const seen = new Map<string, string>();
+  const add = (bucket: string, name: string): void => {
+    if (seen.get(name) === bucket) return;
+    seen.set(name, bucket);
+    keys.push({ bucket, key: bytesOf(name) });
+  };
+  for (const job of jobs) {
+    for (const step of job.steps) {
+      if (step.kind === "script") for (const name of step.keys) add(step.bucket, name);
+      else if (!isBlind(step)) for (const { bucket, key } of keysOf(job.bucket, step)) add(bucket, byteString(key));
+    }
+  }
+  return keys;
+}

@@ -1,0 +1,146 @@
+/**
+ * The lane of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
+ * (script-call-format.ts). The leader executes only jobs that are quick and need nothing of their client's node
+ * (guests.ts). It returns the others, and they run here. So SCRIPT KILL, messages, cursors and the audit log work as
+ * for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
+ * (cluster/routing/settlement.ts). Main thread only.
+ */
+import { READ_LOST } from "../../../cluster/routing/settlement.ts";
+import { encodeWhole } from "../../../core/bytes/message-fields.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { NIL, type Result } from "../../../record/result.ts";
+import { ANYBODY, type Principal } from "../../../server/access/principal.ts";
+import type { Invocation, Job, Script } from "../../../server/command/scripting.ts";
+import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import type { ScriptHost } from "./scheduler.ts";
+import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+
+/** The most bytes of arguments in a call, but for its last job, and in one job. */
+const CALL_BYTES = 256 * 1024;
+/**
+ * A busy leader returns jobs too. If they share their keys, running them here would slow it further, so each is sent so
+ * many times first.
+ */
+const SHARING_RETURNS_MAX = 4;
+
+/** The leaders that have got the source of a script. A leader that has lost it returns the job. */
+const informedOf = new WeakMap<Script, Set<unknown>>();
+const returnsOf = new WeakMap<Job, number>();
+
+/** Whether a job can run on another node. The commands of a MULTI stay with their connection. */
+export function isPortable({ steps, bucket, byteCount }: Job): boolean {
+  const step = steps[0]!;
+  if (steps.length > 1 || step.kind !== "script" || byteCount > CALL_BYTES) return false;
+  return step.script !== null && step.earlierEffects === undefined && step.bucket === bucket;
+}
+
+/** The settings that decide the outcome of a script, and the clock that it sees. */
+export function termsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
+  const { keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes } = settings;
+  const limits = [keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes, maxMemoryBytes];
+  return [...limits, coordinator.scripts.aheadMs].join(" ");
+}
+
+export class RemoteLane extends ScriptLane {
+  protected *attempt(): Waiting {
+    const jobs: Job[] = [];
+    let byteCount = 0;
+    const { scripts, buckets } = this.scheduler.host.coordinator;
+    const isLeader = scripts.leaderOf(buckets.ref(this.jobs[0]!.bucket)) === "self";
+    for (const job of this.way === "away" && !isLeader ? this.jobs : []) {
+      if (!isPortable(job) || job.conditions.length > 0) break;
+      byteCount += job.byteCount;
+      if (jobs.push(job) === BATCH_JOBS_MAX || byteCount > CALL_BYTES) break;
+    }
+    if (jobs.length > 0) yield* this.watched(jobs, this.#send(jobs));
+    if (jobs.length === 0 || this.way !== "away") this.release([]);
+  }
+
+  *#send(jobs: readonly Job[]): Waiting {
+    const { host } = this.scheduler;
+    const bucket = host.coordinator.buckets.ref(jobs[0]!.bucket);
+    const leader = host.coordinator.scripts.leaderOf(bucket);
+    const scripts = new Numbering<Script>();
+    const users = new Numbering<Principal>();
+    const sent = jobs.map(({ steps, caller }) => {
+      const { script, isReadOnly, version, keys, args } = steps[0] as Invocation;
+      const user = users.of(caller.login.principal);
+      return { script: scripts.of(script!), user, isReadOnly, isResp3: version === 3, keys, args };
+    });
+    const body = encodeWhole(SCRIPT_CALL, {
+      bucket: bucket.name,
+      terms: termsOf(host),
+      scripts: scripts.values.map((script) => introduced(script, leader)),
+      users: users.values.map(userOf),
+      jobs: sent,
+    });
+    const routes = host.coordinator.scripts;
+    const term = routes.termOf(bucket);
+    // The bytes of an answer are only lent.
+    yield (resume) =>
+      routes.send(bucket, body, (answer) => {
+        this.#answered(jobs, sent, answer, routes.termOf(bucket) !== term);
+        resume();
+      });
+  }
+
+  /** The jobs with the outcome nil stay first in the lane, and are returned. */
+  #finishSome(jobs: readonly Job[], outcomes: readonly Result[]): Job[] {
+    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
+    const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
+    if (returned.length > 0) this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
+    for (const { steps } of returned) informedOf.delete((steps[0] as Invocation).script!);
+    this.finish(outcomes.filter((outcome) => outcome !== NIL));
+    return returned;
+  }
+
+  /** Jobs that a failover has returned say nothing about their fitness, so they are simply sent again. */
+  #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result, hadFailover: boolean): void {
+    const results = answer.kind === "results" ? answer.results : [];
+    const resultAt = (place: number): Result => {
+      const result = results[place] ?? (answer.kind === "error" ? answer : NIL);
+      if (result.kind === "bytes") return { kind: "results", results: [result] };
+      return result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && sent[place]!.isReadOnly
+        ? READ_LOST
+        : result;
+    };
+    for (const [user, micros] of results.slice(jobs.length).entries()) {
+      const job = jobs[sent.findIndex((one) => one.user === user)];
+      if (micros.kind === "integer") job?.caller.share.worked(Number(micros.value));
+    }
+    const { bucket } = jobs[0]!;
+    if (results.length > jobs.length && results.at(-1)!.kind === "ok") this.owner.noteSharing(bucket);
+    const outcomes = jobs.map((_, place) => resultAt(place));
+    const { figures } = this.scheduler.host.coordinator.scripts;
+    figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
+    const returned = this.#finishSome(jobs, outcomes);
+    if (hadFailover) return;
+    for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);
+    const returnsMax = this.owner.isSharing(bucket) ? SHARING_RETURNS_MAX : 1;
+    if (returned.some((job) => returnsOf.get(job)! >= returnsMax)) this.scatter(bucket);
+  }
+}
+
+function introduced(script: Script, leader: unknown): SentScripts["scripts"][number] {
+  const informed = informedOf.getOrInsertComputed(script, () => new Set());
+  const source = informed.has(leader) ? null : script.source;
+  informed.add(leader);
+  return { sha: script.sha, source };
+}
+
+function userOf(principal: Principal): SentScripts["users"][number] {
+  return principal === ANYBODY ? null : { name: principal.name, grants: principal.grants, limits: principal.limits };
+}
+
+/** Numbers values in the order of their first use. */
+class Numbering<Value> {
+  readonly #numbers = new Map<Value, number>();
+
+  get values(): Value[] {
+    return [...this.#numbers.keys()];
+  }
+
+  of(value: Value): number {
+    return this.#numbers.getOrInsert(value, this.#numbers.size);
+  }
+}

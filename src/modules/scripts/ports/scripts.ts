@@ -1,0 +1,178 @@
+/**
+ * The scripts of a node. Only their writes go to the log. Jobs share lanes (lane.ts), so that one commit serves many. A
+ * caller stays in its lane while it has jobs there, which keeps its order whatever keys they touch. Main thread only.
+ */
+import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
+import { run, type Waiting } from "../../../core/waiting.ts";
+import type { Result } from "../../../record/result.ts";
+import { ScriptCache, Topics } from "./cache.ts";
+import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
+import { guestJobs } from "./guests.ts";
+import { JobQueue } from "./job-queue.ts";
+import { ABANDONED, type ScriptLane, type LaneOwner, type Way } from "./lane.ts";
+import { isPortable, RemoteLane } from "./remote-lane.ts";
+import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command/scripting.ts";
+
+/** With more bytes of arguments in unfinished jobs, a connection waits. */
+const CALLER_BYTES = 512 * 1024;
+/** After a lane of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
+const SCATTERED_STALLS = 20;
+/** The same if the jobs share their keys (`LaneOwner.isSharing`). */
+const SHARING_SCATTERED_STALLS = 1;
+const SHARING_MS = 60_000;
+
+interface CallerState {
+  lane: ScriptLane | null;
+  /** The number of the caller's jobs in that lane. */
+  jobCount: number;
+  byteCount: number;
+  isFetching: boolean;
+}
+
+export class Scripts implements Scripting, LaneOwner {
+  readonly #topics = new Topics();
+  readonly cache = new ScriptCache(this.#topics);
+  readonly #scheduler: ScriptScheduler;
+  readonly #lanes = new Map<string, ScriptLane>();
+  readonly #scattered = new Set<string>();
+  readonly #sharing = new Set<string>();
+  readonly #callers = new WeakMap<Caller, CallerState>();
+
+  constructor(host: ScriptHost) {
+    this.#scheduler = new ScriptScheduler(host);
+    this.#topics.serve("script.kill", (user) => {
+      const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
+      for (const job of jobs) job.isKilled = true;
+      return jobs.length;
+    });
+  }
+
+  /** Connects it to the other nodes. */
+  attach(questions: NodeQuestions): void {
+    this.#topics.join(questions);
+    this.receiveGuests();
+  }
+
+  /** Takes the scripts that followers send to this node. */
+  receiveGuests(): void {
+    const { host } = this.#scheduler;
+    host.coordinator.scripts.onCall = (call) => {
+      for (const job of guestJobs(call, host, this.cache, this)) this.submit(job);
+    };
+  }
+
+  submit(job: Job): void {
+    this.#stateOf(job.caller).byteCount += job.byteCount;
+    if (job.steps.some(lacksScript)) run(this.#fetchScripts(job));
+    else this.#enqueue(job);
+  }
+
+  isBusyWith(caller: Caller): boolean {
+    const { isFetching, byteCount } = this.#stateOf(caller);
+    return isFetching || byteCount > CALLER_BYTES;
+  }
+
+  heldBytesOf(caller: Caller): number {
+    return this.#stateOf(caller).byteCount;
+  }
+
+  kill(user: string | null, done: (count: number) => void): void {
+    this.#topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
+  }
+
+  /** A job with conditions would be alone in its batch. */
+  wayOf(job: Job): Way {
+    if (job.conditions.length > 0 || this.#scattered.has(job.bucket)) return "apart";
+    const { scripts, buckets } = this.#scheduler.host.coordinator;
+    const leader = scripts.leaderOf(buckets.ref(job.bucket));
+    if (leader === "self") return "together";
+    return leader !== null && isPortable(job) ? "away" : "apart";
+  }
+
+  scatter(bucket: string): void {
+    if (this.#scattered.has(bucket)) return;
+    this.#scattered.add(bucket);
+    const { clock, settings, coordinator } = this.#scheduler.host;
+    coordinator.scripts.figures.script_lanes_scattered += 1;
+    const stalls = this.#sharing.has(bucket) ? SHARING_SCATTERED_STALLS : SCATTERED_STALLS;
+    clock.after(stalls * settings.scriptStallMs, () => this.#scattered.delete(bucket));
+  }
+
+  noteSharing(bucket: string): void {
+    if (this.#sharing.has(bucket)) return;
+    this.#sharing.add(bucket);
+    this.#scheduler.host.clock.after(SHARING_MS, () => this.#sharing.delete(bucket));
+  }
+
+  isSharing(bucket: string): boolean {
+    return this.#sharing.has(bucket);
+  }
+
+  finished(job: Job, result: Result): void {
+    this.#leave(job).byteCount -= job.byteCount;
+    job.finish(result);
+  }
+
+  closed(lane: ScriptLane, jobs: readonly Job[]): void {
+    if (this.#lanes.get(lane.name) === lane) this.#lanes.delete(lane.name);
+    for (const job of jobs) this.#leave(job);
+    for (const job of jobs) this.#enqueue(job);
+  }
+
+  *#fetchScripts(job: Job): Waiting {
+    const state = this.#stateOf(job.caller);
+    const asked = new Set<string>();
+    state.isFetching = true;
+    for (const step of job.steps.filter(lacksScript)) {
+      if (!asked.has(step.sha)) yield (resume) => this.cache.fetch(step.sha, job.caller.login.principal.name, resume);
+      step.script = this.cache.find(step.sha);
+      asked.add(step.sha);
+    }
+    state.isFetching = false;
+    this.#enqueue(job);
+  }
+
+  #enqueue(job: Job): void {
+    const state = this.#stateOf(job.caller);
+    state.jobCount += 1;
+    if (state.lane === null) {
+      const way = this.wayOf(job);
+      if (way !== "together") job.caller.guest?.dismiss();
+      if (job.caller.guest?.isGone === true) return this.finished(job, ABANDONED);
+      state.lane = this.#laneFor(job, way);
+    }
+    state.lane.add(job);
+  }
+
+  #leave({ caller }: Job): CallerState {
+    const state = this.#stateOf(caller);
+    if (--state.jobCount === 0) state.lane = null;
+    return state;
+  }
+
+  /** Without declared keys, the script itself is the best hint at its keys. */
+  #laneFor({ steps, bucket }: Job, way: Way): ScriptLane {
+    const { keys, sha } = steps.find((step) => step.kind === "script")!;
+    const name = way === "apart" ? `${bucket}/${keys[0] ?? sha}` : `/${way}/${bucket}`;
+    let lane = this.#lanes.get(name);
+    if (lane === undefined) {
+      lane = new (way === "away" ? RemoteLane : JobQueue)(name, way, this.#scheduler, this);
+      this.#lanes.set(name, lane);
+      run(lane.run());
+    }
+    return lane;
+  }
+
+  #stateOf(caller: Caller): CallerState {
+    let state = this.#callers.get(caller);
+    if (state === undefined) {
+      state = { lane: null, jobCount: 0, byteCount: 0, isFetching: false };
+      this.#callers.set(caller, state);
+    }
+    return state;
+  }
+}
+
+function lacksScript(step: Step): step is Invocation {
+  return step.kind === "script" && step.script === null;
+}
