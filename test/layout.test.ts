@@ -40,14 +40,13 @@ const ARROWS: Record<string, readonly string[]> = {
   storage: ["record", "log", "bridge", "core", "env-interfaces"],
   raft: ["core"],
   schema: ["core"],
-  lua: ["core"],
   proofs: [],
   bridge: ["indexing", "record", "core"],
   shard: ["indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
   wire: ["record", "core"],
   cluster: ["schema", "indexing", "proofs", "keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
-  server: ["schema", "indexing", "proofs", "lua", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
+  server: ["schema", "indexing", "proofs", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
   // Each layer of a module has the arrows of its layer in the core: see MODULE_LAYERS.
   modules: ["shard", "cluster", "server"],
   client: ["proofs", "wire", "core"],

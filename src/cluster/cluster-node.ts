@@ -52,7 +52,7 @@ import type { Refused } from "./members/peer-refusals.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
 import { KnownRing } from "./quorum/known-ring.ts";
-import { type Subsystem, Subsystems } from "./subsystem.ts";
+import { Subsystems } from "./subsystem.ts";
 import { listSubsystems } from "./subsystem-list.ts";
 import { Transfers } from "./routing/transfers.ts";
 import { TokenTable } from "../core/token-table.ts";
@@ -98,7 +98,6 @@ export class ClusterNode implements NodeParts {
   readonly transfers: Transfers;
   readonly accessCatalog = new AccessCatalog();
   readonly subsystems: Subsystems;
-  readonly modules: readonly Subsystem[];
   groupLimits: GroupLimits;
   /** Null: any number of shards fits. */
   shardRoom: ShardRoom | null = null;
@@ -150,14 +149,13 @@ export class ClusterNode implements NodeParts {
     this.health = new NodeHealth(nodeId, members, transport, this.lanes, time, log, random, session);
     this.health.toleratePauses(settings.electionMs);
     this.transfers = new Transfers(this);
-    this.coordinator = new NodeCoordinator(this);
+    this.coordinator = new NodeCoordinator(this, modules);
     const system = this.coordinator.dispatcher;
     this.access = new AccessAdmin(this.accessCatalog, system, features);
     this.health.onLoginFrom = (version) => this.accessCatalog.expect(version);
     this.health.onMaster = (record) => this.master.heard(record);
     this.membership = new Membership(this, system);
     serveLockCalls(this.calls);
-    this.modules = modules.map((module) => module.start(this, this.coordinator));
     this.subsystems = new Subsystems(listSubsystems(this, this.coordinator), this.times.tickMs);
     this.turns.start(this.lanes);
     this.quorum.open();

@@ -36,7 +36,6 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
 import type { SchemaAdmin } from "./routing/schema-admin.ts";
-import type { ScriptRoutes } from "../modules/scripts/node.ts";
 import type { Waits } from "./waits/waits.ts";
 import type { PartClass } from "../core/parts.ts";
 
@@ -66,7 +65,6 @@ export interface Coordinator {
   readonly integrity: Integrity;
   readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
-  readonly scripts: ScriptRoutes;
   /** More shards, and moves of buckets. */
   readonly growth: Growth;
   readonly ledgerWaits: Pick<LedgerWaits, "until">;

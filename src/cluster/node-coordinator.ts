@@ -34,9 +34,10 @@ import type { RingKeeper } from "./quorum/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
-import { ScriptRoutes } from "../modules/scripts/node.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
+import type { NodeModule } from "./node-module.ts";
+import type { Subsystem } from "./subsystem.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -58,12 +59,13 @@ export class NodeCoordinator implements Coordinator {
   readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
   readonly quorum: NodeQuorum;
-  readonly scripts: ScriptRoutes;
   readonly growth: NodeGrowth;
+  /** The parts of the modules, in the order of their list. */
+  readonly modules: readonly Subsystem[];
   readonly #node: NodeParts;
   readonly #router: Router;
 
-  constructor(node: NodeParts) {
+  constructor(node: NodeParts, modules: readonly NodeModule[]) {
     this.#node = node;
     const keyUse = new KeyUse(node.environment.clock, node.questions, (name) => node.catalog.ref(name).id);
     this.#router = new Router(node, keyUse);
@@ -88,7 +90,7 @@ export class NodeCoordinator implements Coordinator {
     this.comparisons = new NodeComparisons(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
-    this.scripts = new ScriptRoutes(node, this.#router, this.interactive);
+    this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
     this.waits = new NodeWaits(node, this);
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
@@ -107,7 +109,7 @@ export class NodeCoordinator implements Coordinator {
   }
 
   partOf<Part>(kind: PartClass<Part>): Part {
-    return partIn(this.#node.modules, kind);
+    return partIn(this.modules, kind);
   }
 
   wallMs(): number {

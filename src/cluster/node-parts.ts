@@ -21,7 +21,7 @@ import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { NodeQuorum } from "./quorum/node-quorum.ts";
 import type { QuorumHost } from "./quorum/quorum-host.ts";
 import type { Transfers } from "./routing/transfers.ts";
-import type { Subsystem, Subsystems } from "./subsystem.ts";
+import type { Subsystems } from "./subsystem.ts";
 import type { Turns } from "./turns.ts";
 
 export interface NodeParts extends RoutingParts, QuorumHost {
@@ -34,8 +34,6 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly transport: PeerTransport;
   readonly heartbeats: Heartbeats;
   readonly subsystems: Subsystems;
-  /** The parts of the modules, in the order of their list. They are subsystems too. */
-  readonly modules: readonly Subsystem[];
   readonly calls: LeaderCalls;
   readonly servers: ForwardServers;
   readonly members: Members;

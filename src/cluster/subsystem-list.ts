@@ -24,7 +24,7 @@ const RESUME_MS_MAX = 1_000;
 const RING_TICKS = 5;
 
 export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): readonly Subsystem[] {
-  const { dispatcher, commits, changes, waits, scripts, comparisons } = coordinator;
+  const { dispatcher, commits, changes, waits, comparisons } = coordinator;
   const relay = new CatalogRelay(node, dispatcher);
   return [
     { figures: () => node.health.figures(node.turns.count) },
@@ -35,8 +35,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     { tick: () => node.health.tickRoom() },
     changes,
     waits,
-    ...node.modules,
-    { figures: () => scripts.figures },
+    ...coordinator.modules,
     quorumBuckets(node),
     relay,
     gossip(node),

@@ -2,8 +2,11 @@
 import { SEARCH_COMMANDS } from "../modules/search/ports/resp.ts";
 import type { PortModules } from "../server/client-port.ts";
 import { REQUEST_HANDLERS } from "./modules.ts";
+import { SCRIPTING_COMMANDS } from "../modules/scripts/ports/resp.ts";
+import { Scripts } from "../modules/scripts/ports/scripts.ts";
 
 export const PORT_MODULES: PortModules = {
-  commands: [...SEARCH_COMMANDS],
+  commands: [...SEARCH_COMMANDS, ...SCRIPTING_COMMANDS],
   handlers: REQUEST_HANDLERS,
+  scripting: (port) => new Scripts(port),
 };

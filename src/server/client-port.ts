@@ -32,7 +32,6 @@ import { type PortClient, refusingWith } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./command/scan-cursors.ts";
-import { Scripts } from "../modules/scripts/ports/scripts.ts";
 import { SlotMaps } from "./slots/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant, TurnShares } from "./port/turn-shares.ts";
@@ -47,6 +46,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { utf8 } from "../core/bytes/bytes.ts";
 import { SharedMessages } from "./messages/message-queue.ts";
 import { Monitors } from "./messages/monitors.ts";
+import { NO_SCRIPTING, type Scripting } from "./command/scripting.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
 const SWEEP_MS_MIN = 5;
@@ -56,6 +56,7 @@ const SCRATCH_BYTES_KEPT = 256 * 1024;
 /** What modules add to the client port. */
 export interface PortModules extends RespModules {
   readonly handlers: BinaryServices["handlers"];
+  scripting?(port: ClientPort): Scripting;
 }
 
 export class ClientPort implements BinaryPort, DrainingPort, RespPort {
@@ -70,7 +71,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly commands: CommandTable;
   readonly cursors = new ScanCursors();
   readonly slotMaps: SlotMaps;
-  readonly scripts: Scripts;
+  readonly scripts: Scripting;
   readonly channels: Channels;
   readonly messages: SharedMessages;
   readonly tracking: Tracking;
@@ -169,7 +170,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.#notifications = new KeyspaceNotifications(coordinator, this.channels);
     this.#configureMessages();
     this.startedMs = clock.monotonicMs();
-    this.scripts = new Scripts(this);
+    this.scripts = modules.scripting?.(this) ?? NO_SCRIPTING;
   }
 
   /** Begins to accept clients at `host:port` (port 0: a free one); returns the port. Throws CONFIG. */

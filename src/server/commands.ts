@@ -28,7 +28,6 @@ import { GROWTH_COMMANDS } from "./commands/admin/growth.ts";
 import { MEMBER_COMMANDS } from "./commands/admin/members.ts";
 import { OBJECT_COMMANDS } from "./commands/keys/objects.ts";
 import { SCAN_COMMANDS } from "./commands/keys/scan.ts";
-import { SCRIPTING_COMMANDS } from "../modules/scripts/ports/resp.ts";
 import { SENTINEL_COMMANDS } from "./commands/connection/sentinel.ts";
 import { SERVER_COMMANDS } from "./commands/admin/server.ts";
 import { SNAPSHOT_COMMANDS } from "./commands/keys/snapshots.ts";
@@ -70,7 +69,6 @@ const ALL: readonly CommandEntry[] = [
   ...COMMAND_COMMANDS,
   ...CONFIG_COMMANDS,
   ...OBJECT_COMMANDS,
-  ...SCRIPTING_COMMANDS,
   ...SENTINEL_COMMANDS,
   ...SERVER_COMMANDS,
   ...CLUSTER_COMMANDS,

@@ -459,6 +459,6 @@ test("a program that serves no port loads none of their code", () => {
   const loaded = Bun.spawnSync([process.execPath, "-e", program]).stdout.toString().split("\n");
   expect(loaded.some((path) => path.endsWith("/src/shard/shard.ts"))).toBe(true);
   const unwanted =
-    /\/src\/(lua|server\/(resp|http|commands))\/|open-socket|body-compression|node_modules\/(?!@msgpack)/;
+    /\/src\/(modules\/(scripts\/(lua|ports)|\w+\/ports\/(resp|rest|grpc)\.ts)|server\/(resp|http|commands)\/)|open-socket|body-compression|node_modules\/(?!@msgpack)/;
   expect(loaded.filter((path) => unwanted.test(path))).toEqual([]);
 });

@@ -21,17 +21,16 @@ import { type EarlySurroundings, earlySurroundingsOf, pagesWork } from "../../cl
 import { peekPage } from "../../cluster/reads/head-reads.ts";
 import type { Admission } from "../../cluster/group/admission.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
-import type { ShardLocks } from "../../cluster/interactive/shard-locks.ts";
-import type { KeyUse } from "../../cluster/key-use/key-use.ts";
 import type { NodeParts } from "../../cluster/node-parts.ts";
-import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
 import { expiryBy } from "../../cluster/routing/own-times.ts";
 import { hasLateChecks, isEncodable } from "../../cluster/routing/transaction-command.ts";
+import type { ModuleHost, NodeModule } from "../../cluster/node-module.ts";
+import type { Subsystem } from "../../cluster/subsystem.ts";
 
 /** Longer values take the ordinary read, which measures them first. */
 const PEEKED_BYTES_MAX = 4096;
 
-/** Scripts that a follower has sent (modules/scripts/ports/script-call-format.ts). */
+/** Scripts that a follower has sent (ports/script-call-format.ts). */
 export interface ScriptCall {
   readonly body: Uint8Array;
   /** The shard in which the sender looks for the notes if this node is lost. */
@@ -44,27 +43,19 @@ export interface ScriptCall {
   readonly answer: Done;
 }
 
-interface Routing {
-  readonly dispatcher: Dispatcher;
-  readonly keyUse: KeyUse;
-}
+export const SCRIPTS: NodeModule = { start: (host) => new ScriptRoutes(host) };
 
-interface KeyLocks {
-  locksIn(shard: number): ShardLocks | undefined;
-}
-
-export class ScriptRoutes {
+export class ScriptRoutes implements Subsystem {
   /** Scripts of this node's clients that a leader has executed, and lanes of whole buckets that have scattered. */
-  readonly figures = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
+  readonly counts = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
   onCall = (call: ScriptCall): void => call.answer(NIL);
   readonly #node: NodeParts;
-  readonly #router: Routing;
-  readonly #interactive: KeyLocks;
+  readonly #host: ModuleHost;
 
-  constructor(node: NodeParts, router: Routing, interactive: KeyLocks) {
+  constructor(host: ModuleHost) {
+    const { node } = host;
     this.#node = node;
-    this.#router = router;
-    this.#interactive = interactive;
+    this.#host = host;
     node.calls.serve(CallType.runScripts, ({ group, body, sender, answer }) => {
       const { term } = group;
       const isCurrent = (): boolean => group.term === term && group.accepting && sender?.isWaiting() !== false;
@@ -72,6 +63,10 @@ export class ScriptRoutes {
     });
     // An older member then runs the scripts itself, and finds their commit in its own log (mark-format.ts).
     node.calls.serve(CallType.runTracedScripts, ({ answer }) => answer(NIL));
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    return this.counts;
   }
 
   /** How far the cluster's time is ahead of the clock that this node's scripts see. */
@@ -93,7 +88,7 @@ export class ScriptRoutes {
 
   /** Sends scripts to the leader of the bucket's only shard. */
   send(bucket: BucketRef, body: Uint8Array, done: Done): void {
-    this.#router.dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
+    this.#host.dispatcher.call(bucket.shard ?? 0, CallType.runScripts, body, done);
   }
 
   /** The term of the bucket's only shard, as far as this node knows. */
@@ -109,7 +104,7 @@ export class ScriptRoutes {
 
   /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
   isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
-    return this.#interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
+    return this.#host.interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
   }
 
   newSurroundings(): EarlySurroundings {
@@ -119,7 +114,7 @@ export class ScriptRoutes {
   /** The bytes of the result are valid only during the call. */
   readPages(missing: MissingPage, grant: Grant, done: Done): void {
     const { shard, work } = pagesWork(this.#node, missing);
-    this.#router.dispatcher.submit(work, shard, {
+    this.#host.dispatcher.submit(work, shard, {
       bucket: null,
       ordering: null,
       grant,
@@ -129,7 +124,7 @@ export class ScriptRoutes {
   }
 
   newPeeks(): Peeks {
-    return new Peeks(this.#node, this.#router);
+    return new Peeks(this.#node, this.#host);
   }
 
   #onlyLane({ id, shard }: BucketRef): NodeParts["lanes"][number] | undefined {
@@ -160,7 +155,7 @@ export class Peeks {
 
   constructor(node: NodeParts, router: Routing) {
     this.#node = node;
-    this.#router = router;
+    this.#host = router;
   }
 
   /** The newest stamp of the shards that were read, by this node's clock; 0 if there is none. */
@@ -192,7 +187,7 @@ export class Peeks {
     if (group.locks.any && group.isLocked(id, rangeOf(key))) return null;
     const found = memtables.find(id, key, 0, key.length, murmur3(key, 0, key.length, id));
     if (found === null && !state.missIsFinal) return "unseen";
-    const { keyUse } = this.#router;
+    const { keyUse } = this.#host;
     if (keyUse.isOn) keyUse.count(name, rangeOf(key), false);
     if (found === null || found.kind === VersionKind.tombstone) return "absent";
     const { stampHigh, stampLow, valueStart, valueEnd } = found;

@@ -35,7 +35,7 @@ const TOO_MANY = new EnvelopeError(
  */
 export type IndexChange = (bucket: BucketRef, number: number) => readonly IndexDefinition[];
 
-export const SEARCH: NodeModule = { start: (node, { dispatcher }) => new NodeIndexes(node, dispatcher) };
+export const SEARCH: NodeModule = { start: ({ node, dispatcher }) => new NodeIndexes(node, dispatcher) };
 
 export class NodeIndexes implements Subsystem {
   /** The visits of keys in one step of a query or a build: about two milliseconds. The simulator lowers it. */

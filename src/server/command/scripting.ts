@@ -1,18 +1,19 @@
 /**
- * Scripts as commands and connections see them. Types only. Strings of bytes have one character for each. Main thread
- * only.
+ * Scripts as commands and connections see them; modules/scripts/ runs them. Strings of bytes have one character for
+ * each. Main thread only.
  */
-import type { Prototype } from "../../modules/scripts/lua/instructions.ts";
 import type { Result } from "../../record/result.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 import type { Principal } from "../access/principal.ts";
+import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
+import { assert } from "../../core/assert.ts";
 
+/** Only a `ScriptStore` makes one. */
 export interface Script {
   readonly sha: string;
   readonly source: string;
-  readonly main: Prototype;
   /** The flags in the script's first line; null if it has no such line. */
   readonly flags: readonly string[] | null;
 }
@@ -80,6 +81,8 @@ export interface ScriptStore {
 
 export interface Scripting {
   readonly cache: ScriptStore;
+  /** Connects it to the other nodes. */
+  attach(questions: NodeQuestions): void;
   /** The jobs of one caller take effect in their order. */
   submit(job: Job): void;
   /** The caller must submit no more until one of its jobs has finished. */
@@ -88,3 +91,21 @@ export interface Scripting {
   /** Ends the slow scripts of this user, or of all users, on all nodes. */
   kill(user: string | null, done: (count: number) => void): void;
 }
+
+/** For a port without the module. It compiles no script, so it never gets a job. */
+export const NO_SCRIPTING: Scripting = {
+  cache: {
+    count: 0,
+    byteCount: 0,
+    add: () => "ERR this node was built without scripts",
+    find: () => null,
+    share: (_script, _user, done) => done(),
+    exist: (shas, done) => done(shas.map(() => false)),
+    flush: (_user, done) => done(),
+  },
+  attach: () => undefined,
+  submit: () => assert(false, "a job has a script"),
+  isBusyWith: () => false,
+  heldBytesOf: () => 0,
+  kill: (_user, done) => done(0),
+};

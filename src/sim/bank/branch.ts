@@ -1,5 +1,5 @@
 /**
- * A branch of the bank whose accounts lie in one shard, so that its scripts run at the leader (modules/scripts/ports/lane.ts).
+ * A branch of the bank whose accounts lie in one shard, so that its scripts run at the leader.
  * Its tellers use scripts beside plain commands. Most keys are undeclared, and some accounts are used so rarely that
  * they leave the memtables. Some scripts publish a message, so the leader returns them to the node of their client.
  * If the bucket has a history, each posting must have a version of its own.

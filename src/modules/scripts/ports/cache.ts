@@ -12,12 +12,18 @@ import { ANYBODY } from "../../../server/access/principal.ts";
 import { bytesOf, sha1Of } from "./conversions.ts";
 import type { Script, ScriptStore } from "../../../server/command/scripting.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
+import type { Prototype } from "../lua/instructions.ts";
 
 const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 /** The memory of an entry besides its text and instructions. */
 const ENTRY_BYTES = 1024;
 const FIRST_LINE_BYTES_MAX = 1024;
 const FLAGS = new Set(["", "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
+
+/** All scripts of a node come from its cache, so each is one of these. */
+export interface CompiledScript extends Script {
+  readonly main: Prototype;
+}
 
 /** The scripts of one user, oldest first. */
 interface Shelf {
@@ -28,7 +34,7 @@ interface Shelf {
 }
 
 interface Entry {
-  readonly script: Script;
+  readonly script: CompiledScript;
   userCount: number;
 }
 
@@ -150,7 +156,7 @@ export class ScriptCache implements ScriptStore {
   }
 }
 
-function compiled(sha: string, source: string): Script | string {
+function compiled(sha: string, source: string): CompiledScript | string {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
   if (start < 0 || start > FIRST_LINE_BYTES_MAX) return "ERR Invalid script shebang";
   const flags = start === 0 ? null : flagsIn(source.slice(0, start));

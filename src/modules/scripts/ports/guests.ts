@@ -6,7 +6,7 @@
  * Each commit of guests is logged with a note that has the answer to their call so far. If this node is lost, the notes
  * are the answer, and the jobs that they lack have had no effect. Main thread only.
  */
-import type { ScriptCall } from "../node.ts";
+import { type ScriptCall, ScriptRoutes } from "../node.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../record/result.ts";
 import { RESULT } from "../../../record/result-format.ts";
@@ -45,7 +45,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
   const { receipt = null, isCurrent } = call;
   /** The unfinished jobs whose commit may be under way. */
   const noted = new Set<Job>();
-  const timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.scripts.requestTimeoutMs, () => {
+  const timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
     for (const guest of guests) guest.dismiss();
     // Their batch may wait for memory for a long time, and will commit nothing for them any more.
     if (receipt !== null && noted.size === 0) answer();

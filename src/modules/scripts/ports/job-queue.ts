@@ -31,6 +31,7 @@ import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../../../server/command/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
+import { ScriptRoutes } from "../node.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 /** A batch that was made smaller grows slowly, because the chance of a conflict grows with its keys. */
@@ -187,11 +188,12 @@ export class JobQueue extends ScriptLane {
   #notesForGuests(transaction: Transaction | null, jobs: readonly Job[], results: readonly Result[]): Notes {
     const calls = new Set(jobs.slice(0, results.length).flatMap(({ noteOf }) => noteOf ?? []));
     if (calls.size === 0 || transaction === null || transaction.operations.length === 0) return undefined;
-    const { scripts, buckets } = this.scheduler.host.coordinator;
+    const { coordinator } = this.scheduler.host;
+    const scripts = coordinator.partOf(ScriptRoutes);
     const resultOf = new Map(results.map((result, place) => [jobs[place]!, result]));
     const notes = Array.from(calls, (noteOf) => noteOf(resultOf));
     const byteCount = notes.reduce((sum, { answer }) => sum + answer.length, 0);
-    if (byteCount > NOTE_BYTES_MAX || !scripts.isOneCommand(buckets.ref(jobs[0]!.bucket), transaction))
+    if (byteCount > NOTE_BYTES_MAX || !scripts.isOneCommand(coordinator.buckets.ref(jobs[0]!.bucket), transaction))
       dismissNoted(jobs);
     return notes;
   }
@@ -250,7 +252,7 @@ export class JobQueue extends ScriptLane {
     const { coordinator } = this.scheduler.host;
     const keys = (): Uint8Array[] => view.usedKeys().map(({ key }) => key);
     const ms = this.stuckMs(bucket);
-    return this.#hold === null && coordinator.scripts.isDelayed(coordinator.buckets.ref(bucket), keys, ms);
+    return this.#hold === null && coordinator.partOf(ScriptRoutes).isDelayed(coordinator.buckets.ref(bucket), keys, ms);
   }
 
   /** Further jobs could bring further cold keys, so the same ones run again. */

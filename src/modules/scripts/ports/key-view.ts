@@ -10,7 +10,7 @@
 import { ownedResult } from "../../../cluster/commit/read-results.ts";
 import { isLiveLedger, type Ordering } from "../../../cluster/api/request.ts";
 import type { WantedLock } from "../../../cluster/interactive/lock-set.ts";
-import type { Peeks } from "../node.ts";
+import { type Peeks, ScriptRoutes } from "../node.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { type Waiting, awaited } from "../../../core/waiting.ts";
 import type { Call } from "../../../keys/collections/commands.ts";
@@ -98,7 +98,7 @@ export class KeyView {
     this.#host = scheduler.host;
     this.#ordering = ordering;
     this.listings = new Listings(this, scheduler.host.coordinator);
-    this.#peeks = haste === "none" ? null : scheduler.host.coordinator.scripts.newPeeks();
+    this.#peeks = haste === "none" ? null : scheduler.host.coordinator.partOf(ScriptRoutes).newPeeks();
     this.#mayGuess = haste === "guesses";
     this.#writers = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents) ? new Map() : null;
   }
@@ -124,7 +124,7 @@ export class KeyView {
 
   #newWorkspace(): Overlay {
     const { coordinator, settings } = this.#host;
-    const surroundings = coordinator.scripts.newSurroundings();
+    const surroundings = coordinator.partOf(ScriptRoutes).newSurroundings();
     this.#keepsPagesTogether = surroundings.keepsPagesTogether;
     return new Overlay(
       Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
@@ -204,9 +204,9 @@ export class KeyView {
     if (page === null) return yield* this.fetch(distinctKeys(this.missing.splice(0)));
     const { workspace } = this;
     const failure = yield* awaited<Result | null>((done) =>
-      this.#host.coordinator.scripts.readPages(page, this.#ordering.grant, (result) =>
-        done(workspace.loadPages(page, result)),
-      ),
+      this.#host.coordinator
+        .partOf(ScriptRoutes)
+        .readPages(page, this.#ordering.grant, (result) => done(workspace.loadPages(page, result))),
     );
     this.failure ??= failure;
   }

@@ -13,6 +13,7 @@ import type { Waiting } from "../../../core/waiting.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
 import type { Caller, Job } from "../../../server/command/scripting.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
+import { ScriptRoutes } from "../node.ts";
 
 export const BATCH_JOBS_MAX = 512;
 /** A lane of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
@@ -71,7 +72,7 @@ export abstract class ScriptLane {
       if (!this.hasBatch) yield this.scheduler.nextSlice(false);
       this.#served.clear();
       this.#dropAbandoned();
-      this.#attemptDeadlineMs = clock.monotonicMs() + coordinator.scripts.requestTimeoutMs;
+      this.#attemptDeadlineMs = clock.monotonicMs() + coordinator.partOf(ScriptRoutes).requestTimeoutMs;
       if (this.jobs.length > 0) yield* this.attempt();
       if (this.way !== "apart") this.#rotate();
     } while (this.jobs.length > 0 && (this.#served.size === 0 || this.owner.wayOf(this.jobs[0]!) === this.way));
@@ -121,7 +122,10 @@ export abstract class ScriptLane {
   protected stuckMs(bucket: string): number {
     const stalls = this.owner.isSharing(bucket) ? SHARING_STUCK_STALLS : STUCK_STALLS;
     const { settings, coordinator } = this.scheduler.host;
-    return Math.min(stalls * settings.scriptStallMs, STUCK_TIMEOUT_SHARE * coordinator.scripts.requestTimeoutMs);
+    return Math.min(
+      stalls * settings.scriptStallMs,
+      STUCK_TIMEOUT_SHARE * coordinator.partOf(ScriptRoutes).requestTimeoutMs,
+    );
   }
 
   /** Does the work on a batch, and lets other callers pass if it takes long. */

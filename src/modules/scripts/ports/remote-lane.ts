@@ -14,6 +14,7 @@ import type { Invocation, Job, Script } from "../../../server/command/scripting.
 import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+import { ScriptRoutes } from "../node.ts";
 
 /** The most bytes of arguments in a call, but for its last job, and in one job. */
 const CALL_BYTES = 256 * 1024;
@@ -38,15 +39,16 @@ export function isPortable({ steps, bucket, byteCount }: Job): boolean {
 export function termsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
   const { keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes } = settings;
   const limits = [keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes, maxMemoryBytes];
-  return [...limits, coordinator.scripts.aheadMs].join(" ");
+  return [...limits, coordinator.partOf(ScriptRoutes).aheadMs].join(" ");
 }
 
 export class RemoteLane extends ScriptLane {
   protected *attempt(): Waiting {
     const jobs: Job[] = [];
     let byteCount = 0;
-    const { scripts, buckets } = this.scheduler.host.coordinator;
-    const isLeader = scripts.leaderOf(buckets.ref(this.jobs[0]!.bucket)) === "self";
+    const { coordinator } = this.scheduler.host;
+    const scripts = coordinator.partOf(ScriptRoutes);
+    const isLeader = scripts.leaderOf(coordinator.buckets.ref(this.jobs[0]!.bucket)) === "self";
     for (const job of this.way === "away" && !isLeader ? this.jobs : []) {
       if (!isPortable(job) || job.conditions.length > 0) break;
       byteCount += job.byteCount;
@@ -59,7 +61,7 @@ export class RemoteLane extends ScriptLane {
   *#send(jobs: readonly Job[]): Waiting {
     const { host } = this.scheduler;
     const bucket = host.coordinator.buckets.ref(jobs[0]!.bucket);
-    const leader = host.coordinator.scripts.leaderOf(bucket);
+    const leader = host.coordinator.partOf(ScriptRoutes).leaderOf(bucket);
     const scripts = new Numbering<Script>();
     const users = new Numbering<Principal>();
     const sent = jobs.map(({ steps, caller }) => {
@@ -74,7 +76,7 @@ export class RemoteLane extends ScriptLane {
       users: users.values.map(userOf),
       jobs: sent,
     });
-    const routes = host.coordinator.scripts;
+    const routes = host.coordinator.partOf(ScriptRoutes);
     const term = routes.termOf(bucket);
     // The bytes of an answer are only lent.
     yield (resume) =>
@@ -111,7 +113,7 @@ export class RemoteLane extends ScriptLane {
     const { bucket } = jobs[0]!;
     if (results.length > jobs.length && results.at(-1)!.kind === "ok") this.owner.noteSharing(bucket);
     const outcomes = jobs.map((_, place) => resultAt(place));
-    const { figures } = this.scheduler.host.coordinator.scripts;
+    const figures = this.scheduler.host.coordinator.partOf(ScriptRoutes).counts;
     figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
     const returned = this.#finishSome(jobs, outcomes);
     if (hadFailover) return;

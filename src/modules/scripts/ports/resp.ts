@@ -2,9 +2,7 @@
  * EVAL and its relatives, and SCRIPT. There are no functions, but clients flush them before they begin, so that
  * succeeds.
  */
-import { byteString } from "../../../core/bytes/bytes.ts";
 import { Right } from "../../../record/system/access-format.ts";
-import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../../server/command/command-rights.ts";
 import type { ConnectedClient } from "../../../server/command/command-client.ts";
@@ -15,16 +13,14 @@ import {
   containerCommand,
   subcommand,
 } from "../../../server/command/command-table.ts";
-import { ReplyShape, writeResult } from "../../../server/command/reply-shape.ts";
-import type { Invocation, Script } from "../../../server/command/scripting.ts";
+import type { Invocation } from "../../../server/command/scripting.ts";
 import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../../server/command/texts.ts";
 import { reply, replyLater, replyWhenDone } from "../../../server/command/replies.ts";
+import { compile, stringAt, stringsIn, submit } from "../../../server/command/run-as-script.ts";
 
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 const FIRST_KEY = 3;
 const SHA_BYTES = 40;
-/** Memory of an argument besides its bytes. */
-const ARGUMENT_BYTES = 48;
 const refuse: CommandHandler = (client) => client.replyError("ERR functions are not supported: use EVAL");
 
 // biome-ignore format: a table
@@ -92,20 +88,6 @@ function evaluating(name: string): CommandHandler {
   };
 }
 
-/** Runs a command as the only call of a script. Its first `keyCount` arguments are keys. */
-export function runAsScript(
-  client: ConnectedClient,
-  request: RequestArguments,
-  isReadOnly: boolean,
-  keyCount = 1,
-): void {
-  const script = compile(client, "return redis.pcall(unpack(ARGV))") as Script;
-  const [keys, args] = [stringsIn(request, 1, 1 + keyCount), stringsIn(request, 0, request.count)];
-  const { bucketName: bucket, session } = client;
-  const { version } = session;
-  submit(client, { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version }, request);
-}
-
 function invocationIn(
   client: ConnectedClient,
   request: RequestArguments,
@@ -128,23 +110,6 @@ function invocationIn(
   const args = stringsIn(request, firstArgument, request.count);
   const { bucketName: bucket, session } = client;
   return { kind: "script", sha: script?.sha ?? sha, script, bucket, keys, args, isReadOnly, version: session.version };
-}
-
-function submit(client: ConnectedClient, invocation: Invocation, request: RequestArguments): void {
-  const byteCount = request.ends[request.count - 1]! - request.starts[0]! + request.count * ARGUMENT_BYTES;
-  const tag = client.defer(true);
-  const finish = (outcome: Result): void => {
-    const result = outcome.kind === "results" ? outcome.results[0]! : outcome;
-    if (result.kind === "bytes") client.answer(tag, (to) => to.encoded(result.bytes), result.bytes.length);
-    else client.answer(tag, (to) => writeResult(to, ReplyShape.plain, result, 0));
-  };
-  if (client.transactions.isGathering) return client.transactions.gatherScript(invocation, finish);
-  const { bucket } = invocation;
-  client.port.scripts.submit({ caller: client, bucket, steps: [invocation], conditions: [], byteCount, finish });
-}
-
-function compile({ port, share, login }: ConnectedClient, source: string): Script | string {
-  return share.measured(() => port.scripts.cache.add(source, login.principal.name));
 }
 
 function load(client: ConnectedClient, request: RequestArguments): void {
@@ -184,16 +149,6 @@ function flushFunctions(client: ConnectedClient, request: RequestArguments): voi
 
 function hasFlushOption(request: RequestArguments): boolean {
   return request.count === 2 || (request.count === 3 && ["async", "sync"].includes(request.word(2)));
-}
-
-function stringAt({ bytes, starts, ends }: RequestArguments, index: number): string {
-  return byteString(bytes, starts[index], ends[index]);
-}
-
-function stringsIn(request: RequestArguments, first: number, end: number): string[] {
-  const strings: string[] = [];
-  for (let i = first; i < end; i++) strings.push(stringAt(request, i));
-  return strings;
 }
 
 function listFunctions(client: ConnectedClient, request: RequestArguments): void {

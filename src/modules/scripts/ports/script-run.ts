@@ -16,6 +16,7 @@ import { REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
 import type { Caller, Invocation, Script } from "../../../server/command/scripting.ts";
+import type { CompiledScript } from "./cache.ts";
 
 /** The number of effects is limited, because they all run in one turn. */
 const EFFECTS_MAX = 10_000;
@@ -95,7 +96,7 @@ export class ScriptRun extends Machine implements ScriptProgram {
     if (script === null) return this.#end(errorLine(NO_SCRIPT));
     if (isReadOnly && script.flags?.includes("no-writes") === false) return this.#end(MAY_WRITE);
     try {
-      const value = (yield calling(new Closure(script.main)))[0];
+      const value = (yield calling(new Closure((script as CompiledScript).main)))[0];
       const encoder = new ReplyEncoder(version, this.client.version);
       const short = encoder.short(value);
       if (short !== null) return this.#end(short);

@@ -12,6 +12,7 @@ import { JobQueue } from "./job-queue.ts";
 import { ABANDONED, type ScriptLane, type LaneOwner, type Way } from "./lane.ts";
 import { isPortable, RemoteLane } from "./remote-lane.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command/scripting.ts";
+import { ScriptRoutes } from "../node.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */
 const CALLER_BYTES = 512 * 1024;
@@ -47,7 +48,6 @@ export class Scripts implements Scripting, LaneOwner {
     });
   }
 
-  /** Connects it to the other nodes. */
   attach(questions: NodeQuestions): void {
     this.#topics.join(questions);
     this.receiveGuests();
@@ -56,7 +56,7 @@ export class Scripts implements Scripting, LaneOwner {
   /** Takes the scripts that followers send to this node. */
   receiveGuests(): void {
     const { host } = this.#scheduler;
-    host.coordinator.scripts.onCall = (call) => {
+    host.coordinator.partOf(ScriptRoutes).onCall = (call) => {
       for (const job of guestJobs(call, host, this.cache, this)) this.submit(job);
     };
   }
@@ -83,8 +83,9 @@ export class Scripts implements Scripting, LaneOwner {
   /** A job with conditions would be alone in its batch. */
   wayOf(job: Job): Way {
     if (job.conditions.length > 0 || this.#scattered.has(job.bucket)) return "apart";
-    const { scripts, buckets } = this.#scheduler.host.coordinator;
-    const leader = scripts.leaderOf(buckets.ref(job.bucket));
+    const { coordinator } = this.#scheduler.host;
+    const scripts = coordinator.partOf(ScriptRoutes);
+    const leader = scripts.leaderOf(coordinator.buckets.ref(job.bucket));
     if (leader === "self") return "together";
     return leader !== null && isPortable(job) ? "away" : "apart";
   }
@@ -93,7 +94,7 @@ export class Scripts implements Scripting, LaneOwner {
     if (this.#scattered.has(bucket)) return;
     this.#scattered.add(bucket);
     const { clock, settings, coordinator } = this.#scheduler.host;
-    coordinator.scripts.figures.script_lanes_scattered += 1;
+    coordinator.partOf(ScriptRoutes).counts.script_lanes_scattered += 1;
     const stalls = this.#sharing.has(bucket) ? SHARING_SCATTERED_STALLS : SCATTERED_STALLS;
     clock.after(stalls * settings.scriptStallMs, () => this.#scattered.delete(bucket));
   }

@@ -21,8 +21,8 @@ import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
 import type { Pace } from "../../port/turn-shares.ts";
 import { replyLater } from "../../command/replies.ts";
 import { runAll, runCatching, type Waiting } from "../../../core/waiting.ts";
-import { runAsScript } from "../../../modules/scripts/ports/resp.ts";
 import { DOCUMENT_TYPE, documentsAmong } from "../../scan/documents.ts";
+import { runAsScript } from "../../command/run-as-script.ts";
 
 // biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [
