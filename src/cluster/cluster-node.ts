@@ -51,7 +51,7 @@ import { PeerTransport } from "./peers/peer-transport.ts";
 import type { Refused } from "./members/peer-refusals.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
-import { KnownRing } from "./quorum/known-ring.ts";
+import { KnownRing } from "./members/known-ring.ts";
 import { Subsystems } from "./subsystem.ts";
 import { listSubsystems } from "./subsystem-list.ts";
 import { Transfers } from "./routing/transfers.ts";

@@ -14,7 +14,7 @@ import { StallWatch } from "./members/stall-watch.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import { groupsSubsystem, openLane } from "./node-groups.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { flatQuorumFigures } from "./quorum/quorum-status.ts";
+import { flatQuorumFigures } from "../modules/quorum/node/quorum-status.ts";
 import type { FrameHandler, Subsystem } from "./subsystem.ts";
 
 /** How often the leader of shard 0 looks for unfinished work in the catalog: in ticks, and at least so often. */

@@ -14,7 +14,7 @@
 import { raftBoot } from "../cluster/group/group-core.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
-import { layoutForMembers } from "../cluster/quorum/layouts.ts";
+import { layoutForMembers } from "../modules/quorum/node/layouts.ts";
 import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
 import { assert } from "../core/assert.ts";

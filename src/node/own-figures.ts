@@ -1,7 +1,7 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
-import { quorumStatus } from "../cluster/quorum/quorum-status.ts";
+import { quorumStatus } from "../modules/quorum/node/quorum-status.ts";
 import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import { at } from "../core/assert.ts";
 import type {

@@ -6,7 +6,7 @@
  *   - this version agrees with the key's history: nothing acknowledged is lost, and no deleted value has returned
  *   - after some days no tombstone, expired value or hint is left, and the history still agrees
  */
-import { LocalBucket } from "../cluster/quorum/local-shard.ts";
+import { LocalBucket } from "../modules/quorum/node/local-shard.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { expiryIn, isLiveAt, purgeTimeIn, stampIn, valueIn } from "../record/quorum-version-format.ts";
 import { entriesOf } from "./checks/replica-state.ts";

@@ -11,7 +11,7 @@ import { Identity } from "../cluster/members/identity.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { MemberAdmin } from "../cluster/members/member-admin.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
-import type { NodeQuorum } from "../cluster/quorum/node-quorum.ts";
+import type { NodeQuorum } from "../modules/quorum/node.ts";
 import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, LOCAL_SHARD, NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";

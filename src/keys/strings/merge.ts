@@ -1,4 +1,4 @@
-/** The one command that writes a key of a quorum bucket, in a node's local shard (cluster/quorum/). Any thread. */
+/** The one command that writes a key of a quorum bucket, in a node's local shard (modules/quorum/node/). Any thread. */
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { CommandType } from "../../record/command-format.ts";

@@ -4,7 +4,7 @@
  * deleted. So no later put hides a loss, or a value that has returned.
  */
 import { waiterOf } from "../../cluster/api/request.ts";
-import { PURGE_DELAY_MS } from "../../cluster/quorum/quorum-host.ts";
+import { PURGE_DELAY_MS } from "../../modules/quorum/node/quorum-host.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Level } from "../../core/levels.ts";
 import { firstStampAt, type Stamp, stampMs, stampNumber } from "../../core/stamp.ts";

@@ -1,6 +1,6 @@
 /** Changes of the catalog reach a node that has no link to the leader of shard 0. */
 import { expect, test } from "bun:test";
-import { QuorumCluster } from "../quorum/quorum-cluster.ts";
+import { QuorumCluster } from "../../modules/quorum/quorum-cluster.ts";
 
 const USER = { id: 0, hash: "hash", enabled: true, roles: ["admin"], grants: [], revision: 0 };
 

@@ -33,7 +33,7 @@ import { REPAIR_CALL } from "../../../src/cluster/catch-up/repair-frame-format.t
 import { SNAPSHOT_CALL } from "../../../src/cluster/catch-up/snapshot-frame-format.ts";
 import { CommandReader, rangeOf } from "../../../src/record/command-format.ts";
 import { decodeMemberList, encodeMemberList } from "../../../src/record/system/member-format.ts";
-import { COMPARISON, readAsk, SCAN, writeAsk } from "../../../src/cluster/quorum/replica-frame-format.ts";
+import { COMPARISON, readAsk, SCAN, writeAsk } from "../../../src/modules/quorum/node/replica-frame-format.ts";
 import { decodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { isLiveAt, isVersion, newVersion, valueIn } from "../../../src/record/quorum-version-format.ts";
 import { decodeRing, encodeRingPart } from "../../../src/record/system/ring-format.ts";

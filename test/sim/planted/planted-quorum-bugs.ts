@@ -1,7 +1,11 @@
 /** Ways to break the promises of quorum buckets (see `planted-bugs.ts`). */
 
 function bug(weather: "quorum" | "moves", file: string, text: string, replacement: string) {
-  return { changes: [{ file: `src/cluster/quorum/${file}.ts`, text, replacement }], seedCount: 60, weather } as const;
+  return {
+    changes: [{ file: `src/modules/quorum/node/${file}.ts`, text, replacement }],
+    seedCount: 60,
+    weather,
+  } as const;
 }
 
 export const PLANTED_QUORUM_BUGS = {
@@ -34,9 +38,9 @@ export const PLANTED_QUORUM_BUGS = {
     seedCount: 60,
     weather: "moves",
     changes: [
-      { file: "src/cluster/quorum/page-sweep.ts", text: 'phase === "moving" ||', replacement: "" },
+      { file: "src/modules/quorum/node/page-sweep.ts", text: 'phase === "moving" ||', replacement: "" },
       {
-        file: "src/cluster/quorum/page-sweep.ts",
+        file: "src/modules/quorum/node/page-sweep.ts",
         text: "#clean(confirmed.filter(",
         replacement: "#clean(keys.filter(",
       },

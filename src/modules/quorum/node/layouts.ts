@@ -1,7 +1,7 @@
 /** Decides the next layout of the ring from the members and from the progress of a move. Any thread. */
-import type { NodeId } from "../../core/ids.ts";
-import type { MemberRecord } from "../../record/system/member-format.ts";
-import type { Host, Layout } from "../../record/system/ring-format.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { MemberRecord } from "../../../record/system/member-format.ts";
+import type { Host, Layout } from "../../../record/system/ring-format.ts";
 
 export function firstLayout(members: readonly MemberRecord[], self: NodeId): Layout {
   return settled(1, hostsAmong(members, [self]));

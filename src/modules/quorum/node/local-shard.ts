@@ -3,23 +3,23 @@
  * compactions of any other shard, and is driven by the same turns. It has no lane, so gossip, placement, moments and
  * forwarding do not see it. A node opens it when it first sees a ring. Main thread only.
  */
-import { summaryOf } from "../../record/quorum-version-format.ts";
-import { SUMMARY_QUERY } from "../../keys/query.ts";
-import { collectIfDue, noteWork } from "../../core/bytes/allocation.ts";
-import type { ScanRequest } from "../../bridge/shard-protocol.ts";
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { SYNC } from "../../core/durability.ts";
-import { type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
-import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
-import type { Clock } from "../../env/clock.ts";
-import type { Environment } from "../../env/environment.ts";
-import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../record/result.ts";
-import { resultOf, type Waiter, waiterOf } from "../api/request.ts";
-import { NO_BYTES, Write } from "../api/write.ts";
-import type { ShardGroup } from "../group/shard-group.ts";
-import type { ReadTerms } from "../reads/read-batch.ts";
+import { summaryOf } from "../../../record/quorum-version-format.ts";
+import { SUMMARY_QUERY } from "../../../keys/query.ts";
+import { collectIfDue, noteWork } from "../../../core/bytes/allocation.ts";
+import type { ScanRequest } from "../../../bridge/shard-protocol.ts";
+import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { slabCopy } from "../../../core/bytes/slab-bytes.ts";
+import { SYNC } from "../../../core/durability.ts";
+import { type ReadGrant, UNCHARGED } from "../../../core/memory-pool.ts";
+import { awaited, runAll, type Waiting } from "../../../core/waiting.ts";
+import type { Clock } from "../../../env/clock.ts";
+import type { Environment } from "../../../env/environment.ts";
+import { type CommandType, rangeOf } from "../../../record/command-format.ts";
+import { type EntriesResult, type ErrorResult, errorResult, type Result } from "../../../record/result.ts";
+import { resultOf, type Waiter, waiterOf } from "../../../cluster/api/request.ts";
+import { NO_BYTES, Write } from "../../../cluster/api/write.ts";
+import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
+import type { ReadTerms } from "../../../cluster/reads/read-batch.ts";
 
 /** Buckets of the local shard that only this node uses. The catalog gives out no id from 17 to 63. */
 export const LocalBucket = { hints: 17, purgeMarks: 18 } as const;

@@ -19,7 +19,7 @@ import {
   type RingRecord,
 } from "../../record/system/ring-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import type { Identity } from "../members/identity.ts";
+import type { Identity } from "./identity.ts";
 import { Ring } from "./ring.ts";
 
 /** One FLUSHALL may retire this many ids. */

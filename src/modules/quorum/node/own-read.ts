@@ -2,11 +2,11 @@
  * The short path of a read that this node's replica satisfies alone. Such a read has no place in the order of its key.
  * Instead its connection counts it, and the connection's later writes wait until the count is 0. Main thread only.
  */
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { rangeOf } from "../../record/command-format.ts";
-import { expiryIn, isLiveAt } from "../../record/quorum-version-format.ts";
-import { NIL, type Result, ValueInPlace } from "../../record/result.ts";
-import { type Waiter, waiterOf } from "../api/request.ts";
+import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { rangeOf } from "../../../record/command-format.ts";
+import { expiryIn, isLiveAt } from "../../../record/quorum-version-format.ts";
+import { NIL, type Result, ValueInPlace } from "../../../record/result.ts";
+import { type Waiter, waiterOf } from "../../../cluster/api/request.ts";
 import { KeyRead, type KeyReadRequest, readResult, summaryResult } from "./key-operations.ts";
 import type { OperationRunner } from "./operation-runner.ts";
 import { AskKind } from "./replica-frame-format.ts";

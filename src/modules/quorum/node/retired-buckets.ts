@@ -3,18 +3,18 @@
  * discards its writes when it gets the newer ring. So the others report that node until it has confirmed the ring, and
  * the node itself counts the discarded keys before it fences the bucket in its local shard. Main thread only.
  */
-import { utf8 } from "../../core/bytes/bytes.ts";
-import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import type { ClusterReport } from "../../core/reports/node-figures.ts";
-import type { UnconfirmedDrop } from "../../core/reports/quorum-report.ts";
-import { stampMs } from "../../core/stamp.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { changeStampIn, isVersion, stampIn } from "../../record/quorum-version-format.ts";
-import { type EntriesResult, type ErrorResult, isError } from "../../record/result.ts";
-import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
-import type { Drop } from "../../record/system/ring-format.ts";
-import { encodeFence } from "../catalog/fence-set.ts";
+import { utf8 } from "../../../core/bytes/bytes.ts";
+import { SYSTEM_BUCKET } from "../../../core/ids.ts";
+import type { ClusterReport } from "../../../core/reports/node-figures.ts";
+import type { UnconfirmedDrop } from "../../../core/reports/quorum-report.ts";
+import { stampMs } from "../../../core/stamp.ts";
+import { awaited, run, type Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import { changeStampIn, isVersion, stampIn } from "../../../record/quorum-version-format.ts";
+import { type EntriesResult, type ErrorResult, isError } from "../../../record/result.ts";
+import { FENCE_PREFIX } from "../../../record/system/catalog-format.ts";
+import type { Drop } from "../../../record/system/ring-format.ts";
+import { encodeFence } from "../../../cluster/catalog/fence-set.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { SWEEP_PAGE } from "./replica-frame-format.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";

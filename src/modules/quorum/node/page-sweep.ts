@@ -6,20 +6,20 @@
  * What all owners have confirmed is then finished: a key that this node does not own any more is deleted, and a
  * tombstone gets its purge time. Main thread only.
  */
-import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import type { NodeId } from "../../core/ids.ts";
-import { stampMs } from "../../core/stamp.ts";
-import { awaitedAll, run, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { isLiveAt, purgeTimeIn, stampIn, withPurgeTime } from "../../record/quorum-version-format.ts";
-import { type Done, isError, type Result, type ScanEntry } from "../../record/result.ts";
-import { waiterOf } from "../api/request.ts";
-import { ownedResult } from "../commit/read-results.ts";
+import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import { stampMs } from "../../../core/stamp.ts";
+import { awaitedAll, run, type Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import { isLiveAt, purgeTimeIn, stampIn, withPurgeTime } from "../../../record/quorum-version-format.ts";
+import { type Done, isError, type Result, type ScanEntry } from "../../../record/result.ts";
+import { waiterOf } from "../../../cluster/api/request.ts";
+import { ownedResult } from "../../../cluster/commit/read-results.ts";
 import type { HintParts } from "./hints.ts";
 import { PURGE_DELAY_MS, SKEW_MS_MAX } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import { type Ask, AskKind, COMPARISON, HASHES, digestOf, versionHash } from "./replica-frame-format.ts";
-import type { Ring, RingBucket } from "./ring.ts";
+import type { Ring, RingBucket } from "../../../cluster/members/ring.ts";
 
 export type SweepParts = Omit<HintParts, "needsSweep"> & { readonly replica: Replica };
 

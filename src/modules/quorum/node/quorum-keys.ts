@@ -2,21 +2,21 @@
  * The operations on the keys of quorum buckets (`Keys` in coordinator.ts). Any node coordinates them. Everything that
  * depends on one order of writes is refused here. Main thread only.
  */
-import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import { slabBytes, slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { whyRefused } from "../../core/bucket-kinds.ts";
-import type { Level } from "../../core/levels.ts";
-import { stampMs } from "../../core/stamp.ts";
-import { globMatches, globPrefix } from "../../core/text/glob.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
-import { rowOfCall } from "../../keys/collections/commands.ts";
-import { isCollectionWrite } from "../../keys/collections/writes.ts";
-import { invalid } from "../../keys/command.ts";
-import { writeRow } from "../../keys/command-table.ts";
-import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
-import { newVersion } from "../../record/quorum-version-format.ts";
-import { meanMs } from "../../record/key-count.ts";
+import { copyBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
+import { slabBytes, slabCopy } from "../../../core/bytes/slab-bytes.ts";
+import { whyRefused } from "../../../core/bucket-kinds.ts";
+import type { Level } from "../../../core/levels.ts";
+import { stampMs } from "../../../core/stamp.ts";
+import { globMatches, globPrefix } from "../../../core/text/glob.ts";
+import { awaited, run, type Waiting } from "../../../core/waiting.ts";
+import { rowOfCall } from "../../../keys/collections/commands.ts";
+import { isCollectionWrite } from "../../../keys/collections/writes.ts";
+import { invalid } from "../../../keys/command.ts";
+import { writeRow } from "../../../keys/command-table.ts";
+import { type ByteRange, CommandType, rangeOf } from "../../../record/command-format.ts";
+import { newVersion } from "../../../record/quorum-version-format.ts";
+import { meanMs } from "../../../record/key-count.ts";
 import {
   type Done,
   errorAmong,
@@ -25,22 +25,26 @@ import {
   NO_ENTRIES,
   type PageResult,
   type Result,
-} from "../../record/result.ts";
-import type { Transaction } from "../../record/transaction-format.ts";
-import { ABANDONED, type ConnectionOrdering, type Operation as RoutedOperation } from "../api/operation.ts";
-import type { BucketRef, ShardPage, ShardScan, Waiter } from "../api/request.ts";
-import { Write } from "../api/write.ts";
-import type { Bulk } from "../commit/job.ts";
-import { BULK_READ_BYTES_MAX, ReadResults } from "../commit/read-results.ts";
-import type { KeyUse } from "../key-use/key-use.ts";
-import { PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
+} from "../../../record/result.ts";
+import type { Transaction } from "../../../record/transaction-format.ts";
+import {
+  ABANDONED,
+  type ConnectionOrdering,
+  type Operation as RoutedOperation,
+} from "../../../cluster/api/operation.ts";
+import type { BucketRef, ShardPage, ShardScan, Waiter } from "../../../cluster/api/request.ts";
+import { Write } from "../../../cluster/api/write.ts";
+import type { Bulk } from "../../../cluster/commit/job.ts";
+import { BULK_READ_BYTES_MAX, ReadResults } from "../../../cluster/commit/read-results.ts";
+import type { KeyUse } from "../../../cluster/key-use/key-use.ts";
+import { PAGE_BYTES_MAX } from "../../../cluster/routing/dispatcher.ts";
 import { ExpiryChange, type KeyReadRequest, KeyWrite } from "./key-operations.ts";
 import { OwnRead } from "./own-read.ts";
 import type { OperationRunner } from "./operation-runner.ts";
 import { PageOperation, type PageQuery } from "./page-operation.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { SCAN } from "./replica-frame-format.ts";
-import { ALL_PARTITIONS } from "./ring.ts";
+import { ALL_PARTITIONS } from "../../../cluster/members/ring.ts";
 
 /** The keys of a command on many keys that are under way at once. */
 const PORTION_KEYS = 512;

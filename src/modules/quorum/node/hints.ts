@@ -6,15 +6,15 @@
  *   key     u16 the owner, u32 the bucket, the user's key
  *   value   u64 the time at which the write was made, the version
  */
-import { decodeWhole, encodeWhole, nodeField, record, rest, u32, u64 } from "../../core/bytes/message-fields.ts";
-import { OS_DECIDES } from "../../core/durability.ts";
-import type { NodeId } from "../../core/ids.ts";
-import type { QuorumLimits } from "../../core/levels.ts";
-import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
-import { awaitedAll, run, type Waiting } from "../../core/waiting.ts";
-import { CommandType, KEY_BYTES_LIMIT } from "../../record/command-format.ts";
-import { type Done, isError, NIL, type Result, type ScanEntry } from "../../record/result.ts";
-import { waiterOf } from "../api/request.ts";
+import { decodeWhole, encodeWhole, nodeField, record, rest, u32, u64 } from "../../../core/bytes/message-fields.ts";
+import { OS_DECIDES } from "../../../core/durability.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { QuorumLimits } from "../../../core/levels.ts";
+import type { QuorumCounts } from "../../../core/reports/quorum-report.ts";
+import { awaitedAll, run, type Waiting } from "../../../core/waiting.ts";
+import { CommandType, KEY_BYTES_LIMIT } from "../../../record/command-format.ts";
+import { type Done, isError, NIL, type Result, type ScanEntry } from "../../../record/result.ts";
+import { waiterOf } from "../../../cluster/api/request.ts";
 import { LocalBucket, type LocalShard } from "./local-shard.ts";
 import { isTimely, MESSAGE_AGE_MS_MAX, type QuorumHost, pause, paceMs } from "./quorum-host.ts";
 import { type Ask, AskKind, SWEEP_PAGE } from "./replica-frame-format.ts";

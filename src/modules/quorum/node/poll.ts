@@ -2,12 +2,12 @@
  * One request to the owners of some keys, until enough of them have answered for its level. A write goes to all owners.
  * A read goes to as few as the level needs, and to further ones when one of those fails or is slow. Main thread only.
  */
-import type { NodeId } from "../../core/ids.ts";
-import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
-import type { Waiter } from "../api/request.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import { type ErrorResult, errorResult, type Result } from "../../../record/result.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 import { type ReplicaLinks, SILENT, UNREACHABLE } from "./replica-links.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
-import type { OwnerSet, Quorum } from "./ring.ts";
+import type { OwnerSet, Quorum } from "../../../cluster/members/ring.ts";
 
 /** The state of an owner in a poll. The order matters: `#shortSet` counts the owners from some state on. */
 const State = { failed: 0, unasked: 1, asked: 2, answered: 3 } as const;

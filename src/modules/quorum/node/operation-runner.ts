@@ -3,23 +3,23 @@
  * again if the ring changes under it, and is answered once. The operations of one connection on one key run one after
  * another, because a write that is stamped again would otherwise overtake its successor. Main thread only.
  */
-import { murmur3 } from "../../core/bytes/murmur3.ts";
-import type { NodeId } from "../../core/ids.ts";
-import type { Level } from "../../core/levels.ts";
-import type { QuorumCounts } from "../../core/reports/quorum-report.ts";
-import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
-import type { BucketRef, Waiter } from "../api/request.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { Level } from "../../../core/levels.ts";
+import type { QuorumCounts } from "../../../core/reports/quorum-report.ts";
+import { type ErrorResult, errorResult, type Result } from "../../../record/result.ts";
+import type { BucketRef, Waiter } from "../../../cluster/api/request.ts";
 import type { Hints } from "./hints.ts";
-import type { KnownRing } from "./known-ring.ts";
+import type { KnownRing } from "../../../cluster/members/known-ring.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { type Poll, type PollContext, type Refusal, STALE } from "./poll.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
-import type { RingBucket } from "./ring.ts";
+import type { RingBucket } from "../../../cluster/members/ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
 import type { LevelGrant } from "./value-grants.ts";
-import { isQuorum } from "../../core/bucket-kinds.ts";
+import { isQuorum } from "../../../core/bucket-kinds.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
 const HEDGE_MS = 20;

@@ -6,12 +6,12 @@
  * later write wins wherever the two levels overlap, whatever the clocks say. A change of the expiry that loses is
  * applied to the winner instead. Main thread only.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
-import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import type { NodeId } from "../../core/ids.ts";
-import type { Level } from "../../core/levels.ts";
-import { isAbove, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../core/stamp.ts";
-import { type ByteRange, rangeOf } from "../../record/command-format.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../core/bytes/bytes.ts";
+import { slabCopy } from "../../../core/bytes/slab-bytes.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { Level } from "../../../core/levels.ts";
+import { isAbove, type Stamp, stampMs, stampNumber, stampOfNumber } from "../../../core/stamp.ts";
+import { type ByteRange, rangeOf } from "../../../record/command-format.ts";
 import {
   changeStampIn,
   expiryIn,
@@ -24,7 +24,7 @@ import {
   summaryOf,
   valueBytesIn,
   withExpiry,
-} from "../../record/quorum-version-format.ts";
+} from "../../../record/quorum-version-format.ts";
 import {
   type ErrorResult,
   errorResult,
@@ -34,16 +34,16 @@ import {
   type Result,
   ValueInPlace,
   writtenResult,
-} from "../../record/result.ts";
-import { SYNC } from "../../core/durability.ts";
-import { Feature } from "../api/features.ts";
-import type { ConnectionOrdering } from "../api/operation.ts";
-import type { BucketRef, Waiter } from "../api/request.ts";
+} from "../../../record/result.ts";
+import { SYNC } from "../../../core/durability.ts";
+import { Feature } from "../../../cluster/api/features.ts";
+import type { ConnectionOrdering } from "../../../cluster/api/operation.ts";
+import type { BucketRef, Waiter } from "../../../cluster/api/request.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind, encodeGrant } from "./replica-frame-format.ts";
-import type { Quorum, RingBucket } from "./ring.ts";
+import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
 import { CROWDED, ValueGrants } from "./value-grants.ts";
 
 const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, quorum: 2, all: 3 };

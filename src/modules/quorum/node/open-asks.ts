@@ -2,8 +2,8 @@
  * The unanswered requests to one peer, in the order of sending. Their ids are consecutive, so a request is found in a
  * circular array without hashing, and needs no object of its own. Main thread only.
  */
-import type { Result } from "../../record/result.ts";
-import type { Waiter } from "../api/request.ts";
+import type { Result } from "../../../record/result.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 
 /** Further requests to the peer are not sent, and writes for it become hints. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024;

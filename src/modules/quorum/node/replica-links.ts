@@ -5,14 +5,14 @@
  *
  * A peer gets this node's ring before any request or answer that depends on it. Main thread only.
  */
-import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import type { NodeId } from "../../core/ids.ts";
-import { errorResult, integerResult, type Result } from "../../record/result.ts";
-import { decodeResult, encodeResult } from "../../record/result-format.ts";
-import { encodeRingPart } from "../../record/system/ring-format.ts";
-import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { Waiter } from "../api/request.ts";
+import { ByteReader } from "../../../core/bytes/byte-reader.ts";
+import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import { errorResult, integerResult, type Result } from "../../../record/result.ts";
+import { decodeResult, encodeResult } from "../../../record/result-format.ts";
+import { encodeRingPart } from "../../../record/system/ring-format.ts";
+import { FrameType, NO_SHARD } from "../../../wire/peer-frame-format.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 import { OpenAsks } from "./open-asks.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";

@@ -3,9 +3,9 @@
  * the grant of its reader. Reads and writes also need room in a grant of their level, whose window keeps a burst from
  * filling the links to the peers, which Raft shares. Main thread only.
  */
-import type { Grant, ReadGrant } from "../../core/memory-pool.ts";
-import { type ErrorResult, errorResult, integerResult, type Result } from "../../record/result.ts";
-import type { Waiter } from "../api/request.ts";
+import type { Grant, ReadGrant } from "../../../core/memory-pool.ts";
+import { type ErrorResult, errorResult, integerResult, type Result } from "../../../record/result.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
 
 export const CROWDED = errorResult("UNAVAILABLE", "other requests with large values have used up the time of this one");
 const GONE = errorResult("UNAVAILABLE", "the client has gone; the read was not executed");

@@ -4,11 +4,11 @@
  * differ: after the start, when a peer connects or is lost, when a hint is dropped, and in each phase of a move. Main
  * thread only.
  */
-import type { NodeId } from "../../core/ids.ts";
-import type { EndedSweep, QuorumFigures } from "../../core/reports/quorum-report.ts";
-import { run, type Waiting } from "../../core/waiting.ts";
-import type { Result } from "../../record/result.ts";
-import type { Layout } from "../../record/system/ring-format.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { EndedSweep, QuorumFigures } from "../../../core/reports/quorum-report.ts";
+import { run, type Waiting } from "../../../core/waiting.ts";
+import type { Result } from "../../../record/result.ts";
+import type { Layout } from "../../../record/system/ring-format.ts";
 import { SWEEP_PAGE } from "./replica-frame-format.ts";
 import { PageSweep, type SweepParts } from "./page-sweep.ts";
 import { paceMs, pause } from "./quorum-host.ts";

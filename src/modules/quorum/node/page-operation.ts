@@ -3,20 +3,20 @@
  * their pages up to the key that all of them have reached. A scan repairs nothing, and shows no single moment. Main
  * thread only.
  */
-import type { KeyBound } from "../../bridge/shard-protocol.ts";
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { encodeWhole } from "../../core/bytes/message-fields.ts";
-import type { Grant } from "../../core/memory-pool.ts";
-import { resultBytes } from "../../record/result-bytes.ts";
-import type { Level } from "../../core/levels.ts";
-import { expiryIn, isLiveAt, isVersion, valueIn } from "../../record/quorum-version-format.ts";
-import type { EntriesResult, ErrorResult, Result, ScanEntry } from "../../record/result.ts";
-import type { BucketRef, Waiter } from "../api/request.ts";
+import type { KeyBound } from "../../../bridge/shard-protocol.ts";
+import { compareBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { encodeWhole } from "../../../core/bytes/message-fields.ts";
+import type { Grant } from "../../../core/memory-pool.ts";
+import { resultBytes } from "../../../record/result-bytes.ts";
+import type { Level } from "../../../core/levels.ts";
+import { expiryIn, isLiveAt, isVersion, valueIn } from "../../../record/quorum-version-format.ts";
+import type { EntriesResult, ErrorResult, Result, ScanEntry } from "../../../record/result.ts";
+import type { BucketRef, Waiter } from "../../../cluster/api/request.ts";
 import { ownedPage } from "./local-shard.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { type Ask, AskKind, type ReplicaScan, SCAN } from "./replica-frame-format.ts";
-import type { Quorum, RingBucket } from "./ring.ts";
+import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
 import { ValueGrants } from "./value-grants.ts";
 
 /** After a page without a visible key, the next one examines at least this many keys. */

@@ -1,21 +1,21 @@
 /** The parts of a node that quorum buckets use, and the times on which their rules rest. Main thread only. */
-import type { EnvelopeError } from "../../core/errors.ts";
-import type { MemoryPool } from "../../core/memory-pool.ts";
-import type { Random } from "../../core/random.ts";
-import type { Waiting } from "../../core/waiting.ts";
-import type { Environment } from "../../env/environment.ts";
-import type { ScanEntry } from "../../record/result.ts";
-import type { ClusterSettings } from "../api/cluster-settings.ts";
-import type { Features } from "../api/features.ts";
-import type { AccessCatalog } from "../catalog/access-catalog.ts";
-import type { Catalog } from "../catalog/catalog.ts";
-import type { SettingsCatalog } from "../catalog/settings-catalog.ts";
-import type { ShardGroup } from "../group/shard-group.ts";
-import type { Identity } from "../members/identity.ts";
-import type { Members } from "../members/members.ts";
-import type { NodeQuestions } from "../peers/node-questions.ts";
-import type { PeerTransport } from "../peers/peer-transport.ts";
-import type { KnownRing } from "./known-ring.ts";
+import type { EnvelopeError } from "../../../core/errors.ts";
+import type { MemoryPool } from "../../../core/memory-pool.ts";
+import type { Random } from "../../../core/random.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import type { Environment } from "../../../env/environment.ts";
+import type { ScanEntry } from "../../../record/result.ts";
+import type { ClusterSettings } from "../../../cluster/api/cluster-settings.ts";
+import type { Features } from "../../../cluster/api/features.ts";
+import type { AccessCatalog } from "../../../cluster/catalog/access-catalog.ts";
+import type { Catalog } from "../../../cluster/catalog/catalog.ts";
+import type { SettingsCatalog } from "../../../cluster/catalog/settings-catalog.ts";
+import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
+import type { Identity } from "../../../cluster/members/identity.ts";
+import type { Members } from "../../../cluster/members/members.ts";
+import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
+import type { PeerTransport } from "../../../cluster/peers/peer-transport.ts";
+import type { KnownRing } from "../../../cluster/members/known-ring.ts";
 
 const HOUR_MS = 3_600_000;
 /** Examining a key takes as long as this many bytes of its value. */

@@ -1,14 +1,14 @@
 /** What operators see of quorum buckets on this node, and the repair that they can ask for. Main thread only. */
-import type { NodeId } from "../../core/ids.ts";
+import type { NodeId } from "../../../core/ids.ts";
 import {
   hintTotals,
   type QuorumFigures,
   type QuorumStatus,
   type RepairStart,
   SWEEP_TOPIC,
-} from "../../core/reports/quorum-report.ts";
-import type { NodeQuorum } from "./node-quorum.ts";
-import type { Ring } from "./ring.ts";
+} from "../../../core/reports/quorum-report.ts";
+import type { NodeQuorum } from "../node.ts";
+import type { Ring } from "../../../cluster/members/ring.ts";
 
 function usedRing({ node }: NodeQuorum): Ring | null {
   const ring = node.ring.current;

@@ -2,13 +2,13 @@
  * Executes the requests of coordinators and sweeps on this node's local shard (replica-frame-format.ts). It accepts
  * only requests of its own epoch of the ring, and only versions that were made recently. Main thread only.
  */
-import { unreachable } from "../../core/assert.ts";
-import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import { SYNC } from "../../core/durability.ts";
-import type { NodeId } from "../../core/ids.ts";
-import { type Stamp, stampMs } from "../../core/stamp.ts";
-import { CommandType } from "../../record/command-format.ts";
+import { unreachable } from "../../../core/assert.ts";
+import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
+import { SYNC } from "../../../core/durability.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import { type Stamp, stampMs } from "../../../core/stamp.ts";
+import { CommandType } from "../../../record/command-format.ts";
 import {
   hasClientStamp,
   headerOf,
@@ -16,10 +16,10 @@ import {
   purgeTimeIn,
   stampIn,
   valueIn,
-} from "../../record/quorum-version-format.ts";
-import { type Done, errorResult, OK, type ScanEntry } from "../../record/result.ts";
-import type { Waiter } from "../api/request.ts";
-import { MedianTime } from "../peers/median-time.ts";
+} from "../../../record/quorum-version-format.ts";
+import { type Done, errorResult, OK, type ScanEntry } from "../../../record/result.ts";
+import type { Waiter } from "../../../cluster/api/request.ts";
+import { MedianTime } from "../../../cluster/peers/median-time.ts";
 import type { LocalShard } from "./local-shard.ts";
 import { PurgeMarks } from "./purge-marks.ts";
 import { isTimely, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
@@ -34,7 +34,7 @@ import {
   SWEEP_PAGE,
   versionHash,
 } from "./replica-frame-format.ts";
-import { ALL_PARTITIONS, type Ring, type RingBucket } from "./ring.ts";
+import { ALL_PARTITIONS, type Ring, type RingBucket } from "../../../cluster/members/ring.ts";
 import { AskedGrant } from "./value-grants.ts";
 
 /** The sender gets this node's ring before this answer, if that ring is the newer one. */

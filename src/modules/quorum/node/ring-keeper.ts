@@ -3,16 +3,16 @@
  * all holders report their sweep. Every layout names its predecessor's number, so a former leader can do no harm. Main
  * thread only.
  */
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
-import { CATALOG_SHARD } from "../../core/ids.ts";
-import { QUORUM_TOPIC, type QuorumFigures, UNCONFIRMED_RISK } from "../../core/reports/quorum-report.ts";
-import type { ClusterReport } from "../../core/reports/node-figures.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { type Done, errorResult, isError, OK, type Result } from "../../record/result.ts";
-import type { MemberRecord } from "../../record/system/member-format.ts";
-import { decodeRing, encodeRingPart, type Layout, RING_KEY } from "../../record/system/ring-format.ts";
-import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import { EMPTY_BYTES, utf8 } from "../../../core/bytes/bytes.ts";
+import { CATALOG_SHARD } from "../../../core/ids.ts";
+import { QUORUM_TOPIC, type QuorumFigures, UNCONFIRMED_RISK } from "../../../core/reports/quorum-report.ts";
+import type { ClusterReport } from "../../../core/reports/node-figures.ts";
+import { awaited, run, type Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import { type Done, errorResult, isError, OK, type Result } from "../../../record/result.ts";
+import type { MemberRecord } from "../../../record/system/member-format.ts";
+import { decodeRing, encodeRingPart, type Layout, RING_KEY } from "../../../record/system/ring-format.ts";
+import type { SystemAccess } from "../../../cluster/catalog/bucket-admin.ts";
 import { firstLayout, layoutAfterSweeps, layoutForMembers } from "./layouts.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";
 

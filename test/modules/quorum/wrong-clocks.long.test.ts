@@ -1,7 +1,7 @@
 /** A clock that is wrong by days is refused by the other nodes. It must leave no harm behind when it is corrected. */
 import { expect, test } from "bun:test";
-import { SILENT } from "../../../src/cluster/quorum/replica-links.ts";
-import { AskKind } from "../../../src/cluster/quorum/replica-frame-format.ts";
+import { SILENT } from "../../../src/modules/quorum/node/replica-links.ts";
+import { AskKind } from "../../../src/modules/quorum/node/replica-frame-format.ts";
 import { HOUR_MS, QuorumCluster } from "./quorum-cluster.ts";
 
 const DAY_MS = 24 * HOUR_MS;

@@ -19,15 +19,15 @@
  *
  * Little-endian.
  */
-import type { ByteReader } from "../../core/bytes/byte-reader.ts";
-import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
-import { readU32 } from "../../core/bytes/bytes.ts";
-import { slabBytes } from "../../core/bytes/slab-bytes.ts";
-import type { ReadGrant } from "../../core/memory-pool.ts";
-import { murmur3 } from "../../core/bytes/murmur3.ts";
-import { headerBytesOf } from "../../record/quorum-version-format.ts";
-import type { ScanEntry } from "../../record/result.ts";
+import type { ByteReader } from "../../../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../../../core/bytes/byte-writer.ts";
+import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../../core/bytes/message-fields.ts";
+import { readU32 } from "../../../core/bytes/bytes.ts";
+import { slabBytes } from "../../../core/bytes/slab-bytes.ts";
+import type { ReadGrant } from "../../../core/memory-pool.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
+import { headerBytesOf } from "../../../record/quorum-version-format.ts";
+import type { ScanEntry } from "../../../record/result.ts";
 
 export const AskKind = { merge: 1, get: 2, scan: 3, compare: 4, fill: 5, summary: 6 } as const;
 export type AskKind = (typeof AskKind)[keyof typeof AskKind];

@@ -10,7 +10,7 @@ import { type BucketPlace, TokenTable } from "../../core/token-table.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import { decodeBucketEntry } from "../../record/system/catalog-format.ts";
 import type { Host, Layout, RingRecord } from "../../record/system/ring-format.ts";
-import { placement } from "../members/placement.ts";
+import { placement } from "./placement.ts";
 
 /**
  * The owners of one partition in one layout, as ascending places in `Quorum.nodes`, and how many of them must answer.

@@ -11,13 +11,13 @@
  *   question   [the asker's id, its mark, or 0 if it only asks]
  *   answer     the asker's mark as the peer has stored it, or false if the peer's local shard is not open yet
  */
-import { decodeWhole, encodeWhole, nodeField, u64 } from "../../core/bytes/message-fields.ts";
-import { EnvelopeError } from "../../core/errors.ts";
-import { LOCAL_DIRECTORY, type NodeId } from "../../core/ids.ts";
-import { run, type Waiting } from "../../core/waiting.ts";
-import { CommandType } from "../../record/command-format.ts";
-import { isError } from "../../record/result.ts";
-import { NODE_ID_MAX } from "../../record/system/member-format.ts";
+import { decodeWhole, encodeWhole, nodeField, u64 } from "../../../core/bytes/message-fields.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { LOCAL_DIRECTORY, type NodeId } from "../../../core/ids.ts";
+import { run, type Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import { isError } from "../../../record/result.ts";
+import { NODE_ID_MAX } from "../../../record/system/member-format.ts";
 import { LocalBucket, type LocalShard } from "./local-shard.ts";
 import { PURGE_DELAY_MS, type QuorumHost, SKEW_MS_MAX } from "./quorum-host.ts";
 

@@ -9,16 +9,16 @@
  *
  * Nothing is dropped, and no bucket becomes whole, unless each of its keys has another owner. Main thread only.
  */
-import { viewOf } from "../../core/bytes/bytes.ts";
-import { caught, EnvelopeError } from "../../core/errors.ts";
-import { LOCAL_DIRECTORY, type NodeId } from "../../core/ids.ts";
-import { QUORUM_TOPIC, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
-import { awaited, awaitedAll, run, type Waiting } from "../../core/waiting.ts";
-import { RING_FILE } from "../../record/system/ring-format.ts";
-import { type Answer, type Question, whyNot } from "../link/shard-questions.ts";
+import { viewOf } from "../../../core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../../core/errors.ts";
+import { LOCAL_DIRECTORY, type NodeId } from "../../../core/ids.ts";
+import { QUORUM_TOPIC, type QuorumFigures, SWEEP_TOPIC } from "../../../core/reports/quorum-report.ts";
+import { awaited, awaitedAll, run, type Waiting } from "../../../core/waiting.ts";
+import { RING_FILE } from "../../../record/system/ring-format.ts";
+import { type Answer, type Question, whyNot } from "../../../cluster/link/shard-questions.ts";
 import type { SweepParts } from "./page-sweep.ts";
 import { pause } from "./quorum-host.ts";
-import type { RingBucket } from "./ring.ts";
+import type { RingBucket } from "../../../cluster/members/ring.ts";
 
 const RETRY_MS = 1_000;
 const SWEEP_POLL_MS = 250;
