@@ -137,6 +137,7 @@ const MODULE_LISTS = /^(src\/node\/((shard|port|http)-)?modules\.ts$|src\/sim\/|
 /** The start of a path → why it may import a module. */
 const MODULE_EXCEPTIONS: Record<string, string> = {
   "src/node/local-reads.ts": "it answers a query of an embedded database without a request",
+  "src/node/node-recovery.ts": "it waits until the ring of quorum buckets has no lost member",
   "src/salvage/": "it rebuilds the data of modules without a running shard",
 };
 

@@ -99,6 +99,7 @@ export class ClusterNode implements NodeParts {
   readonly accessCatalog = new AccessCatalog();
   readonly subsystems: Subsystems;
   groupLimits: GroupLimits;
+  localGroup: ShardGroup | null = null;
   /** Null: any number of shards fits. */
   shardRoom: ShardRoom | null = null;
   readonly #openShard: OpenShard;
@@ -158,7 +159,7 @@ export class ClusterNode implements NodeParts {
     serveLockCalls(this.calls);
     this.subsystems = new Subsystems(listSubsystems(this, this.coordinator), this.times.tickMs);
     this.turns.start(this.lanes);
-    this.quorum.open();
+    this.coordinator.inRing?.open();
   }
 
   #newTransport(session: number): PeerTransport {
@@ -205,13 +206,10 @@ export class ClusterNode implements NodeParts {
     });
   }
 
-  get quorum(): NodeParts["quorum"] {
-    return this.coordinator.quorum;
-  }
-
   openLocalGroup(onAccepting: () => void): ShardGroup {
     const group = this.#newGroup(LOCAL_SHARD, [this.identity.nodeId], onAccepting);
     this.turns.addLocal(group);
+    this.localGroup = group;
     return group;
   }
 
@@ -243,7 +241,7 @@ export class ClusterNode implements NodeParts {
 
   /** The groups of all lanes, and that of the local shard if it is open. */
   get #groups(): readonly ShardGroup[] {
-    const { group } = this.quorum.local;
+    const group = this.localGroup;
     return [...this.lanes.map((lane) => lane.group), ...(group === null ? [] : [group])];
   }
 
@@ -322,7 +320,7 @@ export class ClusterNode implements NodeParts {
     this.health.hasNews = true;
     this.turns.wake();
     if (!willStartAgain) this.#departure.tidyUntilMs = 0;
-    this.#departure.isBusy = () => this.quorum.operations.openCount > 0;
+    this.#departure.isBusy = () => this.coordinator.inRing?.isBusy === true;
     this.#depart();
   }
 
@@ -353,7 +351,7 @@ export class ClusterNode implements NodeParts {
   readonly #flushPeers = (): void => {
     if (this.health.hasNews) this.health.announce();
     this.servers.flush();
-    this.quorum.links.flush();
+    this.coordinator.inRing?.flush();
     this.heartbeats.flush();
     this.transport.flush();
   };

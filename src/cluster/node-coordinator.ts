@@ -1,7 +1,7 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { isQuorum } from "../core/bucket-kinds.ts";
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
-import { EnvelopeError } from "../core/errors.ts";
+import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { awaited, awaitedAll, type Waiting } from "../core/waiting.ts";
@@ -28,16 +28,12 @@ import { NodeMoments } from "./moments/node-moments.ts";
 import { NOT_UPGRADED } from "./moments/past-routes.ts";
 import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { NodeQuorum } from "../modules/quorum/node.ts";
-import { beginRepair } from "../modules/quorum/node/quorum-status.ts";
-import type { RingKeeper } from "../modules/quorum/node/ring-keeper.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import { SchemaAdmin } from "./routing/schema-admin.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
-import type { NodeModule } from "./node-module.ts";
-import type { Subsystem } from "./subsystem.ts";
+import type { NodeModule, NodePart, RingBuckets } from "./node-module.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -58,10 +54,11 @@ export class NodeCoordinator implements Coordinator {
   readonly integrity: NodeIntegrity;
   readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
-  readonly quorum: NodeQuorum;
   readonly growth: NodeGrowth;
   /** The parts of the modules, in the order of their list. */
-  readonly modules: readonly Subsystem[];
+  readonly modules: readonly NodePart[];
+  /** Null without its module. No quorum bucket can be created then. */
+  readonly inRing: RingBuckets | null;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -72,11 +69,6 @@ export class NodeCoordinator implements Coordinator {
     const { dispatcher, commits } = this.#router;
     this.dispatcher = dispatcher;
     this.commits = commits;
-    this.quorum = new NodeQuorum(node, dispatcher, keyUse);
-    dispatcher.onQuorumBucket = (operation, bucket) =>
-      withTerms(operation.ordering, operation.terms, () => this.quorum.keys.takeOver(operation, bucket));
-    this.buckets = bucketsOf(node, dispatcher, this.quorum.keeper);
-    this.members = membersOf(node);
     this.master = node.master;
     this.exclusion = node.exclusion;
     this.memory = node.memory;
@@ -91,6 +83,11 @@ export class NodeCoordinator implements Coordinator {
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
+    this.inRing = this.modules.find(({ inRing }) => inRing !== undefined)?.inRing ?? null;
+    dispatcher.onQuorumBucket = (operation, bucket) =>
+      withTerms(operation.ordering, operation.terms, () => this.inRing!.keys.takeOver(operation, bucket));
+    this.buckets = bucketsOf(node, dispatcher, this.inRing?.keeper);
+    this.members = membersOf(node, this.inRing);
     this.waits = new NodeWaits(node, this);
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
@@ -101,7 +98,7 @@ export class NodeCoordinator implements Coordinator {
   /** While earlier operations on a bucket wait for its look-up, later ones follow them through the router. */
   keysOf(bucket: BucketRef): Keys {
     const isInRing = isQuorum(bucket.settings) && !this.dispatcher.lookUps.holds(bucket);
-    return isInRing ? this.quorum.keys : this.#router;
+    return isInRing ? this.inRing!.keys : this.#router;
   }
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
@@ -120,7 +117,7 @@ export class NodeCoordinator implements Coordinator {
 function bucketsOf(
   { catalog, features, health, ring, settings: { defaultIntegrity } }: NodeParts,
   { buckets }: Dispatcher,
-  keeper: RingKeeper,
+  keeper: RingBuckets["keeper"] | undefined,
 ): Buckets {
   const checkAgreed = (settings: Partial<BucketSettings>): void => {
     const early = BUCKET_SETTINGS.find(
@@ -146,7 +143,7 @@ function bucketsOf(
     const wasQuorum = isQuorum(catalog.ref(name).settings);
     yield* awaitedOk(start);
     if (!wasQuorum && !isQuorum(catalog.ref(name).settings)) return;
-    const spread = yield* awaited<Result>((done) => keeper.spread(name, discardsKeys && wasQuorum, done));
+    const spread = yield* awaited<Result>((done) => keeper!.spread(name, discardsKeys && wasQuorum, done));
     if (needsAll) orThrow(spread);
   }
   return {
@@ -173,7 +170,8 @@ function bucketsOf(
         (row, value) => (row.isChangeable && row.feature !== Feature.quorum) || isSet(row, value),
       );
       checkAgreed(settings);
-      if (isQuorum(given)) yield* awaitedOk((done) => keeper.found(done));
+      if (isQuorum(given) && keeper === undefined) throw invalidArgument("this node was built without quorum buckets");
+      if (isQuorum(given)) yield* awaitedOk((done) => keeper!.found(done));
       const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : settings;
       const discardsKeys = replacedId !== undefined;
       yield* change(name, (done) => buckets.create(name, stored, done, replacedId), { discardsKeys });
@@ -193,7 +191,7 @@ function bucketsOf(
 }
 
 /** `node.membership` is made after the coordinator, so each call looks it up. */
-function membersOf(node: NodeParts): Members {
+function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
   return {
     list: () => node.health.members(),
     add: (name, peerAddress) => awaitedOk((done) => node.membership.add(name, peerAddress, done)),
@@ -203,7 +201,7 @@ function membersOf(node: NodeParts): Members {
         node.membership.transfer(shard, name, done);
         node.turns.wake();
       }),
-    repair: () => awaited((done) => beginRepair(node.quorum, done)),
+    repair: () => awaited((done) => (inRing === null ? done({ members: [] }) : inRing.repair(done))),
     setReplicas: (count) => awaitedOk((done) => node.membership.admin.setReplicas(count, done)),
   };
 }
@@ -212,7 +210,7 @@ function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
   const { features, health, catalog } = node;
   const lanes = (): NodeParts["lanes"] => node.lanes.slice(0, dispatcher.shardCount);
   const askGroups = <Value>(ask: (group: ShardGroup, answer: (value: Value) => void) => void): Waiting<Value[]> => {
-    const { group: local } = node.quorum.local;
+    const local = node.localGroup;
     const groups = [...lanes().map(({ group }) => group), ...(local?.opened === true ? [local] : [])];
     return awaitedAll(groups, ask);
   };

@@ -4,10 +4,17 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import type { Subsystem } from "./subsystem.ts";
+import type { Keys } from "./coordinator.ts";
+import type { Operation } from "./api/operation.ts";
+import type { BucketRef } from "./api/request.ts";
+import type { Done } from "../record/result.ts";
+import type { MemberRecord } from "../record/system/member-format.ts";
+import type { QuorumLimits } from "../core/levels.ts";
+import type { QuorumStatus, RepairStart, UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 
 export interface NodeModule {
   /** Makes the module's part of a node, before the first tick, frame or event. */
-  start(host: ModuleHost): Subsystem;
+  start(host: ModuleHost): NodePart;
 }
 
 export interface ModuleHost {
@@ -16,4 +23,37 @@ export interface ModuleHost {
   readonly keyUse: KeyUse;
   /** The locks of interactive transactions in a shard that this node leads. */
   readonly interactive: { locksIn(shard: number): ShardLocks | undefined };
+}
+
+export interface NodePart extends Subsystem {
+  readonly inRing?: RingBuckets;
+}
+
+/** The buckets that the ring places (members/known-ring.ts). They are served without Raft. */
+export interface RingBuckets {
+  readonly keys: Keys & {
+    /** Gets an operation that has waited for the look-up of its bucket. */
+    takeOver(operation: Operation, bucket: BucketRef): void;
+  };
+  readonly keeper: {
+    /** Creates the ring if there is none. */
+    found(done: Done): void;
+    /** Answers when all connected members serve the change of a bucket. */
+    spread(bucket: string, discardsKeys: boolean, done: Done): void;
+    /** Whether a leaving member must stay. */
+    awaits(member: MemberRecord): boolean;
+    /** Called regularly on the leader of shard 0. */
+    tick(): void;
+  };
+  limits: QuorumLimits;
+  /** Whether operations are under way. A stop waits for them. */
+  readonly isBusy: boolean;
+  readonly unconfirmedDrops: readonly UnconfirmedDrop[];
+  /** The node is complete, so the local shard can be opened. Throws as opening any shard does. */
+  open(): void;
+  /** Sends the frames of this turn. */
+  flush(): void;
+  repair(done: (start: RepairStart) => void): void;
+  /** Null without such a bucket. */
+  status(): QuorumStatus | null;
 }

@@ -18,13 +18,17 @@ import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
-import type { NodeQuorum } from "../modules/quorum/node.ts";
-import type { QuorumHost } from "../modules/quorum/node/quorum-host.ts";
 import type { Transfers } from "./routing/transfers.ts";
 import type { Subsystems } from "./subsystem.ts";
 import type { Turns } from "./turns.ts";
+import type { KnownRing } from "./members/known-ring.ts";
+import type { AccessCatalog } from "./catalog/access-catalog.ts";
+import type { SettingsCatalog } from "./catalog/settings-catalog.ts";
+import type { MemoryPool } from "../core/memory-pool.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
+import type { EnvelopeError } from "../core/errors.ts";
 
-export interface NodeParts extends RoutingParts, QuorumHost {
+export interface NodeParts extends RoutingParts {
   readonly environment: Environment;
   readonly identity: Identity;
   readonly settings: ClusterSettings;
@@ -48,5 +52,16 @@ export interface NodeParts extends RoutingParts, QuorumHost {
   readonly master: MasterName;
   readonly exclusion: Exclusion;
   readonly transfers: Transfers;
-  readonly quorum: NodeQuorum;
+  readonly ring: KnownRing;
+  readonly accessCatalog: AccessCatalog;
+  readonly settingsCatalog: SettingsCatalog;
+  readonly memory: MemoryPool;
+  readonly commonValueBytesMax: number;
+  /** Identifies this process to its peers. */
+  readonly session: number;
+  /** The shard that is not replicated; null until it is opened. */
+  readonly localGroup: ShardGroup | null;
+  /** `onAccepting` is called when the group begins to accept operations. */
+  openLocalGroup(onAccepting: () => void): ShardGroup;
+  localGroupFailed(cause: EnvelopeError): void;
 }

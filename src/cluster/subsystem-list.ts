@@ -2,7 +2,6 @@
  * The subsystems of a node, each with its periodic work, the frames that it receives and its figures. They tick in the
  * order of the list, so a change of that order changes the run of every simulator seed. Main thread only.
  */
-import { decodeRing } from "../record/system/ring-format.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import { CALL_FRAMES, FrameType } from "../wire/peer-frame-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
@@ -14,7 +13,6 @@ import { StallWatch } from "./members/stall-watch.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import { groupsSubsystem, openLane } from "./node-groups.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { flatQuorumFigures } from "../modules/quorum/node/quorum-status.ts";
 import type { FrameHandler, Subsystem } from "./subsystem.ts";
 
 /** How often the leader of shard 0 looks for unfinished work in the catalog: in ticks, and at least so often. */
@@ -36,14 +34,13 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     changes,
     waits,
     ...coordinator.modules,
-    quorumBuckets(node),
     relay,
     gossip(node),
     comparisons,
     bucketCopies(node, dispatcher.buckets, relay),
     leaderBalance(node),
     catalogUpkeep(node, coordinator),
-    ringMoves(node),
+    ringMoves(node, coordinator),
     {
       tick: () => node.membership.joins.tick(),
       frames: { [FrameType.members]: (_, { body }) => node.membership.heard(body) },
@@ -54,7 +51,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     node.master,
     node.membership.shards,
     coordinator.growth,
-    stalledChanges(node),
+    stalledChanges(node, coordinator),
   ];
 }
 
@@ -85,20 +82,6 @@ function forwarding({ lanes, servers, settings, time, turns }: NodeParts): Subsy
         turns.wake();
       },
     },
-  };
-}
-
-function quorumBuckets({ quorum, ring, times }: NodeParts): Subsystem {
-  return {
-    tick: () => quorum.tick(times.tickMs),
-    connected: () => quorum.connected(),
-    lost: (peer) => quorum.lost(peer),
-    frames: {
-      [FrameType.replicaAsks]: (from, { body }, session) => quorum.links.asked(from, session, body),
-      [FrameType.replicaAnswers]: (from, { body }) => quorum.links.answered(from, body),
-      [FrameType.ring]: (from, { body }) => ring.heard(from, decodeRing(body)),
-    },
-    figures: () => flatQuorumFigures(quorum),
   };
 }
 
@@ -144,8 +127,8 @@ function leaderBalance({ health, lanes }: NodeParts): Subsystem {
   };
 }
 
-function stalledChanges(node: NodeParts): Subsystem {
-  const watch = new StallWatch(node);
+function stalledChanges(node: NodeParts, { inRing }: NodeCoordinator): Subsystem {
+  const watch = new StallWatch(node, (member) => inRing?.keeper.awaits(member) === true);
   return {
     tick({ isDue, nowMs }) {
       if (isDue(GOSSIP_MS)) node.health.stalls = watch.check(nowMs);
@@ -153,9 +136,9 @@ function stalledChanges(node: NodeParts): Subsystem {
   };
 }
 
-function catalogUpkeep(node: NodeParts, { dispatcher, integrity: { keyLists } }: NodeCoordinator): Subsystem {
-  const { founding, features, lanes, members, membership, health, limits, environment, quorum } = node;
-  const isNeeded = (member: MemberRecord): boolean => keyLists.awaits(member) || quorum.keeper.awaits(member);
+function catalogUpkeep(node: NodeParts, { dispatcher, inRing, integrity: { keyLists } }: NodeCoordinator): Subsystem {
+  const { founding, features, lanes, members, membership, health, limits, environment } = node;
+  const isNeeded = (member: MemberRecord): boolean => keyLists.awaits(member) || inRing?.keeper.awaits(member) === true;
   const intervalMs = Math.min(RESUME_TICKS * node.times.tickMs, RESUME_MS_MAX);
   return {
     tick({ isDue, nowMs }) {
@@ -176,10 +159,10 @@ function catalogUpkeep(node: NodeParts, { dispatcher, integrity: { keyLists } }:
   };
 }
 
-function ringMoves({ lanes, quorum }: NodeParts): Subsystem {
+function ringMoves({ lanes }: NodeParts, { inRing }: NodeCoordinator): Subsystem {
   return {
     tick({ number }) {
-      if (number % RING_TICKS === 0 && lanes[0]?.group.accepting === true) quorum.keeper.tick();
+      if (number % RING_TICKS === 0 && lanes[0]?.group.accepting === true) inRing?.keeper.tick();
     },
   };
 }

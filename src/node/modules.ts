@@ -7,8 +7,9 @@ import { SEARCH } from "../modules/search/node.ts";
 import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
 import type { RequestHandlers } from "../server/binary/module-requests.ts";
 import { SCRIPTS } from "../modules/scripts/node.ts";
+import { QUORUM } from "../modules/quorum/node.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
-export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS];
+export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM];
 
 export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS };

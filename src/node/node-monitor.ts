@@ -68,7 +68,8 @@ export class NodeMonitor implements NodeReports {
       port.operations.slow.configure(settings.slowLogMicros, settings.slowLogEntries);
       core.logs.setLevels(settings);
       core.node.coordinator.comparisons.background.bytesPerSecond = settings.compareBytesPerSecond;
-      core.node.quorum.limits = settings;
+      const { inRing } = core.node.coordinator;
+      if (inRing !== null) inRing.limits = settings;
     });
     // The node of the warm-up has its files in memory.
     if (!core.isEmbedded && !(core.environment.disk instanceof MemoryDisk))

@@ -185,7 +185,7 @@ function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): 
     figures: node.coordinator.status.figures(),
     features: node.features.status,
     allFeatures: node.features.status,
-    ...(node.ring.current !== null && { servesQuorumBuckets: node.quorum.local.group?.accepting === true }),
+    ...(node.ring.current !== null && { servesQuorumBuckets: node.localGroup?.accepting === true }),
     ...(obstacle === null ? {} : { problem: obstacle }),
   };
 }

@@ -30,6 +30,7 @@ import { configurationEntry } from "../record/entry-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { restoreCopy, restoreRing } from "./ring-recovery.ts";
 import { type KeySettings, masterKeyOf } from "./directory-keys.ts";
+import { NodeQuorum } from "../modules/quorum/node.ts";
 
 const POLL_MS = 5;
 const NO_THREADS = { shard: null, compactor: null, graphs: null };
@@ -257,14 +258,14 @@ async function forgetOthers(claim: Claim, environment: Environment): Promise<boo
   const core = await openCore(claim, environment);
   try {
     const { node } = core;
-    const { ring, quorum, members, identity } = node;
+    const { ring, members, identity } = node;
     await core.until(() => node.hasLeaders);
     if (members.shardCount > identity.openedShardCount) {
       identity.saveAddedShards(members.catalogList);
       return false;
     }
     if (ring.current !== null) {
-      await core.until(() => node.hasLeaders && !quorum.local.isStarting);
+      await core.until(() => node.hasLeaders && !node.coordinator.partOf(NodeQuorum).local.isStarting);
       await restoreRing(node);
       await restoreCopy(node);
       // No other owner is left to restore what the local shard has lost, so the loss is accepted.

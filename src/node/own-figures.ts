@@ -1,7 +1,6 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
-import { quorumStatus } from "../modules/quorum/node/quorum-status.ts";
 import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import { at } from "../core/assert.ts";
 import type {
@@ -79,7 +78,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
       return count === null ? [] : { bucket: bucket.name, keys: count.keys, expiring: count.expiring };
     }),
     ...quorumFigures(core, local),
-    ...dropFigures(core.node.quorum.retired.unconfirmed),
+    ...dropFigures(coordinator.inRing?.unconfirmedDrops ?? []),
   };
 }
 
@@ -88,12 +87,11 @@ function dropFigures(unconfirmedDrops: readonly UnconfirmedDrop[]): Pick<NodeFig
 }
 
 function quorumFigures(
-  { node: { quorum } }: NodeCore,
+  { node: { coordinator, localGroup: group } }: NodeCore,
   meter: Omit<StoreFigures, "disk" | "quarantined"> | undefined,
 ): Pick<NodeFigures, "quorum"> {
-  const status = quorumStatus(quorum);
+  const status = coordinator.inRing?.status() ?? null;
   if (status === null) return {};
-  const { group } = quorum.local;
   if (group === null || meter === undefined) return { quorum: { ...status, shard: null } };
   return { quorum: { ...status, shard: { ...meter, disk: group.diskCondition, quarantined: group.quarantinedCount } } };
 }

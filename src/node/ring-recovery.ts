@@ -32,7 +32,7 @@ export async function restoreRing(node: ClusterNode): Promise<void> {
   const ring = node.ring.current;
   if (ring === null || ring.epoch <= (stored?.epoch ?? 0)) return;
   const next = await get(NEXT_BUCKET_KEY);
-  const used = [...ring.buckets.keys(), ...node.ring.retiredIds, ...node.quorum.local.group!.fences.applied];
+  const used = [...ring.buckets.keys(), ...node.ring.retiredIds, ...node.localGroup!.fences.applied];
   const first = next === null ? FIRST_FREE_BUCKET : decodeWhole(u32, next)!;
   const nextId = used.reduce((id, taken) => Math.max(id, taken + 1), first);
   await set(NEXT_BUCKET_KEY, encodeWhole(u32, nextId));

@@ -89,7 +89,7 @@ export class QuorumEnd {
 
   #damage(): string | null {
     const damaged = this.#staying.find(({ quorum }) => {
-      const { quarantined, lacking } = quorum!.figures().damage;
+      const { quarantined, lacking } = quorum!.report().damage;
       return quarantined + lacking.length > 0;
     });
     return damaged === undefined ? null : `the local shard of ${damaged.name} stays damaged`;

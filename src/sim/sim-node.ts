@@ -11,7 +11,6 @@ import { Identity } from "../cluster/members/identity.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
 import type { MemberAdmin } from "../cluster/members/member-admin.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
-import type { NodeQuorum } from "../modules/quorum/node.ts";
 import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, LOCAL_SHARD, NO_NODE } from "../core/ids.ts";
 import type { Stamp } from "../core/stamp.ts";
@@ -37,6 +36,7 @@ import { encrypted } from "./world/sim-encryption.ts";
 import { firstVotersOf } from "../record/system/added-shards-format.ts";
 import { NodeIndexes } from "../modules/search/node.ts";
 import { NODE_MODULES } from "../node/modules.ts";
+import { NodeQuorum } from "../modules/quorum/node.ts";
 
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
@@ -169,7 +169,7 @@ export class SimNode {
   }
 
   get quorum(): NodeQuorum | null {
-    return this.#life?.node?.quorum ?? null;
+    return this.#life?.node?.coordinator.partOf(NodeQuorum) ?? null;
   }
 
   /** The members that it knows; none while it is not a member itself. */
@@ -323,7 +323,7 @@ export class SimNode {
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND / (shape.stretch ?? 1);
-    if (shape.quorumLimits !== undefined) node.quorum.limits = shape.quorumLimits;
+    if (shape.quorumLimits !== undefined) node.coordinator.partOf(NodeQuorum).limits = shape.quorumLimits;
     const indexes = node.coordinator.partOf(NodeIndexes);
     indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
     node.coordinator.growth.visitsMax = 4 * indexes.visitsMax;

@@ -244,7 +244,7 @@ export const CallType = {
   takeMoment: 10,
   /** Feature.integrity; see integrity/ledger-waits.ts. */
   awaitLedger: 30,
-  /** Feature.leaderScripts; see script-routes.ts. Unlike other calls, it may write. */
+  /** Feature.leaderScripts; see modules/scripts/node.ts. Unlike other calls, it may write. */
   runScripts: 31,
   /** Feature.collections. Older members send scripts in this form, and always get them back unexecuted. */
   runTracedScripts: 32,

@@ -18,7 +18,6 @@ interface WatchedParts {
   readonly settings: { readonly electionMs: number };
   readonly members: Members;
   readonly membership: { readonly aims: GroupAims };
-  readonly quorum: { readonly keeper: { awaits(member: MemberRecord): boolean } };
   readonly health: {
     configurationOf(shard: number): Configuration;
     isConnected(node: NodeId): boolean;
@@ -33,11 +32,13 @@ interface Group extends Configuration {
 
 export class StallWatch {
   readonly #node: WatchedParts;
+  readonly #isInRing: (member: MemberRecord) => boolean;
   /** Everything whose change counts as progress, and when it was first seen. */
   #state = "";
   #sinceMs = 0;
 
-  constructor(node: WatchedParts) {
+  constructor(node: WatchedParts, isInRing: (member: MemberRecord) => boolean) {
+    this.#isInRing = isInRing;
     this.#node = node;
   }
 
@@ -82,7 +83,7 @@ export class StallWatch {
     const surplus = groups.filter((one) => !one.placed.includes(id) && [...one.voters, ...one.learners].includes(id));
     if (surplus.length > 0) return `still has a replica of ${shardsText(surplus)}`;
     // The ring of quorum buckets reports its own progress.
-    return state === "leaving" && !this.#node.quorum.keeper.awaits(member) ? "is still in the list of members" : null;
+    return state === "leaving" && !this.#isInRing(member) ? "is still in the list of members" : null;
   }
 }
 

@@ -5,9 +5,14 @@
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_LIMITS, type QuorumLimits } from "../../core/levels.ts";
-import { QUORUM_TOPIC, type QuorumCounts, type QuorumFigures, SWEEP_TOPIC } from "../../core/reports/quorum-report.ts";
-import type { SystemAccess } from "../../cluster/catalog/bucket-admin.ts";
-import type { KeyUse } from "../../cluster/key-use/key-use.ts";
+import {
+  QUORUM_TOPIC,
+  type QuorumCounts,
+  type QuorumFigures,
+  type QuorumStatus,
+  type RepairStart,
+  SWEEP_TOPIC,
+} from "../../core/reports/quorum-report.ts";
 import { CatalogCopy } from "../../cluster/catalog/catalog-copy.ts";
 import { type HintParts, Hints } from "./node/hints.ts";
 import { LocalDamage } from "./node/local-damage.ts";
@@ -20,12 +25,25 @@ import { ReplicaLinks } from "./node/replica-links.ts";
 import { RetiredBuckets } from "./node/retired-buckets.ts";
 import { RingKeeper } from "./node/ring-keeper.ts";
 import { Sweeps } from "./node/sweeps.ts";
+import type { ModuleHost, NodeModule, NodePart, RingBuckets } from "../../cluster/node-module.ts";
+import type { Frames } from "../../cluster/subsystem.ts";
+import { FrameType } from "../../wire/peer-frame-format.ts";
+import { decodeRing } from "../../record/system/ring-format.ts";
+import { beginRepair, flatQuorumFigures, quorumStatus } from "./node/quorum-status.ts";
 
 /** A sweep begins this long after a peer has connected or was lost, so that hints and writes under way arrive first. */
 const SWEEP_DELAY_MS = 1_000;
 const DROPPED_HINT_DELAY_MS = 5_000;
 
-export class NodeQuorum implements QuorumParts, HintParts {
+export const QUORUM: NodeModule = { start: (host) => new NodeQuorum(host) };
+
+export class NodeQuorum implements NodePart, RingBuckets, QuorumParts, HintParts {
+  readonly inRing = this;
+  readonly frames: Frames = {
+    [FrameType.replicaAsks]: (from, { body }, session) => this.links.asked(from, session, body),
+    [FrameType.replicaAnswers]: (from, { body }) => this.links.answered(from, body),
+    [FrameType.ring]: (from, { body }) => this.node.ring.heard(from, decodeRing(body)),
+  };
   readonly node: QuorumHost;
   limits: QuorumLimits = QUORUM_LIMITS;
   valueBytesMax = Number.POSITIVE_INFINITY;
@@ -43,16 +61,18 @@ export class NodeQuorum implements QuorumParts, HintParts {
     reads: 0, writes: 0, refusals: 0, hedges: 0, readRepairs: 0, restamps: 0, hintsStored: 0, hintsDelivered: 0,
     hintsDropped: 0, sweptKeys: 0, sentKeys: 0, cleanedKeys: 0, purgedKeys: 0,
   };
+  readonly #tickMs: number;
   readonly #copy: CatalogCopy;
   readonly #damage: LocalDamage;
 
-  constructor(node: QuorumHost, system: SystemAccess, keyUse: KeyUse) {
+  constructor({ node, dispatcher, keyUse }: ModuleHost) {
+    this.#tickMs = node.times.tickMs;
     this.node = node;
     this.local = new LocalShard(node.environment);
     this.replica = new Replica(node, this.local);
     this.links = new ReplicaLinks(node, this.replica);
     this.hints = new Hints(this);
-    this.keeper = new RingKeeper(node, system);
+    this.keeper = new RingKeeper(node, dispatcher);
     this.retired = new RetiredBuckets(node, this.local);
     this.sweeps = new Sweeps(this);
     this.operations = new OperationRunner(this);
@@ -60,14 +80,13 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.#copy = new CatalogCopy(node);
     this.#damage = new LocalDamage(this);
     node.ring.onChange = () => this.#ringChanged();
-    node.questions.serve(QUORUM_TOPIC, () => this.figures());
+    node.questions.serve(QUORUM_TOPIC, () => this.report());
     node.questions.serve(SWEEP_TOPIC, () => {
       this.sweeps.request();
-      return this.figures();
+      return this.report();
     });
   }
 
-  /** Opens the local shard if there is a ring. Throws as opening any shard does. */
   open(): void {
     if (this.node.ring.current === null) return;
     this.local.group ??= this.node.openLocalGroup(() => {
@@ -76,7 +95,32 @@ export class NodeQuorum implements QuorumParts, HintParts {
     });
   }
 
-  tick(tickMs: number): void {
+  get isBusy(): boolean {
+    return this.operations.openCount > 0;
+  }
+
+  get unconfirmedDrops(): RingBuckets["unconfirmedDrops"] {
+    return this.retired.unconfirmed;
+  }
+
+  flush(): void {
+    this.links.flush();
+  }
+
+  repair(done: (start: RepairStart) => void): void {
+    beginRepair(this, done);
+  }
+
+  status(): QuorumStatus | null {
+    return quorumStatus(this);
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    return flatQuorumFigures(this);
+  }
+
+  tick(): void {
+    const tickMs = this.#tickMs;
     const { ring } = this.node;
     ring.retry();
     this.links.tick(tickMs);
@@ -112,7 +156,7 @@ export class NodeQuorum implements QuorumParts, HintParts {
     this.sweeps.dueIn(DROPPED_HINT_DELAY_MS);
   }
 
-  figures(): QuorumFigures {
+  report(): QuorumFigures {
     const { ring, members } = this.node;
     return {
       epoch: ring.epoch,

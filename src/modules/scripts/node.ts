@@ -124,7 +124,7 @@ export class ScriptRoutes implements Subsystem {
   }
 
   newPeeks(): Peeks {
-    return new Peeks(this.#node, this.#host);
+    return new Peeks(this.#host);
   }
 
   #onlyLane({ id, shard }: BucketRef): NodeParts["lanes"][number] | undefined {
@@ -149,13 +149,13 @@ interface PeekedShard {
  */
 export class Peeks {
   readonly #node: NodeParts;
-  readonly #router: Routing;
+  readonly #host: ModuleHost;
   readonly #shards = new Map<number, PeekedShard>();
   #hasMissedShard = false;
 
-  constructor(node: NodeParts, router: Routing) {
-    this.#node = node;
-    this.#host = router;
+  constructor(host: ModuleHost) {
+    this.#node = host.node;
+    this.#host = host;
   }
 
   /** The newest stamp of the shards that were read, by this node's clock; 0 if there is none. */

@@ -28,7 +28,7 @@ function spoil(cluster, name, table) {
   expect(cluster.stored(name)).toBe("CORRUPTION");
 }
 
-const damageOf = (cluster, name) => cluster.nodes[name].quorum.figures().damage;
+const damageOf = (cluster, name) => cluster.nodes[name].quorum.report().damage;
 const WHOLE = { quarantined: 0, lacking: [] };
 const isWhole = (cluster, name) => Bun.deepEquals(damageOf(cluster, name), WHOLE);
 

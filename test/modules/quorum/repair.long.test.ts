@@ -14,9 +14,9 @@ test("hints survive a restart, are delivered, and leave no trace", () => {
   cluster.kill("n1");
   cluster.start("n1");
   cluster.settle(1_500);
-  expect(cluster.nodes.n1.quorum.figures().hints).toMatchObject([{ node: "n3", count: 200 }]);
+  expect(cluster.nodes.n1.quorum.report().hints).toMatchObject([{ node: "n3", count: 200 }]);
   cluster.start("n3");
-  cluster.until(() => cluster.nodes.n1.quorum.figures().hints.length === 0);
+  cluster.until(() => cluster.nodes.n1.quorum.report().hints.length === 0);
   expect([cluster.total("hintsDelivered"), Object.keys(cluster.stored("n3")).length]).toEqual([200, 200]);
   expect(cluster.stored("n1", 17)).toEqual({});
 });
@@ -26,7 +26,7 @@ test("hints beyond their space are dropped, and the sweep brings the rest", () =
   cluster.setLimits({ hintBytes: 2_000 });
   cluster.kill("n3");
   cluster.pipeline("n1", SETS);
-  expect(cluster.nodes.n1.quorum.figures().hints[0].bytes).toBeLessThanOrEqual(2_000);
+  expect(cluster.nodes.n1.quorum.report().hints[0].bytes).toBeLessThanOrEqual(2_000);
   expect(cluster.total("hintsDropped")).toBeGreaterThan(150);
   cluster.start("n3");
   cluster.settle();
@@ -166,5 +166,5 @@ test("after two nodes are removed by force, every key has three owners again", (
 test("a cluster without quorum buckets has no ring and no local shard", () => {
   const cluster = new SimulatedCluster(3);
   for (const { quorum } of cluster.running)
-    expect([quorum.local.group, quorum.figures().epoch, quorum.links.sentBytes]).toEqual([null, 0, 0]);
+    expect([quorum.local.group, quorum.report().epoch, quorum.links.sentBytes]).toEqual([null, 0, 0]);
 });

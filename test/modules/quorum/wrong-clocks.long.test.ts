@@ -31,7 +31,7 @@ test("tombstones and hints keep their time after a leader's clock has moved the 
   cluster.kill("n3");
   cluster.ask("n1", "set other v");
   cluster.start("n3");
-  cluster.until(() => cluster.nodes.n1.quorum.figures().hints.length === 0);
+  cluster.until(() => cluster.nodes.n1.quorum.report().hints.length === 0);
   expect(cluster.total("hintsDelivered")).toBe(1);
   cluster.skip(4 * DAY_MS);
   expect(cluster.copies()).toEqual({ other: 3 });
@@ -40,7 +40,7 @@ test("tombstones and hints keep their time after a leader's clock has moved the 
 test("hints from a clock that was ahead are dropped, and do not wait for their day", () => {
   const cluster = new QuorumCluster(3);
   whileWrong(cluster, "n1", 2 * DAY_MS, () => expect(cluster.ask("n1", "set k v", "one")).toBe("ok"));
-  expect(cluster.nodes.n1.quorum.figures().hints).toEqual([]);
+  expect(cluster.nodes.n1.quorum.report().hints).toEqual([]);
   expect(cluster.stored("n2")).toEqual({ k: "v" });
 });
 

@@ -2,7 +2,13 @@
 
 function bug(weather: "quorum" | "moves", file: string, text: string, replacement: string) {
   return {
-    changes: [{ file: `src/modules/quorum/node/${file}.ts`, text, replacement }],
+    changes: [
+      {
+        file: file === "ring" ? "src/cluster/members/ring.ts" : `src/modules/quorum/node/${file}.ts`,
+        text,
+        replacement,
+      },
+    ],
     seedCount: 60,
     weather,
   } as const;

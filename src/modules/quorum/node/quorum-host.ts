@@ -45,12 +45,10 @@ export interface QuorumHost {
   readonly settingsCatalog: SettingsCatalog;
   readonly random: Random;
   readonly memory: MemoryPool;
-  /** Identifies this process to its peers. */
   readonly session: number;
   readonly transport: Pick<PeerTransport, "connected" | "frame" | "backlogBytes">;
   readonly questions: NodeQuestions;
   readonly turns: { readonly isStopped: boolean; wake(): void; wakeForPeers(): void };
-  /** `onAccepting` is called when the group begins to accept operations. */
   openLocalGroup(onAccepting: () => void): ShardGroup;
   localGroupFailed(cause: EnvelopeError): void;
 }

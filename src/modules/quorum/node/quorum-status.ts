@@ -7,16 +7,21 @@ import {
   type RepairStart,
   SWEEP_TOPIC,
 } from "../../../core/reports/quorum-report.ts";
-import type { NodeQuorum } from "../node.ts";
 import type { Ring } from "../../../cluster/members/ring.ts";
+import type { QuorumHost } from "./quorum-host.ts";
 
-function usedRing({ node }: NodeQuorum): Ring | null {
+interface Reporter {
+  readonly node: QuorumHost;
+  report(): QuorumFigures;
+}
+
+function usedRing({ node }: Reporter): Ring | null {
   const ring = node.ring.current;
   return ring === null || ring.buckets.size === 0 ? null : ring;
 }
 
 /** Null without a quorum bucket. */
-export function quorumStatus(quorum: NodeQuorum): QuorumStatus | null {
+export function quorumStatus(quorum: Reporter): QuorumStatus | null {
   const ring = usedRing(quorum);
   if (ring === null) return null;
   const nameOf = (id: NodeId): string => quorum.node.members.nameOf(id) ?? `(${id})`;
@@ -24,7 +29,7 @@ export function quorumStatus(quorum: NodeQuorum): QuorumStatus | null {
   const hostIds = hosts.map(({ id }) => id);
   const buckets = [...ring.buckets.values()];
   return {
-    ...quorum.figures(),
+    ...quorum.report(),
     layout: { number, phase, hosts: hostIds.map(nameOf), holders: holders.map(nameOf) },
     buckets: buckets.map(({ name, owners }) => ({ name, replicas: owners.replicas })),
     placements: Array.from(new Set(buckets.map(({ owners }) => owners)), ({ replicas, present }) => ({
@@ -35,10 +40,10 @@ export function quorumStatus(quorum: NodeQuorum): QuorumStatus | null {
 }
 
 /** The figures for /status and INFO. There are none without a quorum bucket. */
-export function flatQuorumFigures(quorum: NodeQuorum): Readonly<Record<string, number>> {
+export function flatQuorumFigures(quorum: Reporter): Readonly<Record<string, number>> {
   const ring = usedRing(quorum);
   if (ring === null) return {};
-  const figures = quorum.figures();
+  const figures = quorum.report();
   const { counts, sweeps, damage } = figures;
   const hints = hintTotals(figures);
   return {
@@ -58,7 +63,7 @@ export function flatQuorumFigures(quorum: NodeQuorum): Readonly<Record<string, n
 }
 
 /** Makes every member that may have keys begin a sweep. It needs no majority. */
-export function beginRepair(quorum: NodeQuorum, done: (start: RepairStart) => void): void {
+export function beginRepair(quorum: Reporter, done: (start: RepairStart) => void): void {
   const holders = quorumStatus(quorum)?.layout.holders;
   if (holders === undefined) return done({ members: [] });
   quorum.node.questions.askAll<QuorumFigures>(SWEEP_TOPIC, null, ({ nodes }) => {

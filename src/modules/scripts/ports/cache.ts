@@ -71,7 +71,7 @@ export class ScriptCache implements ScriptStore {
     return this.#entries.size;
   }
 
-  find(sha: string): Script | null {
+  find(sha: string): CompiledScript | null {
     return this.#entries.get(sha)?.script ?? null;
   }
 
