@@ -28,14 +28,14 @@ import type { Growth } from "./growth/growth.ts";
 import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
-import type { Integrity } from "./integrity/integrity.ts";
-import type { LedgerWaits } from "./integrity/ledger-waits.ts";
+import type { Integrity } from "../modules/integrity/node/integrity.ts";
+import type { LedgerWaits } from "../modules/integrity/node/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { KeyEstimates } from "./key-use/key-estimates.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
-import type { SchemaAdmin } from "./routing/schema-admin.ts";
+import type { SchemaAdmin } from "../modules/schemas/node.ts";
 import type { Waits } from "./waits/waits.ts";
 import type { PartClass } from "../core/parts.ts";
 

@@ -2,7 +2,7 @@
 import { searchInShard } from "../modules/search/shard.ts";
 import type { GraphLink } from "../modules/search/shard/graph-protocol.ts";
 import { graphThread, type Wake } from "../modules/search/shard/graph-thread.ts";
-import type { ModuleCommand } from "../shard/apply/module-parts.ts";
+import type { ModuleCommand } from "../shard/module-parts.ts";
 import type { ModuleRead } from "../shard/reads/reads.ts";
 import type { ShardModule, SideThread } from "../shard/shard-module.ts";
 import type { GraphOptions } from "../shard/shard-options.ts";

@@ -15,7 +15,7 @@ import { CONNECTION_COMMANDS } from "./commands/connection/connection.ts";
 import { DEBUG_COMMANDS } from "./commands/admin/debug.ts";
 import { EXPIRY_COMMANDS } from "./commands/keys/expiry.ts";
 import { INFO_COMMANDS } from "./commands/admin/info.ts";
-import { INTEGRITY_COMMANDS } from "./commands/keys/integrity.ts";
+import { INTEGRITY_COMMANDS } from "../modules/integrity/ports/resp.ts";
 import { INTERACTIVE_COMMANDS } from "./commands/keys/interactive.ts";
 import { KEY_COMMANDS } from "./commands/keys/keys.ts";
 import { LCS_COMMANDS } from "./commands/strings/lcs.ts";

@@ -36,13 +36,13 @@ import type { PreparedGeneration } from "./repair/installer.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { loadPast } from "./apply/apply-pins.ts";
 import { PendingEntries } from "./apply/pending-entries.ts";
-import { LedgerGap } from "./integrity/ledger-reader.ts";
+import { LedgerGap } from "./reads/ledger-reader.ts";
 import { isLone, LoneMember } from "./repair/lone-member.ts";
 import { Quarantine } from "./repair/quarantine.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 import { ValuePlaces } from "./store/value-places.ts";
 import { VersionStore } from "./store/version-store.ts";
-import type { ApplyModule } from "./apply/module-parts.ts";
+import type { ApplyModule } from "./module-parts.ts";
 
 /** The parts of an open shard. */
 export interface Recovered {

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { open, text } from "../../src/embedded.ts";
 import { verifyHead, verifyProof } from "../../src/proofs/verifier.ts";
-import { SLOT_BYTES } from "../../src/shard/integrity/trie-slots.ts";
+import { SLOT_BYTES } from "../../src/modules/integrity/shard/trie-slots.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { StateModel } from "../shard/integrity/state-model.ts";
+import { StateModel } from "../modules/integrity/state-model.ts";
 import { longTest } from "../scale.ts";
 import { until } from "../until.ts";
 

@@ -4,7 +4,7 @@ import { Feature } from "../../src/cluster/api/features.ts";
 import { CallType } from "../../src/cluster/api/operation.ts";
 import { Subsystems } from "../../src/cluster/subsystem.ts";
 import { FrameType } from "../../src/wire/peer-frame-format.ts";
-import { SimulatedCluster } from "./integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 test("a subsystem receives every frame that the transport does not handle itself", () => {
   const { subsystems } = new SimulatedCluster(1).nodes.n1.quorum.node;

@@ -6,7 +6,7 @@ import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
 import type { Logger } from "../../env/environment.ts";
 import { isError } from "../../record/result.ts";
 import type { NodeHealth } from "../health/node-health.ts";
-import { readReplica } from "../integrity/integrity-reads.ts";
+import { readReplica } from "./integrity-reads.ts";
 import type { NodeQuestions } from "../peers/node-questions.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 

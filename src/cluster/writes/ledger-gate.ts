@@ -1,6 +1,6 @@
 /**
  * Keeps writes that would break the rule of a ledger out of the log, as far as the leader can tell without the shard.
- * The shard judges all others when it applies them (shard/integrity/ledgers.ts).
+ * The shard judges all others when it applies them (modules/integrity/shard/ledgers.ts).
  *
  * The gate knows every ledger that a write can name: the catalog hides a new ledger until its shard has applied its
  * settings, and a leader accepts writes only after it has applied all earlier entries. Main thread only.

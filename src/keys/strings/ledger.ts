@@ -1,6 +1,6 @@
 /**
  * The commands of ledgers, and their one rule. These rows only write the key. The shard numbers the records, whichever
- * command has written them (shard/integrity/ledgers.ts). Any thread.
+ * command has written them (modules/integrity/shard/ledgers.ts). Any thread.
  */
 import { INTEGRITY_FEATURE } from "../../core/bucket-settings.ts";
 import { CommandType } from "../../record/command-format.ts";

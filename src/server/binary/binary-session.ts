@@ -30,7 +30,7 @@ import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
-import { IntegrityRequests } from "./integrity-requests.ts";
+import { IntegrityRequests } from "../../modules/integrity/ports/binary.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
 import { type PendingRequest, PendingRequests, type ReplySink, type SessionParts } from "./pending-requests.ts";

@@ -29,7 +29,7 @@ import { cancelGrowth, cancelMove, growthProgress, moveBucket, planGrowth, start
 import type { Guard } from "./guard.ts";
 import { DONE, failure, readFailure } from "./replies.ts";
 import { mayWrite } from "./rights.ts";
-import { addSchema, checkValues, disableSchema, listSchemas } from "../schemas/schemas.ts";
+import { addSchema, checkValues, disableSchema, listSchemas } from "../../modules/schemas/ports/schemas.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS>;

@@ -8,7 +8,7 @@ import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-f
 import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import { bucketRights, keyRights } from "../access/operation-rights.ts";
-import { INTEGRITY_RIGHTS } from "../integrity/integrity-answers.ts";
+import { INTEGRITY_RIGHTS } from "../../modules/integrity/ports/integrity-answers.ts";
 import { isWrite } from "./key-commands.ts";
 import { calledRow, operationName } from "./calls.ts";
 

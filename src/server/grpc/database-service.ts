@@ -20,10 +20,10 @@ import {
 } from "../http/calls/bucket-calls.ts";
 import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
-import { documentOf, ledgerOf, pagesOf } from "../http/calls/integrity-calls.ts";
+import { documentOf, ledgerOf, pagesOf } from "../../modules/integrity/ports/http-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
-import { schemaMethods } from "./schema-methods.ts";
+import { schemaMethods } from "../../modules/schemas/ports/grpc.ts";
 import { entryMessage } from "./entry-message.ts";
 
 /** Set before a method runs. */

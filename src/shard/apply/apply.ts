@@ -38,7 +38,7 @@ import { errorResult, OK, type Result } from "../../record/result.ts";
 import { applyArrive } from "./apply-arrival.ts";
 import { applyChangeMoves } from "./apply-moves.ts";
 import { applyNameMaster } from "./apply-master.ts";
-import { applyChangeKeyList } from "./apply-key-list.ts";
+import { applyChangeKeyList } from "../../modules/integrity/shard/apply-key-list.ts";
 import { applyChangeLayout } from "./apply-ring.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
@@ -78,13 +78,13 @@ import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
-import { ShardIntegrity } from "../integrity/shard-integrity.ts";
+import { ShardIntegrity } from "../../modules/integrity/shard.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
-import { applyChangeSchema } from "./apply-schema.ts";
+import { applyChangeSchema } from "../../modules/schemas/shard.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
-import { type ApplyModule, type ModuleCommand, ModuleParts } from "./module-parts.ts";
+import { type ApplyModule, type ModuleCommand, ModuleParts } from "../module-parts.ts";
 
 /** A replica cannot refuse its log, so it looks for garbage after so many commands. */
 const COMMANDS_PER_LOOK = 64;

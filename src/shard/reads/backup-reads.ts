@@ -29,7 +29,7 @@ import {
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, keyTypeOf, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
-import { LedgerReader } from "../integrity/ledger-reader.ts";
+import { LedgerReader } from "./ledger-reader.ts";
 import { ledgerPage } from "./ledger-backup.ts";
 import { NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";

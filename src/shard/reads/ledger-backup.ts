@@ -10,7 +10,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { beginPage, encodeRow, endPage } from "../../core/reports/backup-row-format.ts";
 import { isAbove, MAX_STAMP, type Stamp, stampMs, stampOf } from "../../core/stamp.ts";
 import { decodeSaved, encodeSaved, recordKey } from "../../record/ledger/ledger-format.ts";
-import type { LedgerReader } from "../integrity/ledger-reader.ts";
+import type { LedgerReader } from "./ledger-reader.ts";
 
 const RECORDS_PER_PAGE = 1024;
 

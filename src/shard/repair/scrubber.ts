@@ -29,7 +29,7 @@ export interface ScrubOptions {
   readonly stepBytes: number;
 }
 
-/** The ledgers of the shard (shard/integrity/ledgers.ts). */
+/** The ledgers of the shard (modules/integrity/shard/ledgers.ts). */
 interface Ledgers {
   readonly buckets: ReadonlySet<number>;
   scrub(bucket: number, log: Logger): Generator<number, void>;

@@ -6,7 +6,7 @@ import type { NodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeLock, newStream, WaitPolicy } from "../../../src/record/system/commit-format.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 const LEASE_MS = 60_000;
 

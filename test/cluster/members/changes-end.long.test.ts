@@ -1,7 +1,7 @@
 /** Changes of members and moves end at any permitted times, and are reported while they do not. */
 import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../../src/cluster/growth/round-copy.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 /** A cluster whose leaders are balanced. */
 function clusterWith(nodeCount: number, electionMs: number, shardCount: number) {

@@ -6,7 +6,7 @@ import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
 import { logTypeOf } from "../../../src/keys/collections/writes.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 /** Several times the time limit of a request. */
 const LONG_WAIT_MS = 7_000;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { read, reading, transact } from "../../../src/sim/requests.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 test("a read on the lease does not pass an earlier read of its connection, which could not be repeated then", () => {
   const cluster = new SimulatedCluster(3);

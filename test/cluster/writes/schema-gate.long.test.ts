@@ -8,7 +8,7 @@ import { runCatching } from "../../../src/core/waiting.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { SchemaChange } from "../../../src/record/system/schema-format.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 const SEEDS = Number(process.env["SEEDS"] ?? 2);
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };

@@ -5,7 +5,7 @@ import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { readAtOnce, resolveWith, submit, transact, write, writing } from "../../../src/sim/requests.ts";
-import { SimulatedCluster } from "../integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../simulated-cluster.ts";
 
 const put = (key) => writing(CommandType.put, utf8(key), utf8('{"email":"ann"}'));
 const WAYS = {

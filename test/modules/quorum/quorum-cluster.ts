@@ -3,7 +3,7 @@ import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { isLiveAt, valueIn } from "../../../src/record/quorum-version-format.ts";
-import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 
 export const HOUR_MS = 3_600_000;
 const WHOLE = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse: false, keysOnly: false, bytesMax: 1 << 20 };

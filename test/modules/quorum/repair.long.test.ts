@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { errorResult } from "../../../src/record/result.ts";
 import { HOUR_MS, numbered, QuorumCluster } from "./quorum-cluster.ts";
-import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 
 const SETS = numbered(200, (key) => `set ${key} ${"v".repeat(100)}`);
 const copiesOf = (cluster) => [Object.keys(cluster.copies()).length, ...new Set(Object.values(cluster.copies()))];

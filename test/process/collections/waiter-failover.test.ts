@@ -4,7 +4,7 @@ import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
 import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
 import { Random } from "../../../src/core/random.ts";
 import { run } from "../../../src/core/waiting.ts";
-import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 

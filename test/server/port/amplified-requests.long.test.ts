@@ -1,6 +1,6 @@
 /** Small requests that ask for very much work or memory, on a node with four shards. */
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { NodeIntegrity } from "../../../src/cluster/integrity/node-integrity.ts";
+import { NodeIntegrity } from "../../../src/modules/integrity/node.ts";
 import { RoutedView } from "../../../src/cluster/moments/routed-view.ts";
 import { Router } from "../../../src/cluster/router.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";

@@ -7,7 +7,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { errorResult, OK } from "../../../src/record/result.ts";
 import { unexplainedErrors } from "../../../src/sim/checks/client-errors.ts";
 import { submit, write, writing } from "../../../src/sim/requests.ts";
-import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 
 afterEach(() => mock.restore());
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { errorResult } from "../../../src/record/result.ts";
 import { FailoverPromise } from "../../../src/sim/checks/failover-promise.ts";
 import { promiseOf } from "../../../src/sim/requests.ts";
-import { SimulatedCluster } from "../../cluster/integrity/simulated-cluster.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 import { longTest } from "../../scale.ts";
 
 const TIMEOUT_MS = 2000;

@@ -14,14 +14,17 @@ export const PLANTED_PROOF_BUGS = {
     'isAddition(found[position]!.kind !== "nil",',
     "isAddition(false,",
   ]),
-  "a deleted key stays provable": bug(20, "shard/integrity/state-bucket", ["trie.delete(version.key());", "return;"]),
-  "an expired key stays provable": bug(20, "shard/integrity/state-bucket", [
+  "a deleted key stays provable": bug(20, "modules/integrity/shard/state-bucket", [
+    "trie.delete(version.key());",
+    "return;",
+  ]),
+  "an expired key stays provable": bug(20, "modules/integrity/shard/state-bucket", [
     "trie.put(version.key(), stored, version.expiryMs);",
     "trie.put(version.key(), stored, 0);",
   ]),
   "a trie misses a repaired range": bug(
     50,
-    "shard/integrity/shard-states",
+    "modules/integrity/shard/shard-states",
     [
       "  #markDamaged(bucket: StateBucket): void {\n    this.#forget(bucket);",
       "  #markDamaged(bucket: StateBucket): void {",
@@ -32,7 +35,7 @@ export const PLANTED_PROOF_BUGS = {
     ],
   ),
   "a head is accepted without a majority": bug(20, "proofs/verifier", ["signers >= needed,", "signers > 0,"]),
-  "a head is issued without a majority": bug(20, "cluster/integrity/key-lists", ["majorityOf(replicas)", "1"]),
+  "a head is issued without a majority": bug(20, "modules/integrity/node/key-lists", ["majorityOf(replicas)", "1"]),
   "a head of another bucket is accepted": bug(20, "proofs/verifier", [
     "bucket === (expected.bucket ?? bucket)",
     "true",
@@ -41,7 +44,7 @@ export const PLANTED_PROOF_BUGS = {
     "nonces.includes(nonce)",
     "true",
   ]),
-  "a head from before an acknowledged write is issued": bug(20, "shard/integrity/ledgers", [
+  "a head from before an acknowledged write is issued": bug(20, "modules/integrity/shard/ledgers", [
     "isApplied ? chain.size : sizeBefore",
     "sizeBefore",
   ]),

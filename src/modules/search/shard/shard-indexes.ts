@@ -32,7 +32,7 @@ import { documentIn, EntryWriter } from "./entry-writer.ts";
 import { StoreRows } from "./store-rows.ts";
 import { changesOfStep, nextStep } from "./upkeep.ts";
 import { locksOfAttempt } from "../../../shard/apply/apply-commit.ts";
-import type { ApplyHost, Judge, ModulePart } from "../../../shard/apply/module-parts.ts";
+import type { ApplyHost, Judge, ModulePart } from "../../../shard/module-parts.ts";
 
 export class ShardIndexes implements ModulePart {
   readonly commands = {

@@ -49,7 +49,7 @@ import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult } from "../../../record/result.ts";
 import { walkKeys } from "../../scan/key-walk.ts";
 import { MOVE_SUBCOMMAND } from "./growth.ts";
-import { SCHEMA_SUBCOMMAND } from "./schemas.ts";
+import { SCHEMA_SUBCOMMAND } from "../../../modules/schemas/ports/resp.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));

@@ -1,0 +1,68 @@
+/** Changes and reads the schemas of buckets. writes/schema-gate.ts enforces them. Main thread only. */
+import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { encodeWhole, type ValueOf } from "../../core/bytes/message-fields.ts";
+import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
+import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { isError, type Result } from "../../record/result.ts";
+import { CHANGE_SCHEMA, keptVersions, schemaKey } from "../../record/system/schema-format.ts";
+import { Feature } from "../../cluster/api/features.ts";
+import { awaitedOk, awaitedValue } from "../../cluster/api/request.ts";
+import { catalogValue } from "../../cluster/catalog/bucket-admin.ts";
+import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
+import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
+
+const TOPIC = "schema";
+const NOT_UPGRADED = invalidArgument("nodes of an older version have no schemas: upgrade them first");
+const UNREAD = new EnvelopeError(
+  "UNKNOWN_OUTCOME",
+  "the schema is stored, but not yet in every shard; it is being finished",
+);
+
+export interface SchemaVersion {
+  readonly version: number;
+  readonly json: string;
+  readonly isEnforced: boolean;
+}
+
+export class SchemaAdmin {
+  readonly #node: RoutingParts & { readonly questions: NodeQuestions };
+  readonly #dispatcher: Dispatcher;
+
+  constructor(node: RoutingParts & { readonly questions: NodeQuestions }, dispatcher: Dispatcher) {
+    this.#node = node;
+    this.#dispatcher = dispatcher;
+    node.questions.serveLater(TOPIC, (name, done) => dispatcher.buckets.lookUp(String(name), () => done(true)));
+  }
+
+  /** Returns the newest version. Every shard has the change by then. */
+  *change(name: string, change: ValueOf<typeof CHANGE_SCHEMA>): Waiting<number> {
+    const { features, questions, catalog } = this.#node;
+    const { buckets } = this.#dispatcher;
+    if (!features.isAgreed(Feature.schemas)) throw NOT_UPGRADED;
+    const value = encodeWhole(CHANGE_SCHEMA, change);
+    const result = yield* awaitedValue<Result>((done) =>
+      this.#dispatcher.command(CATALOG_SHARD, CommandType.changeSchema, utf8(name), value, done),
+    );
+    if (isError(yield* awaited((done) => buckets.lookUp(name, done)))) throw UNREAD;
+    // If a node misses this question, leaders turn some of its writes away until it has learned the schema.
+    yield (resume) => questions.askAll(TOPIC, name, resume);
+    if (isError(yield* awaited((done) => buckets.settings.ensure(catalog.ref(name), done)))) throw UNREAD;
+    return result.kind === "integer" ? Number(result.value) : 0;
+  }
+
+  /** The kept versions in ascending order, or only the wanted one. */
+  *versions(name: string, wanted: number | "all" | "newest"): Waiting<SchemaVersion[]> {
+    yield* awaitedOk((done) => this.#dispatcher.buckets.lookUp(name, done));
+    const { seed, schema } = this.#node.catalog.ref(name);
+    const only = wanted === "newest" ? schema?.version : wanted;
+    const numbers = keptVersions(schema).filter((version) => only === "all" || version === only);
+    const values = yield* runAll(numbers.map((version) => catalogValue(this.#dispatcher, schemaKey(seed, version))));
+    return values.flatMap((value, at) => {
+      const version = numbers[at]!;
+      const isEnforced = version === schema?.version && schema.text !== null;
+      return value === null ? [] : { version, json: text(value), isEnforced };
+    });
+  }
+}
