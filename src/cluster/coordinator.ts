@@ -28,14 +28,11 @@ import type { Growth } from "./growth/growth.ts";
 import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
-import type { Integrity } from "../modules/integrity/node/integrity.ts";
-import type { LedgerWaits } from "../modules/integrity/node/ledger-waits.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { KeyEstimates } from "./key-use/key-estimates.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
 import type { Moments } from "./moments/moments.ts";
-import type { SchemaAdmin } from "../modules/schemas/node.ts";
 import type { Waits } from "./waits/waits.ts";
 import type { PartClass } from "../core/parts.ts";
 
@@ -61,13 +58,11 @@ export interface Coordinator {
   readonly moments: Moments;
   readonly changes: Changes;
   readonly backups: BackupAdmin;
-  /** Signed heads, proofs and the records of ledgers. */
-  readonly integrity: Integrity;
-  readonly schemas: Pick<SchemaAdmin, "change" | "versions">;
+  /** The names under which this cluster has signed heads, which a backup records. */
+  signedNames(): Waiting<readonly string[]>;
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   /** More shards, and moves of buckets. */
   readonly growth: Growth;
-  readonly ledgerWaits: Pick<LedgerWaits, "until">;
   /** Blocking commands. */
   readonly waits: Waits;
   /** Gives the ports of a module its part of this node. */

@@ -19,8 +19,6 @@ import { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coordinator.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
 import { NodeGrowth } from "./growth/node-growth.ts";
-import { LedgerWaits } from "../modules/integrity/node/ledger-waits.ts";
-import { NodeIntegrity } from "../modules/integrity/node.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
 import { KeyEstimates } from "./key-use/key-estimates.ts";
 import { KeyUse } from "./key-use/key-use.ts";
@@ -30,10 +28,9 @@ import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
-import { SchemaAdmin } from "../modules/schemas/node.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
-import type { NodeModule, NodePart, RingBuckets } from "./node-module.ts";
+import type { NodeModule, NodePart, RingBuckets, Signing } from "./node-module.ts";
 
 export class NodeCoordinator implements Coordinator {
   readonly dispatcher: Dispatcher;
@@ -48,17 +45,15 @@ export class NodeCoordinator implements Coordinator {
   readonly interactive: NodeTransactions;
   readonly moments: NodeMoments;
   readonly changes: NodeChanges;
-  readonly ledgerWaits: LedgerWaits;
   readonly waits: NodeWaits;
   readonly backups: BackupAdmin;
-  readonly integrity: NodeIntegrity;
-  readonly schemas: SchemaAdmin;
   readonly comparisons: NodeComparisons;
   readonly growth: NodeGrowth;
   /** The parts of the modules, in the order of their list. */
   readonly modules: readonly NodePart[];
   /** Null without its module. No quorum bucket can be created then. */
   readonly inRing: RingBuckets | null;
+  readonly signing: Signing | null;
   readonly #node: NodeParts;
   readonly #router: Router;
 
@@ -73,17 +68,16 @@ export class NodeCoordinator implements Coordinator {
     this.exclusion = node.exclusion;
     this.memory = node.memory;
     this.clients = new NodeClients(node, dispatcher);
-    this.schemas = new SchemaAdmin(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher, {
       birthCount: node.identity.shardCount,
       countAt: (stamp) => node.membership.shards.countAt(stamp),
     });
-    this.integrity = new NodeIntegrity(node, dispatcher);
     this.comparisons = new NodeComparisons(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
     this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
     this.inRing = this.modules.find(({ inRing }) => inRing !== undefined)?.inRing ?? null;
+    this.signing = this.modules.find(({ signing }) => signing !== undefined)?.signing ?? null;
     dispatcher.onQuorumBucket = (operation, bucket) =>
       withTerms(operation.ordering, operation.terms, () => this.inRing!.keys.takeOver(operation, bucket));
     this.buckets = bucketsOf(node, dispatcher, this.inRing?.keeper);
@@ -91,7 +85,6 @@ export class NodeCoordinator implements Coordinator {
     this.waits = new NodeWaits(node, this);
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
-    this.ledgerWaits = new LedgerWaits(node, dispatcher);
     this.growth = new NodeGrowth(node, this);
   }
 
@@ -103,6 +96,10 @@ export class NodeCoordinator implements Coordinator {
 
   transactLocked(ordering: ConnectionOrdering, work: LockedWork | BucketWork, waiter: Waiter, tag: number): void {
     this.#router.transactLocked(ordering, work, waiter, tag);
+  }
+
+  *signedNames(): Waiting<readonly string[]> {
+    return this.signing === null ? [] : yield* this.signing.clusters();
   }
 
   partOf<Part>(kind: PartClass<Part>): Part {

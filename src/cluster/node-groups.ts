@@ -80,7 +80,6 @@ export function groupsSubsystem(node: NodeParts, dispatcher: Dispatcher): Subsys
         openLane(lanes, shard)?.group.members?.dismissed(from, FAREWELL.read(farewellReader.over(body))),
     },
     figures: () => ({
-      schema_refusals: lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0),
       pages_collected: lanes.reduce((sum, { group }) => sum + group.collector.pageCount, 0),
       page_collector_passes: lanes.reduce((sum, { group }) => sum + group.collector.passCount, 0),
     }),

@@ -11,6 +11,7 @@ import type { Done } from "../record/result.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { QuorumLimits } from "../core/levels.ts";
 import type { QuorumStatus, RepairStart, UnconfirmedDrop } from "../core/reports/quorum-report.ts";
+import type { Waiting } from "../core/waiting.ts";
 
 export interface NodeModule {
   /** Makes the module's part of a node, before the first tick, frame or event. */
@@ -27,6 +28,22 @@ export interface ModuleHost {
 
 export interface NodePart extends Subsystem {
   readonly inRing?: RingBuckets;
+  readonly signing?: Signing;
+}
+
+/** The members' keys that sign the heads of buckets. */
+export interface Signing {
+  readonly keyLists: CatalogKeeper;
+  /** The first parts of origins: the present one, then those from before recoveries and forks. */
+  clusters(): Waiting<readonly string[]>;
+}
+
+/** Keeps a record of the catalog in line with the members. */
+interface CatalogKeeper {
+  /** Called regularly on the leader of shard 0. */
+  tick(): void;
+  /** Whether a leaving member must stay, because the record still needs it. */
+  awaits(member: MemberRecord): boolean;
 }
 
 /** The buckets that the ring places (members/known-ring.ts). They are served without Raft. */
@@ -35,15 +52,11 @@ export interface RingBuckets {
     /** Gets an operation that has waited for the look-up of its bucket. */
     takeOver(operation: Operation, bucket: BucketRef): void;
   };
-  readonly keeper: {
+  readonly keeper: CatalogKeeper & {
     /** Creates the ring if there is none. */
     found(done: Done): void;
     /** Answers when all connected members serve the change of a bucket. */
     spread(bucket: string, discardsKeys: boolean, done: Done): void;
-    /** Whether a leaving member must stay. */
-    awaits(member: MemberRecord): boolean;
-    /** Called regularly on the leader of shard 0. */
-    tick(): void;
   };
   limits: QuorumLimits;
   /** Whether operations are under way. A stop waits for them. */

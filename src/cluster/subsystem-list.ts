@@ -136,9 +136,10 @@ function stalledChanges(node: NodeParts, { inRing }: NodeCoordinator): Subsystem
   };
 }
 
-function catalogUpkeep(node: NodeParts, { dispatcher, inRing, integrity: { keyLists } }: NodeCoordinator): Subsystem {
+function catalogUpkeep(node: NodeParts, { dispatcher, inRing, signing }: NodeCoordinator): Subsystem {
   const { founding, features, lanes, members, membership, health, limits, environment } = node;
-  const isNeeded = (member: MemberRecord): boolean => keyLists.awaits(member) || inRing?.keeper.awaits(member) === true;
+  const isNeeded = (member: MemberRecord): boolean =>
+    signing?.keyLists.awaits(member) === true || inRing?.keeper.awaits(member) === true;
   const intervalMs = Math.min(RESUME_TICKS * node.times.tickMs, RESUME_MS_MAX);
   return {
     tick({ isDue, nowMs }) {
@@ -148,7 +149,7 @@ function catalogUpkeep(node: NodeParts, { dispatcher, inRing, integrity: { keyLi
       features.tick();
       const leadsCatalog = lanes[0]?.group.accepting === true;
       if (leadsCatalog) dispatcher.buckets.tick();
-      if (leadsCatalog) keyLists.tick();
+      if (leadsCatalog) signing?.keyLists.tick();
       const departed = leadsCatalog ? health.departed.filter((member) => !isNeeded(member)) : [];
       membership.admin.tick(leadsCatalog, departed);
       membership.placement.tick(leadsCatalog, nowMs);

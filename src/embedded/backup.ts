@@ -83,7 +83,7 @@ class LocalSource {
   }
 
   async clusters(): Promise<string[]> {
-    return [...(await this.#ask(() => this.#coordinator.integrity.clusters()))];
+    return [...(await this.#ask(() => this.#coordinator.signedNames()))];
   }
 
   async pin(): Promise<PinnedMoment & AsyncDisposable> {

@@ -3,8 +3,16 @@ import { findMethods } from "../modules/search/ports/grpc.ts";
 import { FIND_ROUTES } from "../modules/search/ports/rest.ts";
 import type { DATABASE_SERVICE, Methods } from "../server/grpc/database-service.ts";
 import type { HttpModules } from "../server/http-dispatch.ts";
+import { integrityMethods } from "../modules/integrity/ports/grpc.ts";
+import { INTEGRITY_ROUTES } from "../modules/integrity/ports/rest.ts";
+import { schemaMethods } from "../modules/schemas/ports/grpc.ts";
+import { SCHEMA_ROUTES } from "../modules/schemas/ports/rest.ts";
 
 export const HTTP_MODULES: HttpModules = {
-  routes: [...FIND_ROUTES],
-  methods: (callerOf): Omit<Methods, keyof typeof DATABASE_SERVICE> => ({ ...findMethods(callerOf) }),
+  routes: [...SCHEMA_ROUTES, ...FIND_ROUTES, ...INTEGRITY_ROUTES],
+  methods: (callerOf): Omit<Methods, keyof typeof DATABASE_SERVICE> => ({
+    ...findMethods(callerOf),
+    ...integrityMethods(callerOf),
+    ...schemaMethods(callerOf),
+  }),
 };

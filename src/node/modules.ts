@@ -8,8 +8,12 @@ import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
 import type { RequestHandlers } from "../server/binary/module-requests.ts";
 import { SCRIPTS } from "../modules/scripts/node.ts";
 import { QUORUM } from "../modules/quorum/node.ts";
+import { INTEGRITY } from "../modules/integrity/node.ts";
+import { INTEGRITY_HANDLERS } from "../modules/integrity/ports/binary.ts";
+import { SCHEMAS } from "../modules/schemas/node.ts";
+import { SCHEMA_HANDLERS } from "../modules/schemas/ports/binary.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
-export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM];
+export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS];
 
-export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS };
+export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS, ...INTEGRITY_HANDLERS, ...SCHEMA_HANDLERS };

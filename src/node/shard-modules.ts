@@ -2,18 +2,20 @@
 import { searchInShard } from "../modules/search/shard.ts";
 import type { GraphLink } from "../modules/search/shard/graph-protocol.ts";
 import { graphThread, type Wake } from "../modules/search/shard/graph-thread.ts";
-import type { ModuleCommand } from "../shard/module-parts.ts";
-import type { ModuleRead } from "../shard/reads/reads.ts";
+import type { ModuleCommand, ModuleRead } from "../shard/module-parts.ts";
 import type { ShardModule, SideThread } from "../shard/shard-module.ts";
 import type { GraphOptions } from "../shard/shard-options.ts";
+import { INTEGRITY_IN_SHARD } from "../modules/integrity/shard.ts";
+import { SCHEMAS_IN_SHARD } from "../modules/schemas/shard.ts";
 
 function listWith(graphs?: GraphLink) {
-  return [searchInShard(graphs)];
+  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD] as const;
 }
 
 /** The commands and reads that a module has functions for. */
 type Handled<Module> =
   | (Module extends { open(host: never): { commands: infer Commands } } ? keyof Commands : never)
+  | (Module extends { open(host: never): { reads: infer Reads } } ? keyof Reads : never)
   | (Module extends { serve(host: never): { reads: infer Reads } } ? keyof Reads : never);
 type Unhandled = Exclude<ModuleCommand | ModuleRead["type"], Handled<ReturnType<typeof listWith>[number]>>;
 

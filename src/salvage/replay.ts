@@ -21,6 +21,7 @@ import { tableKeyOf } from "../storage/table/key-ranges.ts";
 import type { Doubts } from "./doubts.ts";
 import { isInSpan, type Span, spanOfBucket } from "./gaps.ts";
 import { LedgerRewrite, removeIncompleteCollections } from "./structures.ts";
+import { ShardIntegrity } from "../modules/integrity/shard.ts";
 
 /** These commands write no data. */
 const SKIPPED: readonly number[] = [
@@ -59,7 +60,7 @@ export class Replay {
     if (!doubts.any) return;
     const { store, applier } = doubts.shard;
     removeIncompleteCollections(doubts);
-    for (const bucket of applier.integrity.ledgers.buckets) {
+    for (const bucket of applier.modules.partOf(ShardIntegrity).ledgers.buckets) {
       const ledger = new LedgerRewrite(doubts, bucket, store.settings.of(bucket)?.more.batch);
       const size = ledger.takeSound(Number.POSITIVE_INFINITY);
       if (ledger.isCut) this.cutLedgers.set(bucket, size);
@@ -75,7 +76,8 @@ export class Replay {
       const command = reader.command();
       const apply = (): void => shard.apply(command, stampOf(reader), reader.origin);
       // A cut ledger takes further keys as a plain bucket does.
-      for (const bucket of this.cutLedgers.keys()) shard.applier.integrity.ledgers.buckets.delete(bucket);
+      for (const bucket of this.cutLedgers.keys())
+        shard.applier.modules.partOf(ShardIntegrity).ledgers.buckets.delete(bucket);
       if (!this.#doubts.any && this.#refused.length === 0) apply();
       else if (isCommitStep(command.type)) {
         if (!this.#applyCommitStep(command, apply)) return "the lock of a transaction over shards is lost";
@@ -118,7 +120,7 @@ export class Replay {
     const { used, written, isBlind } = keysOf(command);
     const isCut = this.cutLedgers.has(bucket);
     if (isCut && written.some((key) => shard.valueOf(bucket, key) !== null)) return;
-    const { ledgers } = shard.applier.integrity;
+    const { ledgers } = shard.applier.modules.partOf(ShardIntegrity);
     const ledgerSize = ledgers.buckets.has(bucket) ? ledgers.sizeOf(bucket) : null;
     const isRefused = (key: Uint8Array): boolean =>
       this.#refused.some((span) => timeMs >= span.sinceMs && isInSpan(span, tableKeyOf(bucket, key)));

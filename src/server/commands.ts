@@ -2,11 +2,11 @@
 import { COLLECTION_COMMANDS } from "../keys/collections/commands.ts";
 import { ENCODING_COMMAND } from "../keys/collections/encoding.ts";
 import { collectionCommands } from "./command/collection-command.ts";
-import { type CommandEntry, CommandTable, type KeyCommand } from "./command/command-table.ts";
+import { type CommandEntry, CommandTable, type KeyCommand, type Subcommand } from "./command/command-table.ts";
 import { ACL_COMMANDS } from "./commands/admin/acl.ts";
 import { BACKUP_COMMANDS } from "./commands/admin/backup.ts";
 import { BIT_COMMANDS } from "./commands/strings/bits.ts";
-import { BUCKET_COMMANDS } from "./commands/admin/buckets.ts";
+import { bucketCommands } from "./commands/admin/buckets.ts";
 import { CLIENT_COMMANDS } from "./commands/connection/client.ts";
 import { CLUSTER_COMMANDS } from "./commands/connection/cluster.ts";
 import { COMMAND_COMMANDS } from "./commands/connection/command.ts";
@@ -15,7 +15,6 @@ import { CONNECTION_COMMANDS } from "./commands/connection/connection.ts";
 import { DEBUG_COMMANDS } from "./commands/admin/debug.ts";
 import { EXPIRY_COMMANDS } from "./commands/keys/expiry.ts";
 import { INFO_COMMANDS } from "./commands/admin/info.ts";
-import { INTEGRITY_COMMANDS } from "../modules/integrity/ports/resp.ts";
 import { INTERACTIVE_COMMANDS } from "./commands/keys/interactive.ts";
 import { KEY_COMMANDS } from "./commands/keys/keys.ts";
 import { LCS_COMMANDS } from "./commands/strings/lcs.ts";
@@ -52,41 +51,41 @@ export const COMMANDS_ON_KEYS: readonly KeyCommand[] = [
   ...collectionCommands(COLLECTION_COMMANDS.filter((row) => row !== ENCODING_COMMAND)),
 ];
 
-const ALL: readonly CommandEntry[] = [
-  ...withSorting(COMMANDS_ON_KEYS),
-  ...TRANSACTION_COMMANDS,
-  ...INTERACTIVE_COMMANDS,
-  ...SCAN_COMMANDS,
-  ...BUCKET_COMMANDS,
-  ...SWAP_COMMANDS,
-  ...CONNECTION_COMMANDS,
-  ...LOGIN_COMMANDS,
-  ...readCommands(COMMANDS_ON_KEYS),
-  ...SNAPSHOT_COMMANDS,
-  ...INTEGRITY_COMMANDS,
-  ...CLIENT_COMMANDS,
-  ...PUBSUB_COMMANDS,
-  ...COMMAND_COMMANDS,
-  ...CONFIG_COMMANDS,
-  ...OBJECT_COMMANDS,
-  ...SENTINEL_COMMANDS,
-  ...SERVER_COMMANDS,
-  ...CLUSTER_COMMANDS,
-  ...DEBUG_COMMANDS,
-  ...INFO_COMMANDS,
-  ...REPORT_COMMANDS,
-  ...MEMBER_COMMANDS,
-  ...GROWTH_COMMANDS,
-  ...BACKUP_COMMANDS,
-  ...USER_COMMANDS,
-  ...TOKEN_COMMANDS,
-  ...ACL_COMMANDS,
-];
-
 export interface RespModules {
   readonly commands: readonly CommandEntry[];
+  /** Further subcommands of BUCKET. */
+  readonly ofBucket: readonly Subcommand[];
 }
 
 export function commandTable(modules: RespModules): CommandTable {
-  return new CommandTable([...ALL, ...modules.commands]);
+  return new CommandTable([
+    ...withSorting(COMMANDS_ON_KEYS),
+    ...TRANSACTION_COMMANDS,
+    ...INTERACTIVE_COMMANDS,
+    ...SCAN_COMMANDS,
+    ...bucketCommands(modules.ofBucket),
+    ...SWAP_COMMANDS,
+    ...CONNECTION_COMMANDS,
+    ...LOGIN_COMMANDS,
+    ...readCommands(COMMANDS_ON_KEYS),
+    ...SNAPSHOT_COMMANDS,
+    ...modules.commands,
+    ...CLIENT_COMMANDS,
+    ...PUBSUB_COMMANDS,
+    ...COMMAND_COMMANDS,
+    ...CONFIG_COMMANDS,
+    ...OBJECT_COMMANDS,
+    ...SENTINEL_COMMANDS,
+    ...SERVER_COMMANDS,
+    ...CLUSTER_COMMANDS,
+    ...DEBUG_COMMANDS,
+    ...INFO_COMMANDS,
+    ...REPORT_COMMANDS,
+    ...MEMBER_COMMANDS,
+    ...GROWTH_COMMANDS,
+    ...BACKUP_COMMANDS,
+    ...USER_COMMANDS,
+    ...TOKEN_COMMANDS,
+    ...ACL_COMMANDS,
+  ]);
 }

@@ -13,11 +13,9 @@ import { CONSOLE_ROUTES } from "./http/routes/console.ts";
 import { GROWTH_ROUTES } from "./http/routes/growth.ts";
 import { GRPC_HEALTH_ROUTES } from "./http/routes/grpc-health.ts";
 import { HEALTH_ROUTES } from "./http/routes/health.ts";
-import { INTEGRITY_ROUTES } from "../modules/integrity/ports/rest.ts";
 import { MONITOR_ROUTES } from "./http/routes/monitor.ts";
 import { KEY_ROUTES } from "./http/routes/keys.ts";
 import { SCAN_ROUTES } from "./http/routes/scan.ts";
-import { SCHEMA_ROUTES } from "../modules/schemas/ports/rest.ts";
 import { SESSION_ROUTES } from "./http/routes/session.ts";
 
 export function allRoutes(ofModules: readonly Route[]): readonly Route[] {
@@ -25,12 +23,10 @@ export function allRoutes(ofModules: readonly Route[]): readonly Route[] {
   const routes: readonly Route[] = [
     ...BUCKET_ROUTES,
     ...GROWTH_ROUTES,
-    ...SCHEMA_ROUTES,
     ...KEY_ROUTES,
     ...SCAN_ROUTES,
     ...BATCH_ROUTES,
     ...CHANGE_ROUTES,
-    ...INTEGRITY_ROUTES,
     ...ofModules,
     ...SESSION_ROUTES,
     ...ADMIN_ROUTES,

@@ -74,7 +74,7 @@ export class Generation {
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
       damaged: (cause) => quarantine.note(cause),
     });
-    this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.integrity.ledgers }, env, {
+    this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.modules.digests.scrubbed }, env, {
       bytesPerSecond: options.scrubBytesPerSecond,
       intervalMs: options.scrubIntervalMs,
       stepBytes: options.stepBytes,
@@ -82,11 +82,11 @@ export class Generation {
     const damaged = { store, fences: context.fences, quarantine, lone: parts.lone, maintenance: this.maintenance };
     this.quarantineEnd = new QuarantineEnd(damaged, env, (ranges) => this.noteRepaired(ranges));
     const provenCommit = (): LogIndex => this.machine.provenCommit;
-    parts.applier.integrity.pages.commitIndex = provenCommit;
+    parts.applier.pages.commitIndex = provenCommit;
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
-    parts.applier.integrity.states.start(parts, options.stateBytesMax);
+    parts.applier.modules.digests.start(parts, options.stateBytesMax);
     quarantine.onDamage((segment) => this.#onDamage(segment));
     this.maintenance.noteWritten(0, 0, log.endPosition);
     if (quarantine.records.length > 0) this.#releaseLog();
@@ -170,7 +170,7 @@ export class Generation {
       this.parts.tree.endDeferral();
       return true;
     }
-    const { faulty } = this.parts.applier.integrity.ledgers;
+    const { faulty } = this.parts.applier.modules.digests.scrubbed;
     const isMore = this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
     if (faulty.size !== this.#faultyCount) this.#publishDamage();
     return isMore;
@@ -208,7 +208,7 @@ export class Generation {
   /** The content of these ranges has been replaced, and with it a damaged file. */
   noteRepaired(ranges: readonly KeyRange[]): void {
     const { state, tree, applier } = this.parts;
-    applier.integrity.repaired(ranges);
+    applier.modules.digests.repaired(ranges);
     this.#host.repaired();
     this.#publishDamage();
     if (tree.tableCount > 0) state.noteTables();
@@ -238,7 +238,7 @@ export class Generation {
 
   #publishDamage(): void {
     // A node without peers keeps no record of a faulty ledger, because nothing could repair it.
-    this.#faultyCount = this.parts.applier.integrity.ledgers.faulty.size;
+    this.#faultyCount = this.parts.applier.modules.digests.scrubbed.faulty.size;
     this.parts.state.setQuarantined(Math.max(damageCount(this.parts), this.#faultyCount));
   }
 

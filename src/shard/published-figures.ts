@@ -43,7 +43,7 @@ export class PublishedFigures {
     storage[PLACE.blockCacheBytes] = cache.byteCount;
     storage[PLACE.blockCacheHits] = cache.hitCount;
     storage[PLACE.blockCacheMisses] = cache.missCount;
-    const { stateBytes, stateKeys, statesRebuilding } = applier.integrity.states.figures;
+    const { stateBytes, stateKeys, statesRebuilding } = applier.modules.digests.figures;
     storage[PLACE.stateBytes] = stateBytes;
     storage[PLACE.stateKeys] = stateKeys;
     storage[PLACE.statesRebuilding] = statesRebuilding;
@@ -122,7 +122,7 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     hotKeyCount: tables.hotKeyCount,
     hotKeyBytes: tables.hotKeyBytes,
     hotKeyHits: tables.hotKeyHits,
-    ...parts.applier.integrity.states.figures,
+    ...parts.applier.modules.digests.figures,
     tablesPerLevel: tables.tablesPerLevel,
   };
 }

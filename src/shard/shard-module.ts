@@ -1,6 +1,5 @@
 /** A module's entry for the thread of a shard. node/shard-modules.ts lists them. Shard thread. */
-import type { ApplyModule } from "./module-parts.ts";
-import type { ModuleReads } from "./reads/read-requests.ts";
+import type { ApplyModule, ModuleReads } from "./module-parts.ts";
 import type { Recovered } from "./recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";
 

@@ -198,7 +198,7 @@ export class Shard {
     const isClearing = this.#host.clearing.step();
     const isExchanging = this.#exchange.step();
     const isReading = this.#host.reads.step();
-    const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
+    const isHashing = this.#data.parts.applier.modules.digests.step(this.#data.stepBytes);
     const hasAppliedLog = applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex);
     let isServing = false;
     for (const service of this.#services) if (service.step(hasAppliedLog)) isServing = true;

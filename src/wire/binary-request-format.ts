@@ -249,6 +249,16 @@ export const PAST_REQUESTS = {
   versions: [32, { deadlineMs, bucket, key: bytes, before: unsigned64, limit: count }],
 } as const;
 
+export const SCHEMA_REQUESTS = {
+  /** `integer`: the version. */
+  addSchema: [51, { deadlineMs, bucket, json: schemaText }],
+  disableSchema: [52, { deadlineMs, bucket }],
+  /** `schemas` with this version, with the newest for 0, or with all for nil. */
+  listSchemas: [53, { deadlineMs, bucket, version: orNil(count) }],
+  /** `violations`: a page of the values that `json` refuses, or else the version (0: the newest). */
+  checkSchema: [54, { deadlineMs, bucket, version: count, json: orNil(schemaText), cursor: schemaText }],
+} as const;
+
 export const BUCKET_REQUESTS = {
   /** `durability` is `sync`, `interval:<ms>` or `os`; empty means the node's default. */
   createBucket: [8, { deadlineMs, bucket, durability: settingText }],
@@ -269,13 +279,7 @@ export const BUCKET_REQUESTS = {
   ],
   /** Creates or changes a bucket with any settings. Clients use the older requests where those suffice. */
   setBucket: [42, { deadlineMs, bucket, creates: bool, settings: settingTexts }],
-  /** `integer`: the version. */
-  addSchema: [51, { deadlineMs, bucket, json: schemaText }],
-  disableSchema: [52, { deadlineMs, bucket }],
-  /** `schemas` with this version, with the newest for 0, or with all for nil. */
-  listSchemas: [53, { deadlineMs, bucket, version: orNil(count) }],
-  /** `violations`: a page of the values that `json` refuses, or else the version (0: the newest). */
-  checkSchema: [54, { deadlineMs, bucket, version: count, json: orNil(schemaText), cursor: schemaText }],
+  ...SCHEMA_REQUESTS,
   /** `integer`: the ticket, as soon as the move is logged. `shard` counts only if `to` says so. */
   moveBucket: [65, { deadlineMs, bucket, to: oneOf(["shard", "spread", "slots"]), shard: count, forgetPast: bool }],
   /** `flag`: whether there was a move to cancel. */

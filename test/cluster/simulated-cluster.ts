@@ -10,6 +10,7 @@ import { SimNode } from "../../src/sim/sim-node.ts";
 import { Scheduler } from "../../src/sim/world/scheduler.ts";
 import { Wire } from "../../src/sim/world/sim-network.ts";
 import { Trace } from "../../src/sim/world/trace.ts";
+import { NodeIntegrity } from "../../src/modules/integrity/node.ts";
 
 const WAIT_MS_MAX = 30_000;
 const TIMINGS = { heartbeatMs: 100, electionMs: 300, requestTimeoutMs: 2_000 };
@@ -98,12 +99,12 @@ export class SimulatedCluster {
   }
 
   trust(name) {
-    return this.call(name, ({ integrity }) => integrity.trust());
+    return this.call(name, (coordinator) => coordinator.partOf(NodeIntegrity).trust());
   }
 
   prove(name, bucket, key, { nonce = null, since = 0 } = {}) {
-    return this.call(name, ({ integrity, buckets }) =>
-      integrity.prove(buckets.ref(bucket), utf8(key), { nonce, since }),
+    return this.call(name, (coordinator) =>
+      coordinator.partOf(NodeIntegrity).prove(coordinator.buckets.ref(bucket), utf8(key), { nonce, since }),
     );
   }
 }

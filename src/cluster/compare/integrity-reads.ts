@@ -3,10 +3,14 @@ import { kindOf, supports, whyRefused } from "../../core/bucket-kinds.ts";
 import { decodeAnswer, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { invalidArgument } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { type Done, orThrow } from "../../record/result.ts";
+import { type Done, errorResult, orThrow } from "../../record/result.ts";
 import { awaitedOk, type BucketRef, resultOf, waiterOf } from "../api/request.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { PROVE, type Prove, PROVED, type StateEntry, type StateTop } from "../../record/system/prove-format.ts";
 
 /** Looks the bucket up if this node does not know it, and gives the shard of a bucket with integrity. */
 export function* shardWithIntegrity({ buckets }: Dispatcher, bucket: BucketRef): Waiting<number> {
@@ -41,4 +45,20 @@ export function readReplica<Query extends IntegrityQuery>(
 ): void {
   const waiter = waiterOf((result) => done(decodeAnswer<Query>(result)));
   group.readApplied({ type: "integrity", bucket, query }, minIndex, waiter);
+}
+
+const NO_ANSWER = errorResult("UNAVAILABLE", "the leader did not answer with a head; it is safe to retry");
+
+/** Logs a `prove` in the bucket's shard. The result owns its bytes. */
+export function logProve(
+  dispatcher: Pick<Dispatcher, "command">,
+  shard: number,
+  prove: Prove,
+  done: Done<{ readonly head: StateTop; readonly entries: readonly StateEntry[] }>,
+): void {
+  dispatcher.command(shard, CommandType.prove, EMPTY_BYTES, encodeWhole(PROVE, prove), (result) => {
+    // The command changes no key, so an unknown outcome is no concern of the client.
+    if (result.kind === "error") return done(result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result);
+    done((result.kind === "bytes" ? decodeWhole(PROVED, new Uint8Array(result.bytes)) : null) ?? NO_ANSWER);
+  });
 }

@@ -16,12 +16,13 @@ import { awaitedValue, type BucketRef } from "../../cluster/api/request.ts";
 import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
 import { HeadTimes } from "./node/head-times.ts";
 import { readAtLeader, shardWithIntegrity } from "../../cluster/compare/integrity-reads.ts";
-import type { Challenge, Integrity } from "./node/integrity.ts";
 import { KeyLists, trustOf } from "./node/key-lists.ts";
 import { type HeadAsk, ownHeadText } from "./node/own-heads.ts";
 import { type Judge, Signatures, type SigningParts } from "./node/signatures.ts";
 import { StateProofs, type UnsignedProof } from "./node/state-proofs.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
+import type { ModuleHost, NodeModule, NodePart, Signing } from "../../cluster/node-module.ts";
+import { LedgerWaits } from "./node/ledger-waits.ts";
 
 const REQUESTS_MAX = 16_384;
 /** The limits of what waits for signatures: different heads, and the values of their proofs. */
@@ -48,7 +49,20 @@ interface Unsigned {
 
 const base64 = (bytes: Uint8Array): string => bytes.toBase64();
 
-export class NodeIntegrity implements Integrity {
+/** The client's part in a head. */
+export interface Challenge {
+  /** For a state: 16 bytes that the head must contain, which shows that it is new. */
+  readonly nonce: Uint8Array | null;
+  /** For a ledger: the size of a head that the client has, or 0. The new head proves that it extends that one. */
+  readonly since: number;
+}
+
+export const INTEGRITY: NodeModule = { start: (host) => new NodeIntegrity(host) };
+
+/** The caller checks rights. */
+export class NodeIntegrity implements NodePart, Signing {
+  readonly signing = this;
+  readonly ledgerWaits: LedgerWaits;
   readonly keyLists: KeyLists;
   readonly #node: SigningParts;
   readonly #dispatcher: Dispatcher;
@@ -61,13 +75,14 @@ export class NodeIntegrity implements Integrity {
   #requestCount = 0;
   #valueBytes = 0;
 
-  constructor(node: SigningParts, dispatcher: Dispatcher) {
+  constructor({ node, dispatcher }: ModuleHost) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#times = new HeadTimes(node);
     this.#signatures = new Signatures(node, (ask) => this.#judge(ask));
     this.keyLists = new KeyLists(node, dispatcher, this.#signatures);
     this.#states = new StateProofs(dispatcher, node.environment.clock, node.settings);
+    this.ledgerWaits = new LedgerWaits(node, dispatcher);
   }
 
   *trust(): Waiting<Trust> {
@@ -79,19 +94,23 @@ export class NodeIntegrity implements Integrity {
     return [list.cluster, ...list.earlierClusters];
   }
 
+  /** The origins of a bucket's heads: the present one, then those that a restored ledger had before. */
   *origins(bucket: BucketRef): Waiting<readonly string[]> {
     yield* shardWithIntegrity(this.#dispatcher, bucket);
     return originsOf(yield* this.clusters(), bucket.name, bucket.seed, bucket.earlierOrigins);
   }
 
+  /** The signed head, which includes every acknowledged write. */
   head(bucket: BucketRef, challenge: Challenge): Waiting<Head> {
     return this.#request(bucket, null, challenge);
   }
 
+  /** The caller must not change `key` afterwards. A key that a ledger lacks is NO_KEY. */
   prove(bucket: BucketRef, key: Uint8Array, challenge: Challenge): Waiting<Proof> {
     return this.#request(bucket, key, challenge);
   }
 
+  /** A linearizable read without signatures, such as the records and blocks of a ledger. */
   read<Query extends IntegrityQuery>(bucket: BucketRef, query: Query): Waiting<IntegrityAnswer<Query>> {
     return readAtLeader(this.#dispatcher, bucket, query);
   }

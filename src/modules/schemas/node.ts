@@ -1,4 +1,4 @@
-/** Changes and reads the schemas of buckets. writes/schema-gate.ts enforces them. Main thread only. */
+/** Changes and reads the schemas of buckets. cluster/writes/schema-gate.ts enforces them. Main thread only. */
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
@@ -10,8 +10,9 @@ import { CHANGE_SCHEMA, keptVersions, schemaKey } from "../../record/system/sche
 import { Feature } from "../../cluster/api/features.ts";
 import { awaitedOk, awaitedValue } from "../../cluster/api/request.ts";
 import { catalogValue } from "../../cluster/catalog/bucket-admin.ts";
-import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
-import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
+import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
+import type { ModuleHost, NodeModule, NodePart } from "../../cluster/node-module.ts";
+import type { NodeParts } from "../../cluster/node-parts.ts";
 
 const TOPIC = "schema";
 const NOT_UPGRADED = invalidArgument("nodes of an older version have no schemas: upgrade them first");
@@ -26,14 +27,20 @@ export interface SchemaVersion {
   readonly isEnforced: boolean;
 }
 
-export class SchemaAdmin {
-  readonly #node: RoutingParts & { readonly questions: NodeQuestions };
+export const SCHEMAS: NodeModule = { start: (host) => new SchemaAdmin(host) };
+
+export class SchemaAdmin implements NodePart {
+  readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
 
-  constructor(node: RoutingParts & { readonly questions: NodeQuestions }, dispatcher: Dispatcher) {
+  constructor({ node, dispatcher }: ModuleHost) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     node.questions.serveLater(TOPIC, (name, done) => dispatcher.buckets.lookUp(String(name), () => done(true)));
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    return { schema_refusals: this.#node.lanes.reduce((sum, { group }) => sum + group.schemas.refusalCount, 0) };
   }
 
   /** Returns the newest version. Every shard has the change by then. */

@@ -9,12 +9,17 @@ import { CHANGE_SCHEMA, keptVersions, SchemaChange, schemaKey } from "../../reco
 import type { CommandContext } from "../../shard/command-context.ts";
 import { noBucket, noCatalog, SCHEMA_KEY_BYTES } from "../../shard/apply/apply-catalog.ts";
 import { CAUSED } from "../../record/error-cause-format.ts";
+import type { ShardModule } from "../../shard/shard-module.ts";
 
 /** The smallest memtable takes this much in one command. */
 const WRITTEN_BYTES_MAX = 58 * 1024;
 const VERSION_MAX = 0xffff_ffff;
 
-export function applyChangeSchema(context: CommandContext): Result | null {
+export const SCHEMAS_IN_SHARD = {
+  open: ({ context }) => ({ commands: { changeSchema: () => applyChangeSchema(context) } }),
+} satisfies ShardModule;
+
+function applyChangeSchema(context: CommandContext): Result | null {
   if (!context.hasCatalog) return noCatalog();
   const name = text(context.command.key());
   const known = decodeBucketEntry(name, context.systemValue(bucketKey(name)));

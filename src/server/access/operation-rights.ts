@@ -75,3 +75,6 @@ export function mayKnowOf(principal: Principal, channel: Uint8Array, numbers: Pi
   if (kind === "__keyevent@") return principal.sees(bucket);
   return principal.may(Right.read, bucket, rangeOf(channel.subarray(head.length)));
 }
+
+/** Needed on the whole bucket, because paths and blocks show the hashes of other keys. `trust` needs only a login. */
+export const INTEGRITY_RIGHTS: number = Right.read;

@@ -20,26 +20,23 @@ import {
   type BinaryRequest,
   BUCKET_REQUESTS,
   type HelloRequest,
-  INTEGRITY_REQUESTS,
   PAST_REQUESTS,
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
-import { actorOf, failureOf, type BucketRequest, bucketRequest } from "./bucket-requests.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
-import { IntegrityRequests } from "../../modules/integrity/ports/binary.ts";
 import { KeyRequests } from "./key-requests.ts";
 import { PastRequests } from "./past-requests.ts";
 import { type PendingRequest, PendingRequests, type ReplySink, type SessionParts } from "./pending-requests.ts";
 import type { Guard } from "./guard.ts";
-import { mayWrite } from "./rights.ts";
 import { DONE, failure } from "./replies.ts";
 import { TopologyWatch } from "./topology-watch.ts";
 import { type ClientPortSettings, respLimits } from "../port/settings.ts";
 import { MODULE_REQUESTS, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
+import { handleBucketRequest } from "./bucket-requests.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
@@ -68,7 +65,6 @@ export class BinarySession {
   readonly #pending: PendingRequests;
   readonly #parts: SessionParts;
   readonly #past: PastRequests;
-  readonly integrity: IntegrityRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -94,7 +90,6 @@ export class BinarySession {
     this.watches = new ClientWatches(parts);
     this.waits = new ClientWaits(parts);
     this.#past = new PastRequests(parts);
-    this.integrity = new IntegrityRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
   }
@@ -267,10 +262,9 @@ export class BinarySession {
         return runCatching<unknown>(work, (outcome) => this.#pending.finish(pending, sessionReply(outcome)));
       }
       default:
-        if (isIn(BUCKET_REQUESTS, request)) return this.#bucketRequest(id, request, deadlineMs);
-        if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
-        if (isIn(INTEGRITY_REQUESTS, request)) return this.integrity.handle(id, request, deadlineMs);
         if (isIn(MODULE_REQUESTS, request)) return this.#moduleRequest(id, request, deadlineMs);
+        if (isIn(BUCKET_REQUESTS, request)) return handleBucketRequest(this.#parts, id, request, deadlineMs);
+        if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
         return this.transactions.handle(id, request, deadlineMs);
     }
   }
@@ -279,17 +273,6 @@ export class BinarySession {
     const handler = this.#services.handlers[request.type] as RequestHandler | undefined;
     if (handler === undefined) this.#sink.reply(id, NO_MODULE);
     else handler(this.#parts, id, request, deadlineMs);
-  }
-
-  #bucketRequest(id: number, request: BucketRequest, deadlineMs: number): void {
-    const pending = this.#pending.beginOther(id, deadlineMs, mayWrite(request));
-    const actor = actorOf(
-      { coordinator: this.#coordinator, guard: this.#guard, isAnswered: () => pending.isAnswered },
-      request,
-    );
-    runCatching(bucketRequest(actor, request), (outcome) =>
-      this.#pending.finish(pending, outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome),
-    );
   }
 
   #status(): BinaryReply {

@@ -6,10 +6,15 @@ import { isSet, settingsWhere, settingTexts } from "../../core/bucket-settings.t
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { durabilityText } from "../../core/durability.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Waiting } from "../../core/waiting.ts";
+import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { BucketDescription, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import { type BinaryRequest, BUCKET_REQUESTS, type RequestOf } from "../../wire/binary-request-format.ts";
+import {
+  type BinaryRequest,
+  BUCKET_REQUESTS,
+  type RequestOf,
+  type SCHEMA_REQUESTS,
+} from "../../wire/binary-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
 import type { Actor, Task } from "../admin/actor.ts";
@@ -29,10 +34,10 @@ import { cancelGrowth, cancelMove, growthProgress, moveBucket, planGrowth, start
 import type { Guard } from "./guard.ts";
 import { DONE, failure, readFailure } from "./replies.ts";
 import { mayWrite } from "./rights.ts";
-import { addSchema, checkValues, disableSchema, listSchemas } from "../../modules/schemas/ports/schemas.ts";
 import type { Pace } from "../port/turn-shares.ts";
+import type { SessionParts } from "./pending-requests.ts";
 
-export type BucketRequest = RequestOf<keyof typeof BUCKET_REQUESTS>;
+type BucketRequest = RequestOf<Exclude<keyof typeof BUCKET_REQUESTS, keyof typeof SCHEMA_REQUESTS>>;
 
 /** One request under way. */
 export interface BucketCall {
@@ -54,6 +59,21 @@ const NAME_RULES = failure(
 export function bucketNameProblem(name: string): BinaryReply | null {
   return isBucketName(name) ? null : NAME_RULES;
 }
+
+/** Makes the handler of requests that are administration. */
+export function administering<Request extends BinaryRequest>(
+  work: (actor: Actor, request: Request) => Waiting<BinaryReply>,
+) {
+  return ({ coordinator, guard, pending }: SessionParts, id: number, request: Request, deadlineMs: number): void => {
+    const begun = pending.beginOther(id, deadlineMs, mayWrite(request));
+    const actor = actorOf({ coordinator, guard, isAnswered: () => begun.isAnswered }, request);
+    runCatching(work(actor, request), (outcome) =>
+      pending.finish(begun, outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome),
+    );
+  };
+}
+
+export const handleBucketRequest = administering(bucketRequest);
 
 export function* bucketRequest(actor: Actor, request: BucketRequest): Waiting<BinaryReply> {
   switch (request.type) {
@@ -96,15 +116,6 @@ export function* bucketRequest(actor: Actor, request: BucketRequest): Waiting<Bi
       const { bucket, keys } = yield* measureBucket(actor, request.bucket);
       return described([bucket], keys);
     }
-    case "addSchema":
-      return { type: "integer", value: BigInt(yield* addSchema(actor, request.bucket, request.json, 0)) };
-    case "disableSchema":
-      yield* disableSchema(actor, request.bucket, false);
-      return DONE.sync;
-    case "listSchemas":
-      return { type: "schemas", versions: yield* listSchemas(actor, request.bucket, request.version) };
-    case "checkSchema":
-      return { type: "violations", ...(yield* checkValues(actor, request.bucket, request)) };
     default:
       return yield* growthRequest(actor, request);
   }

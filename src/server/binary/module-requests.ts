@@ -1,9 +1,9 @@
 /** The requests of the binary protocol that modules serve. node/modules.ts lists their handlers. Main thread only. */
-import type { RequestOf } from "../../wire/binary-request-format.ts";
+import { INTEGRITY_REQUESTS, type RequestOf, SCHEMA_REQUESTS } from "../../wire/binary-request-format.ts";
 import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import type { SessionParts } from "./pending-requests.ts";
 
-export const MODULE_REQUESTS = { ...FIND_REQUESTS } as const;
+export const MODULE_REQUESTS = { ...FIND_REQUESTS, ...INTEGRITY_REQUESTS, ...SCHEMA_REQUESTS } as const;
 
 type ModuleType = keyof typeof MODULE_REQUESTS;
 

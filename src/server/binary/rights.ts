@@ -7,8 +7,7 @@ import type { KeyOperation } from "../../wire/binary-messages.ts";
 import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-format.ts";
 import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
-import { bucketRights, keyRights } from "../access/operation-rights.ts";
-import { INTEGRITY_RIGHTS } from "../../modules/integrity/ports/integrity-answers.ts";
+import { bucketRights, INTEGRITY_RIGHTS, keyRights } from "../access/operation-rights.ts";
 import { isWrite } from "./key-commands.ts";
 import { calledRow, operationName } from "./calls.ts";
 

@@ -3,9 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import * as proto from "../../../packaging/generated/envelopedb_pb.js";
 import { BUCKET_SETTINGS, type GivenSettings } from "../../core/bucket-settings.ts";
-import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
-import { invalidArgument } from "../../core/errors.ts";
-import type { RequestOf } from "../../wire/binary-request-format.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { growthProgress } from "../admin/growth.ts";
 import {
   type BucketState,
@@ -20,10 +18,8 @@ import {
 } from "../http/calls/bucket-calls.ts";
 import type { Caller } from "../http/calls/caller.ts";
 import { changePages, versionsOf } from "../http/calls/change-calls.ts";
-import { documentOf, ledgerOf, pagesOf } from "../../modules/integrity/ports/http-calls.ts";
 import { operate, operateAll, type ReadOptions, scanPages } from "../http/calls/key-calls.ts";
 import { operationOf, type ResultMessage, readOptionsOf, resultMessage } from "./proto-operations.ts";
-import { schemaMethods } from "../../modules/schemas/ports/grpc.ts";
 import { entryMessage } from "./entry-message.ts";
 
 /** Set before a method runs. */
@@ -77,31 +73,6 @@ export const DATABASE_SERVICE = {
     const add = { type: "call", name: "add", key, arguments: [value] } as const;
     return resultMessage(await operate(callerOf(context), bucket, add));
   },
-  getTrust: (_, context) => document(context, { type: "trust", deadlineMs: 0 }),
-  getRoot: (request, context) => document(context, { type: "root", ...challengeOf(request) }),
-  prove: (request, context) => document(context, { type: "prove", key: request.key, ...challengeOf(request) }),
-
-  async getLedger({ bucket }, context) {
-    const { records, blocks, batch, root, lastBlockHash, origins } = await ledgerOf(callerOf(context), bucket);
-    const counts = { records: BigInt(records), blocks: BigInt(blocks), batch };
-    return { ...counts, root, lastBlockHash: lastBlockHash ?? EMPTY_BYTES, origins: [...origins] };
-  },
-
-  async *ledgerRecords(request, context) {
-    for await (const { records } of pagesOf(callerOf(context), { type: "records", ...walkOf(request) }))
-      yield { records: records.map((one) => ({ ...one, number: BigInt(one.number), timeMs: BigInt(one.timeMs) })) };
-  },
-
-  async *ledgerBlocks(request, context) {
-    for await (const page of pagesOf(callerOf(context), { type: "blocks", ...walkOf(request) })) {
-      const blocks = page.blocks.map(({ number, first, timeMs, ...block }) => {
-        return { ...block, number: BigInt(number), first: BigInt(first), timeMs: BigInt(timeMs) };
-      });
-      yield { blocks };
-    }
-  },
-
-  ...schemaMethods(callerOf),
 
   listBuckets: async (_, context) => ({ buckets: (await listBuckets(callerOf(context))).map(bucketMessage) }),
   getBucket: async ({ bucket, count }, context) =>
@@ -157,23 +128,6 @@ function levelOf(
   message: { readonly bucket: string; readonly level?: string } | undefined,
 ): Pick<ReadOptions, "level"> {
   return { level: message?.level || undefined };
-}
-
-async function document(context: HandlerContext, request: RequestOf<"trust" | "root" | "prove">) {
-  return { json: text(await documentOf(callerOf(context), request)) };
-}
-
-function challengeOf({ bucket, nonce, since }: proto.GetRootRequest | proto.ProveRequest) {
-  return { deadlineMs: 0, bucket, nonce: nonce.length === 0 ? null : nonce, since: recordNumber("since", since) };
-}
-
-function walkOf({ bucket, start, limit, follow }: proto.LedgerRequest) {
-  return { bucket, from: recordNumber("start", start), limit, follow };
-}
-
-function recordNumber(name: string, value: bigint): number {
-  if (value > Number.MAX_SAFE_INTEGER) throw invalidArgument(`${name} is beyond the size of any ledger`);
-  return Number(value);
 }
 
 /** The settings that have a field in the message BucketSettings. The others are in `more`. */

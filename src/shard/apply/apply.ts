@@ -38,7 +38,6 @@ import { errorResult, OK, type Result } from "../../record/result.ts";
 import { applyArrive } from "./apply-arrival.ts";
 import { applyChangeMoves } from "./apply-moves.ts";
 import { applyNameMaster } from "./apply-master.ts";
-import { applyChangeKeyList } from "../../modules/integrity/shard/apply-key-list.ts";
 import { applyChangeLayout } from "./apply-ring.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
@@ -78,13 +77,12 @@ import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
-import { ShardIntegrity } from "../../modules/integrity/shard.ts";
 import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
-import { applyChangeSchema } from "../../modules/schemas/shard.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
 import { type ApplyModule, type ModuleCommand, ModuleParts } from "../module-parts.ts";
+import { ComparedPages } from "../repair/compared-pages.ts";
 
 /** A replica cannot refuse its log, so it looks for garbage after so many commands. */
 const COMMANDS_PER_LOOK = 64;
@@ -97,7 +95,7 @@ export class Applier {
   readonly #companions: CompanionWrites;
   readonly #collections: OpenCollections;
   readonly changes: ShardChanges;
-  readonly integrity: ShardIntegrity;
+  readonly pages: ComparedPages;
   readonly modules: ModuleParts;
   /** Index and term of the entry begun last. */
   index = 0 as LogIndex;
@@ -137,8 +135,8 @@ export class Applier {
     this.#companions = new CompanionWrites(context, this);
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
-    this.integrity = new ShardIntegrity(context, this.#companions, this);
-    this.modules = new ModuleParts(modules, { context, companions: this.#companions });
+    this.pages = new ComparedPages(context, this.#companions, this);
+    this.modules = new ModuleParts(modules, { context, companions: this.#companions, applied: this });
   }
 
   /** The position of the command that is being applied in its entry. */
@@ -292,9 +290,8 @@ export class Applier {
     const context = this.#context;
     if (bucket !== SYSTEM_BUCKET && context.fences.has(bucket)) return FENCED;
     const { type } = context.command;
-    if (type === CommandType.prove) return this.integrity.states.prove();
-    if (type === CommandType.hashPage) return this.integrity.pages.hash(this.index);
-    if (type === CommandType.judgePage) return this.integrity.pages.judge();
+    if (type === CommandType.hashPage) return this.pages.hash(this.index);
+    if (type === CommandType.judgePage) return this.pages.judge();
     const ofModule = this.modules.functions[type]!;
     if (ofModule !== null) return ofModule();
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
@@ -302,13 +299,11 @@ export class Applier {
 
   /** `mayForget` records further consequences of a refusal, and returns whether they are durable. */
   #withoutDamage(bucket: number, mayForget: () => boolean, decide: () => Result | null): Result | null {
-    const { ledgers } = this.integrity;
-    const isLedger = ledgers.buckets.size > 0 && ledgers.buckets.has(bucket);
     const judges = this.modules.judgesOf(bucket);
     try {
       let result = decide();
       for (let i = 0; i < judges.length && result !== null; i++) result = judges[i]!.judge(result);
-      return isLedger && result !== null ? ledgers.judge(result) : result;
+      return result;
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget()) throw cause;
@@ -318,7 +313,7 @@ export class Applier {
         throw cause;
       if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key())) throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
-      if ((isLedger || judges.length > 0) && !this.onUndecided(bucket, [command.key()])) throw cause;
+      if (judges.length > 0 && !this.onUndecided(bucket, [command.key()])) throw cause;
       if (!noteRefusedPages(this.#context, this)) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
@@ -329,7 +324,7 @@ export class Applier {
 type Apply = (context: CommandContext) => Result | null;
 
 type Rowless =
-  | Exclude<keyof typeof SystemCommand, "prove" | "hashPage" | "judgePage" | ModuleCommand | "noteAnswer">
+  | Exclude<keyof typeof SystemCommand, "hashPage" | "judgePage" | ModuleCommand | "noteAnswer">
   | keyof typeof SessionCommand
   | "transaction";
 
@@ -341,7 +336,6 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   renewBucket: applyRenewBucket,
   fenceDone: applyFenceDone,
   alterBucket: applyAlterBucket,
-  changeSchema: applyChangeSchema,
   setLimits: applySetLimits,
   setBucket: applySetBucket,
   changeMoves: applyChangeMoves,
@@ -355,7 +349,6 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   forgetMember: applyForgetMember,
   reportBackup: applyReportBackup,
   changeSettings: applyChangeSettings,
-  changeKeyList: applyChangeKeyList,
   changeLayout: applyChangeLayout,
   nameMaster: applyNameMaster,
   setReplication: applySetReplication,

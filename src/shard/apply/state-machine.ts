@@ -134,7 +134,7 @@ export class StateMachine {
   /** Tells the other thread what has been applied. */
   publish(): void {
     const { state, applier } = this.#parts;
-    applier.integrity.states.publishRoom();
+    applier.modules.digests.publishRoom();
     state.publishApplied(this.#appliedIndex);
   }
 

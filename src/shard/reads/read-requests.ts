@@ -17,9 +17,11 @@ import type { Clock } from "../../env/clock.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import { Gets } from "./gets.ts";
-import { answerDeferred, answerRead, type ModuleRead, type Walk } from "./reads.ts";
+import { answerDeferred, answerRead, type Walk } from "./reads.ts";
 import type { Recovered } from "../recovery.ts";
 import type { ReadState } from "../store/read-points.ts";
+import type { ModuleRead, ModuleReads } from "../module-parts.ts";
+import { encodeAnswer } from "../../bridge/integrity-read-format.ts";
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
@@ -37,20 +39,8 @@ interface Task {
   state: ReadState | null;
 }
 
-/** The two ways in which a module answers a read. It uses one of them, once. */
-export interface Answering {
-  /** Computes the result now, within the read's grant. `answer` may throw CORRUPTION. */
-  run(answer: () => Result): void;
-  /** Passes a result that was computed otherwise, now or later. */
-  finish(result: Result): void;
-}
-
-export type ModuleReads = {
-  readonly [Type in ModuleRead["type"]]: (read: ReadOf<Type>, nowMs: number, answering: Answering) => void;
-};
-
 export class ReadRequests {
-  readonly #ofModules: Partial<ModuleReads>;
+  readonly #ofServices: Partial<ModuleReads>;
   #parts: Recovered;
   readonly #clock: Clock;
   readonly #reply: (reply: ShardReply) => void;
@@ -63,8 +53,8 @@ export class ReadRequests {
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
-  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void, ofModules: Partial<ModuleReads>) {
-    this.#ofModules = ofModules;
+  constructor(parts: Recovered, clock: Clock, reply: (reply: ShardReply) => void, ofServices: Partial<ModuleReads>) {
+    this.#ofServices = ofServices;
     this.#parts = parts;
     this.#clock = clock;
     this.#reply = reply;
@@ -128,7 +118,10 @@ export class ReadRequests {
 
   #begin(task: Task, nowMs: number): void {
     const { read } = task;
-    if (read.type === "index") this.#askModule(task, read.type, read, nowMs);
+    if (read.type === "integrity" && read.query.kind === "hashedPage") {
+      const { index, id } = read.query;
+      this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
+    } else if (read.type === "index" || read.type === "integrity") this.#askModule(task, read.type, read, nowMs);
     else this.#run(task, () => answerRead(this.#parts, read, nowMs));
   }
 
@@ -141,7 +134,7 @@ export class ReadRequests {
   }
 
   #askModule<Type extends ModuleRead["type"]>(task: Task, type: Type, read: ReadOf<Type>, nowMs: number): void {
-    const answer: ModuleReads[Type] | undefined = this.#ofModules[type];
+    const answer: ModuleReads[Type] | undefined = this.#parts.applier.modules.reads[type] ?? this.#ofServices[type];
     if (answer === undefined) return this.#finish(task, NO_MODULE);
     answer(read, nowMs, { run: (compute) => this.#run(task, compute), finish: (result) => this.#finish(task, result) });
   }

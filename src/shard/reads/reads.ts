@@ -33,6 +33,7 @@ import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { successorOf } from "../../core/key-bounds.ts";
 import { hasPrefix } from "../../core/prefix-index.ts";
+import type { ModuleRead } from "../module-parts.ts";
 
 /** A sample is chosen from this many keys, which takes a fraction of a millisecond. */
 const SAMPLE_KEYS_MAX = 2_048;
@@ -55,9 +56,6 @@ type PageRequest = ReadOf<"page">;
 export interface Walk {
   step(): Result | Walk | null;
 }
-
-/** The reads that modules answer. node/shard-modules.ts does not compile unless each has its function. */
-export type ModuleRead = ReadOf<"index">;
 
 export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRead>, nowMs: number): Result | Walk {
   const { store, context, applier } = parts;
@@ -91,8 +89,6 @@ export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRe
       return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
     case "before":
       return getBefore(context, read);
-    case "integrity":
-      return applier.integrity.answer(read);
     case "garbage":
       return findGarbage(context, read);
     case "estimate": {

@@ -29,8 +29,8 @@ export interface ScrubOptions {
   readonly stepBytes: number;
 }
 
-/** The ledgers of the shard (modules/integrity/shard/ledgers.ts). */
-interface Ledgers {
+/** The ledgers of the shard. */
+export interface Scrubbed {
   readonly buckets: ReadonlySet<number>;
   scrub(bucket: number, log: Logger): Generator<number, void>;
 }
@@ -49,7 +49,7 @@ export class Scrubber {
   readonly #tree: Tree;
   readonly #log: Log;
   readonly #quarantine: Quarantine;
-  readonly #ledgers: Ledgers;
+  readonly #ledgers: Scrubbed;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: ScrubOptions;
@@ -65,7 +65,7 @@ export class Scrubber {
   #dueMs: number;
 
   constructor(
-    { tree, log, quarantine, ledgers }: { tree: Tree; log: Log; quarantine: Quarantine; ledgers: Ledgers },
+    { tree, log, quarantine, ledgers }: { tree: Tree; log: Log; quarantine: Quarantine; ledgers: Scrubbed },
     { disk, clock, log: logger }: { disk: Disk; clock: Clock; log: Logger },
     options: ScrubOptions,
   ) {

@@ -11,6 +11,7 @@ import { type ErrorResult, errorResult, isError, OK } from "../../record/result.
 import type { Witness } from "../checks/witness.ts";
 import { outcomeOfWork, working } from "../requests.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
+import { NodeIntegrity } from "../../modules/integrity/node.ts";
 
 /** Transactions write this bucket together with a ledger or a state. No other client of the simulation uses it. */
 export const PLAIN_BUCKET = "8";
@@ -50,15 +51,15 @@ export class Auditor {
 
   /** Asks for the proof of a key, or without one for the head. The witness verifies it later. */
   *prove(bucket: string, key: string | null, after?: VerifiedHead): Task<Head | Proof | ErrorResult> {
-    const trust = this.#trust ?? (yield* asked(({ integrity }) => integrity.trust()));
+    const trust = this.#trust ?? (yield* asked((coordinator) => coordinator.partOf(NodeIntegrity).trust()));
     if (isError(trust)) return trust;
     this.#trust ??= trust;
     const nonce = utf8(String(this.tick()).padEnd(NONCE_BYTES));
     const challenge = { nonce, since: after?.size ?? 0 };
-    const document = yield* asked<Head | Proof>(({ integrity, buckets }) =>
+    const document = yield* asked<Head | Proof>((coordinator) =>
       key === null
-        ? integrity.head(buckets.ref(bucket), challenge)
-        : integrity.prove(buckets.ref(bucket), utf8(key), challenge),
+        ? coordinator.partOf(NodeIntegrity).head(coordinator.buckets.ref(bucket), challenge)
+        : coordinator.partOf(NodeIntegrity).prove(coordinator.buckets.ref(bucket), utf8(key), challenge),
     );
     const expected = { bucket, nonce: nonce.toBase64(), ...(key !== null && { key }), ...(after && { after }) };
     if (isError(document)) return document;
@@ -73,7 +74,7 @@ export class Auditor {
    * also to sign its successor. If one of them is lost then, only an operator can help.
    */
   *maySign(): Task<boolean> {
-    const trust = yield* asked(({ integrity }) => integrity.trust());
+    const trust = yield* asked((coordinator) => coordinator.partOf(NodeIntegrity).trust());
     if (isError(trust)) return true;
     return trust.keys.filter((key) => !this.tasks.isRetired(parseKey(key).name)).length >= trust.threshold;
   }

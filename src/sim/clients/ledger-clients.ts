@@ -18,6 +18,7 @@ import { type ErrorResult, isError, type Result } from "../../record/result.ts";
 import { readAtOnce, type Request, transact, working, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { asked, type Auditor, PLAIN_BUCKET } from "./auditor.ts";
+import { NodeIntegrity } from "../../modules/integrity/node.ts";
 
 const LEDGER = "ledger";
 const SETTINGS = { integrity: "ledger", batch: 8 } as const;
@@ -165,7 +166,9 @@ function* allRecords(): Task<readonly LedgerRecord[] | ErrorResult> {
   const records: LedgerRecord[] = [];
   for (;;) {
     const query = { kind: "ledgerRecords", from: records.length, count: 1000, withValues: true } as const;
-    const page = yield* asked(({ integrity, buckets }) => integrity.read(buckets.ref(LEDGER), query));
+    const page = yield* asked((coordinator) =>
+      coordinator.partOf(NodeIntegrity).read(coordinator.buckets.ref(LEDGER), query),
+    );
     if (isError(page) && page.code === "CORRUPTION") return page;
     if (!isError(page) && records.push(...page.records) >= page.size) return records;
   }

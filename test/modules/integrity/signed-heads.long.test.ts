@@ -8,6 +8,7 @@ import { runCatching } from "../../../src/core/waiting.ts";
 import { checkpointText, keyListText } from "../../../src/proofs/note-format.ts";
 import { verifyProof } from "../../../src/verify.ts";
 import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
+import { NodeIntegrity } from "../../../src/modules/integrity/node.ts";
 
 const KEY_FILE = "/data/signing.key";
 const BUCKETS = { "audit + more": "ledger", config: "state" };
@@ -82,20 +83,25 @@ test("concurrent requests share their signatures, and too many are refused", () 
   const cluster = filled(3);
   cluster.trust("n1");
   const askAll = (bucket, count) =>
-    cluster.call("n2", ({ integrity, buckets }, done) => {
+    cluster.call("n2", (coordinator, done) => {
       const heads = [];
       const add = (head) => heads.push(head) === count && done(heads);
-      for (let n = 0; n < count; n++) runCatching(integrity.head(buckets.ref(bucket), { nonce: NONCE, since: 0 }), add);
+      for (let n = 0; n < count; n++)
+        runCatching(
+          coordinator.partOf(NodeIntegrity).head(coordinator.buckets.ref(bucket), { nonce: NONCE, since: 0 }),
+          add,
+        );
     });
   const sign = spyOn(SigningKey.prototype, "sign");
   for (const bucket of [LEDGER, STATE, LEDGER]) expect(askAll(bucket, 50).filter(({ note }) => note)).toHaveLength(50);
   cluster.settle(100);
   expect(sign).toHaveBeenCalledTimes(2 * 3);
-  const { integrity, buckets } = cluster.nodes.n2.coordinator;
+  const { coordinator } = cluster.nodes.n2;
   const refused = [];
   const add = ({ code }) => refused.push(code);
-  for (let n = 0; n < 16_384; n++) runCatching(integrity.head(buckets.ref(STATE), { nonce: null, since: 0 }), add);
-  runCatching(integrity.head(buckets.ref(LEDGER), { nonce: null, since: 0 }), add);
+  for (let n = 0; n < 16_384; n++)
+    runCatching(coordinator.partOf(NodeIntegrity).head(coordinator.buckets.ref(STATE), { nonce: null, since: 0 }), add);
+  runCatching(coordinator.partOf(NodeIntegrity).head(coordinator.buckets.ref(LEDGER), { nonce: null, since: 0 }), add);
   expect(refused).toEqual(["OVERLOADED"]);
 });
 
@@ -298,7 +304,7 @@ test("nodes that are asked for the first trust file at once give the same one", 
   const cluster = new SimulatedCluster(3);
   const trusts = [];
   for (const { coordinator } of cluster.running)
-    runCatching(coordinator.integrity.trust(), (trust) => trusts.push(trust));
+    runCatching(coordinator.partOf(NodeIntegrity).trust(), (trust) => trusts.push(trust));
   cluster.until(() => trusts.length === 3);
   expect(trusts).toEqual(Array(3).fill({ ...cluster.trust("n1"), number: 1 }));
 });

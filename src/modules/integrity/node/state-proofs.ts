@@ -4,17 +4,14 @@
  * Main thread only.
  */
 import { isState } from "../../../core/bucket-kinds.ts";
-import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
 import { runCatching } from "../../../core/waiting.ts";
 import type { Clock } from "../../../env/clock.ts";
 import { NONCE_BYTES } from "../../../proofs/note-format.ts";
-import { CommandType } from "../../../record/command-format.ts";
 import { type Done, type ErrorResult, errorResult, isError } from "../../../record/result.ts";
-import { PROVE, PROVED, type Prove, type StateEntry, type StateTop } from "../../../record/system/prove-format.ts";
+import type { StateEntry, StateTop } from "../../../record/system/prove-format.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { Dispatcher } from "../../../cluster/routing/dispatcher.ts";
-import { shardWithIntegrity } from "../../../cluster/compare/integrity-reads.ts";
+import { logProve, shardWithIntegrity } from "../../../cluster/compare/integrity-reads.ts";
 import { hasCause } from "../../../record/error-cause-format.ts";
 
 /** Every proof lists all nonces of its command, so this limit also bounds the size of a proof. */
@@ -25,7 +22,6 @@ const RETRY_MS = 20;
 
 const BAD_NONCE = errorResult("INVALID_ARGUMENT", `a nonce has ${NONCE_BYTES} bytes`);
 const TOO_MANY = errorResult("OVERLOADED", "too many requests wait for proofs of the bucket; it is safe to retry");
-const NO_ANSWER = errorResult("UNAVAILABLE", "the leader did not answer with a head; it is safe to retry");
 
 /** The head of one `prove` command. All its requests share it. */
 export interface UnsignedHead extends StateTop {
@@ -44,20 +40,6 @@ interface Request {
   readonly nonce: Uint8Array | null;
   readonly deadlineMs: number;
   readonly done: Done<UnsignedProof>;
-}
-
-/** Logs a `prove` in the bucket's shard. The result owns its bytes. */
-export function logProve(
-  dispatcher: Pick<Dispatcher, "command">,
-  shard: number,
-  prove: Prove,
-  done: Done<{ readonly head: StateTop; readonly entries: readonly StateEntry[] }>,
-): void {
-  dispatcher.command(shard, CommandType.prove, EMPTY_BYTES, encodeWhole(PROVE, prove), (result) => {
-    // The command changes no key, so an unknown outcome is no concern of the client.
-    if (result.kind === "error") return done(result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result);
-    done((result.kind === "bytes" ? decodeWhole(PROVED, new Uint8Array(result.bytes)) : null) ?? NO_ANSWER);
-  });
 }
 
 export class StateProofs {

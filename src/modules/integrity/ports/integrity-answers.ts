@@ -10,19 +10,17 @@ import { EMPTY_BYTES, utf8 } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { NONCE_BYTES } from "../../../proofs/note-format.ts";
-import { Right } from "../../../record/system/access-format.ts";
 import type { IntegrityReply } from "../../../wire/binary-reply-format.ts";
 import type { IntegrityRequest, RequestOf } from "../../../wire/binary-request-format.ts";
+import { NodeIntegrity } from "../node.ts";
 
-/** Needed on the whole bucket, because paths and blocks show the hashes of other keys. `trust` needs only a login. */
-export const INTEGRITY_RIGHTS: number = Right.read;
 /** The most records or blocks in one reply. */
 const LEDGER_PAGE_MAX = 1000;
 
 const NONCE_TEXT = /^[\w+/-]{22}(?:==)?$/;
 const INVALID_NONCE = invalidArgument(`a nonce has ${NONCE_BYTES} bytes, written in base64`);
 
-/** A wait has no content, so a port passes it to `coordinator.ledgerWaits` itself. */
+/** A wait has no content, so a port passes it to `ledgerWaits` itself. */
 export type IntegrityQuestion = Exclude<IntegrityRequest, { readonly type: "ledgerWait" }>;
 type LedgerRequest = RequestOf<"ledgerRecords" | "ledgerBlocks">;
 
@@ -35,9 +33,9 @@ export function nonceFrom(text: string): Uint8Array {
 
 /** The caller must not change the bytes of the request afterwards. The reply owns its bytes. */
 export function* answerIntegrity(coordinator: Coordinator, request: IntegrityQuestion): Waiting<IntegrityReply> {
-  const { integrity, buckets } = coordinator;
+  const integrity = coordinator.partOf(NodeIntegrity);
   if (request.type === "trust") return documentOf(yield* integrity.trust());
-  const bucket = buckets.ref(request.bucket);
+  const bucket = coordinator.buckets.ref(request.bucket);
   if (isQuorum(bucket.settings)) throw NO_INTEGRITY;
   if (request.type === "root" || request.type === "prove") {
     if (request.nonce !== null && request.nonce.length !== NONCE_BYTES) throw INVALID_NONCE;
@@ -45,14 +43,14 @@ export function* answerIntegrity(coordinator: Coordinator, request: IntegrityQue
     if (request.type === "root") return documentOf(yield* integrity.head(bucket, challenge));
     return documentOf(yield* integrity.prove(bucket, request.key, challenge));
   }
-  if (!isLiveLedger(bucket)) yield* buckets.lookUp(bucket.name);
+  if (!isLiveLedger(bucket)) yield* coordinator.buckets.lookUp(bucket.name);
   if (!isLiveLedger(bucket)) throw invalidArgument(`the bucket ${bucket.name} was not created with INTEGRITY ledger`);
   return yield* request.type === "ledgerInfo"
-    ? describeLedger(coordinator, bucket)
-    : readLedger(coordinator, bucket, request);
+    ? describeLedger(integrity, bucket)
+    : readLedger(integrity, bucket, request);
 }
 
-function* readLedger({ integrity }: Coordinator, bucket: BucketRef, request: LedgerRequest): Waiting<IntegrityReply> {
+function* readLedger(integrity: NodeIntegrity, bucket: BucketRef, request: LedgerRequest): Waiting<IntegrityReply> {
   const page = { from: request.from, count: Math.min(request.limit || LEDGER_PAGE_MAX, LEDGER_PAGE_MAX) };
   if (request.type === "ledgerRecords") {
     const answer = yield* integrity.read(bucket, { kind: request.type, ...page, withValues: true });
@@ -65,7 +63,7 @@ function* readLedger({ integrity }: Coordinator, bucket: BucketRef, request: Led
   return { type: "blocks", size: answer.size, batch: count, blocks, bucketId: bucket.id };
 }
 
-function* describeLedger({ integrity }: Coordinator, bucket: BucketRef): Waiting<IntegrityReply> {
+function* describeLedger(integrity: NodeIntegrity, bucket: BucketRef): Waiting<IntegrityReply> {
   const head = yield* integrity.read(bucket, { kind: "ledgerHead", size: null });
   const batch = batchOf(bucket);
   const blocks = Math.floor(head.size / batch);

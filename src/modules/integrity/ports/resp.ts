@@ -15,8 +15,9 @@ import {
 } from "../../../server/command/command-table.ts";
 import { type ReplyValue, writeReply } from "../../../server/command/replies.ts";
 import { errorReply, SYNTAX } from "../../../server/command/texts.ts";
-import { answerIntegrity, INTEGRITY_RIGHTS, type IntegrityQuestion, nonceFrom } from "./integrity-answers.ts";
+import { answerIntegrity, type IntegrityQuestion, nonceFrom } from "./integrity-answers.ts";
 import { bytesIn } from "../../../server/port/value-bytes.ts";
+import { INTEGRITY_RIGHTS } from "../../../server/access/operation-rights.ts";
 
 const READS_BUCKET = {
   rights: { kind: "bucket", rights: INTEGRITY_RIGHTS },

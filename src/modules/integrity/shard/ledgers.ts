@@ -24,13 +24,7 @@ import type { CommandContext } from "../../../shard/command-context.ts";
 import type { Companion, CompanionSteps, CompanionWrites } from "../../../shard/companion-writes.ts";
 import type { ShardVersion } from "../../../shard/store/open-versions.ts";
 import { LedgerReader } from "../../../shard/reads/ledger-reader.ts";
-
-/** The stamp of the last command that is completely applied, and the entry that was begun last. */
-export interface Applied {
-  readonly stampHigh: number;
-  readonly stampLow: number;
-  readonly index: number;
-}
+import type { Applied } from "../../../shard/module-parts.ts";
 
 interface OpenLedger {
   readonly reader: LedgerReader;

@@ -24,11 +24,11 @@ import { type KeyRange, tableKeyOf } from "../../../storage/table/key-ranges.ts"
 import type { CommandContext } from "../../../shard/command-context.ts";
 import { FENCED } from "../../../shard/store/fences.ts";
 import type { Quarantine } from "../../../shard/repair/quarantine.ts";
-import type { Applied } from "./ledgers.ts";
 import { StateBucket } from "./state-bucket.ts";
 import type { StateTrie } from "./state-trie.ts";
 import { SLOT_BYTES, TrieSlots } from "./trie-slots.ts";
 import { CAUSED } from "../../../record/error-cause-format.ts";
+import type { Applied } from "../../../shard/module-parts.ts";
 
 /** The entries of one result end after this many bytes of values. */
 const VALUE_BYTES_MAX = 256 * 1024;

@@ -1,12 +1,10 @@
 /** The methods of envelopedb.proto for the schemas of a bucket. Main thread only. */
-import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
-import type * as proto from "../../../../packaging/generated/envelopedb_pb.js";
-import type { Caller } from "../../../server/http/calls/caller.ts";
 import { addSchema, checkValues, disableSchema, listSchemas } from "./schemas.ts";
+import type { CallerOf, Methods } from "../../../server/grpc/database-service.ts";
 
-type Methods = Pick<ServiceImpl<typeof proto.Database>, "addSchema" | "listSchemas" | "disableSchema" | "checkSchema">;
+type SchemaMethods = Pick<Methods, "addSchema" | "listSchemas" | "disableSchema" | "checkSchema">;
 
-export function schemaMethods(callerOf: (context: HandlerContext) => Caller): Methods {
+export function schemaMethods(callerOf: CallerOf): SchemaMethods {
   return {
     addSchema: async ({ bucket, json }, context) => ({
       version: await callerOf(context).admin(addSchema, bucket, json, 0),

@@ -1,4 +1,4 @@
-/** BUCKET SCHEMA. The functions of modules/schemas/ports/ check the rights and write the audit log. */
+/** BUCKET SCHEMA. The functions of schemas.ts check the rights and write the audit log. */
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bucketName } from "../../../server/access/bucket-name.ts";

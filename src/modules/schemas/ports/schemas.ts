@@ -1,6 +1,6 @@
 /** The schemas of buckets, as functions that all ports call. Main thread only. */
 import { inOneLayout, resultOf } from "../../../cluster/api/request.ts";
-import type { SchemaVersion } from "../node.ts";
+import { SchemaAdmin, type SchemaVersion } from "../node.ts";
 import { compiledSchema } from "../../../cluster/writes/schema-gate.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
@@ -47,7 +47,9 @@ export function addSchema(actor: Actor, name: string, json: string, version: num
   return onBucket(actor, name, bucketAct("bucket|schema|add", name), function* () {
     const schema = compiled(actor, json);
     if (version > VERSION_MAX) throw invalidArgument(`a version is at most ${VERSION_MAX}`);
-    return yield* actor.coordinator.schemas.change(name, { kind: SchemaChange.add, version, text: schema.text });
+    return yield* actor.coordinator
+      .partOf(SchemaAdmin)
+      .change(name, { kind: SchemaChange.add, version, text: schema.text });
   });
 }
 
@@ -55,7 +57,7 @@ export function addSchema(actor: Actor, name: string, json: string, version: num
 export function disableSchema(actor: Actor, name: string, purges: boolean): Waiting {
   const change = { kind: purges ? SchemaChange.purge : SchemaChange.disable, version: 0, text: "" };
   return onBucket(actor, name, bucketAct(`bucket|schema|${purges ? "purge" : "disable"}`, name), function* () {
-    yield* actor.coordinator.schemas.change(name, change);
+    yield* actor.coordinator.partOf(SchemaAdmin).change(name, change);
   });
 }
 
@@ -63,7 +65,7 @@ export function disableSchema(actor: Actor, name: string, purges: boolean): Wait
 export function listSchemas(actor: Actor, name: string, version: number | null): Waiting<SchemaVersion[]> {
   const task = query("bucket|schema|list", name);
   return onBucket(actor, name, task, () =>
-    actor.coordinator.schemas.versions(name, version === null ? "all" : version || "newest"),
+    actor.coordinator.partOf(SchemaAdmin).versions(name, version === null ? "all" : version || "newest"),
   );
 }
 

@@ -25,9 +25,9 @@ import { Ranking } from "./ranking.ts";
 import { KEY_START, type NearKeys, ShardGraph } from "./shard-graph.ts";
 import type { ReadOf } from "../../../bridge/read-request-format.ts";
 import type { ShardIndex } from "../../../indexing/upkeep-format.ts";
-import type { Answering, ModuleReads } from "../../../shard/reads/read-requests.ts";
 import type { ServiceHost, ShardService } from "../../../shard/shard-module.ts";
 import { ShardIndexes } from "./shard-indexes.ts";
+import type { Answering, ModuleReads } from "../../../shard/module-parts.ts";
 
 const RANKED_VISITS_PER_STEP = 2048;
 /** A graph is saved only if this many times the log's reserve stays free on the disk. */

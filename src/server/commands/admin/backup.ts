@@ -170,7 +170,7 @@ function replace(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function clusters(client: ConnectedClient): void {
-  replyOutcome(client, client.coordinator.integrity.clusters(), (names) => names.join(" "));
+  replyOutcome(client, client.coordinator.signedNames(), (names) => names.join(" "));
 }
 
 function origins(client: ConnectedClient, request: RequestArguments): void {

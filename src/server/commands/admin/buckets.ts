@@ -42,6 +42,7 @@ import {
   type CommandHandler,
   containerCommand,
   subcommand,
+  type Subcommand,
 } from "../../command/command-table.ts";
 import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX, NO_SUCH_DATABASE } from "../../command/texts.ts";
 import type { ReplyValue } from "../../command/replies.ts";
@@ -49,7 +50,6 @@ import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult } from "../../../record/result.ts";
 import { walkKeys } from "../../scan/key-walk.ts";
 import { MOVE_SUBCOMMAND } from "./growth.ts";
-import { SCHEMA_SUBCOMMAND } from "../../../modules/schemas/ports/resp.ts";
 
 const LIMITS = CHANGEABLE_SETTINGS.filter(isLimit);
 const ALTERABLE = CHANGEABLE_SETTINGS.filter((row) => !isLimit(row));
@@ -61,7 +61,7 @@ const FAILED_NAMES_MAX = 20;
 const ON_BUCKET: Audit = { namesBucket: true };
 
 // biome-ignore format: a table
-export const BUCKET_COMMANDS: readonly CommandEntry[] = [
+export const bucketCommands = (ofModules: readonly Subcommand[]): readonly CommandEntry[] => [
   command("select <number>", 2, "Chooses a numbered bucket, 0 to 15", select,
     { rights: LOGIN, flags: "loading stale fast @connection", exclusive: true, afterBegin: true, selectsBucket: true,
       hasNoSecrets: true, docs: "connection 1.0.0 O(1)" }),
@@ -83,7 +83,7 @@ export const BUCKET_COMMANDS: readonly CommandEntry[] = [
       withOptions(ALTERABLE, alterBucket), { audit: auditWith(ALTERABLE) }),
     subcommand("drop <name> [FORCE] [CONFIRMED]", -3, "Remove a bucket with all its keys. A ledger needs FORCE.", drop,
       { audit: ON_BUCKET }),
-    SCHEMA_SUBCOMMAND,
+    ...ofModules,
     MOVE_SUBCOMMAND,
     subcommand(`quota <name> [<bytes>] [${usageOf(LIMITS)}]`, -4, "Limit bytes, keys or commands a second.",
       withOptions(LIMITS, alterBucket), { audit: auditWith(LIMITS) }),
