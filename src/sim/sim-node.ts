@@ -37,6 +37,7 @@ import { firstVotersOf } from "../record/system/added-shards-format.ts";
 import { NodeIndexes } from "../modules/search/node.ts";
 import { NODE_MODULES } from "../node/modules.ts";
 import { NodeQuorum } from "../modules/quorum/node.ts";
+import { SHARD_MODULES } from "../node/shard-modules.ts";
 
 const DIRECTORY = "/data";
 /** The largest error of a node's clock rate. */
@@ -307,7 +308,8 @@ export class SimNode {
     const { shape } = this.#world;
     const { env, identity, shards } = life;
     const hasPeers = identity.members.members.length > 1;
-    const ofShards = { directory: DIRECTORY, hasPeers, receiptBytesMax: shape.receiptBytesMax ?? RECEIPT_BYTES_MAX };
+    const { hasModules = true, receiptBytesMax = RECEIPT_BYTES_MAX } = shape;
+    const ofShards = { directory: DIRECTORY, hasPeers, receiptBytesMax, modules: hasModules ? SHARD_MODULES : [] };
     const openShard = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
       const log = this.logOf(shard);
       const opened = openSimShard(env, ofShards, identity, shard, log, (reply) => {
@@ -318,15 +320,15 @@ export class SimNode {
       return opened.port;
     };
     const options = { ...settingsOf(shape, identity, this.#lifeCount), rack: this.rack };
-    const node = new ClusterNode(env, options, identity, openShard, NODE_MODULES);
+    const node = new ClusterNode(env, options, identity, openShard, hasModules ? NODE_MODULES : []);
     node.shardRoom = { objection: () => null, prepare: () => settingsOf(shape, identity, this.#lifeCount) };
     node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
     node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
     node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND / (shape.stretch ?? 1);
     if (shape.quorumLimits !== undefined) node.coordinator.partOf(NodeQuorum).limits = shape.quorumLimits;
-    const indexes = node.coordinator.partOf(NodeIndexes);
-    indexes.visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
-    node.coordinator.growth.visitsMax = 4 * indexes.visitsMax;
+    const visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;
+    if (hasModules) node.coordinator.partOf(NodeIndexes).visitsMax = visitsMax;
+    node.coordinator.growth.visitsMax = 4 * visitsMax;
     life.node = node;
     node.start();
   }

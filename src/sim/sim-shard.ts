@@ -12,7 +12,7 @@ import { logSpareBytes } from "../log/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
 import { BlockCache } from "../storage/table/block-cache.ts";
 import { type NodeLog, watchedLink } from "./checks/node-log.ts";
-import { SHARD_MODULES } from "../node/shard-modules.ts";
+import type { ShardModule } from "../shard/shard-module.ts";
 
 const KIB = 1024;
 export const SEGMENT_BYTES = 64 * KIB;
@@ -22,12 +22,13 @@ interface SimShardOptions {
   readonly directory: string;
   readonly hasPeers: boolean;
   readonly receiptBytesMax: number;
+  readonly modules: readonly ShardModule[];
 }
 
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
 export function openSimShard(
   env: Environment,
-  { directory, hasPeers, receiptBytesMax }: SimShardOptions,
+  { directory, hasPeers, receiptBytesMax, modules }: SimShardOptions,
   identity: Identity,
   shard: number,
   log: NodeLog,
@@ -71,12 +72,7 @@ export function openSimShard(
     scrubIntervalMs: 0,
     receiptBytesMax,
   };
-  const opened = Shard.open(
-    { ...env, blockCache: new BlockCache(64 * KIB), modules: SHARD_MODULES },
-    options,
-    memory,
-    reply,
-  );
+  const opened = Shard.open({ ...env, blockCache: new BlockCache(64 * KIB), modules }, options, memory, reply);
   const link = new DirectLink(opened);
   const state = new SharedState(memory.state);
   const memtables = new MemtableSet(state, memory.arenas);

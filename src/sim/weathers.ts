@@ -80,6 +80,8 @@ export interface SimClusterShape {
   readonly sharesMachine?: boolean;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
+  /** False: the nodes are built with empty lists of modules. */
+  readonly hasModules?: boolean;
   readonly rackCount?: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
