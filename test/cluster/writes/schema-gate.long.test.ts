@@ -9,6 +9,7 @@ import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { SchemaChange } from "../../../src/record/system/schema-format.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { SchemaAdmin } from "../../../src/modules/schemas/node.ts";
 
 const SEEDS = Number(process.env["SEEDS"] ?? 2);
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };
@@ -26,7 +27,7 @@ function send(coordinator, way: "put" | "append" | "spread", value: string, done
 function guarded(nodeCount: number, seed = 1) {
   const cluster = new SimulatedCluster(nodeCount, { seed });
   cluster.must("n1", ({ buckets }) => buckets.create("b", {}));
-  expect(cluster.call("n1", ({ schemas }) => schemas.change("b", NUMBERS))).toBe(1);
+  expect(cluster.call("n1", (coordinator) => coordinator.partOf(SchemaAdmin).change("b", NUMBERS))).toBe(1);
   return cluster;
 }
 

@@ -6,6 +6,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { readAtOnce, resolveWith, submit, transact, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { NodeIndexes } from "../../../src/modules/search/node.ts";
 
 const put = (key) => writing(CommandType.put, utf8(key), utf8('{"email":"ann"}'));
 const WAYS = {
@@ -21,7 +22,9 @@ test.each(Object.keys(WAYS))("a %s waits until the shard of an emptied bucket ha
     cluster.call(name, (node, done) => submit(request, node, (one) => done(one.code ?? "ok")));
   const index = parseDefinition("email", { fields: { email: "string" }, unique: true });
   cluster.must("n1", ({ buckets }) => buckets.create("b", { placement: "single" }));
-  cluster.call("n1", ({ buckets, indexes }) => indexes.change(buckets.ref("b"), (_, number) => [{ ...index, number }]));
+  cluster.call("n1", (coordinator) =>
+    coordinator.partOf(NodeIndexes).change(coordinator.buckets.ref("b"), (_, number) => [{ ...index, number }]),
+  );
 
   let lossesLeft = Number.POSITIVE_INFINITY;
   for (const { coordinator } of cluster.running) {

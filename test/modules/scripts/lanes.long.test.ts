@@ -116,7 +116,7 @@ test("the scripts of a bucket with collections stay together at a locked key", a
 test("a damaged call of a follower is answered once, or gives jobs with known scripts and users", () => {
   const seed = 31;
   const random = new Random(seed);
-  const coordinator = { scripts: {}, buckets: { ref: () => ({ shard: 0 }) } };
+  const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
   const host = { settings: {}, coordinator, clock: { after: () => ({ cancel() {} }) } };
   const job = { script: 0, user: 1, isReadOnly: false, isResp3: true, keys: ["k\xff"], args: ["", "a"] };
   const grants = [{ bucket: "*", prefix: Uint8Array.of(1), rights: 3 }];
@@ -141,7 +141,7 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
 
 test.each([false, true])("guests that wait long are returned at once, unless they may be committing: %p", (commits) => {
   let expire;
-  const coordinator = { scripts: {}, buckets: { ref: () => ({ shard: 0 }) } };
+  const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
   const after = (_, run) => {
     expire = run;
     return { cancel() {} };

@@ -52,7 +52,7 @@ class SlowClock implements Clock {
 }
 
 function schedulerOn(clock: SlowClock): ScriptScheduler {
-  const coordinator = { wallMs: () => 0, scripts: { newPeeks: () => null, newSurroundings: () => ({}) } };
+  const coordinator = { wallMs: () => 0, partOf: () => ({ newPeeks: () => null, newSurroundings: () => ({}) }) };
   return new ScriptScheduler({ clock, coordinator, settings: { ...SETTINGS, scriptTimeMs: 100 } } as never);
 }
 
