@@ -5,7 +5,7 @@
  * that stays behind a peer copies that peer's view. This needs no leader, and works over any number of nodes.
  *
  * The list of buckets has no version, so a peer that reaches the leader reads it on this node's behalf. Quorum buckets
- * also travel in the ring (quorum/replica-links.ts). Main thread only.
+ * also travel in the ring (modules/quorum/node/replica-links.ts). Main thread only.
  */
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";

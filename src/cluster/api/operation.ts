@@ -242,7 +242,7 @@ export const CallType = {
   listKeyLocks: 8,
   /** Feature.moments; see moments/taker.ts. */
   takeMoment: 10,
-  /** Feature.integrity; see integrity/ledger-waits.ts. */
+  /** Feature.integrity; see modules/integrity/node/ledger-waits.ts. */
   awaitLedger: 30,
   /** Feature.leaderScripts; see modules/scripts/node.ts. Unlike other calls, it may write. */
   runScripts: 31,
