@@ -40,10 +40,11 @@ const LOOK_UP_BYTES = 4096;
 export class Losses {
   readonly #store: VersionStore;
   readonly #fences: Fences;
-  readonly #retention: Retention;
+  readonly #retention: () => Retention;
   readonly #isAlone: boolean;
 
-  constructor(store: VersionStore, fences: Fences, retention: Retention, isAlone: boolean) {
+  /** `retention` gives the present one, because a snapshot may begin between two steps. */
+  constructor(store: VersionStore, fences: Fences, retention: () => Retention, isAlone: boolean) {
     this.#store = store;
     this.#fences = fences;
     this.#retention = retention;
@@ -162,8 +163,9 @@ export class Losses {
 
   /** Whether the bucket cannot be read as of any moment before the stamp. */
   #hidesPast(bucket: number, stamp: Stamp): boolean {
-    const historyStart = this.#retention.histories?.get(bucket);
-    return !isReadBefore(this.#retention, stamp) && (historyStart === undefined || !isAbove(stamp, historyStart));
+    const retention = this.#retention();
+    const historyStart = retention.histories?.get(bucket);
+    return !isReadBefore(retention, stamp) && (historyStart === undefined || !isAbove(stamp, historyStart));
   }
 }
 

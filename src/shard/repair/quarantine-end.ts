@@ -11,6 +11,7 @@
 import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import type { QuarantineRecord } from "../../log/recovery/quarantine-format.ts";
 import type { KeyRange } from "../../storage/table/key-ranges.ts";
+import type { Retention } from "../../storage/table/retention.ts";
 import type { Table } from "../../storage/table/table.ts";
 import { TableRemains } from "../../storage/table/table-remains.ts";
 import type { Maintenance } from "../maintenance/maintenance.ts";
@@ -46,6 +47,8 @@ export class QuarantineEnd {
   #round: Work | null = null;
   #roundBytes = 0;
   #dueMs = 0;
+  /** The retention during the present step; null until a check needs it. */
+  #retention: Retention | null = null;
 
   /** `ended` is called when reads of these ranges work again. */
   constructor(parts: DamagedParts, env: ShardEnvironment, ended: (ranges: readonly KeyRange[]) => void) {
@@ -84,6 +87,7 @@ export class QuarantineEnd {
 
   #advance(untilBytes: number): boolean {
     this.#round ??= this.#run();
+    this.#retention = null;
     while (this.#roundBytes < untilBytes) {
       const { done, value } = this.#round.next();
       if (done === true) this.abort();
@@ -97,7 +101,8 @@ export class QuarantineEnd {
   *#run(): Work {
     const { store, fences, quarantine, lone, maintenance } = this.#parts;
     const surveyed: TableRemains[] = [];
-    const losses = new Losses(store, fences, maintenance.dropRule().retention, lone.isAlone);
+    const retention = (): Retention => (this.#retention ??= maintenance.dropRule().retention);
+    const losses = new Losses(store, fences, retention, lone.isAlone);
     for (const table of store.tree.withheldTables)
       if (losses.maySpare(table)) surveyed.push(yield* this.#remainsOf(table));
     const { records } = quarantine;

@@ -138,6 +138,19 @@ test("it lasts while a history needs the lost versions", () => {
   expect(shard.later()).toEqual([]);
 });
 
+test("it lasts while a snapshot needs them that was taken during a check", () => {
+  using shard = damaged();
+  const { replicas, replica } = shard;
+  replica.clock.nowMs += 2000;
+  expect(replica.shard.backgroundStep()).toBe(true);
+  const snapshot = replica.shard.reader.snapshot();
+  replicas.write(...KEYS.map((key) => put(key, "again")));
+  shard.later();
+  expect(() => replica.shard.reader.get(BUCKET, utf8("k30"), snapshot)).toThrow("checksum");
+  snapshot.release();
+  expect(shard.later()).toEqual([]);
+});
+
 test("a refused command does not run at a start after the end", () => {
   using shard = damaged();
   const { replicas, replica } = shard;
