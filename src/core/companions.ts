@@ -15,7 +15,7 @@
  */
 import { SYSTEM_BUCKET } from "./ids.ts";
 
-const USER_BUCKETS_END = 0x4000_0000;
+export const USER_BUCKETS_END = 0x4000_0000;
 
 export interface CompanionKind {
   /** As `inspect` shows it. */

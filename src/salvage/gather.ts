@@ -3,21 +3,20 @@ import { byteString, bytesOfString, EMPTY_BYTES, equalBytes, text } from "../cor
 import { isUserBucket } from "../core/companions.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
-import { isAbove, laterStamp, MAX_STAMP, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../core/stamp.ts";
+import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../core/stamp.ts";
 import { LOG_LOSS_FILE } from "../log/recovery/log-loss.ts";
-import { decodeQuarantine, QuarantineKind, quarantinedName } from "../log/recovery/quarantine-format.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { currentGeneration, dataDirectory, generationNumbers } from "../storage/shard-directories.ts";
 import { storageFiles } from "../storage/manifest.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import { CUT_MARK_EXPIRY } from "../storage/table/retention.ts";
-import { decoded } from "../tools/check.ts";
 import { type Doubt, Doubts, isTracked, markOf } from "./doubts.ts";
-import { ALL_KEYS, Gaps, keyAfter, NEWEST_RANK, spanOfBucket } from "./gaps.ts";
+import { Gaps } from "./gaps.ts";
 import { OldLog } from "./old-log.ts";
+import { OldQuarantine } from "./old-quarantine.ts";
 import { readable } from "./old-table.ts";
 import { chooseTables, type OldShard, OldVersions, type TableChoice } from "./old-tables.ts";
-import { type Refused, Replay } from "./replay.ts";
+import { Replay } from "./replay.ts";
 import { NewTables, REPLAY_MEMTABLE_BYTES, type ShardHome, type StoredVersion, WorkShard } from "./work-shard.ts";
 
 /** Marks lie apart from the versions, because the two are written at the same time. */
@@ -56,13 +55,14 @@ export interface GatheredShard {
 export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const old = { ...root, directory: dataDirectoryOf(root) };
   const gaps = new Gaps();
-  const refused = readQuarantine(old, gaps);
   const log = new OldLog(old);
   const choice = chooseTables(old, log.firstIndex);
-  const { maxStamp, lostPasts } = copyTables(old, choice, gaps, work);
+  const flushedMs = choice.isExact ? stampMs(stampOf(choice.flushed!)) : Number.POSITIVE_INFINITY;
+  const quarantine = new OldQuarantine(old, gaps, flushedMs);
+  const { maxStamp, lostPasts } = copyTables(old, choice, gaps, quarantine, work);
   using shard = new WorkShard(work, REPLAY_MEMTABLE_BYTES);
   const doubts = new Doubts(shard, gaps);
-  const replay = new Replay(doubts, refused);
+  const replay = new Replay(doubts, quarantine.refused);
   const commands = log.commands(choice.isExact ? choice.flushed!.index : null);
   let loss = replay.run(commands, () => old.report.step(0)) ?? log.loss;
   if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0))
@@ -91,31 +91,11 @@ function dataDirectoryOf({ disk, directory, identity, report }: OldShard): strin
   return generations.findLast((path) => !disk.exists(`${path}/${SNAPSHOT_DESCRIPTION_NAME}`)) ?? directory;
 }
 
-/** Keys that the node has declared undecided become gaps. Returns the keys of quarantined files. */
-function readQuarantine({ disk, directory, identity, report }: OldShard, gaps: Gaps): Refused[] {
-  const refused: Refused[] = [];
-  for (const name of disk.list(directory).filter((one) => quarantinedName(one) !== null)) {
-    const path = `${directory}/${name}`;
-    const record = readable(() => decoded(decodeQuarantine(disk.readWhole(path), identity, path)), report.noteDamage);
-    const span = record?.largest.length ? { low: record.smallest, high: keyAfter(record.largest) } : null;
-    const undecided = /^keys-(\d+)\./.exec(name)?.[1];
-    if (undecided !== undefined)
-      gaps.all.push({
-        ...(span ?? spanOfBucket(Number(undecided))),
-        rank: NEWEST_RANK,
-        maxStamp: MAX_STAMP,
-        header: null,
-      });
-    else if (record?.kind !== QuarantineKind.sessions)
-      refused.push({ ...(span ?? ALL_KEYS), sinceMs: record?.foundMs ?? 0 });
-  }
-  return refused;
-}
-
 function copyTables(
   old: OldShard,
   choice: TableChoice,
   gaps: Gaps,
+  quarantine: OldQuarantine,
   work: ShardHome,
 ): Pick<GatheredShard, "maxStamp" | "lostPasts"> {
   using tables = new NewTables(work);
@@ -138,9 +118,10 @@ function copyTables(
     tables.add(last);
     if (isLost) old.report.noteDamage(value);
     if (isLost && !isNewest) lostPasts.add(bucket);
+    const mayBeOlder = (): boolean =>
+      gaps.mayHide(bucket, key, { rank: versions.rank, stamp }) || quarantine.mayBeOutdated(versions);
     if (isNewest && isLost) tables.add(markOf(last, "lost"), MARKS_LEVEL);
-    else if (isNewest && isTracked(bucket) && gaps.mayHide(bucket, key, { rank: versions.rank, stamp }))
-      tables.add(markOf(last, "older"), MARKS_LEVEL);
+    else if (isNewest && isTracked(bucket) && mayBeOlder()) tables.add(markOf(last, "older"), MARKS_LEVEL);
     maxStamp = laterStamp(maxStamp, stamp);
     // Other companions are written ahead of their command, which the tables may lack.
     if (!choice.isExact && isTracked(bucket)) flushed = laterStamp(flushed, stamp);

@@ -18,6 +18,7 @@ import { CHECKSUM_BYTES, mayBeginPacked } from "../storage/table/stored-block-fo
 import { openStoredBlock } from "../storage/table/stored-block.ts";
 import { readRange, readTableBlock, readTableFooter, readTableHeader } from "../storage/table/table-file.ts";
 import {
+  anchorOf,
   blockSeed,
   isPlainVersion,
   type TableFooter,
@@ -120,10 +121,6 @@ export function readable<Value>(read: () => Value, onDamage: OnDamage): Value | 
   if (value.code === "NEWER_FORMAT") throw value;
   onDamage(value);
   return null;
-}
-
-function anchorOf({ region, anchorOffsets }: TableHeader, block: number): Uint8Array {
-  return region.slice(anchorOffsets[block], anchorOffsets[block + 1]);
 }
 
 function tableKeyAt(place: BlockPlace, end: "first" | "last"): Uint8Array {

@@ -198,7 +198,7 @@ const WRITTEN = {
   quarantine: {
     of: [
       ...Object.values(QuarantineKind).map((kind) => ({ kind })),
-      { kind: 5, refused: { keys: [], untilMs: 0 } },
+      { kind: 5, refused: { keys: [], sinceMs: 0, untilMs: 0 } },
     ].map((own) => encodeQuarantine({ ...own, ...DAMAGE, smallest: NONE, largest: NONE }, IDENTITY)),
   },
   table: {

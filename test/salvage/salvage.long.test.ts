@@ -110,6 +110,42 @@ test("a command that the node has refused for a quarantine is not executed unnot
   expect(keysOfKind(report, "doubtful").includes("count") || count === (isRefused ? 1 : 2)).toBe(true);
 });
 
+test.each([
+  ["the header of a table", 260],
+  ["another value in their file", 2],
+  ["another value in their file", 260],
+])("acknowledged commands that a start has refused for %s are executed or reported: %i", async (damage, count) => {
+  using paths = directories();
+  const { live, from, to } = paths;
+  const isTable = damage.includes("table");
+  const keys = Array.from({ length: count }, (_, at) => `key ${1000 + at}`);
+  const value = (start: string): string => start.padEnd(isTable ? 10 : 300, ".");
+  const options = { ...SMALL, memtableBytes: 4 << 20, segmentBytes: 1 << 20, separateValueBytes: 256, log: SILENT };
+  {
+    await using server = await serve({ path: live, ...options });
+    // The records of the shard get a table of their own.
+    await server.ask("FLUSH");
+    await Promise.all(["HIT", ...keys].map((key) => server.ask("SET", key.toLowerCase(), value(key))));
+    for (let i = 0; i < (isTable ? 0 : 20); i++) await server.ask("SET", "filler", "".padEnd(60_000));
+    await server.ask("FLUSH");
+    await Bun.sleep(2);
+    await Promise.all(["hit", ...keys].map((key) => server.ask("APPEND", key, "!")));
+    cpSync(live, from, { recursive: true });
+  }
+  flipAt(from, isTable ? ".sst" : ".evp", isTable ? "EDB.sst" : "HIT.");
+  const doubtfulIn = async (path: string): Promise<string[]> =>
+    keysOfKind((await salvage(path, `${path}.new`)).report, "doubtful").filter((key) => key !== "hit");
+  {
+    await using server = await serve({ path: from, ...options });
+    cpSync(from, to, { recursive: true });
+    await Bun.sleep(2);
+    await server.ask("SET", keys.pop(), "again");
+    await server.ask("FLUSH");
+  }
+  if (count === 2) expect(await doubtfulIn(to)).toEqual([]);
+  expect(await doubtfulIn(from)).toEqual(keys);
+});
+
 test.each(["none", "zstd"])("the blocks after zeros over the start of a table are found: %s", async (compression) => {
   using paths = directories();
   const { from, to } = paths;

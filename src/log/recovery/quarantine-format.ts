@@ -25,7 +25,7 @@
  *       80      4  checksum that ties it to the file: of a table's footer, of a segment's header
  *       84      4  bytes of the reason, u32
  *       88         smallest table key, largest table key, reason (UTF-8)
- *                  version 4: a time in milliseconds, u64; then each refused table key behind its length, u32
+ *                  version 4: two times in milliseconds, u64; then each refused table key behind its length, u32
  */
 import { equalBytes, getU64, setU64, text, utf8, viewOf } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
@@ -34,6 +34,7 @@ import type { LogIdentity } from "../log-options.ts";
 
 const HEADER_BYTES = 88;
 const MAGIC = 0x5150_5645;
+const REFUSED_TIMES_BYTES = 16;
 const VERSION = 4;
 const KEYS_VERSION = 3;
 const SESSIONS_VERSION = 2;
@@ -49,7 +50,8 @@ export type QuarantineKind = (typeof QuarantineKind)[keyof typeof QuarantineKind
 export interface RefusedKeys {
   /** Table keys. Empty if there were too many. */
   readonly keys: readonly Uint8Array[];
-  /** No refused command is later than this. */
+  /** No refused command is earlier than the first time, or later than the second. */
+  readonly sinceMs: number;
   readonly untilMs: number;
 }
 
@@ -153,10 +155,11 @@ export function decodeQuarantine(
 
 function encodeRefused(refused: RefusedKeys | undefined): Uint8Array {
   if (refused === undefined) return new Uint8Array(0);
-  const bytes = new Uint8Array(refused.keys.reduce((sum, key) => sum + 4 + key.length, 8));
+  const bytes = new Uint8Array(refused.keys.reduce((sum, key) => sum + 4 + key.length, REFUSED_TIMES_BYTES));
   const view = viewOf(bytes);
-  setU64(view, 0, refused.untilMs);
-  let offset = 8;
+  setU64(view, 0, refused.sinceMs);
+  setU64(view, 8, refused.untilMs);
+  let offset = REFUSED_TIMES_BYTES;
   for (const key of refused.keys) {
     view.setUint32(offset, key.length, true);
     bytes.set(key, offset + 4);
@@ -169,13 +172,13 @@ function encodeRefused(refused: RefusedKeys | undefined): Uint8Array {
 function decodeRefused(bytes: Uint8Array): RefusedKeys | null {
   const view = viewOf(bytes);
   const keys: Uint8Array[] = [];
-  let offset = 8;
+  let offset = REFUSED_TIMES_BYTES;
   while (offset + 4 <= bytes.length) {
     const end = offset + 4 + view.getUint32(offset, true);
     keys.push(bytes.slice(offset + 4, end));
     offset = end;
   }
-  return offset === bytes.length ? { keys, untilMs: getU64(view, 0) } : null;
+  return offset === bytes.length ? { keys, sinceMs: getU64(view, 0), untilMs: getU64(view, 8) } : null;
 }
 
 /** The first version with this kind: an older release must refuse a kind that it does not know. */

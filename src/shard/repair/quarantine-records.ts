@@ -74,13 +74,14 @@ export function withBlocks(record: QuarantineRecord, { first, end }: BlockSpan):
   return { ...record, firstIndex, lastIndex: Math.max(end, record.lastIndex) };
 }
 
-/** The list with the keys of a further command. The same object if it needs no change. */
-export function withRefused(known: RefusedKeys | undefined, more: RefusedKeys, commandMs: number): RefusedKeys {
-  if (known?.keys.length === 0) return known;
-  const keys = [...(known?.keys ?? [])];
-  for (const key of more.keys) {
+/** The list with the keys of a further command, whose time is `more.sinceMs`. The same object if it needs no change. */
+export function withRefused(known: RefusedKeys | undefined, more: RefusedKeys): RefusedKeys {
+  let keys = [...(known?.keys ?? [])];
+  for (const key of known?.keys.length === 0 ? [] : more.keys) {
     if (keys.length <= REFUSED_KEYS_MAX && !keys.some((one) => equalBytes(one, key))) keys.push(key);
   }
-  if (keys.length === known?.keys.length && commandMs <= known.untilMs) return known;
-  return { keys: keys.length > REFUSED_KEYS_MAX ? [] : keys, untilMs: Math.max(more.untilMs, known?.untilMs ?? 0) };
+  const { sinceMs, untilMs } = known ?? more;
+  if (keys.length === known?.keys.length && more.sinceMs >= sinceMs && more.sinceMs <= untilMs) return known;
+  if (keys.length > REFUSED_KEYS_MAX) keys = [];
+  return { keys, sinceMs: Math.min(sinceMs, more.sinceMs), untilMs: Math.max(untilMs, more.untilMs) };
 }

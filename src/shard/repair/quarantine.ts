@@ -212,11 +212,11 @@ export class Quarantine {
    * must then outlast the key. False while it is not on disk. Throws IO.
    */
   noteRefused(cause: EnvelopeError, bucket: number, key: Uint8Array, commandMs: number): boolean {
-    const path = cause.place?.file ?? "";
+    const path = this.#writtenAs(cause.place?.file ?? "");
     const known = this.#records.get(path);
     if (known?.kind === QuarantineKind.keys && known.number === bucket)
       return this.noteUndecided(bucket, [key], known.reason, commandMs);
-    if (known?.kind !== QuarantineKind.table) return this.isDurable;
+    if (known === undefined || known.kind === QuarantineKind.keys) return this.isDurable;
     const refused = this.#withRefused(known, bucket, [key], commandMs);
     if (refused !== known.refused) this.#change(path, { ...known, refused });
     return this.isDurable;
@@ -230,7 +230,7 @@ export class Quarantine {
   ): RefusedKeys {
     // The later time spares most commands of a replay a write of the record.
     const untilMs = Math.max(atMs, this.#clock.wallMs());
-    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), untilMs }, atMs);
+    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), sinceMs: atMs, untilMs });
   }
 
   #change(path: string, record: QuarantineRecord): void {
@@ -320,8 +320,7 @@ export class Quarantine {
     if (!(cause instanceof EnvelopeError) || cause.place === null) return false;
     const seen = cause.place.file;
     if (this.#records.get(seen)?.kind === QuarantineKind.keys) return true;
-    const values = this.#tree.valueFiles.live.find(({ path }) => path === seen) ?? null;
-    const file = values?.writtenAs ?? seen;
+    const file = this.#writtenAs(seen);
     const parts = this.#partsOf(file);
     const found = { offset: cause.place.offset, reason: cause.place.what, foundMs: this.#clock.wallMs() };
     const whole = recordOf(parts, found);
@@ -349,6 +348,11 @@ export class Quarantine {
     this.#listener(parts.segment);
     this.retry();
     return true;
+  }
+
+  /** The path under which a file has its record. A segment gets another name when it leaves the log. */
+  #writtenAs(file: string): string {
+    return this.#tree.valueFiles.live.find(({ path }) => path === file)?.writtenAs ?? file;
   }
 
   /** A further block of a quarantined table is damaged. The blocks between the two fail too. */

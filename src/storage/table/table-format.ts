@@ -64,6 +64,7 @@ import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { type FileNumber, fileNumber, shardId } from "../../core/ids.ts";
 import type { Stamp } from "../../core/stamp.ts";
+import { BUCKET_BYTES } from "./block-format.ts";
 import { BLOOM_LINE_BYTES } from "./bloom.ts";
 import { BUCKET_BITS_BYTES, type TableContents } from "./table-contents.ts";
 import type { TreeIdentity } from "../tree-options.ts";
@@ -196,6 +197,14 @@ export function encodeTableHeader(
   const checksum = headerChecksum(region);
   view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
   return { region, checksum };
+}
+
+/** The first table key that the block may contain. */
+export function anchorOf({ region, anchorOffsets }: TableHeader, block: number): Uint8Array {
+  const stored = region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!);
+  const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+  anchor.set(stored);
+  return anchor;
 }
 
 /** What a prologue says of its region. It holds only if `decodeTableHeader` accepts the region. */

@@ -18,7 +18,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import type { FoundVersion, VersionKind } from "../../record/version.ts";
 import { findInBlock } from "./block-cursor.ts";
-import { BUCKET_BYTES, BlockPlace, EntryReader, sharedBytes, tableKeyBucket } from "./block-format.ts";
+import { BlockPlace, EntryReader, sharedBytes, tableKeyBucket } from "./block-format.ts";
 import { bloomHas, bloomLine } from "./bloom.ts";
 import { DirectBlocks } from "./direct-blocks.ts";
 import type { Garbage } from "../garbage.ts";
@@ -29,6 +29,7 @@ import type { ReadAhead } from "./read-ahead.ts";
 import { type StoredTable, storedTable } from "./stored-block.ts";
 import type { FilterCounts, TableBlocks, TableReading } from "./table-blocks.ts";
 import {
+  anchorOf,
   decodeTableFooter,
   decodeTableHeader,
   prefixFilterStart,
@@ -372,13 +373,8 @@ export class Table {
     return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
   }
 
-  /** The first table key that the block may contain. */
   anchor(block: number): Uint8Array {
-    const { region, anchorOffsets } = this.#header;
-    const stored = region.subarray(anchorOffsets[block]!, anchorOffsets[block + 1]!);
-    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
-    anchor.set(stored);
-    return anchor;
+    return anchorOf(this.#header, block);
   }
 
   anchorBucket(block: number): number {
