@@ -1,5 +1,5 @@
-/** The checks that tell when more shards, or a move, would put idle cores or nodes to use, or memory is short. */
-import { showBytes, showPercent } from "../core/text/quantities.ts";
+/** The checks that tell when more shards, or a move, would put idle cores or nodes to use. */
+import { showPercent } from "../core/text/quantities.ts";
 import { type Finding, warning } from "./finding.ts";
 import { type Interval, intervalOf } from "./overview.ts";
 import type { RingView } from "./ring-view.ts";
@@ -47,15 +47,6 @@ function adviceFor({ before, now, seconds }: Interval, shares: readonly number[]
   const spareCount = cores - 1 - threads.length;
   const count = Math.min(shards.length + spareCount, Math.max(FIRST_GROWTH_COUNT, 2 * shards.length));
   return spareCount < 1 ? null : `Add shards: envelopedb cluster shards ${count}`;
-}
-
-export function* smallPlans({ nodes }: Figures): Iterable<Finding> {
-  for (const { name, report } of nodes) {
-    if (report?.isPlanTooSmall !== true || report.memoryUse === undefined) continue;
-    const { anonymousBytes, plannedBytes } = report.memoryUse;
-    const use = `${showBytes(anonymousBytes)} of the planned ${showBytes(plannedBytes)}`;
-    yield warning(name, `${name} slows its clients, because it keeps using ${use}.`, "Raise memoryBytes.");
-  }
 }
 
 /** With enough replicas for all, a node is empty only until it gets its share. */

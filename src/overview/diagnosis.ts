@@ -2,7 +2,7 @@
 import { quarantineAdvice } from "../core/reports/damage-advice.ts";
 import { type NodeFigures, storesOf } from "../core/reports/node-figures.ts";
 import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
-import { busyThreads, emptyNodes, smallPlans } from "./capacity-findings.ts";
+import { busyThreads, emptyNodes } from "./capacity-findings.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "./latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
@@ -54,7 +54,6 @@ const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>
   capacity: ({ earlier, figures, shards, ring }) => [
     ...busyThreads(earlier, figures),
     ...emptyNodes(figures, shards, ring),
-    ...smallPlans(figures),
   ],
   certificates,
 };

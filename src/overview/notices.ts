@@ -1,4 +1,4 @@
-/** Advice of `doctor` and of the console about slow machines and stalled work. It changes no check's status. */
+/** Advice of `doctor` and of the console about machines and stalled work. It changes no check's status. */
 import type { GrowthProgress } from "../core/reports/growth-report.ts";
 import { type NodeFigures, planWithin, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../core/text/quantities.ts";
@@ -63,15 +63,21 @@ function* starvedNodes(earlier: Figures | null, figures: Figures): Iterable<Noti
 
 function* shortMemory({ nodes }: Figures): Iterable<Notice> {
   for (const { name, report } of nodes) {
-    const { plannedBytes = 0, anonymousBytes = 0, limitBytes } = report?.memoryUse ?? {};
-    if (limitBytes === undefined) continue;
-    const limit = `${showBytes(limitBytes)} that its container or machine has`;
-    const advice = `Give it more memory, or set memoryBytes to at most ${Math.floor(planWithin(limitBytes) / 2 ** 20)}MiB.`;
-    const notice = (message: string): Notice => ({ topic: "memory", node: name, message, advice });
-    if (anonymousBytes > NEAR_LIMIT_SHARE * limitBytes)
-      yield notice(`${name} uses ${showBytes(anonymousBytes)} of the ${limit}.`);
-    else if (plannedBytes > planWithin(limitBytes))
-      yield notice(`${name} plans for ${showBytes(plannedBytes)}, which leaves too little headroom in the ${limit}.`);
+    const { plannedBytes = 0, anonymousBytes = 0, limitBytes = Number.POSITIVE_INFINITY } = report?.memoryUse ?? {};
+    const notice = (message: string, advice: string): Notice => ({ topic: "memory", node: name, message, advice });
+    const planMax = planWithin(limitBytes);
+    const limit = (): string => `${showBytes(limitBytes)} that its container or machine has`;
+    const lower = `Give it more memory, or set memoryBytes to at most ${Math.floor(planMax / 2 ** 20)}MiB.`;
+    if (report?.isPlanTooSmall === true) {
+      const use = `${showBytes(anonymousBytes)} of the planned ${showBytes(plannedBytes)}`;
+      const raise = plannedBytes < planMax ? "Raise memoryBytes." : "Give it more memory, and raise memoryBytes.";
+      yield notice(`${name} slows its clients, because it keeps using ${use}.`, raise);
+    } else if (anonymousBytes > NEAR_LIMIT_SHARE * limitBytes)
+      yield notice(`${name} uses ${showBytes(anonymousBytes)} of the ${limit()}.`, lower);
+    else if (plannedBytes > planMax) {
+      const plan = `${name} plans for ${showBytes(plannedBytes)}`;
+      yield notice(`${plan}, which leaves too little headroom in the ${limit()}.`, lower);
+    }
   }
 }
 

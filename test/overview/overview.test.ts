@@ -75,7 +75,6 @@ test.each([
   ["report", { version: "1.1.0" }, /^versions: .*1.0.0.* on n1, n3; 1.1.0.* on n2/],
   ["report", { peers: [{ name: "n3", connected: false }] }, /^members: n2 cannot reach n3/],
   ["report", { openFilesMax: 1024 }, /^file-limits: .*ulimit -n 65536/],
-  ["report", { isPlanTooSmall: true, memoryUse: { anonymousBytes: 9, plannedBytes: 8 } }, /^capacity: .*memoryBytes/],
   ["report", { openFiles: 60_000 }, /^file-limits: .*ulimit -n 131072/],
   ["report", { disk: { freeBytes: 1e8 } }, /^disk-space: .*95.4 MiB free/],
   ["report", { certificateExpiryMs: 86_400_000 }, /^certificates: .*in 1 d/],
@@ -176,8 +175,9 @@ test("frequent elections give one notice, and change no check", () => {
 
 test("memory without headroom gives a notice, and changes no check", () => {
   const MIB = 2 ** 20;
-  const using = (plannedMib: number, usedMib: number, limitBytes: number | undefined) => {
+  const using = (plannedMib: number, usedMib: number, limitBytes: number | undefined, isPlanTooSmall = false) => {
     const now = figuresAt(1000);
+    now.nodes[1].report.isPlanTooSmall = isPlanTooSmall;
     now.nodes[1].report.memoryUse = { plannedBytes: plannedMib * MIB, anonymousBytes: usedMib * MIB, limitBytes };
     expect(findingsOf(now)).toEqual([]);
     return noticesOf(now);
@@ -186,6 +186,8 @@ test("memory without headroom gives a notice, and changes no check", () => {
   expect(using(768, 760, undefined)).toEqual([]);
   expect(using(768, 100, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 plans .* at most 512MiB/)]);
   expect(using(0, 700, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 uses 700/)]);
+  expect(using(512, 500, undefined, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*\. Raise memoryBytes/)]);
+  expect(using(512, 700, 768 * MIB, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*more memory, and/)]);
 });
 
 test("a stalled change of members gives one notice, and changes no check", () => {
