@@ -15,7 +15,7 @@ import { holdProcess } from "../env/disk/hold-process.ts";
 import { LOST_AND_FOUND } from "../env/disk/private-files.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import type { Connection, Network } from "../env/network.ts";
-import { hasIdentity, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
+import { hasIdentity, keyAdvice, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
 import { loginFromEnvironment } from "./login.ts";
 import { homePath } from "./surroundings.ts";
 
@@ -55,7 +55,9 @@ async function openDirectory(directory: string, keys: KeySettings, mayCreate: bo
   try {
     return await open({ path, ...(encryptionKey && { encryptionKey }) });
   } catch (cause) {
-    throw cause instanceof EnvelopeError ? new EnvelopeError(cause.code, cause.message + adviceFor(cause)) : cause;
+    if (!(cause instanceof EnvelopeError)) throw cause;
+    const advice = adviceFor(cause) ?? keyAdvice(cause, new RealDisk(), path, keys);
+    throw new EnvelopeError(cause.code, cause.message + advice);
   }
 }
 
@@ -64,10 +66,9 @@ function isVacant(path: string): boolean {
   return statSync(path).isDirectory() && readdirSync(path).every((name) => name === LOST_AND_FOUND);
 }
 
-function adviceFor({ code, message }: EnvelopeError): string {
+function adviceFor({ code, message }: EnvelopeError): string | null {
   if (code === "DIRECTORY_IN_USE") return "; if that program has a port (db.serve), use --target";
-  if (message.includes("node of a cluster")) return "; use --target with the running cluster";
-  return message.includes("no encryption key") ? "; give --encryption-key-file or --encryption-key-command" : "";
+  return message.includes("node of a cluster") ? "; use --target with the running cluster" : null;
 }
 
 /** The part of a socket that the clients use. */

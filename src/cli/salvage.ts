@@ -1,7 +1,8 @@
 /** `salvage` shows its progress, and prints a summary of its report. */
 import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
-import { type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
+import { RealDisk } from "../env/disk/real-disk.ts";
+import { keyAdvice, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
 import type { SalvageKind, SalvageSummary } from "../salvage/salvage-types.ts";
 import { salvage } from "../salvage/salvage.ts";
 import { ProgressLine } from "./progress.ts";
@@ -45,7 +46,7 @@ export function runSalvage(oldPath: string, newPath: string, { keepDoubtful, rep
     return summary.isComplete ? 0 : EXIT_LOSS;
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
-    const advice = cause.message.includes("no encryption key") ? "; give --encryption-key-file" : "";
+    const advice = keyAdvice(cause, new RealDisk(), oldPath, key);
     progress.note(`envelopedb: ${cause.code}: ${cause.message}${advice}`);
     return EXIT_CANNOT;
   }

@@ -93,3 +93,10 @@ function holdsData(disk: Disk, directory: string): boolean {
   const isData = (name: string): boolean => name === IDENTITY_FILE || /^(shard|local)-/.test(name);
   return disk.exists(directory) && disk.list(directory).some(isData);
 }
+
+/** The end of a command's message, if it has failed because it has no key for an encrypted directory; else empty. */
+export function keyAdvice({ code }: EnvelopeError, disk: Disk, directory: string, settings: KeySettings): string {
+  const hasKey = settings.encryptionKeyFile !== undefined || settings.encryptionKeyCommand !== undefined;
+  const isMissing = code === "CONFIG" && !hasKey && disk.exists(`${directory}/${KEYRING_FILE}`);
+  return isMissing ? "; give --encryption-key-file or --encryption-key-command" : "";
+}

@@ -104,13 +104,21 @@ function lockedDirectory({ data }: NodeSettings, environment: Environment, maste
   return lock;
 }
 
-/** Adds the operator's next step to an error about a damaged or missing file. Other causes stay as they are. */
-function withNextStep<Cause>(cause: Cause, directory: string, isAlone: boolean | null): Cause | EnvelopeError {
+/**
+ * Adds the operator's next step to an error about a damaged or missing file. Other causes stay as they are. `shard` is
+ * the one that has failed.
+ */
+function withNextStep<Cause>(
+  cause: Cause,
+  directory: string,
+  isAlone: boolean | null,
+  shard: number | null = null,
+): Cause | EnvelopeError {
   if (!(cause instanceof EnvelopeError) || (cause.code !== "CORRUPTION" && cause.code !== "MISSING_FILE")) return cause;
   const { code, message, place } = cause;
   // The error about such a copy has its own advice.
   if ([RING_FILE, CATALOG_COPY_FILE].some(({ name }) => place?.file.endsWith(`/${name}`))) return cause;
-  const isLocal = isAlone === false && message.includes(`/${LOCAL_DIRECTORY}/`);
+  const isLocal = isAlone === false && shard === LOCAL_SHARD;
   const advice = isLocal
     ? `move ${LOCAL_DIRECTORY} out of the data directory and start the node again, and the other owners fill it`
     : lostDirectoryAdvice(directory, isAlone);
@@ -151,7 +159,7 @@ export async function openCore(
     core = new NodeCore(claim, environment, logs, await threadCode(claim.settings), group);
   } catch (cause) {
     claim.lock.release();
-    throw withNextStep(cause, claim.settings.data, claim.identity.members.members.length === 1);
+    throw cause;
   }
   try {
     await core.until(() => core.node.opened);
@@ -209,14 +217,20 @@ export class NodeCore {
       settings.workers === 0 ? shardsOnThisThread(housing, stir) : shardsInWorkers(housing, events, logs, group);
     this.shards = shards;
     const network = this.gated(environment.network);
-    const open: OpenShard =
-      gate === null ? shards.open : (shard, onReply) => shards.open(shard, (reply) => gate.run(onReply, reply));
+    // A shard on this thread throws if it cannot be opened.
+    let opening: number | null = null;
+    const open: OpenShard = (shard, onReply) => {
+      opening = shard;
+      const port = shards.open(shard, gate === null ? onReply : (reply) => gate.run(onReply, reply));
+      opening = null;
+      return port;
+    };
     const ofCluster = { ...this.environment, network, log: logs.of("cluster"), raftLog: logs.of("raft") };
     try {
       this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, open, NODE_MODULES);
     } catch (cause) {
       shards.stop();
-      throw cause;
+      throw withNextStep(cause, settings.data, this.isAlone, opening);
     }
     this.reads = claim.isEmbedded && shards.local !== undefined ? new LocalReads(this.node, shards.local) : null;
     this.node.shardRoom = {
@@ -227,7 +241,7 @@ export class NodeCore {
     };
     this.node.onTurnEnd(() => this.node.coordinator.clients.executeReads());
     this.node.onFailure((shard, code, message) =>
-      this.fail(code, `${shard === LOCAL_SHARD ? "the local shard" : `shard ${shard}`}: ${message}`),
+      this.fail(code, `${shard === LOCAL_SHARD ? "the local shard" : `shard ${shard}`}: ${message}`, shard),
     );
     this.node.onForgotten(() => this.fail("NO_MEMBER", "this node has been removed from the cluster"));
     shards.start();
@@ -257,9 +271,9 @@ export class NodeCore {
     return this.#failure;
   }
 
-  fail(code: ErrorCode, reason: string): void {
+  fail(code: ErrorCode, reason: string, shard: number | null = null): void {
     if (this.#failure !== null) return;
-    this.#failure = withNextStep(new EnvelopeError(code, reason), this.settings.data, this.isAlone);
+    this.#failure = withNextStep(new EnvelopeError(code, reason), this.settings.data, this.isAlone, shard);
     for (const tell of this.#failureListeners.splice(0)) tell(this.#failure);
   }
 
