@@ -15,6 +15,7 @@ import { OWN_FEATURES } from "../cluster/api/features.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, nodeId, shardDirectory, shardId } from "../core/ids.ts";
+import { isJson } from "../core/text/exact-json.ts";
 import type { Disk } from "../env/disk.ts";
 import { hardStatePaths } from "../log/hard-state-file.ts";
 import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
@@ -160,7 +161,7 @@ export class OldNode {
       replaceFile(disk, directory, `${directory}/${name}`, bytes);
     for (const name of this.disk.list(this.directory).filter((one) => COPIED_FILE.test(one))) {
       const bytes = readable(() => this.disk.readWhole(`${this.directory}/${name}`), this.#report.noteDamage);
-      if (bytes !== null && (!name.endsWith(".json") || isJson(bytes))) write(name, bytes);
+      if (bytes !== null && (!name.endsWith(".json") || isJson(text(bytes)))) write(name, bytes);
       else this.#report.add({ kind: "catalog", what: `${name} cannot be read, and is left out` });
     }
     if (ring !== null) write(RING_FILE.name, RING_FILE.encode({ ring, retiredIds: [] }));
@@ -197,13 +198,4 @@ function lieInSingleShards(shards: readonly GatheredShard[], birthCount: number)
     );
     return profile.moveCount !== undefined || !isElsewhere;
   });
-}
-
-function isJson(bytes: Uint8Array): boolean {
-  try {
-    return typeof JSON.parse(text(bytes)) === "object";
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return false;
-    throw cause;
-  }
 }
