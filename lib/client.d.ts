@@ -82,6 +82,7 @@ interface BucketCollections<T> {
 }
 /** They apply to each call of the handle. */
 type CollectionOptions = CallOptions;
+/** Each pop also has a form without arguments, so that it can serve as a callback. */
 interface WaitOptions {
     /** How long to wait for an element: 0 (the default) to Infinity. Then the result is that of an empty collection. */
     readonly waitMs?: number;
@@ -111,7 +112,9 @@ interface List<T> extends Collection<T> {
     push(...values: T[]): Promise<number>;
     unshift(...values: T[]): Promise<number>;
     pop(options?: WaitOptions): Promise<T | undefined>;
+    pop(): Promise<T | undefined>;
     shift(options?: WaitOptions): Promise<T | undefined>;
+    shift(): Promise<T | undefined>;
     at(index: number): Promise<T | undefined>;
     /** Rejects if the index does not exist. */
     set(index: number, value: T): Promise<void>;
@@ -128,6 +131,7 @@ interface MemberSet extends Collection<string> {
     members(): Promise<Set<string>>;
     /** Removes a random member. */
     pop(options?: WaitOptions): Promise<string | undefined>;
+    pop(): Promise<string | undefined>;
 }
 interface ScoredMember {
     readonly member: string;
@@ -153,7 +157,9 @@ interface SortedSet extends Collection<ScoredMember> {
     range(range?: ScoreRange): Promise<ScoredMember[]>;
     count(range?: Pick<ScoreRange, "max" | "min">): Promise<number>;
     popMin(options?: WaitOptions): Promise<ScoredMember | undefined>;
+    popMin(): Promise<ScoredMember | undefined>;
     popMax(options?: WaitOptions): Promise<ScoredMember | undefined>;
+    popMax(): Promise<ScoredMember | undefined>;
 }
 interface StreamEntry<T> {
     /** Milliseconds and a sequence number, such as "1700000000000-0". */
@@ -683,6 +689,8 @@ interface LeftBucket {
     readonly reason: string;
     /** The move that puts the bucket to use on the new shards; null if it cannot move. */
     readonly move: MoveTarget | null;
+    /** Set if that move would end the bucket's history or stored changes, and so needs `forgetPast`. */
+    readonly needsForgetPast?: true;
 }
 interface GrowthProgress {
     /** The number of shards that buckets can use. */
@@ -695,6 +703,8 @@ interface GrowthProgress {
     readonly queued: readonly string[];
     /** What keeps the work from advancing at present, such as a member that is down. */
     readonly obstacle: string | null;
+    /** For how long the work has not advanced. It is absent until that is unusually long. */
+    readonly stalledMs?: number;
     /** The estimated time until all work is done; null while no rate is known. */
     readonly msLeft: number | null;
     /** The tickets of the growth and the moves that have not ended. That of the growth is the first. */

@@ -1833,6 +1833,12 @@ class BinaryFrameReader {
   get insideFrame() {
     return this.#cursor < this.#limit;
   }
+  get hasMore() {
+    return this.insideFrame || this.#chunks.byteCount > 0;
+  }
+  get announcedBytes() {
+    return this.#limit - this.#cursor < 4 ? 0 : Math.min(this.frameBytesMax, readU32(this.#bytes, this.#cursor));
+  }
   next() {
     for (;; ) {
       const frameBytes = this.#frameBytes();
@@ -2733,7 +2739,7 @@ function dropRequest(bucket, { force = false, confirmed = false }) {
     return { type: "confirmedDropBucket", bucket, isForced: force === true };
   return { type: force === true ? "forceDropBucket" : "dropBucket", bucket };
 }
-var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
+var NAME_BYTES_MAX2 = 1024, TOKEN_BYTES_MAX, TRACE_BYTES_MAX, WATCH_TOKEN_BYTES_MAX, SETTING_BYTES_MAX = 4096, deadlineMs2, transaction, target, credits, name2, bucket2, schemaText, mode, level, stamp, once, operation, operations, settingText, bound, point, RANGE2, SCAN2, PAGES, requiredOnce, credentials, names, compressions, setting, settingTexts2, OPERATION, BATCH2, TRANSACTION_REQUESTS, PAST_REQUESTS, SCHEMA_REQUESTS, BUCKET_REQUESTS, CHALLENGE, LEDGER_PAGE, INTEGRITY_REQUESTS, REQUESTS, CODEC, RequestType;
 var init_binary_request_format = __esm(() => {
   init_errors();
   init_binary_format();
@@ -2861,6 +2867,12 @@ var init_binary_request_format = __esm(() => {
     countAt: [31, { deadlineMs: deadlineMs2, bucket: bucket2, at: point, ...RANGE2 }],
     versions: [32, { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, before: unsigned64, limit: count }]
   };
+  SCHEMA_REQUESTS = {
+    addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
+    disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
+    listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
+    checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }]
+  };
   BUCKET_REQUESTS = {
     createBucket: [8, { deadlineMs: deadlineMs2, bucket: bucket2, durability: settingText }],
     dropBucket: [9, { deadlineMs: deadlineMs2, bucket: bucket2 }],
@@ -2874,10 +2886,7 @@ var init_binary_request_format = __esm(() => {
       { deadlineMs: deadlineMs2, bucket: bucket2, durability: orNil(settingText), historyMs: orNil(count), changesMs: orNil(count) }
     ],
     setBucket: [42, { deadlineMs: deadlineMs2, bucket: bucket2, creates: bool, settings: settingTexts2 }],
-    addSchema: [51, { deadlineMs: deadlineMs2, bucket: bucket2, json: schemaText }],
-    disableSchema: [52, { deadlineMs: deadlineMs2, bucket: bucket2 }],
-    listSchemas: [53, { deadlineMs: deadlineMs2, bucket: bucket2, version: orNil(count) }],
-    checkSchema: [54, { deadlineMs: deadlineMs2, bucket: bucket2, version: count, json: orNil(schemaText), cursor: schemaText }],
+    ...SCHEMA_REQUESTS,
     moveBucket: [65, { deadlineMs: deadlineMs2, bucket: bucket2, to: oneOf(["shard", "spread", "slots"]), shard: count, forgetPast: bool }],
     cancelMove: [66, { deadlineMs: deadlineMs2, bucket: bucket2 }],
     planGrowth: [67, { deadlineMs: deadlineMs2, shardCount: count, forgetPast: bool }],
@@ -4123,6 +4132,8 @@ class Nodes {
   }
   #learn({ members }) {
     for (const { name, clientAddress } of members) {
+      if (clientAddress !== "")
+        this.#forgetFormerAddress(name, clientAddress);
       if (clientAddress === "" || this.#pools.some((pool) => pool.name === name))
         continue;
       const sameAddress = this.#pools.find((pool) => pool.address === clientAddress);
@@ -4135,6 +4146,13 @@ class Nodes {
     this.#pools = this.#pools.filter((pool) => pool.isOpen || pool.isOpening || this.#settings.nodes.includes(pool.address) || isMember(pool));
     this.#members = members;
     this.#findNear();
+  }
+  #forgetFormerAddress(name, present) {
+    const former = this.#pools.find((pool) => pool.name === name && pool.address !== present);
+    if (former === undefined || former.isOpen || this.#settings.nodes.includes(former.address))
+      return;
+    former.close("the node has another address");
+    this.#pools = this.#pools.filter((pool) => pool !== former);
   }
   #findNear() {
     const rackOf = (pool) => this.#members.find(({ name }) => name === pool.name)?.rack;
@@ -5637,7 +5655,7 @@ var init_queue_taker = __esm(() => {
       this.#place = place;
       this.#queue = queue;
     }
-    async take(pop, given = {}) {
+    async take(pop, given) {
       checkOptions("pop", given);
       const { calls, options } = this.#place;
       const { waitMs = 0, signal } = given;
@@ -5749,6 +5767,9 @@ var init_queue_taker = __esm(() => {
 });
 
 // src/client/collections/collections.ts
+function waitOptionsIn([first, ...others]) {
+  return others.length === 0 && Object.prototype.toString.call(first) === "[object Object]" ? first : {};
+}
 function hashOf(calls) {
   const setMany = async (given) => {
     const entries = Symbol.iterator in given ? [...given] : Object.entries(given);
@@ -5778,8 +5799,8 @@ function listOf2(calls) {
     size,
     push: (...values) => add("rpush", values),
     unshift: (...values) => add("lpush", values.reverse()),
-    pop: async (options) => calls.decode(await take({ name: "rpop" }, options)),
-    shift: async (options) => calls.decode(await take({ name: "lpop" }, options)),
+    pop: async (...given) => calls.decode(await take({ name: "rpop" }, given)),
+    shift: async (...given) => calls.decode(await take({ name: "lpop" }, given)),
     at: (index) => calls.read("lindex", index).then(calls.decode),
     set: async (index, value) => void await calls.writeValues("lset", [index], [value]),
     slice,
@@ -5795,7 +5816,7 @@ function setOf(calls) {
     delete: (...members) => calls.writeEach("srem", members),
     has: (member) => calls.read("sismember", member).then(Boolean),
     members: async () => new Set((await calls.read("smembers")).map(textOf)),
-    pop: async (options) => optional2(textOf)(await take({ name: "spop" }, options)),
+    pop: async (...given) => optional2(textOf)(await take({ name: "spop" }, given)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf))
   };
 }
@@ -5814,8 +5835,8 @@ function sortedSetOf(calls) {
       return calls.read("zrange", ...order, "BYSCORE", "LIMIT", offset, limit, "WITHSCORES").then(scored);
     },
     count: ({ min = "-inf", max = "inf" } = {}) => calls.read("zcount", min, max).then(Number),
-    popMin: async (options) => scored(await take({ name: "zpopmin" }, options) ?? [])[0],
-    popMax: async (options) => scored(await take({ name: "zpopmax" }, options) ?? [])[0],
+    popMin: async (...given) => scored(await take({ name: "zpopmin" }, given) ?? [])[0],
+    popMax: async (...given) => scored(await take({ name: "zpopmax" }, given) ?? [])[0],
     [Symbol.asyncIterator]: () => paged((count) => calls.read("zrange", count, count + PAGE_MEMBERS - 1, "WITHSCORES").then(scored))
   };
 }
@@ -5846,9 +5867,9 @@ function groupOf(calls, name) {
         return false;
       throw cause;
     }),
-    async read(consumer, limit = 1, options) {
+    async read(consumer, limit = 1, ...given) {
       const args = ["GROUP", name, argumentBytes(consumer), "COUNT", limit, "STREAMS", ">"];
-      const streams = await take({ name: "xreadgroup", args, limit }, options);
+      const streams = await take({ name: "xreadgroup", args, limit }, given);
       return streamEntries(calls, streams?.[1] ?? null);
     },
     acknowledge: (...ids) => calls.writeEach("xack", ids, name),
@@ -5935,9 +5956,9 @@ var init_collections = __esm(() => {
     }
     pops(queue) {
       let taker;
-      return async (pop, options) => {
+      return async (pop, given) => {
         taker ??= new QueueTaker({ calls: this.#calls, key: this.#key, options: this.#options, write: this.#write.bind(this) }, queue());
-        return await taker.take(pop, options);
+        return await taker.take(pop, waitOptionsIn(given));
       };
     }
     async writeEach(name, members, ...before) {

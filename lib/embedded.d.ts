@@ -291,6 +291,55 @@ interface EmbeddedDatabase extends Database {
     backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
 }
 
+/** The public types of `salvage`: its options, its summary, and the lines of its report. */
+interface SalvageOptions {
+    /** The master key of an encrypted directory, as `open` takes it. The new directory gets the same. */
+    readonly encryptionKey?: string | Uint8Array;
+    /** Whether doubtful keys keep their last readable value. The report names them in either case. */
+    readonly keepDoubtful?: boolean;
+    /** The file for the report, which must not exist. By default it is the new directory's path with `.report.jsonl`. */
+    readonly report?: string;
+    /** Called regularly with the number of versions and commands read so far, and the finished share from 0 to 1. */
+    readonly onProgress?: (count: number, fraction: number) => void;
+}
+/**
+ * - `lost`: the value of a key is gone.
+ * - `range`: keys from `from` up to, and without, `to` may be missing. A null bound is the end of the bucket.
+ * - `doubtful`: a key may be older than its last write, may have been deleted, or was computed from such a key.
+ * - `collection`: a collection lacks pages, and is left out.
+ * - `transaction`: a transaction over shards may be incomplete.
+ * - `ledger`: a ledger ends after its `soundRecords`.
+ * - `shard`: a shard lacks the writes after `time`.
+ * - `bucket`, `catalog`, `users`, `index`: a definition is lost or doubtful.
+ * - `note`: nothing is lost by this alone.
+ */
+type SalvageKind = "bucket" | "catalog" | "collection" | "doubtful" | "index" | "ledger" | "lost" | "note" | "range" | "shard" | "transaction" | "users";
+/** A line of the report. Keys are text; other bytes are written as `\xff`. */
+interface SalvageFinding {
+    readonly kind: SalvageKind;
+    readonly what: string;
+    /** Absent for the keys of quorum buckets. */
+    readonly shard?: number | undefined;
+    /** The name in the new database. */
+    readonly bucket?: string;
+    readonly key?: string;
+    readonly from?: string | null;
+    readonly to?: string | null;
+    readonly soundRecords?: number;
+    /** In ISO 8601; null if nothing of the shard is left. */
+    readonly time?: string | null;
+}
+interface SalvageSummary {
+    /** Whether nothing was lost or doubtful. */
+    readonly isComplete: boolean;
+    /** The keys in the new database. */
+    readonly keyCount: number;
+    /** The number of lines of each kind in the report. */
+    readonly findings: Readonly<Partial<Record<SalvageKind, number>>>;
+    /** The path of the report. */
+    readonly report: string;
+}
+
 /** The package's entry `envelopedb`: a database inside a program on Bun, and the client. */
 
 /**
@@ -299,6 +348,12 @@ interface EmbeddedDatabase extends Database {
  * damaged, and with CONFIG for invalid settings or a missing or wrong key.
  */
 declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
+/**
+ * Writes a new database from whatever can still be read in a damaged one, which stays unchanged. The report names what
+ * is lost or doubtful. The work blocks the calling thread. Rejects with DIRECTORY_IN_USE if the damaged database is
+ * open, with INVALID_ARGUMENT if the new directory is not empty, and with CONFIG for a missing or wrong key.
+ */
+declare function salvage(oldPath: string, newPath: string, options?: SalvageOptions): Promise<SalvageSummary>;
 
-export { Bucket, BucketOptions, ConnectOptions, Database, Entry, Key, KeyEntry, ScanOptions, open };
-export type { BackupInfo, BackupOptions, DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, ServeOptions, ServedAddresses, SyncScanOptions };
+export { Bucket, BucketOptions, ConnectOptions, Database, Entry, Key, KeyEntry, ScanOptions, open, salvage };
+export type { BackupInfo, BackupOptions, DatabaseOptions, EmbeddedBucket, EmbeddedDatabase, Logger, OpenOptions, SalvageFinding, SalvageKind, SalvageOptions, SalvageSummary, ServeOptions, ServedAddresses, SyncScanOptions };

@@ -56,6 +56,7 @@ export const {
   errorOf,
   json,
   open,
+  salvage,
   structured,
   text,
 } = await import("../src/embedded.ts");

@@ -440,6 +440,7 @@ import {
   readdirSync as readdirSync5,
   readFileSync as readFileSync4,
   readSync as readSync2,
+  realpathSync,
   renameSync as renameSync2,
   rmSync as rmSync2,
   statfsSync as statfsSync2,
@@ -447,7 +448,7 @@ import {
   unlinkSync as unlinkSync4,
   writeSync as writeSync4
 } from "fs";
-import { dirname, resolve } from "path";
+import { basename, dirname, join as join4, resolve } from "path";
 
 // src/core/assert.ts
 class AssertionError extends Error {
@@ -850,6 +851,7 @@ var counts = {
 };
 var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 var collector = null;
+var hasProcessGrown = null;
 var release = null;
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
@@ -864,6 +866,9 @@ function noteWork(byteCount) {
 }
 function noteStored(byteCount) {
   noteWork(byteCount / 2);
+}
+function setGrowthCheck(next) {
+  hasProcessGrown = next;
 }
 function isCollectionDue() {
   return counts.uncollectedBytes >= counts.dueBytes;
@@ -905,6 +910,10 @@ var TIGHT_WORKER_SHARE = 1 / 4;
 var USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
 var ROOMY_SHARE = 5 / 8;
 var CRAMPED_SHARE = 3 / 4;
+var LOOK_MS2 = 20;
+var PROCESS_GROWTH_BYTES = 4 * 1024 * 1024;
+var lookedMs = 0;
+var leastProcessBytes = 0;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
 var crampedBytes = 0;
@@ -917,6 +926,18 @@ function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
   setPageRelease(share < 1 ? adviseUnneeded : null);
+  setGrowthCheck(Number.isFinite(plannedBytes) ? hasProcessGrown2 : null);
+}
+function hasProcessGrown2() {
+  const nowMs = performance.now();
+  if (nowMs - lookedMs < LOOK_MS2)
+    return false;
+  lookedMs = nowMs;
+  const byteCount = anonymousBytes() ?? 0;
+  const isGrown = byteCount >= roomyBytes && byteCount - leastProcessBytes >= PROCESS_GROWTH_BYTES;
+  if (isGrown || byteCount < leastProcessBytes)
+    leastProcessBytes = byteCount;
+  return isGrown;
 }
 function collect2(releasedBytes) {
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
@@ -3351,7 +3372,8 @@ function hasPrefix(bytes, prefix, start = 0) {
 }
 
 // src/record/system/commit-format.ts
-var PREFIX = utf8("commit/");
+var COMMIT_PREFIX = "commit/";
+var PREFIX = utf8(COMMIT_PREFIX);
 var KEY_BYTES = PREFIX.length + 12;
 var STREAM_MARKS = 2 ** 8;
 var STREAMS_OF_MARK = 2 ** 45;
@@ -3517,6 +3539,31 @@ function bloomHas(bytes, start, lines, probes, hash) {
   return true;
 }
 
+// src/storage/table/table-contents.ts
+var BUCKET_BITS_BYTES = 20;
+var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
+function emptyContents() {
+  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
+}
+function addKey(sum, hash) {
+  sum.keyCount += 1;
+  sum.hashSum = sum.hashSum + hash >>> 0;
+}
+function addBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (!isUserBucket(bucket))
+    return;
+  contents.lastBucket = Math.max(contents.lastBucket, bucket);
+  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
+}
+function mayHaveBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (contents === null || !isUserBucket(bucket))
+    return true;
+  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
+  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
+}
+
 // src/storage/table/table-format.ts
 function tableVersion(isPlain, hasCollections) {
   return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
@@ -3638,6 +3685,12 @@ function encodeTableFooter(footer, identity) {
   view.setUint32(72, footer.headerChecksum, true);
   view.setUint32(76, footer.blocksBytes, true);
   view.setUint32(80, footer.version, true);
+  if (footer.contents !== null) {
+    view.setUint32(84, footer.contents.keyCount, true);
+    view.setUint32(88, footer.contents.hashSum, true);
+    view.setUint32(92, footer.contents.lastBucket, true);
+    bytes.set(footer.contents.bucketBits, keyBytes + 96);
+  }
   writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
   view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
   return bytes;
@@ -3677,8 +3730,15 @@ function decodeTableFooter(bytes, offset, identity, file) {
     number: fileNumber(getU64(view, 40)),
     headerBytes: view.getUint32(68, true),
     headerChecksum: view.getUint32(72, true),
-    blocksBytes: view.getUint32(76, true)
+    blocksBytes: view.getUint32(76, true),
+    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
   };
+}
+function decodeContents(view, bucketBits) {
+  const keyCount = view.getUint32(84, true);
+  if (keyCount === 0)
+    return null;
+  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
 }
 function sameIdentity(bytes, keyBytes, view, identity) {
   if (view.getUint16(64, true) !== identity.shard)
@@ -3850,6 +3910,8 @@ class TableWriter {
   #prefixHashes = new Uint32Array(64);
   #prefixCount = 0;
   #keyCount = 0;
+  #contents = emptyContents();
+  #bucket = -1;
   #tombstoneCount = 0;
   #hasCollections = false;
   #references = new Map;
@@ -3915,7 +3977,8 @@ class TableWriter {
       number: this.number,
       headerBytes: header.region.length,
       headerChecksum: header.checksum,
-      blocksBytes: this.blocksBytes
+      blocksBytes: this.blocksBytes,
+      contents: this.#contents
     }, this.#identity);
     this.#endChunk();
     this.#pieces = [header.region, ...this.#chunks, footer];
@@ -4004,6 +4067,8 @@ class TableWriter {
   }
   #beginKey(bucket, key, valueBytes) {
     const { blockBytes } = this.#options;
+    if (bucket !== this.#bucket)
+      this.#beginBucket(bucket);
     const isFull = this.#block.byteCount >= blockBytes || valueBytes >= blockBytes;
     if (this.#block.entryCount > 0 && isFull)
       this.#endBlock();
@@ -4014,8 +4079,17 @@ class TableWriter {
       this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length)
       this.#hashes = grown(this.#hashes);
-    this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
+    const hash = murmur3(key, 0, key.length, bucket);
+    this.#hashes[this.#keyCount++] = hash;
+    addKey(this.#contents, hash);
     this.#notePrefix(bucket, key);
+  }
+  #beginBucket(bucket) {
+    const isBorder = this.#bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
+    if (isBorder && this.#block.entryCount > 0)
+      this.#endBlock();
+    this.#bucket = bucket;
+    addBucket(this.#contents, bucket);
   }
   #notePrefix(bucket, key) {
     const { prefixFilterBytes } = this.#options;
@@ -4104,6 +4178,9 @@ class RewriteJob {
     this.#finished = [...tables];
     this.#reserved = [];
     this.#state = "publishing";
+  }
+  get isWritten() {
+    return this.#state === "publishing";
   }
   get #isRewriting() {
     return this.#state === "merging" || this.#state === "writing";
@@ -4544,6 +4621,8 @@ class Table {
   isDirect;
   isReadInPlace;
   damage = null;
+  damagedBlocks = null;
+  stored = null;
   valueFiles = [];
   #header;
   #blocks;
@@ -4601,7 +4680,9 @@ class Table {
     const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
     const { direct } = reading;
     const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    return new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    table.stored = stored;
+    return table;
   }
   static #withoutHeader(path, record, footer, damage) {
     const load = () => {
@@ -4640,7 +4721,8 @@ class Table {
   find(target, targetBytes, hash, asOf, found) {
     if (!this.mayHold(hash))
       return false;
-    this.requireSound(target);
+    if (this.damage !== null && !this.#isReadable(target, targetBytes))
+      return false;
     const place = found.place;
     this.#blocks.load(this.findBlock(target, targetBytes), place, null);
     if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf))
@@ -4718,15 +4800,34 @@ class Table {
     }
     return low;
   }
-  requireSound(target) {
-    if (this.damage !== null && !isOwnBucket(tableKeyBucket(target, 0)))
+  mayHoldBucket(bucket) {
+    return mayHaveBucket(this.footer.contents, bucket);
+  }
+  #isReadable(target, targetBytes) {
+    const bucket = tableKeyBucket(target, 0);
+    if (!this.mayHoldBucket(bucket))
+      return false;
+    if (isOwnBucket(bucket))
+      return true;
+    const span = this.damagedBlocks;
+    const block = span === null ? 0 : this.findBlock(target, targetBytes);
+    if (span === null || block >= span.first && block < span.end)
       throw this.damage;
+    return true;
+  }
+  blocksAt(offset) {
+    const end = this.#header.blockOffsets.findIndex((start) => start > offset);
+    return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
+  }
+  anchor(block) {
+    const { region, anchorOffsets } = this.#header;
+    const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
+    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+    anchor.set(stored);
+    return anchor;
   }
   anchorBucket(block) {
-    const { region, anchorOffsets } = this.#header;
-    const anchor = new Uint8Array(BUCKET_BYTES);
-    anchor.set(region.subarray(anchorOffsets[block], anchorOffsets[block + 1]).subarray(0, BUCKET_BYTES));
-    return tableKeyBucket(anchor, 0);
+    return tableKeyBucket(this.anchor(block), 0);
   }
   announceBlock(block) {
     this.#blocks.announce?.(block);

@@ -435,6 +435,7 @@ import {
   readdirSync as readdirSync5,
   readFileSync as readFileSync4,
   readSync as readSync2,
+  realpathSync,
   renameSync as renameSync2,
   rmSync as rmSync2,
   statfsSync as statfsSync2,
@@ -442,7 +443,7 @@ import {
   unlinkSync as unlinkSync4,
   writeSync as writeSync4
 } from "fs";
-import { dirname, resolve } from "path";
+import { basename, dirname, join as join4, resolve } from "path";
 
 // src/core/assert.ts
 class AssertionError extends Error {
@@ -842,6 +843,7 @@ var counts = {
 };
 var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 var collector = null;
+var hasProcessGrown = null;
 var release = null;
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
@@ -853,6 +855,9 @@ function noteWork(byteCount) {
   counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
   if (counts.uncollectedBytes >= counts.overdueBytes)
     collect();
+}
+function setGrowthCheck(next) {
+  hasProcessGrown = next;
 }
 function isCollectionDue() {
   return counts.uncollectedBytes >= counts.dueBytes;
@@ -890,6 +895,10 @@ var TIGHT_WORKER_SHARE = 1 / 4;
 var USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
 var ROOMY_SHARE = 5 / 8;
 var CRAMPED_SHARE = 3 / 4;
+var LOOK_MS2 = 20;
+var PROCESS_GROWTH_BYTES = 4 * 1024 * 1024;
+var lookedMs = 0;
+var leastProcessBytes = 0;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
 var crampedBytes = 0;
@@ -902,6 +911,18 @@ function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
   setPageRelease(share < 1 ? adviseUnneeded : null);
+  setGrowthCheck(Number.isFinite(plannedBytes) ? hasProcessGrown2 : null);
+}
+function hasProcessGrown2() {
+  const nowMs = performance.now();
+  if (nowMs - lookedMs < LOOK_MS2)
+    return false;
+  lookedMs = nowMs;
+  const byteCount = anonymousBytes() ?? 0;
+  const isGrown = byteCount >= roomyBytes && byteCount - leastProcessBytes >= PROCESS_GROWTH_BYTES;
+  if (isGrown || byteCount < leastProcessBytes)
+    leastProcessBytes = byteCount;
+  return isGrown;
 }
 function collect2(releasedBytes) {
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
@@ -2470,7 +2491,7 @@ function rotateLeft(value, bits) {
   return value << bits | value >>> 32 - bits;
 }
 
-// src/vectors/graph-format.ts
+// src/modules/search/vectors/graph-format.ts
 var MAGIC2 = 1447183429;
 var VERSION2 = 1;
 var METRIC_CODES = { cosine: 1, l2: 2, ip: 3 };
@@ -2508,7 +2529,7 @@ function piecesOf(arrays) {
   }));
 }
 
-// src/vectors/slot-heap.ts
+// src/modules/search/vectors/slot-heap.ts
 class SlotHeap {
   size = 0;
   #slots = new Int32Array(256);
@@ -2611,7 +2632,7 @@ function murmur3(bytes, start, end, seed) {
   return (hash ^ hash >>> 16) >>> 0;
 }
 
-// src/vectors/slot-keys.ts
+// src/modules/search/vectors/slot-keys.ts
 var NO_SLOT = -1;
 
 class SlotKeys {
@@ -2723,7 +2744,7 @@ class SlotKeys {
   }
 }
 
-// src/vectors/hnsw.ts
+// src/modules/search/vectors/hnsw.ts
 var LEVEL_COUNT = 8;
 
 class Hnsw {
@@ -2928,12 +2949,12 @@ class Hnsw {
     this.#choose(from, level, count);
   }
 }
-// src/vectors/kernel.json
+// src/modules/search/vectors/kernel.json
 var kernel_default = {
   base64: "AGFzbQEAAAABHwVgAX8BfGACf38AYAR/f39/AX9gA39/fwBgAn9/AXwDCAcBAgAAAAMEBQMBAAAGEAN/AUEAC38BQQALfwFBAAsHRQgJY29uZmlndXJlAAUHbWVhc3VyZQABB2JldHdlZW4ABgV3aWRlbgAAAmlwAAMCbDIAAgZjb3NpbmUABAZtZW1vcnkCAAqsCwdIAQF/IAEjACAAIwFsaiIC/QAEAP0LBABBACEAA0AgACMBQRBrSQRAIAEgAEEBdGogACACav0BABD9CwQQIABBCGohAAwBCwsLpQYDDn8HewF8IwAhCiMBIQgDQCACIARLBEAgCiABIARBAnRqKAIAIAhsaiEGQQAhBQNAIAUgCEkEQCALIAUgBmooAgBzIQsgBUFAayEFDAELCyAEQQFqIQQMAQsLIAAgCEEQa0EBdGohDwNAIAIgCUsEQCAKIAEgCUECdGooAgAgCGxqIgwhBSAKIAEgCUEBaiIEIAJBAWsiByAEIAdJGyIQQQJ0aigCACAIbGoiDSEGIAogASAJQQJqIgQgByAEIAdJGyIRQQJ0aigCACAIbGoiDiEH/QwAAAAAAAAAAAAAAAAAAAAAIRL9DAAAAAAAAAAAAAAAAAAAAAAhE/0MAAAAAAAAAAAAAAAAAAAAACEUIAAhBANAIBIgBf0BABAgBP0ABBAiFf26ASAF/QEAGCAE/QAEICIW/boB/a4BIAX9AQAgIAT9AAQwIhf9ugEgBf0BACggBP0ABEAiGP26Af2uAf2uAf2uASESIBMgBv0BABAgFf26ASAG/QEAGCAW/boB/a4BIAb9AQAgIBf9ugEgBv0BACggGP26Af2uAf2uAf2uASETIBQgB/0BABAgFf26ASAH/QEAGCAW/boB/a4BIAf9AQAgIBf9ugEgB/0BACggGP26Af2uAf2uAf2uASEUIAVBIGohBSAGQSBqIQYgB0EgaiEHIA8gBEFAayIESw0ACyAAKgIAuyAMKgIAu6IgEiASIBL9DQgJCgsMDQ4PAAECAwQFBgf9rgEiEv0bACAS/RsBareiIRkgAyAJQQN0aiMCBHwgACsDCCAMKwMIoCAZIBmgoQUgGZoLOQMAIAAqAgC7IA0qAgC7oiATIBMgE/0NCAkKCwwNDg8AAQIDBAUGB/2uASIS/RsAIBL9GwFqt6IhGSADIBBBA3RqIwIEfCAAKwMIIA0rAwigIBkgGaChBSAZmgs5AwAgACoCALsgDioCALuiIBQgFCAU/Q0ICQoLDA0ODwABAgMEBQYH/a4BIhL9GwAgEv0bAWq3oiEZIAMgEUEDdGojAgR8IAArAwggDisDCKAgGSAZoKEFIBmaCzkDACAJQQNqIQkMAQsLIAsLSQIBewF/A0AgACACSwRAIAEgAv1dAwD9XyAAIAJq/V0DAP1f/fEBIgEgAf3yAf3wASEBIAJBCGohAgwBCwsgAf0hACAB/SEBoAtMAgF7AX8DQCAAIAJLBEAgASAC/V0DAP1fIAAgAmr9XQMA/V/98gH98AEhASACQQhqIQIMAQsLRAAAAAAAAPA/IAH9IQAgAf0hAaChC6wBAwV7AX8BfANAIAAgBksEQCABIAb9XQMA/V8iBCAAIAZq/V0DAP1fIgX98gH98AEhASACIAQgBP3yAf3wASECIAMgBSAF/fIB/fABIQMgBkEIaiEGDAELCyAB/SEAIAH9IQGgIgdEAAAAAAAAAABhBHxEAAAAAAAA8D8FRAAAAAAAAPA/IAcgAv0hACAC/SEBoCAD/SEAIAP9IQGgop+joUQAAAAAAAAAAKULCxEAIAAkACABJAEgAkEARyQCC+IBAwN/AXsBfCMAIAAjAWxqIgIjAWpBEGshBCACIQAjACABIwFsaiIDIQEDQCAAIARJBEAgBSAA/QEAECAB/QEAEP26ASAA/QEAGCAB/QEAGP26Af2uASAA/QEAICAB/QEAIP26ASAA/QEAKCAB/QEAKP26Af2uAf2uAf2uASEFIABBIGohACABQSBqIQEMAQsLIAIqAgC7IAMqAgC7oiAFIAUgBf0NCAkKCwwNDg8AAQIDBAUGB/2uASIF/RsAIAX9GwFqt6IhBiMCBHwgAisDCCADKwMIoCAGIAagoQUgBpoLCw=="
 };
 
-// src/vectors/kernel.ts
+// src/modules/search/vectors/kernel.ts
 var PAGE_BYTES2 = 65536;
 var kernelModule = null;
 var operands = new Float32Array(0);
@@ -2943,7 +2964,7 @@ function newKernel() {
   return new WebAssembly.Instance(kernelModule).exports;
 }
 
-// src/vectors/quantized-vectors.ts
+// src/modules/search/vectors/quantized-vectors.ts
 var BATCH_SLOTS = 256;
 var DISTANCES_AT = BATCH_SLOTS * 4;
 var PROBE_AT = DISTANCES_AT + BATCH_SLOTS * 8;
@@ -3059,7 +3080,7 @@ class QuantizedVectors {
   }
 }
 
-// src/vectors/shortlist.ts
+// src/modules/search/vectors/shortlist.ts
 var DOUBTFUL_SLOTS_MAX = 1024;
 
 class Shortlist {
@@ -3113,7 +3134,7 @@ class Shortlist {
   }
 }
 
-// src/vectors/vector-set.ts
+// src/modules/search/vectors/vector-set.ts
 var State = { free: 1, waiting: 2, linked: 3, deleted: 4, swept: 5 };
 var SWEPT_SLOTS_PER_STEP = 32;
 var KEY_BYTES_MAX = 2 ** 31;
@@ -3385,7 +3406,7 @@ class VectorSet {
   }
 }
 
-// src/shard/vectors/graph-host.ts
+// src/modules/search/shard/graph-host.ts
 var UNSAVED_STEPS_MIN = 1e4;
 
 class GraphHost {
@@ -3641,7 +3662,7 @@ function variants(tag, common, table) {
   };
 }
 
-// src/shard/vectors/graph-protocol.ts
+// src/modules/search/shard/graph-protocol.ts
 var decimal = {
   write: (value, into) => into.text(String(value)),
   read: (from) => Number(from.text())
@@ -3661,7 +3682,7 @@ var GRAPH_REPLY = variants("type", { graph: u32 }, {
   closed: [4, { error: nullable(words) }]
 });
 
-// src/shard/vectors/graph-thread.ts
+// src/modules/search/shard/graph-thread.ts
 var RING_BYTES = 1024 * 1024;
 var REPORT_MS = 100;
 var ALL_GRAPHS = 0;

@@ -816,6 +816,7 @@ import {
   readdirSync as readdirSync5,
   readFileSync as readFileSync4,
   readSync as readSync2,
+  realpathSync,
   renameSync as renameSync2,
   rmSync as rmSync2,
   statfsSync as statfsSync2,
@@ -823,7 +824,7 @@ import {
   unlinkSync as unlinkSync4,
   writeSync as writeSync5
 } from "fs";
-import { dirname, resolve } from "path";
+import { basename, dirname, join as join4, resolve } from "path";
 
 // src/core/assert.ts
 class AssertionError extends Error {
@@ -1231,6 +1232,7 @@ var counts = {
 };
 var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
 var collector = null;
+var hasProcessGrown = null;
 var release = null;
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
@@ -1245,6 +1247,16 @@ function noteWork(byteCount) {
 }
 function noteStored(byteCount) {
   noteWork(byteCount / 2);
+}
+function collectIfGrown() {
+  if (hasProcessGrown?.() === true)
+    collect();
+}
+function setGrowthCheck(next) {
+  hasProcessGrown = next;
+}
+function collectFully() {
+  collect(Number.POSITIVE_INFINITY);
 }
 function isCollectionDue() {
   return counts.uncollectedBytes >= counts.dueBytes;
@@ -1262,7 +1274,7 @@ function collectAtRest(clock) {
   burst.seenCount = burst.collectionCount;
   if (nowMs < burst.endMs)
     return burst.endMs - nowMs;
-  collect(Number.POSITIVE_INFINITY);
+  collectFully();
   burst.collectionCount = burst.seenCount = 0;
   return Number.POSITIVE_INFINITY;
 }
@@ -1299,6 +1311,10 @@ var TIGHT_WORKER_SHARE = 1 / 4;
 var USUAL_GARBAGE_FROM_BYTES = 1024 ** 3;
 var ROOMY_SHARE = 5 / 8;
 var CRAMPED_SHARE = 3 / 4;
+var LOOK_MS2 = 20;
+var PROCESS_GROWTH_BYTES = 4 * 1024 * 1024;
+var lookedMs = 0;
+var leastProcessBytes = 0;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
 var crampedBytes = 0;
@@ -1311,6 +1327,18 @@ function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
   garbageShare = Math.min(share, share < 1 && !Bun.isMainThread ? TIGHT_WORKER_SHARE : GARBAGE_SHARE_MAX);
   setCollector(share > 1 ? collect2 : collectTightly, Math.min(1, share));
   setPageRelease(share < 1 ? adviseUnneeded : null);
+  setGrowthCheck(Number.isFinite(plannedBytes) ? hasProcessGrown2 : null);
+}
+function hasProcessGrown2() {
+  const nowMs = performance.now();
+  if (nowMs - lookedMs < LOOK_MS2)
+    return false;
+  lookedMs = nowMs;
+  const byteCount = anonymousBytes() ?? 0;
+  const isGrown = byteCount >= roomyBytes && byteCount - leastProcessBytes >= PROCESS_GROWTH_BYTES;
+  if (isGrown || byteCount < leastProcessBytes)
+    leastProcessBytes = byteCount;
+  return isGrown;
 }
 function collect2(releasedBytes) {
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
@@ -3962,7 +3990,6 @@ var MOVES = record({
   outcomes: list(record({ ticket: u32, bucket: nullable(words), failure: nullable(words) }), 6)
 });
 var NO_MOVES = { version: 0, lastTicket: 0, goal: null, orders: [], move: null, outcomes: [] };
-var SWITCHING = errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done");
 function decodeMoves(value) {
   return value === null ? NO_MOVES : decodeWhole(MOVES, value);
 }
@@ -5775,7 +5802,7 @@ class PublishedFigures {
     storage[PLACE2.blockCacheBytes] = cache.byteCount;
     storage[PLACE2.blockCacheHits] = cache.hitCount;
     storage[PLACE2.blockCacheMisses] = cache.missCount;
-    const { stateBytes, stateKeys, statesRebuilding } = applier.integrity.states.figures;
+    const { stateBytes, stateKeys, statesRebuilding } = applier.modules.digests.figures;
     storage[PLACE2.stateBytes] = stateBytes;
     storage[PLACE2.stateKeys] = stateKeys;
     storage[PLACE2.statesRebuilding] = statesRebuilding;
@@ -5853,7 +5880,7 @@ function statsOf(parts, appliedIndex) {
     hotKeyCount: tables.hotKeyCount,
     hotKeyBytes: tables.hotKeyBytes,
     hotKeyHits: tables.hotKeyHits,
-    ...parts.applier.integrity.states.figures,
+    ...parts.applier.modules.digests.figures,
     tablesPerLevel: tables.tablesPerLevel
   };
 }
@@ -8685,7 +8712,7 @@ function decodeLogLoss(bytes, identity, file) {
 }
 
 // src/log/recovery/log-loss.ts
-var NAME = "log-loss.meta";
+var LOG_LOSS_FILE = "log-loss.meta";
 
 class LogLoss {
   #disk;
@@ -8738,7 +8765,7 @@ class LogLoss {
     return true;
   }
   get #path() {
-    return `${this.#directory}/${NAME}`;
+    return `${this.#directory}/${LOG_LOSS_FILE}`;
   }
   #enterTerm() {
     const wholeFromTerm = this.#record?.wholeFromTerm ?? 0;
@@ -10010,6 +10037,47 @@ function bloomHas(bytes, start, lines, probes, hash) {
   return true;
 }
 
+// src/storage/table/table-contents.ts
+var BUCKET_BITS_BYTES = 20;
+var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
+var SUBSETS_MAX = 20000;
+var SURPLUS_KEYS_MAX = 16;
+function emptyContents() {
+  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
+}
+function addKey(sum, hash) {
+  sum.keyCount += 1;
+  sum.hashSum = sum.hashSum + hash >>> 0;
+}
+function addBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (!isUserBucket(bucket))
+    return;
+  contents.lastBucket = Math.max(contents.lastBucket, bucket);
+  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
+}
+function mayHaveBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (contents === null || !isUserBucket(bucket))
+    return true;
+  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
+  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
+}
+function completes(whole, known, hashes) {
+  const surplusCount = known.keyCount + hashes.length - whole.keyCount;
+  let triesLeft = SUBSETS_MAX;
+  const hasSubset = (from, count, sum) => {
+    if (count === 0)
+      return --triesLeft >= 0 && sum === 0;
+    for (let i = from;i + count <= hashes.length && triesLeft > 0; i++)
+      if (hasSubset(i + 1, count - 1, sum - hashes[i] >>> 0))
+        return true;
+    return false;
+  };
+  const surplusSum = hashes.reduce((sum, hash) => sum + hash >>> 0, known.hashSum - whole.hashSum >>> 0);
+  return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
+}
+
 // src/storage/table/table-format.ts
 function tableVersion(isPlain, hasCollections) {
   return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
@@ -10132,6 +10200,12 @@ function encodeTableFooter(footer, identity) {
   view.setUint32(72, footer.headerChecksum, true);
   view.setUint32(76, footer.blocksBytes, true);
   view.setUint32(80, footer.version, true);
+  if (footer.contents !== null) {
+    view.setUint32(84, footer.contents.keyCount, true);
+    view.setUint32(88, footer.contents.hashSum, true);
+    view.setUint32(92, footer.contents.lastBucket, true);
+    bytes.set(footer.contents.bucketBits, keyBytes + 96);
+  }
   writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
   view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
   return bytes;
@@ -10182,8 +10256,15 @@ function decodeTableFooter(bytes, offset, identity, file) {
     number: fileNumber(getU64(view, 40)),
     headerBytes: view.getUint32(68, true),
     headerChecksum: view.getUint32(72, true),
-    blocksBytes: view.getUint32(76, true)
+    blocksBytes: view.getUint32(76, true),
+    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
   };
+}
+function decodeContents(view, bucketBits) {
+  const keyCount = view.getUint32(84, true);
+  if (keyCount === 0)
+    return null;
+  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
 }
 function sameIdentity(bytes, keyBytes, view, identity) {
   if (view.getUint16(64, true) !== identity.shard)
@@ -10605,6 +10686,8 @@ class TableWriter {
   #prefixHashes = new Uint32Array(64);
   #prefixCount = 0;
   #keyCount = 0;
+  #contents = emptyContents();
+  #bucket = -1;
   #tombstoneCount = 0;
   #hasCollections = false;
   #references = new Map;
@@ -10670,7 +10753,8 @@ class TableWriter {
       number: this.number,
       headerBytes: header.region.length,
       headerChecksum: header.checksum,
-      blocksBytes: this.blocksBytes
+      blocksBytes: this.blocksBytes,
+      contents: this.#contents
     }, this.#identity);
     this.#endChunk();
     this.#pieces = [header.region, ...this.#chunks, footer];
@@ -10759,6 +10843,8 @@ class TableWriter {
   }
   #beginKey(bucket, key, valueBytes) {
     const { blockBytes } = this.#options;
+    if (bucket !== this.#bucket)
+      this.#beginBucket(bucket);
     const isFull = this.#block.byteCount >= blockBytes || valueBytes >= blockBytes;
     if (this.#block.entryCount > 0 && isFull)
       this.#endBlock();
@@ -10769,8 +10855,17 @@ class TableWriter {
       this.#smallest = bytes.slice(0, byteCount);
     if (this.#keyCount === this.#hashes.length)
       this.#hashes = grown(this.#hashes);
-    this.#hashes[this.#keyCount++] = murmur3(key, 0, key.length, bucket);
+    const hash = murmur3(key, 0, key.length, bucket);
+    this.#hashes[this.#keyCount++] = hash;
+    addKey(this.#contents, hash);
     this.#notePrefix(bucket, key);
+  }
+  #beginBucket(bucket) {
+    const isBorder = this.#bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
+    if (isBorder && this.#block.entryCount > 0)
+      this.#endBlock();
+    this.#bucket = bucket;
+    addBucket(this.#contents, bucket);
   }
   #notePrefix(bucket, key) {
     const { prefixFilterBytes } = this.#options;
@@ -11277,27 +11372,29 @@ class PassingCursor {
   }
 }
 
-class OutsideCursor extends PassingCursor {
-  #ranges;
-  #tableKey = new Uint8Array(256);
-  constructor(source, ranges) {
+class SkippingCursor extends PassingCursor {
+  #isSkipped;
+  constructor(source, isSkipped) {
     super(source);
-    this.#ranges = ranges;
+    this.#isSkipped = isSkipped;
   }
   get value() {
     return this.source.value;
   }
   moved() {
-    while (this.source.valid && this.#isLeftOut())
+    while (this.source.valid && this.#isSkipped(this.source))
       this.source.next();
   }
-  #isLeftOut() {
-    const { bucket, key } = this.source;
-    if (this.#tableKey.length < key.length + BUCKET_BYTES) {
-      this.#tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
-    }
-    const byteCount = writeTableKey(this.#tableKey, bucket, key);
-    return isWithinAny(this.#ranges, this.#tableKey.subarray(0, byteCount));
+}
+
+class OutsideCursor extends SkippingCursor {
+  constructor(source, ranges) {
+    let tableKey = new Uint8Array(256);
+    super(source, ({ bucket, key }) => {
+      if (tableKey.length < key.length + BUCKET_BYTES)
+        tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
+      return isWithinAny(ranges, tableKey.subarray(0, writeTableKey(tableKey, bucket, key)));
+    });
   }
 }
 
@@ -11442,7 +11539,8 @@ function hasPrefix(bytes, prefix, start = 0) {
 }
 
 // src/record/system/commit-format.ts
-var PREFIX = utf8("commit/");
+var COMMIT_PREFIX = "commit/";
+var PREFIX = utf8(COMMIT_PREFIX);
 var KEY_BYTES = PREFIX.length + 12;
 var STREAM_MARKS = 2 ** 8;
 var STREAMS_OF_MARK = 2 ** 45;
@@ -11450,6 +11548,7 @@ var EPOCH_KEY = utf8("commit-epoch");
 var MODIFIER_AT_LOCKS = 1;
 var KIND = { lock: 1, decision: 2, finish: 3, reference: 4 };
 var Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 };
+var KEEPS_ARCHIVE = { kind: "nil" };
 function endsCommit(type) {
   return type >= CommandType.decideCommit && type <= CommandType.forgetCommit;
 }
@@ -11687,6 +11786,9 @@ class RewriteJob {
     this.#finished = [...tables];
     this.#reserved = [];
     this.#state = "publishing";
+  }
+  get isWritten() {
+    return this.#state === "publishing";
   }
   get #isRewriting() {
     return this.#state === "merging" || this.#state === "writing";
@@ -12099,6 +12201,16 @@ class MappedBlocks {
 
 // src/storage/table/table-file.ts
 function readTableFile(file, identity) {
+  const { footer, footerOffset, raw } = readTableFooter(file, identity);
+  const header = decodeTableHeader(readRange2(file, 0, footer.headerBytes), footer, file.path);
+  if (header instanceof EnvelopeError)
+    throw header;
+  const owner = footerIdentity(raw);
+  const footerChecksum = readU32(raw, raw.length - 4);
+  const stored = storedTable(file.path, file.size(), footer, header, tableSeed(owner, footer.number));
+  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
+}
+function readTableFooter(file, identity) {
   const fileBytes = file.size();
   const fixedOffset = fileBytes - FOOTER_FIXED_BYTES;
   if (fixedOffset < 0)
@@ -12113,13 +12225,7 @@ function readTableFile(file, identity) {
   if (footer.headerBytes + footer.blocksBytes !== footerOffset) {
     throw corruption(file.path, footerOffset, "a footer that does not add up to the file's length");
   }
-  const header = decodeTableHeader(readRange2(file, 0, footer.headerBytes), footer, file.path);
-  if (header instanceof EnvelopeError)
-    throw header;
-  const owner = footerIdentity(raw);
-  const footerChecksum = readU32(raw, raw.length - 4);
-  const stored = storedTable(file.path, fileBytes, footer, header, tableSeed(owner, footer.number));
-  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
+  return { footer, footerOffset, raw };
 }
 function readTableBlock(table, block) {
   const { file, stored } = table;
@@ -12201,6 +12307,8 @@ class Table {
   isDirect;
   isReadInPlace;
   damage = null;
+  damagedBlocks = null;
+  stored = null;
   valueFiles = [];
   #header;
   #blocks;
@@ -12258,7 +12366,9 @@ class Table {
     const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
     const { direct } = reading;
     const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    return new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    table.stored = stored;
+    return table;
   }
   static #withoutHeader(path, record, footer, damage) {
     const load = () => {
@@ -12297,7 +12407,8 @@ class Table {
   find(target, targetBytes, hash, asOf, found) {
     if (!this.mayHold(hash))
       return false;
-    this.requireSound(target);
+    if (this.damage !== null && !this.#isReadable(target, targetBytes))
+      return false;
     const place = found.place;
     this.#blocks.load(this.findBlock(target, targetBytes), place, null);
     if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf))
@@ -12375,15 +12486,34 @@ class Table {
     }
     return low;
   }
-  requireSound(target) {
-    if (this.damage !== null && !isOwnBucket(tableKeyBucket(target, 0)))
+  mayHoldBucket(bucket) {
+    return mayHaveBucket(this.footer.contents, bucket);
+  }
+  #isReadable(target, targetBytes) {
+    const bucket = tableKeyBucket(target, 0);
+    if (!this.mayHoldBucket(bucket))
+      return false;
+    if (isOwnBucket(bucket))
+      return true;
+    const span = this.damagedBlocks;
+    const block = span === null ? 0 : this.findBlock(target, targetBytes);
+    if (span === null || block >= span.first && block < span.end)
       throw this.damage;
+    return true;
+  }
+  blocksAt(offset) {
+    const end = this.#header.blockOffsets.findIndex((start) => start > offset);
+    return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
+  }
+  anchor(block) {
+    const { region, anchorOffsets } = this.#header;
+    const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
+    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+    anchor.set(stored);
+    return anchor;
   }
   anchorBucket(block) {
-    const { region, anchorOffsets } = this.#header;
-    const anchor = new Uint8Array(BUCKET_BYTES);
-    anchor.set(region.subarray(anchorOffsets[block], anchorOffsets[block + 1]).subarray(0, BUCKET_BYTES));
-    return tableKeyBucket(anchor, 0);
+    return tableKeyBucket(this.anchor(block), 0);
   }
   announceBlock(block) {
     this.#blocks.announce?.(block);
@@ -14343,6 +14473,47 @@ class RangeReplacement {
   }
 }
 
+// src/storage/table/table-part.ts
+class TablePart {
+  table;
+  damage;
+  footer;
+  isEndOpen;
+  blockCount;
+  #first;
+  constructor(table, { first, end }, damage) {
+    this.table = table;
+    this.damage = damage;
+    this.isEndOpen = end < table.blockCount;
+    const { smallest, largest } = table.footer;
+    this.footer = {
+      smallest: first === 0 ? smallest : table.anchor(first),
+      largest: this.isEndOpen ? table.anchor(end) : largest
+    };
+    this.blockCount = end - first;
+    this.#first = first;
+  }
+  findBlock(target, targetBytes) {
+    return Math.max(0, Math.min(this.table.findBlock(target, targetBytes) - this.#first, this.blockCount - 1));
+  }
+  anchorBucket(block) {
+    return this.table.anchorBucket(this.#first + block);
+  }
+  loadBlock(block, place, ahead) {
+    this.table.loadBlock(this.#first + block, place, ahead);
+  }
+}
+function partsOf2(table) {
+  const { damage, damagedBlocks, blockCount } = table;
+  if (damagedBlocks === null)
+    return [new TablePart(table, { first: 0, end: blockCount }, damage)];
+  return [
+    new TablePart(table, { first: 0, end: damagedBlocks.first }, null),
+    new TablePart(table, damagedBlocks, damage),
+    new TablePart(table, { first: damagedBlocks.end, end: blockCount }, null)
+  ].filter((part) => part.blockCount > 0);
+}
+
 // src/storage/cursors/damaged-run-cursor.ts
 var ORIGIN_MAX = 65535;
 
@@ -14352,8 +14523,9 @@ class DamagedRunCursor {
   #sound = null;
   #own = null;
   #barrier = null;
+  #walkedBucket = 0;
   constructor(run) {
-    this.#run = run;
+    this.#run = run.flatMap(partsOf2);
   }
   get valid() {
     return this.#barrier !== null || this.#sound?.valid === true || this.#own?.valid === true;
@@ -14385,11 +14557,13 @@ class DamagedRunCursor {
   seek(bucket, key) {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);
+    this.#walkedBucket = bucket;
     this.#enter(firstTableEndingAt(this.#run, target, target.length), bucket, key);
   }
   seekBefore(bucket, key) {
     const target = new Uint8Array(key.length + BUCKET_BYTES);
     writeTableKey(target, bucket, key);
+    this.#walkedBucket = key.length === 0 ? bucket - 1 : bucket;
     this.#enterBefore(firstTableEndingAt(this.#run, target, target.length), target);
   }
   previous() {
@@ -14465,16 +14639,24 @@ class DamagedRunCursor {
   }
   #stopBefore(table, target) {
     const { largest } = table.footer;
-    const isBehind = compareBytes(largest, target) < 0;
-    if (!isBehind && target.length === BUCKET_BYTES)
+    const walked = this.#walkedBucket;
+    const isBelow = compareBytes(largest, target) < 0;
+    const place = isBelow ? largest : target;
+    const bucket = tableKeyBucket(place, 0);
+    if (bucket >= walked && !table.table.mayHoldBucket(walked)) {
+      this.#barrier = { table, bucket: walked - 1, key: EMPTY_BYTES, isBehind: false };
+      return;
+    }
+    if (bucket > walked)
       throw table.damage;
-    const place = isBehind ? largest : target;
-    this.#barrier = { table, bucket: tableKeyBucket(place, 0), key: place.subarray(BUCKET_BYTES), isBehind };
+    const isBehind = isBelow && !table.isEndOpen;
+    const endsBefore = !isBehind && place.length === BUCKET_BYTES;
+    this.#barrier = { table, bucket: endsBefore ? bucket - 1 : bucket, key: place.subarray(BUCKET_BYTES), isBehind };
   }
   #enterDamaged(table, bucket, key) {
     const isSystem = bucket === SYSTEM_BUCKET && tableKeyBucket(table.footer.smallest, 0) === SYSTEM_BUCKET;
     const isSessions = bucket === SESSION_BUCKET;
-    if (isSystem || isSessions) {
+    if (isSystem || isSessions && tableKeyBucket(table.footer.largest, 0) === SESSION_BUCKET) {
       this.#own = new OwnCursor(table, isSystem ? SYSTEM_BUCKET : SESSION_BUCKET);
       this.#own.seek(key);
       if (this.#own.valid)
@@ -14490,12 +14672,13 @@ class DamagedRunCursor {
     writeTableKey(target, bucket, key);
     const { smallest, largest } = table.footer;
     this.#own = null;
-    if (compareBytes(largest, target) < 0) {
-      this.#enter(this.#index + 1, SYSTEM_BUCKET, EMPTY_BYTES);
+    if (compareBytes(largest, target) < 0 || table.isEndOpen && equalBytes(largest, target)) {
+      this.#enter(this.#index + 1, bucket, key);
       return;
     }
     const start = compareBytes(smallest, target) > 0 ? smallest : target;
-    this.#barrier = { table, bucket: tableKeyBucket(start, 0), key: start.subarray(BUCKET_BYTES), isBehind: false };
+    const first = tableKeyBucket(start, 0);
+    this.#barrier = table.table.mayHoldBucket(first) ? { table, bucket: first, key: start.subarray(BUCKET_BYTES), isBehind: false } : { table, bucket: first + 1, key: EMPTY_BYTES, isBehind: false };
   }
 }
 
@@ -14819,9 +15002,10 @@ class TreeCursor extends TwoWayMergeCursor {
   #layout;
   #files;
   #pointer = new ValuePointer;
-  constructor(above, layout, files, within, hasDamage) {
-    const runs = within === null ? layout.runs : runsWithin(layout.runs, within);
-    const cursorOf = (run) => hasDamage && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
+  constructor(above, layout, files, within, damage) {
+    const all = damage === "skipped" ? layout.runs.map((run) => run.filter((one) => !isDamaged(one))) : layout.runs;
+    const runs = within === null ? all : runsWithin(all, within);
+    const cursorOf = (run) => damage === "fails" && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
     super([...above, ...runs.map(cursorOf)]);
     layout.retain();
     this.#layout = layout;
@@ -15461,6 +15645,8 @@ function checkInFile(file, pointer) {
 }
 
 // src/storage/values/value-files.ts
+var POINTER = new ValuePointer;
+
 class ValueFiles {
   #disk;
   #directory;
@@ -15509,6 +15695,9 @@ class ValueFiles {
     const { damage } = this.of(id);
     if (damage !== null)
       throw damage;
+  }
+  isLost(version) {
+    return version.kind === VersionKind.pointer && this.of(POINTER.read(version.value, 0).file).damage !== null;
   }
   all(references) {
     return references.map(({ file }) => this.of(file));
@@ -15668,6 +15857,9 @@ class Tree {
   get damagedTables() {
     return this.#layout.tables.filter(({ damage }) => damage !== null);
   }
+  get withheldTables() {
+    return this.hasDamage ? this.#layout.tables.filter((table) => this.#claims.isWithheld(table)) : [];
+  }
   get liveTables() {
     return this.#layout.tables;
   }
@@ -15714,6 +15906,28 @@ class Tree {
       }
     });
   }
+  beginRescue(remains, rule) {
+    const { table } = remains;
+    const layout = this.#layout;
+    const place = layout.placeOf(table);
+    const fenceCount = this.#remains.fenceCount;
+    const readable = new RunCursor(remains.blockCount === 0 ? [] : [remains]);
+    return new RewriteJob(this.#home, {
+      source: new SkippingCursor(readable, (version) => this.valueFiles.isLost(version)),
+      inputs: [[table.record]],
+      rule,
+      older: olderRanges(layout.runs, new Set([table]), table.footer.maxStamp, table.footer),
+      publish: (finished) => {
+        const added = finished.map((record) => ({ ...record, ...place }));
+        this.#publish({ flushed: null, removed: [table.record.number], added });
+        this.#remains.noteWritten(fenceCount);
+      },
+      mayBePublished: () => this.#manifest.hasFailed,
+      ended: () => {
+        return;
+      }
+    });
+  }
   get valueFiles() {
     return this.#values.files;
   }
@@ -15742,7 +15956,10 @@ class Tree {
   }
   cursor(above = [], within = null) {
     this.#noteLookUps(SCAN_LOOK_UPS);
-    return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage);
+    return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage ? "fails" : "none");
+  }
+  soundCursor(above) {
+    return new TreeCursor(above, this.#layout, this.#values.files, null, "skipped");
   }
   get publishCount() {
     return this.#publishCount;
@@ -16828,7 +17045,7 @@ var Right = {
   cluster: 8
 };
 var ALL_RIGHTS = 15;
-var NAME2 = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+var NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 var GRANTS_MAX = 32;
 var ROLES_MAX = 32;
 var count2 = whole();
@@ -16867,7 +17084,7 @@ var CENSUS = record({ version: u32, users: u32, roles: u32, tokenKeys: u32, revo
 var EMPTY_CENSUS = { version: 0, users: 0, roles: 0, tokenKeys: 0, revocations: 0 };
 var ACCESS_RECORD_BYTES_MAX = 8 * 1024;
 function isAccessName(name) {
-  return NAME2.test(name);
+  return NAME.test(name);
 }
 function accessKeyOf(key) {
   for (const [kind, { prefix }] of Object.entries(KINDS2)) {
@@ -19434,7 +19651,7 @@ var SET_COMMANDS = [
     docs: "set 1.0.0 O(1)",
     keys: [1, 2, 1],
     keySpecs: "RW access delete; RW insert",
-    growth: "arguments",
+    growth: "moves",
     run: move
   },
   {
@@ -20815,6 +21032,8 @@ var IN_PARTS = excess2("ask for a part", "add or remove the members in parts");
 var COPYING = excess2(COPY_IN_PARTS, COPY_IN_PARTS);
 var STORING = excess2("use fewer or smaller keys, or read them in parts", "store a smaller result, or read the members in parts and add them to the target");
 var HEADS_SHARE = 1 / 64;
+var COMMAND_WORK_BYTES = 256;
+var VISIT_WORK_BYTES = 128;
 var UNINDEXED_SLOTS_MAX = 8;
 
 class Keyspace {
@@ -20828,6 +21047,7 @@ class Keyspace {
   constructor(versions, excess) {
     this.#versions = versions;
     this.#excess = excess;
+    noteWork(COMMAND_WORK_BYTES);
     this.#readBytesLeft = RESULT_VALUES_MAX * versions.valueBytesMax;
     this.#writeBytesLeft = (1 - HEADS_SHARE) * versions.valueBytesMax;
   }
@@ -20916,6 +21136,7 @@ class Keyspace {
   spend(readBytes) {
     this.willRead(readBytes);
     this.#readBytesLeft -= readBytes;
+    noteWork(VISIT_WORK_BYTES);
   }
   willRead(byteCount) {
     if (byteCount > this.#readBytesLeft)
@@ -25983,7 +26204,7 @@ function applyPut(context) {
 function applyConditionalPut(context) {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const wantsOld = (modifiers & MODIFIER_GET) !== 0;
-  const isPresent = wantsOld ? context.isPresent() : context.exists();
+  const isPresent = wantsOld ? context.isPresent() : modifiers !== 0 && context.exists();
   const old = wantsOld && isPresent ? { kind: "bytes", bytes: context.presentValue() } : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0)
@@ -26007,8 +26228,13 @@ function applyAppend(context) {
   return isWritten ? integerResult(byteCount) : null;
 }
 function applyDelete2(context) {
-  if (!context.exists())
-    return integerResult(0);
+  try {
+    if (!context.exists())
+      return integerResult(0);
+  } catch (cause) {
+    if (context.mayDeleteUnread?.(cause) !== true)
+      throw cause;
+  }
   return context.remove() ? integerResult(1) : null;
 }
 function applyGetDelete(context) {
@@ -26552,7 +26778,7 @@ var MARKED_VALUE_BYTES = 10;
 var PARTS = new WeakMap;
 var NO_ENTRIES = [];
 var SHAPES = [];
-function partsOf2(index) {
+function partsOf3(index) {
   const known = PARTS.get(index);
   if (known !== undefined)
     return known;
@@ -26778,7 +27004,8 @@ var OPEN_CODE = 3;
 var ARRIVE = variants("kind", { bucket: u32 }, {
   begin: [1, { indexes: nullable(blob) }],
   rows: [2, { round: u32, part: u32, rows: rest }],
-  open: [OPEN_CODE, { settings: rest }]
+  open: [OPEN_CODE, { settings: rest }],
+  mark: [4, { round: u32, part: u32, key: rest }]
 });
 var ARRIVAL = record({
   isOpen: flag,
@@ -26789,6 +27016,9 @@ var ARRIVAL = record({
   byteCount: u64
 });
 var MOVED_PAGE = record({ batches: list(record({ shard: u32, rows: blob }), 8), next: nullable(blob) });
+function comparePositions(one, other) {
+  return one.round - other.round || one.part - other.part || compareBytes(one.key, other.key);
+}
 function arrivalKey(bucket) {
   return utf8(`arrival/${bucket}`);
 }
@@ -26975,6 +27205,8 @@ function applyArrive(context) {
       return arrival === null ? begin2(context, step) : resultOf(arrival);
     case "rows":
       return arrival === null ? NOT_BEGUN : takeRows(context, step, arrival);
+    case "mark":
+      return arrival === null ? NOT_BEGUN : mark(context, step, arrival);
     case "open":
       return open2(context, step, arrival ?? BEGUN);
     default:
@@ -26991,6 +27223,14 @@ function begin2(context, { bucket, indexes }) {
 function open2(context, { bucket, settings }, arrival) {
   const result = setBucketSettings(context, settings, RECORD_BYTES2);
   return result?.kind === "ok" ? keep(context, bucket, { ...arrival, isOpen: true, key: EMPTY_BYTES }) : result;
+}
+function mark(context, step, arrival) {
+  const { bucket, round, part, key } = step;
+  if (key.length > POSITION_KEY_BYTES_MAX)
+    return INVALID;
+  if (comparePositions(step, arrival) <= 0)
+    return resultOf(arrival);
+  return context.hasRoom(RECORD_BYTES2, 1) ? keep(context, bucket, { ...arrival, round, part, key }) : null;
 }
 function takeRows(context, step, arrival) {
   const { bucket, round, part, rows } = step;
@@ -27068,6 +27308,7 @@ var BUCKET_PREFIX = "bucket/";
 var NEXT_BUCKET_KEY = utf8("next-bucket");
 var FIRST_FREE_BUCKET = 64;
 var PENDING_PREFIX = "pending/";
+var QUOTA_PREFIX = "quota/";
 var FENCE_PREFIX = "fence/";
 var NUMBERED_BUCKETS = Array.from({ length: 16 }, (_, number) => String(number));
 function bucketKey(name) {
@@ -27144,6 +27385,7 @@ var RETIREMENT2 = mapOf({ id: whole(), forced: anyBoolean });
 var MEMBER_PREFIX = "member/";
 var CENSUS_KEY = "members";
 var PLACEMENT_KEY = "placement";
+var IF_UNSET = utf8("if-unset");
 var NODE_ID_MAX2 = 65535;
 var MEMBERS_MAX = 1000;
 var CENSUS_BYTES = 12;
@@ -27151,7 +27393,7 @@ var LONG_CENSUS_BYTES = 16;
 var REPLICATION_FACTOR_MAX = 9;
 var INCARNATION_LENGTH_MAX = 64;
 var ADDRESS_LENGTH_MAX = 260;
-var NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+var NAME2 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 var STATE_NUMBER = { member: 1, leaving: 2 };
 var replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
 var memberId = whole(1, NODE_ID_MAX2);
@@ -27232,7 +27474,7 @@ function isReplicationFactor(value) {
   return replicationFactor(value) !== undefined;
 }
 function isMemberName(name) {
-  return typeof name === "string" && NAME3.test(name);
+  return typeof name === "string" && NAME2.test(name);
 }
 function isIncarnation(value) {
   return typeof value === "string" && value.length <= INCARNATION_LENGTH_MAX;
@@ -27369,8 +27611,14 @@ function keptVersions(schema) {
   return Array.from({ length: count }, (_, at) => newest - count + 1 + at);
 }
 
+// src/record/error-cause-format.ts
+var CAUSED = {
+  resultNotKept: errorResult("UNKNOWN_OUTCOME", "the command was carried out; its result was too large to be kept"),
+  notBuilt: errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry"),
+  switching: errorResult("UNAVAILABLE", "the bucket is being switched to its new shards; nothing was done")
+};
+
 // src/shard/apply/apply-catalog.ts
-var QUOTA_PREFIX = "quota/";
 var QUOTA_FIELDS = BUCKET_SETTINGS.filter(isLimit).map(({ field }) => field);
 var FIXED_BYTES3 = 256;
 var WRITES_MAX = 3;
@@ -27454,7 +27702,7 @@ function replaceBucket(context, name, given) {
   if (known === null)
     return noBucket(name);
   if (known.profile?.isArriving === true)
-    return SWITCHING;
+    return CAUSED.switching;
   if (known.id !== replacedId)
     return OTHER_ID;
   const conflict = quorumConflictIn(profile);
@@ -27492,7 +27740,7 @@ function applyDropBucket(context) {
   if (known === null)
     return noBucket(name);
   if (known.profile?.isArriving === true)
-    return SWITCHING;
+    return CAUSED.switching;
   const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
   if (ifId !== known.id)
     return OTHER_ID;
@@ -27520,7 +27768,7 @@ function applyRenewBucket(context) {
   if (known === null)
     return noBucket(name);
   if (known.profile?.isArriving === true)
-    return SWITCHING;
+    return CAUSED.switching;
   if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id)
     return OTHER_ID;
   if (isLedger(known.profile))
@@ -27543,7 +27791,7 @@ function applyAlterBucket(context) {
   if (known === null)
     return noBucket(name);
   if (known.profile?.isArriving === true)
-    return SWITCHING;
+    return CAUSED.switching;
   const changes = decodeProfile(context.command.value());
   if (changes === null || !isRecord(changes.value))
     return errorResult("INVALID_ARGUMENT", "the changes are no map");
@@ -27721,41 +27969,6 @@ function applyNameMaster(context) {
   return OK;
 }
 
-// src/record/system/key-list-format.ts
-var KEY_LIST_KEY = "signing-keys";
-var KEY_LIST = mapOf({
-  number: whole(1),
-  sharedId: anyText,
-  cluster: anyText,
-  earlierClusters: arrayOf(anyText),
-  threshold: whole(1),
-  signers: arrayOf(mapOf({ id: whole(1), key: anyText })),
-  signedLists: arrayOf(anyText)
-});
-function decodeKeyList(bytes) {
-  const list = caught(() => KEY_LIST(decodePack(bytes, "a list of keys")));
-  return list instanceof EnvelopeError ? null : list ?? null;
-}
-
-// src/shard/apply/apply-key-list.ts
-var KEY3 = utf8(KEY_LIST_KEY);
-function applyChangeKeyList(context) {
-  if (!context.hasCatalog)
-    return noCatalog();
-  const bytes = new Uint8Array(context.command.value());
-  const list = decodeKeyList(bytes);
-  if (list === null)
-    return errorResult("INVALID_ARGUMENT", "this is no list of keys");
-  const stored = context.systemValue(KEY3);
-  const number = (stored === null ? null : decodeKeyList(stored))?.number ?? 0;
-  if (list.number !== number + 1)
-    return errorResult("CONFLICT", `the list of keys has the number ${number} now`);
-  if (!context.hasRoom(KEY3.length + bytes.length, 1))
-    return null;
-  context.setSystem(KEY3, bytes);
-  return OK;
-}
-
 // src/record/system/cluster-settings-format.ts
 var SETTINGS_KEY = "cluster-settings";
 var SETTINGS_BYTES_MAX = 4096;
@@ -27780,14 +27993,14 @@ function isPair(pair) {
 }
 
 // src/shard/apply/apply-cluster-settings.ts
-var KEY4 = utf8(SETTINGS_KEY);
+var KEY3 = utf8(SETTINGS_KEY);
 function applyChangeSettings(context) {
   if (!context.hasCatalog)
     return noCatalog();
   const changes = decodeSettings(context.command.value());
   if (changes === null)
     return errorResult("INVALID_ARGUMENT", "these are no settings");
-  const stored = context.systemValue(KEY4);
+  const stored = context.systemValue(KEY3);
   const before = (stored === null ? null : decodeSettings(stored)) ?? NO_SETTINGS;
   const values = new Map(before.values);
   for (const [name, text] of changes.values) {
@@ -27799,9 +28012,9 @@ function applyChangeSettings(context) {
   const bytes = encodeSettings2({ revision: before.revision + 1, values });
   if (bytes.length > SETTINGS_BYTES_MAX)
     return errorResult("TOO_LARGE", "the changed settings are too long");
-  if (!context.hasRoom(KEY4.length + bytes.length, 1))
+  if (!context.hasRoom(KEY3.length + bytes.length, 1))
     return null;
-  context.setSystem(KEY4, bytes);
+  context.setSystem(KEY3, bytes);
   return { kind: "bytes", bytes };
 }
 
@@ -28005,7 +28218,7 @@ function willCopy(byteCount, restBytes = 0) {
 
 // src/shard/collection-versions.ts
 var PART_BYTES2 = 16 * 1024 * 1024;
-var KEY5 = new Uint8Array(PAGE_KEY_BYTES);
+var KEY4 = new Uint8Array(PAGE_KEY_BYTES);
 var PAGE3 = new NewVersion;
 var AHEAD = new KeysAhead;
 function storedPage(store, bucket, id, number) {
@@ -28018,8 +28231,8 @@ function lentPage(store, bucket, id, number) {
 }
 function findPage(store, bucket, id, number, asOf) {
   const space = pageSpaceOf(bucket);
-  writePageKey(id, number, KEY5);
-  const isFound = asOf === undefined ? store.findKey(space, KEY5) : store.findAsOf(space, KEY5, asOf);
+  writePageKey(id, number, KEY4);
+  const isFound = asOf === undefined ? store.findKey(space, KEY4) : store.findAsOf(space, KEY4, asOf);
   return isFound && store.kind !== VersionKind.tombstone ? store : null;
 }
 function pageReader(store, bucket, clockMs, valueBytesMax, asOf) {
@@ -28046,8 +28259,8 @@ function writePatch(store, head, patch, expiryMs) {
     const [space, id] = [pageSpaceOf(head.bucket), idOf(value)];
     PAGE3.setStamp(head.stampHigh, head.stampLow, head.origin);
     for (const [number, page] of pages) {
-      writePageKey(id, number, KEY5);
-      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, murmur3(KEY5, 0, KEY5.length, space)), page, 0);
+      writePageKey(id, number, KEY4);
+      setBytes(PAGE3.setKey(space, KEY4, 0, KEY4.length, murmur3(KEY4, 0, KEY4.length, space)), page, 0);
       assert(store.write(PAGE3), "the caller has checked that there is room");
     }
     writeHead(store, head, patch, expiryMs);
@@ -28056,18 +28269,18 @@ function writePatch(store, head, patch, expiryMs) {
 function insertPages(store, bucket, id, pages) {
   const space = pageSpaceOf(bucket);
   store.pages.note(true);
-  writePageKey(id, 0, KEY5);
+  writePageKey(id, 0, KEY4);
   for (let first = 0;first < pages.length; first += KEYS_AHEAD_MAX) {
     AHEAD.count = Math.min(KEYS_AHEAD_MAX, pages.length - first);
     for (let i = 0;i < AHEAD.count; i++) {
-      renumberPageKey(pages[first + i].number, KEY5);
-      AHEAD.hashes[i] = murmur3(KEY5, 0, KEY5.length, space);
+      renumberPageKey(pages[first + i].number, KEY4);
+      AHEAD.hashes[i] = murmur3(KEY4, 0, KEY4.length, space);
     }
     store.active.warm(AHEAD);
     for (let i = 0;i < AHEAD.count; i++) {
       const { number, bytes, writer } = pages[first + i];
-      renumberPageKey(number, KEY5);
-      setBytes(PAGE3.setKey(space, KEY5, 0, KEY5.length, AHEAD.hashes[i]), bytes, 0);
+      renumberPageKey(number, KEY4);
+      setBytes(PAGE3.setKey(space, KEY4, 0, KEY4.length, AHEAD.hashes[i]), bytes, 0);
       store.insertDeferred(PAGE3.setStamp(writer.stampHigh, writer.stampLow, writer.origin));
     }
   }
@@ -28393,6 +28606,7 @@ function readOneKey(version, string, call, pages) {
 // src/shard/past/past-reads.ts
 var STEP_COST = 4096;
 var MOVE_BYTES = 256;
+var COMPARED_BYTES_FREE = 4096;
 var ENTRY_BYTES3 = 32;
 var MOMENT_GONE = errorResult("HISTORY_GONE", "the snapshot is no longer kept: it was released, its lease or snapshotAgeMs has passed, or its node was restarted");
 var NO_HISTORY = errorResult("HISTORY_GONE", "the bucket keeps no history; give it the setting `history`");
@@ -28496,7 +28710,10 @@ function difference2(walk, from, to, keysOnly) {
   if (isThere && !isAbove(stampOf(cursor), from))
     return null;
   const after = isThere ? entryAt(walk, false) : removalAt(walk);
-  const value = after.keyType === undefined ? after.value : cursor.value.slice();
+  const seen = after.keyType === undefined ? after.value : cursor.value;
+  if (seen.length > COMPARED_BYTES_FREE)
+    willCopy(seen.length, 2 * seen.length);
+  const value = seen.slice();
   const wasThere = walk.descendTo(from, false) && isVisibleAt(cursor, from);
   if (!isThere)
     return wasThere ? withKeyType(after, keyTypeOf(cursor.kind)) : null;
@@ -28504,7 +28721,11 @@ function difference2(walk, from, to, keysOnly) {
   const isAlike = wasThere && cursor.kind === kindOfType(after.keyType) && keyExpiryOf(cursor, () => cursor.value) === after.expiryMs;
   if (isAlike && equalBytes(cursor.value, value))
     return null;
-  return { ...after, value: keysOnly ? EMPTY_BYTES : after.value, change: wasThere ? "changed" : "added" };
+  return {
+    ...after,
+    value: keysOnly || after.keyType !== undefined ? EMPTY_BYTES : value,
+    change: wasThere ? "changed" : "added"
+  };
 }
 function count7(store, bucket, { prefix, lower, upper, stamp, isPinned }) {
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false);
@@ -28554,7 +28775,8 @@ class FillingPage {
     this.#leftBytes -= entry.key.length + entry.value.length;
     if (length > 0 && (length >= this.#entriesMax || this.#leftBytes < 0))
       return false;
-    this.#entries.push(entry);
+    willCopy(entry.key.length + entry.value.length + ENTRY_BYTES3, Math.max(ENTRY_BYTES3, this.#leftBytes));
+    this.#entries.push({ ...entry, value: entry.value.slice() });
     return true;
   }
   end(next) {
@@ -28569,7 +28791,7 @@ function isVisibleAt({ kind, expiryMs }, stamp) {
 }
 function entryAt({ key, cursor }, keysOnly) {
   const keyType = keyTypeOf(cursor.kind);
-  const value = keysOnly || keyType !== undefined ? EMPTY_BYTES : cursor.copyValue?.() ?? cursor.value.slice();
+  const value = keysOnly || keyType !== undefined ? EMPTY_BYTES : cursor.value;
   const expiryMs = keyExpiryOf(cursor, () => cursor.value);
   return withKeyType({ key, expiryMs, value, stamp: stampOf(cursor), change: null }, keyType);
 }
@@ -28762,6 +28984,8 @@ function applySetReplication(context) {
       return NOT_FOUNDED;
     if (census.replicationFactor === replicationFactor)
       return OK;
+    if (census.replicationFactor !== undefined && equalBytes(command.key(), IF_UNSET))
+      return OK;
     if (!context.hasRoom(RECORD_BYTES_MAX, WRITES_MAX4))
       return null;
     context.setSystem(CENSUS3, encodeCensus({ ...census, version: census.version + 1, replicationFactor }));
@@ -28913,7 +29137,6 @@ function decodeKeptResult(value) {
 }
 var SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + DATED_BYTES;
 var RESULT_BYTES_MAX = 4096;
-var NOT_KEPT_TEXT = "the command was carried out; its result was too large to be kept";
 function longResultBytes(result, spareBytes) {
   const byteCount = hasReply(result) ? encodeKeptResult({ sequence: 0, result }).length : 0;
   return byteCount > RESULT_BYTES_MAX && byteCount <= spareBytes ? byteCount : 0;
@@ -28925,7 +29148,7 @@ function hasReply(result) {
 }
 function keptForm(result) {
   const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX;
-  return isLong ? errorResult("UNKNOWN_OUTCOME", NOT_KEPT_TEXT) : result;
+  return isLong ? CAUSED.resultNotKept : result;
 }
 
 // src/shard/apply/apply-session.ts
@@ -29420,7 +29643,8 @@ function applyDecideCommit(context) {
     const writes = switchWrites(context, lock.move);
     if (writes === null)
       return NIL;
-    return endMoveLock(context, lock.move, record, writes) ? writtenResult(stamp) : null;
+    const endsArchive = outcome?.kind !== KEEPS_ARCHIVE.kind;
+    return endMoveLock(context, lock.move, record, writes, endsArchive) ? writtenResult(stamp) : null;
   }
   if (outcome !== null)
     context.longResultBytes = longResultBytes(outcome, Number.POSITIVE_INFINITY);
@@ -29436,17 +29660,17 @@ function applyFinishPart(context) {
     return OK;
   const { stamp, writes } = decodeFinish(context.command.value());
   if (stamp !== null && lock.move !== undefined)
-    return endMoveLock(context, lock.move, null, []) ? OK : null;
+    return endMoveLock(context, lock.move, null, [], false) ? OK : null;
   const isDone = stamp === null ? setRecord2(context, null) : writePart(context, lock, writes, stamp, null);
   return isDone ? OK : null;
 }
-function endMoveLock(context, { oldId }, record, catalogWrites) {
+function endMoveLock(context, { oldId }, record, catalogWrites, endsArchive) {
   const recordKey = context.command.key();
   const pins = roomToEndArchivePins(context);
   const byteCount = recordKey.length + (record?.length ?? 0) + bytesOfWrites(catalogWrites) + pins.byteCount;
   if (!fence(context, oldId, { byteCount, versionCount: catalogWrites.length + 1 + pins.versionCount }))
     return false;
-  if (context.hasCatalog)
+  if (endsArchive)
     endArchivePins(context);
   for (const [key, value] of catalogWrites)
     context.setSystem(key, value);
@@ -29664,6 +29888,9 @@ class TransactionContext {
   }
   exists() {
     return this.#has(this.#commandName());
+  }
+  mayDeleteUnread(cause) {
+    return this.#outer.mayDeleteUnread?.(cause) === true;
   }
   isPresentAt(key) {
     if (this.versions.size === 0)
@@ -30158,6 +30385,7 @@ function readFeed(store, read, nowMs) {
   const last = Math.min(head, through + EXAMINED_MAX2);
   const apart = (part) => {
     const found = findInFeed(store, bucket, changeKey(through, part), nowMs);
+    willCopy(found?.remaining ?? 0, PAGE_BYTES4);
     return found?.raw(found.remaining).slice();
   };
   const changes = [];
@@ -30705,7 +30933,10 @@ class ShardChanges {
   }
   sweep(nowMs) {
     const hasMore = this.#unlessDamaged(() => this.tap.sweep(nowMs)) ?? false;
-    for (const [bucket, settings] of this.#context.store.tree.hasDamage ? [] : this.#feeds) {
+    const { withheldTables } = this.#context.store.tree;
+    for (const [bucket, settings] of this.#feeds) {
+      if (withheldTables.some((table) => table.mayHoldBucket(bucket)))
+        continue;
       const keys = this.#unlessDamaged(() => this.#timers.find(bucket, nowMs));
       if (keys === null)
         continue;
@@ -30736,2796 +30967,6 @@ class ShardChanges {
       this.#damage.onDamage(cause);
       return null;
     }
-  }
-}
-
-// src/indexing/entry-owners.ts
-var SLOTS_AT_FIRST = 64;
-var OWNED_ENTRIES_MAX = 1500000;
-
-class EntryOwners {
-  count = 0;
-  #slots = new Int32Array(2 * SLOTS_AT_FIRST);
-  #has;
-  constructor(has) {
-    this.#has = has;
-  }
-  find(start) {
-    const slots = this.#slots;
-    const hash = hashOf3(start);
-    for (let at = firstSlot(slots, hash);slots[at + 1] !== 0; at = at + 2 & slots.length - 1)
-      if (slots[at] === hash && this.#has(slots[at + 1] - 1, start))
-        return slots[at + 1] - 1;
-    return -1;
-  }
-  add(start, place) {
-    if (8 * ++this.count > 3 * this.#slots.length)
-      this.#grow();
-    insert2(this.#slots, hashOf3(start), place + 1);
-  }
-  #grow() {
-    const old = this.#slots;
-    noteAllocated(2 * old.byteLength);
-    this.#slots = new Int32Array(2 * old.length);
-    for (let at = 0;at < old.length; at += 2)
-      if (old[at + 1] !== 0)
-        insert2(this.#slots, old[at], old[at + 1]);
-  }
-}
-function insert2(slots, hash, owner) {
-  let at = firstSlot(slots, hash);
-  while (slots[at + 1] !== 0)
-    at = at + 2 & slots.length - 1;
-  slots[at] = hash;
-  slots[at + 1] = owner;
-}
-function firstSlot(slots, hash) {
-  return hash << 1 & slots.length - 1;
-}
-function hashOf3(start) {
-  let hash = 0;
-  for (let i = 0;i < start.length; i++) {
-    hash = Math.imul(hash ^ start.charCodeAt(i), 2654435761);
-    hash ^= hash >>> 15;
-  }
-  return hash;
-}
-
-// src/indexing/json-document.ts
-var TESTED_VALUES_MAX = 1e7;
-var LISTED_VALUES_MAX = 1e5;
-var LONG_BYTES = 4096;
-var PLAIN_BYTES_MAX = 64;
-var FIRST_PATH_ELEMENTS_MAX = 500000;
-var CHILDREN_MAX = FIRST_PATH_ELEMENTS_MAX + 1;
-var KEPT_MAX = 500000;
-var DOCUMENT_BYTES = 256;
-var OFFSET_BYTES = 24;
-var VALUE_BYTES = 128;
-var VECTOR_PATH_ELEMENTS_MAX = 256;
-var NUMBER_BYTES_MAX = 128;
-var [LETTER_T, LETTER_F, LETTER_N] = [116, 102, 110];
-
-class TestedValues {
-  #count = 0;
-  add(count) {
-    this.#count += count;
-    if (this.#count > TESTED_VALUES_MAX)
-      throw new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value; use fewer conditions on its arrays`);
-  }
-  *piecesOf(text, { folds, separator }) {
-    const whole = folds ? foldCase(text) : text;
-    for (let start = 0;start < whole.length; ) {
-      this.add(1);
-      noteAllocated(VALUE_BYTES);
-      const found = whole.indexOf(separator, start);
-      const end = found < 0 ? whole.length : found;
-      const piece = whole.slice(start, end).trim();
-      if (piece !== "")
-        yield stringValue(piece);
-      start = end + separator.length;
-    }
-  }
-}
-function documentOf(bytes) {
-  const children = [];
-  const problem = jsonProblem(bytes, children, CHILDREN_MAX);
-  noteAllocated(DOCUMENT_BYTES + children.length * OFFSET_BYTES);
-  return problem === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
-}
-
-class JsonDocument {
-  #bytes;
-  #start;
-  #children;
-  #kept;
-  #keptCount = 0;
-  #elementsLeft = 0;
-  #tested = new TestedValues;
-  #lastWords = null;
-  constructor(bytes, start, children) {
-    this.#bytes = bytes;
-    this.#start = start;
-    this.#children = children;
-    this.#kept = bytes.length < LONG_BYTES ? null : { children: new Map, values: new Map };
-  }
-  valuesOf(field) {
-    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
-    this.#tested.add(values?.length ?? 0);
-    return values ?? this.#stream(field, this.#start, 0);
-  }
-  fewValuesOf(field, countMax) {
-    if (this.#kept === null)
-      return this.#read(field, countMax);
-    const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
-    const known = this.#kept.values.get(name);
-    if (known !== undefined)
-      return known;
-    const values = this.#read(field, countMax);
-    if (this.#mayKeep(values?.length ?? 0))
-      this.#kept.values.set(name, values);
-    return values;
-  }
-  vectorOf({ path, vector }) {
-    this.#elementsLeft = VECTOR_PATH_ELEMENTS_MAX;
-    const [at, other] = this.#find(this.#start, path, 0, []);
-    if (at === undefined || other !== undefined || this.#bytes[at] !== OPEN_BRACKET2)
-      return null;
-    const end = this.#bytes.indexOf(CLOSE_BRACKET2, at) + 1;
-    const { dimensions } = vector;
-    const numbers = end - at > dimensions * NUMBER_BYTES_MAX ? null : parseIfJson(byteString(this.#bytes, at, end));
-    if (!Array.isArray(numbers) || numbers.length !== dimensions)
-      return null;
-    const floats = new Float32Array(dimensions);
-    for (let i = 0;i < dimensions; i++) {
-      floats[i] = typeof numbers[i] === "number" ? numbers[i] : Number.NaN;
-      if (!Number.isFinite(floats[i]))
-        return null;
-    }
-    return floats;
-  }
-  firstAt(path) {
-    this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
-    const [at] = this.#find(this.#start, path, 0, []);
-    return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
-  }
-  #read(field, countMax) {
-    const values = [];
-    this.#elementsLeft = countMax;
-    for (const at of this.#find(this.#start, field.path, 0, [])) {
-      if (this.#bytes[at] !== OPEN_BRACKET2)
-        this.#addValue(at, field, values);
-      else
-        for (const element of this.#elements(at))
-          this.#addValue(element, field, values);
-    }
-    return this.#elementsLeft < 0 ? null : values;
-  }
-  #find(at, path, depth, found) {
-    const step = path[depth];
-    const first = this.#bytes[at];
-    if (step === undefined)
-      found.push(at);
-    else if (first === OPEN_BRACKET2 && typeof step === "string") {
-      for (const element of this.#elements(at))
-        this.#find(element, path, depth, found);
-    } else if (first === OPEN_BRACKET2 || first === OPEN_BRACE2) {
-      const member = this.#member(at, this.#childrenOf(at), step);
-      if (member !== undefined)
-        this.#find(member, path, depth + 1, found);
-    }
-    return found;
-  }
-  #member(at, children, step) {
-    if (children.length === 2 * CHILDREN_MAX)
-      return searchedMember(this.#bytes, at, step);
-    if (this.#bytes[at] === OPEN_BRACKET2)
-      return children[2 * Number(step) + 1];
-    let member = children.length - 2;
-    while (member >= 0 && !isNamed(this.#bytes, children[member], String(step)))
-      member -= 2;
-    return children[member + 1];
-  }
-  *#stream(field, at, depth) {
-    const bytes = this.#bytes;
-    const step = field.path[depth];
-    const values = [];
-    if (bytes[at] === OPEN_BRACKET2 && (typeof step === "string" || depth === field.path.length)) {
-      for (let element = skipSpace(bytes, at + 1);bytes[element] !== CLOSE_BRACKET2; ) {
-        this.#tested.add(1);
-        if (step !== undefined || field.separator !== undefined || field.type === "words")
-          yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
-        else
-          this.#addValue(element, field, values);
-        if (values.length > 0)
-          yield values.pop();
-        element = skipSpace(bytes, valueEnd(bytes, element));
-        if (bytes[element] === COMMA)
-          element = skipSpace(bytes, element + 1);
-      }
-    } else if (step !== undefined) {
-      const isNested = bytes[at] === OPEN_BRACKET2 || bytes[at] === OPEN_BRACE2;
-      const member = isNested ? searchedMember(bytes, at, step) : undefined;
-      if (member !== undefined)
-        yield* this.#stream(field, member, depth + 1);
-    } else if (bytes[at] === QUOTE2 && field.type === "words") {
-      for (const value of eachWord(stringAt(bytes, at))) {
-        this.#tested.add(1);
-        yield value;
-      }
-    } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
-      yield* this.#tested.piecesOf(stringAt(bytes, at), field);
-    } else {
-      this.#addValue(at, field, values);
-      if (values.length > 0)
-        yield values[0];
-    }
-  }
-  #childrenOf(at) {
-    if (at === this.#start)
-      return this.#children;
-    const known = this.#kept?.children.get(at);
-    if (known !== undefined)
-      return known;
-    const children = childrenOf(this.#bytes, at, CHILDREN_MAX);
-    noteAllocated(children.length * OFFSET_BYTES);
-    if (this.#mayKeep(1 + children.length / 2))
-      this.#kept?.children.set(at, children);
-    return children;
-  }
-  #mayKeep(count) {
-    if (this.#keptCount >= KEPT_MAX)
-      return false;
-    this.#keptCount += count;
-    return true;
-  }
-  #elements(at) {
-    const children = this.#childrenOf(at);
-    this.#elementsLeft -= children.length / 2;
-    return this.#elementsLeft < 0 ? [] : children.filter((_, place) => place % 2 === 1);
-  }
-  #addValue(at, field, values) {
-    const bytes = this.#bytes;
-    const first = bytes[at];
-    const { type } = field;
-    noteAllocated(VALUE_BYTES);
-    if (first === QUOTE2) {
-      if (type === "text")
-        values.push(wordsOf3(stringAt(bytes, at)));
-      else if (type === "words")
-        this.#addWords(at, values);
-      else if (type === "string" || type === "any")
-        this.#addString(at, field, values);
-    } else if (first === LETTER_T || first === LETTER_F) {
-      if (type === "boolean" || type === "any")
-        values.push(first === LETTER_T ? TRUE : FALSE);
-    } else if (first === OPEN_BRACE2 || first === OPEN_BRACKET2) {
-      if (type === "any")
-        values.push(OBJECT);
-    } else if (first !== LETTER_N && (type === "number" || type === "any")) {
-      const value = numberValue(byteString(bytes, at, valueEnd(bytes, at)));
-      if (value !== null)
-        values.push(value);
-    }
-  }
-  #addWords(at, values) {
-    const words = this.#lastWords?.at === at ? this.#lastWords.words : distinctWords(stringAt(this.#bytes, at), this.#elementsLeft + 2);
-    this.#elementsLeft -= Math.max(0, words.length - 1);
-    if (this.#elementsLeft >= 0)
-      this.#lastWords = { at, words };
-    for (const value of words)
-      values.push(value);
-  }
-  #addString(at, { folds, separator }, values) {
-    const bytes = this.#bytes;
-    let end = at + 1;
-    while (bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4)
-      end++;
-    noteAllocated(end - at);
-    if (bytes[end] === QUOTE2 && !folds && separator === undefined)
-      return void values.push(plainStringValue(bytes, at + 1, end));
-    const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
-    if (separator === undefined)
-      return void values.push(stringValue(whole));
-    const pieces = whole.split(separator, Math.max(0, this.#elementsLeft) + 2);
-    this.#elementsLeft -= pieces.length - 1;
-    for (const piece of pieces)
-      if (piece.trim() !== "")
-        values.push(stringValue(piece.trim()));
-  }
-}
-function stringAt(bytes, at) {
-  let end = at + 1;
-  while (end - at < PLAIN_BYTES_MAX && bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4 && bytes[end] < 128)
-    end++;
-  if (bytes[end] === QUOTE2)
-    return byteString(bytes, at + 1, end);
-  const quoted = bytes.subarray(at, valueEnd(bytes, at));
-  noteAllocated(4 * quoted.length);
-  return JSON.parse(text(quoted));
-}
-function searchedMember(bytes, at, step) {
-  let member;
-  let place = 0;
-  visitChildren(bytes, at, (first, start) => {
-    if (bytes[at] === OPEN_BRACKET2 ? place++ === Number(step) : isNamed(bytes, first, String(step)))
-      member = start;
-    return bytes[at] === OPEN_BRACE2 || member === undefined;
-  });
-  return member;
-}
-function isNamed(bytes, at, name) {
-  for (let i = 0;; i++) {
-    const byte = bytes[at + 1 + i];
-    if (byte === BACKSLASH4 || byte >= 128)
-      return stringAt(bytes, at) === name;
-    if (byte === QUOTE2)
-      return i === name.length;
-    if (i === name.length || byte !== name.charCodeAt(i))
-      return false;
-  }
-}
-
-// src/indexing/hash-document.ts
-var HIT_BYTES_MAX = 4 * 1024 * 1024;
-var NUMBER2 = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d{1,5})?$/i;
-function documentAt(rows, on, version, budget) {
-  return on === "json" ? documentOf(version.value) : hashDocument(rows.hashOf(version), budget);
-}
-function queriedDocumentAt(rows, isHash, version, budget) {
-  return isHash ? hashDocument(rows.hashOf(version, "living"), budget) : documentOf(version.value);
-}
-function hashDocument(hash, budget) {
-  if (hash === null)
-    return null;
-  budget?.spend(hash.byteCount);
-  return new HashDocument(hash);
-}
-
-class HashDocument {
-  #hash;
-  #values = new Map;
-  #tested = new TestedValues;
-  constructor(hash) {
-    this.#hash = hash;
-  }
-  valuesOf(field) {
-    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
-    this.#tested.add(values?.length ?? 0);
-    return values ?? this.#tested.piecesOf(text(bytesOfString(this.#hash.get(hashFieldOf(field)))), field);
-  }
-  fewValuesOf(field, countMax) {
-    const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
-    return this.#values.getOrInsertComputed(name, () => valuesIn(this.#hash.get(hashFieldOf(field)), field, countMax));
-  }
-  vectorOf(field) {
-    const stored = this.#hash.get(hashFieldOf(field));
-    const floats = new Float32Array(field.vector.dimensions);
-    if (stored?.length !== floats.byteLength)
-      return null;
-    const view = viewOf(bytesOfString(stored));
-    for (let i = 0;i < floats.length; i++) {
-      floats[i] = view.getFloat32(4 * i, true);
-      if (!Number.isFinite(floats[i]))
-        return null;
-    }
-    return floats;
-  }
-}
-function hashFieldOf({ path }) {
-  return byteString(utf8(path.join(".")));
-}
-function valuesIn(stored, { type, folds, separator }, countMax) {
-  if (stored === null)
-    return [];
-  noteAllocated(4 * stored.length);
-  if (type === "number") {
-    const [, sign, whole, fraction, exponent = ""] = NUMBER2.exec(stored) ?? [];
-    const value = sign === undefined ? null : numberValue(`${sign.replace("+", "")}0${whole}.${fraction || 0}${exponent}`);
-    return value === null ? [] : [value];
-  }
-  const given = text(bytesOfString(stored));
-  if (type === "text")
-    return [wordsOf3(given)];
-  const whole = folds ? foldCase(given) : given;
-  if (separator === undefined)
-    return [stringValue(whole)];
-  const pieces = whole.split(separator, countMax + 1);
-  if (pieces.length > countMax)
-    return null;
-  return pieces.flatMap((piece) => piece.trim() === "" ? [] : stringValue(piece.trim()));
-}
-function hitValue(rows, version, fields) {
-  if (fields === undefined)
-    return detached(version).value;
-  const hash = rows.hashOf(version, "living");
-  if (hash === null || fields === "all" && hash.byteCount > HIT_BYTES_MAX)
-    return EMPTY_BYTES;
-  const items = fields === "all" ? hash.all() : [];
-  let byteCount = 0;
-  for (const name of fields === "all" ? [] : fields) {
-    const value = hash.get(name);
-    byteCount += value?.length ?? 0;
-    if (byteCount > HIT_BYTES_MAX)
-      return EMPTY_BYTES;
-    if (value !== null)
-      items.push(name, value);
-  }
-  return hash.isIncomplete ? EMPTY_BYTES : encode(items.map(bytesOfString));
-}
-
-// src/indexing/audit.ts
-var WALK_GARBAGE_BYTES = 2048;
-function noCounts() {
-  return { keys: 0, documents: 0, notIndexed: 0, entries: 0, missing: 0, stale: 0, duplicates: 0 };
-}
-function auditStep(rows, index, { pass, from, visitsMax }) {
-  const parts = partsOf2(index);
-  const budget = new Budget(visitsMax);
-  const counts = noCounts();
-  let faultyKey = null;
-  const fault = (kind, key) => {
-    counts[kind] += 1;
-    faultyKey ??= key;
-  };
-  const visitValue = (key, version) => {
-    const copy = detached(version);
-    const keyed = { key, document: documentAt(rows, index.on, copy, budget) };
-    budget.read(copy);
-    counts.keys += 1;
-    if (keyed.document !== null)
-      counts.documents += 1;
-    if (keyed.document === null || !hasAllFields(index, keyed.document))
-      counts.notIndexed += 1;
-    if (pass === "count")
-      return;
-    for (const entry of parts.flatMap((part) => entriesOf(part, keyed))) {
-      budget.left -= 1;
-      if (!isStored(rows, entry, copy.expiryMs))
-        fault("missing", key);
-    }
-    if (index.isUnique && violationIn(rows, index, [keyed]) !== null)
-      fault("duplicates", key);
-  };
-  const visitEntry = (entryKey, { value }) => {
-    if (entryKey[HEAD_BYTES3] === HAS_WIDE)
-      return;
-    const key = entryKey.slice(keyStartOf(value));
-    counts.entries += 1;
-    if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES3 - 1)], key, entryKey, budget))
-      fault("stale", key);
-  };
-  const ranges = (pass === "entries" ? [headOf2(index.number)] : index.prefixes).map(rangeOfPrefix);
-  const walk = { space: pass === "entries" ? pass : "values", ranges, isReverse: false, from };
-  const reached = walkStep(rows, walk, budget, pass === "entries" ? visitEntry : visitValue);
-  return { counts, faultyKey, reached };
-}
-function violationIn(rows, index, writes, blockEntries = OWNED_ENTRIES_MAX) {
-  const part = partsOf2(index)[0];
-  const written = new Set(writes.map(({ key }) => key));
-  const startsAt = (place) => uniqueStarts(part, writes[place]);
-  const judge = (place, owners) => {
-    const { key } = writes[place];
-    const starts = startsAt(place);
-    if (starts === null)
-      return { error: tooWide(index), keys: [key] };
-    for (const start of starts) {
-      const other = writes[owners?.find(start) ?? -1]?.key ?? storedOwner(rows, part, start, written);
-      if (other !== null)
-        return { error: duplicate(index), keys: [other, key] };
-      owners?.add(start, place);
-    }
-    return null;
-  };
-  if (writes.length === 1)
-    return judge(0, null);
-  for (let next = 0;next < writes.length; ) {
-    const owners = new EntryOwners((place, start) => startsAt(place).includes(start));
-    const blockStart = next;
-    let violation = null;
-    while (violation === null && next < writes.length && owners.count < blockEntries)
-      violation = judge(next++, owners);
-    for (let earlier = 0;earlier < blockStart; earlier++) {
-      for (const start of startsAt(earlier)) {
-        const later = owners.find(start);
-        if (later >= 0)
-          return { error: duplicate(index), keys: [writes[earlier].key, writes[later].key] };
-      }
-    }
-    if (violation !== null)
-      return violation;
-  }
-  return null;
-}
-function uniqueStarts(part, write) {
-  if (write.document === null || !hasAllFields(part.index, write.document))
-    return [];
-  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES3] !== STRAY);
-  return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
-}
-function storedOwner(rows, part, start, ignored) {
-  noteAllocated(WALK_GARBAGE_BYTES);
-  let owner = null;
-  rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
-    const key = byteString(entryKey, start.length);
-    if (version !== null && !ignored.has(key) && hasEntry(rows, part, key, start + key, null))
-      owner = key;
-    return owner === null;
-  });
-  return owner;
-}
-function hasEntry(rows, part, key, entryKey, budget) {
-  const version = rows.get("values", bytesOfString(key), 0);
-  if (version === null)
-    return false;
-  budget?.read(version);
-  const document = documentAt(rows, part.index.on, version, budget ?? undefined);
-  return entriesOf(part, { key, document }).some((entry) => entry.key === entryKey);
-}
-function isStored(rows, entry, expiryMs) {
-  const stored = rows.get("entries", bytesOfString(entry.key), 0);
-  return stored?.expiryMs === expiryMs && equalBytes(stored.value, entry.value);
-}
-function hasAllFields({ fields }, document) {
-  return fields.every((field) => field.type === "vector" ? document.vectorOf(field) !== null : document.fewValuesOf(field, ENTRIES_MAX)?.length !== 0);
-}
-function duplicate({ name, fields }) {
-  const names = fields.map((field) => field.name).join(", ");
-  return new EnvelopeError("DUPLICATE", `another key has the same ${names} in the unique index ${quoted(name)}`);
-}
-function tooWide({ name }) {
-  return new EnvelopeError("TOO_LARGE", `a value has at most ${ENTRIES_MAX} entries in the unique index ${quoted(name)}`);
-}
-
-// src/indexing/filter.ts
-function matches(filter, document) {
-  switch (filter.kind) {
-    case "all":
-      return filter.of.every((one) => matches(one, document));
-    case "any":
-      return filter.of.some((one) => matches(one, document));
-    case "not":
-      return !matches(filter.of, document);
-    case "within":
-      return document.valuesOf(filter.field).some((value) => isWithin2(filter.intervals, value));
-    case "contains":
-      return document.valuesOf(filter.field).some((words) => words.includes(filter.needle));
-    default:
-      return unreachable(filter);
-  }
-}
-function sortedBy(order, isReverse, document) {
-  let values = "";
-  for (const { field, intervals, absent, exceptTag } of order) {
-    let first = null;
-    for (const value of document.valuesOf(field)) {
-      if (intervals !== null && !isWithin2(intervals, value))
-        continue;
-      const cut = cutValue(value);
-      if (first === null || comesBefore(cut, first, isReverse))
-        first = cut;
-    }
-    if (first === null ? absent === null : first[0] === exceptTag)
-      return null;
-    values += first ?? absent;
-  }
-  return values;
-}
-function comesBefore(position, other, isReverse) {
-  return isReverse ? position > other : position < other;
-}
-function conditionCount(filter) {
-  if (filter.kind === "not")
-    return conditionCount(filter.of);
-  return "of" in filter ? filter.of.reduce((sum, one) => sum + conditionCount(one), 0) : 1;
-}
-
-// src/indexing/groups.ts
-var GROUPS_MAX = 1e4;
-var GROUP_BYTES_MAX = 1024 * 1024;
-var OVERHEAD_BYTES = 16;
-
-class Groups {
-  #counts = new Map;
-  #byteCount = 0;
-  add(value, count) {
-    const known = this.#counts.get(value);
-    this.#counts.set(value, (known ?? 0) + count);
-    if (known !== undefined)
-      return;
-    this.#byteCount += value.length;
-    if (this.#counts.size > GROUPS_MAX || this.#byteCount > GROUP_BYTES_MAX)
-      throw new EnvelopeError("TOO_LARGE", `countBy has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query`);
-    willCopy(value.length + OVERHEAD_BYTES, this.#byteCount);
-  }
-  addDocument(document, field) {
-    const seen = new Set([OBJECT]);
-    for (const value of document.valuesOf(field)) {
-      if (!seen.has(value))
-        this.add(value, 1);
-      seen.add(value);
-    }
-  }
-  list() {
-    return [...this.#counts];
-  }
-}
-
-// src/indexing/query-step.ts
-var HIT_BYTES_MAX2 = 512 * 1024;
-var CONDITIONS_PER_PARSE = 8;
-function queryStep(rows, step) {
-  const { head, ranges, isReverse, sorted, strays, marks, merge } = step.plan;
-  const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
-  const found = new StepHits(rows, step);
-  const skips = marks && ((value) => lacksMarks(value, marks));
-  const reached = head === "" ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found) : (merge ? walkMerged : walkEntries)(rows, { space: "entries", ranges, isReverse, from, skips }, step, found);
-  const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
-  const hasStrays = !!strays && step.from === null && !rows.walk("entries", strays.range, false, () => false);
-  const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
-  const answer = { hits, matchCount: found.matchCount, reached, hasWide, hasStrays };
-  return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
-}
-
-class StepHits {
-  hits = [];
-  budget;
-  weight;
-  groups;
-  matchCount = 0;
-  entryVisitsLeft;
-  #step;
-  #rows;
-  #byteCount = 0;
-  constructor(rows, step) {
-    this.#rows = rows;
-    this.#step = step;
-    this.budget = new Budget(step.visitsMax);
-    this.entryVisitsLeft = step.visitsMax / 2;
-    this.groups = step.plan.grouping ? new Groups : null;
-    this.weight = 1 + conditionCount(step.plan.filter) / CONDITIONS_PER_PARSE;
-  }
-  get isSpent() {
-    return this.budget.left <= 0 || this.entryVisitsLeft <= 0;
-  }
-  trim() {
-    const { plan, limit, before } = this.#step;
-    if (limit === 0 || this.hits.length < limit)
-      return before;
-    sortHits(this.hits, plan.isReverse).length = limit;
-    return this.hits[limit - 1].position;
-  }
-  test(key, version, met) {
-    const { plan } = this.#step;
-    const document = this.#documentOf(version);
-    const position = positionOf(plan, key, document, met);
-    if (position !== null)
-      this.groups?.addDocument(document, plan.grouping.field);
-    return position;
-  }
-  countEntry(entryKey) {
-    const at = this.#step.plan.grouping?.at ?? -1;
-    if (at < 0 || this.#step.plan.hashFields !== undefined)
-      return false;
-    let start = HEAD_BYTES3;
-    for (let passed = 0;passed < at; passed++)
-      start = endOfValue(entryKey, start);
-    const value = entryKey.slice(start, endOfValue(entryKey, start));
-    if (value.length > WHOLE_BYTES_MAX2)
-      return false;
-    if (value !== MISSING)
-      this.groups.add(value, 1);
-    return true;
-  }
-  #documentOf(version) {
-    return queriedDocumentAt(this.#rows, this.#step.plan.hashFields !== undefined, version, this.budget);
-  }
-  add(position, key, version, ownsValue) {
-    const { plan, after, before, limit, keysOnly } = this.#step;
-    if (after !== null && !comesBefore(after, position, plan.isReverse))
-      return;
-    if (before !== null && !comesBefore(position, before, plan.isReverse))
-      return;
-    this.matchCount += 1;
-    if (limit === 0)
-      return;
-    const isReady = ownsValue && plan.hashFields === undefined;
-    const value = keysOnly ? EMPTY_BYTES : isReady ? version.value : hitValue(this.#rows, version, plan.hashFields);
-    willCopy(key.length + value.length, HIT_BYTES_MAX2);
-    this.hits.push({ position, key, value, expiryMs: version.expiryMs });
-    this.#byteCount += key.length + value.length;
-    if (this.#byteCount > HIT_BYTES_MAX2 || plan.sorted === null && this.hits.length === limit)
-      this.budget.left = 0;
-  }
-}
-function walkValues(rows, walk, plan, found) {
-  return walkStep(rows, walk, found.budget, (key, walked) => {
-    const version = plan.hashFields === undefined ? walked : detached(walked);
-    found.budget.read(version, found.weight);
-    const position = found.test(key, version, null);
-    if (position !== null)
-      found.add(position, bytesOfString(key), version, false);
-  });
-}
-function walkEntries(rows, walk, step, found) {
-  const { sorted, isExact, marks } = step.plan;
-  const mayEndSoon = sorted === null && step.limit > 0;
-  const positionStart = sorted === null ? HEAD_BYTES3 : -1;
-  for (let rest = walk, factor = isExact || marks ? 1 : 4;; factor *= 4) {
-    const wantedCount = mayEndSoon ? factor * (step.limit - found.hits.length) : Number.POSITIVE_INFINITY;
-    const from = walkBatch(rows, rest, step.plan, found, { wantedCount, positionStart });
-    if (from === null || found.isSpent)
-      return from;
-    rest = { ...walk, from };
-  }
-}
-function walkMerged(rows, walk, { plan, after, limit }, found) {
-  const { ranges, isReverse } = walk;
-  let before = found.trim();
-  for (let passed = 0;passed < ranges.length; passed++) {
-    const at = isReverse ? ranges.length - 1 - passed : passed;
-    const positionStart = plan.merge.isLastField ? plan.merge.starts[at] : -1;
-    let { from } = walk;
-    for (let wantedCount = limit || Number.POSITIVE_INFINITY;; wantedCount *= 2) {
-      const range = isReverse ? narrowed(plan, at, before, after) : narrowed(plan, at, after, before);
-      if (range.low >= range.high)
-        break;
-      const { matchCount } = found;
-      from = walkBatch(rows, { ...walk, ranges: [range], from }, plan, found, { wantedCount, positionStart });
-      if (found.matchCount > matchCount)
-        before = found.trim();
-      if (from === null)
-        break;
-      if (found.isSpent)
-        return from;
-    }
-  }
-  return null;
-}
-function narrowed({ ranges, merge }, at, lowest, highest) {
-  const { starts, isLastField } = merge;
-  const { low, high } = ranges[at];
-  const boundAt = (position) => low.slice(0, starts[at]) + (isLastField ? position : position.slice(0, endOfValue(position, 0)));
-  const from = lowest === null ? low : boundAt(lowest);
-  const to = highest === null ? high : isLastField ? boundAt(highest) : endOf2(boundAt(highest));
-  return { low: [low, from].sort()[1], high: [high, to].sort()[0] };
-}
-function walkBatch(rows, walk, plan, found, batch) {
-  const { isExact, prefixes, grouping } = plan;
-  const { wantedCount, positionStart } = batch;
-  const mayProve = isExact && positionStart >= 0 && !grouping;
-  const budget = new Budget(found.entryVisitsLeft);
-  const candidates = [];
-  const keys = [];
-  let unusedVisits = 0;
-  const reached = walkStep(rows, walk, budget, (entryKey, { value, stampHigh, stampLow }) => {
-    const key = entryKey.slice(keyStartOf(value));
-    const isOnly = isOnlyEntry(value);
-    if (!covers(prefixes, key) || isOnly && found.countEntry(entryKey))
-      return;
-    candidates.push({ entryKey, key, isOnly, stampHigh, stampLow });
-    if (keys.push(bytesOfString(key)) < wantedCount)
-      return;
-    unusedVisits = budget.left;
-    budget.left = 0;
-  });
-  found.entryVisitsLeft = unusedVisits + budget.left;
-  if (keys.length === 0)
-    return reached;
-  const versions = rows.values(keys);
-  for (let at = 0;at < candidates.length; at++) {
-    const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at];
-    const version = versions.next().value;
-    if (!version)
-      continue;
-    found.budget.read(version, found.weight);
-    const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
-    const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES3));
-    if (position !== null)
-      found.add(position, keys[at], version, true);
-    if (found.budget.left <= 0)
-      return entryKey;
-  }
-  return reached;
-}
-function sortHits(hits, isReverse) {
-  return hits.sort((a, b) => comesBefore(a.position, b.position, isReverse) ? -1 : 1);
-}
-function positionOf(plan, key, document, met) {
-  const { walked, sorted, isReverse } = plan;
-  if (document === null || !matches(plan.filter, document))
-    return null;
-  const position = (order) => sortedBy(order, isReverse, document)?.concat(key) ?? null;
-  if (walked.length > 0 && position(walked) !== met)
-    return null;
-  return sorted === null ? met ?? key : position(sorted);
-}
-
-// src/indexing/type-sample.ts
-var VISITS_PER_END = 256;
-var TYPE_NAMES2 = {
-  [TAGS.boolean]: "a boolean",
-  [TAGS.number]: "a number",
-  [TAGS.string]: "a string",
-  [OBJECT]: "an object"
-};
-function sampleTypes(rows, { fields, prefixes }, visitsMax) {
-  const sample = fields.map(() => "");
-  const seen = new Set;
-  for (const isReverse of [false, true]) {
-    const budget = new Budget(Math.min(VISITS_PER_END, visitsMax / 2));
-    const visit = (key, version) => {
-      budget.read(version);
-      const document = seen.has(key) ? null : documentOf(version.value);
-      seen.add(key);
-      for (const [at, field] of fields.entries()) {
-        const own = declaredTag(field);
-        const values = own === null ? null : document?.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
-        sample[at] += values?.some((value) => value[0] === own) ? own : values?.[0]?.[0] ?? "";
-      }
-    };
-    walkStep(rows, { space: "values", ranges: prefixes.map(rangeOfPrefix), isReverse, from: null }, budget, visit);
-  }
-  return sample;
-}
-function declaredTag(field) {
-  return field.type === "text" ? TAGS.string : tagOf(field);
-}
-
-// src/record/collections/stored-hash.ts
-function storedHash(kind, value, pageAt, nowMs = 0) {
-  const head = kind === VersionKind.hash ? decodeHead(value.slice()) : null;
-  return head && new StoredHash(head, pageAt, nowMs);
-}
-
-class StoredHash {
-  isIncomplete = false;
-  byteCount;
-  #head;
-  #pageAt;
-  #nowMs;
-  constructor(head, pageAt, nowMs) {
-    this.byteCount = head.first.byteCount;
-    this.#head = head;
-    this.#pageAt = pageAt;
-    this.#nowMs = head.hasExpiringFields && decodeHashTimes(head.meta).firstMs <= nowMs ? nowMs : 0;
-  }
-  get(name) {
-    return this.#hasExpired(name) ? null : this.#find(this.#head.first, name, u32Text(memberHash(name)) + name);
-  }
-  all(page = this.#head.first.root, height = this.#head.first.height) {
-    if (height === 0)
-      return entriesIn(page).flatMap(({ key, value }) => this.#hasExpired(key) ? [] : [key, value]);
-    return childrenIn(page).flatMap((child) => this.all(this.#read(child), height - 1));
-  }
-  #hasExpired(name) {
-    const time = this.#nowMs === 0 ? null : this.#find(this.#head.second, fieldKey(name));
-    return time !== null && decodeTime(time) <= this.#nowMs;
-  }
-  #find(tree, name, sought = name) {
-    let { root: page, height } = tree;
-    for (;height > 0; height--) {
-      const at = new EntryCursor(page);
-      if (!at.next())
-        return null;
-      let { child } = at;
-      while (at.next() && at.compare(sought) <= 0)
-        child = at.child;
-      page = this.#read(child);
-    }
-    for (const at = new EntryCursor(page);at.next(); )
-      if (at.hasKey(name))
-        return at.value;
-    return null;
-  }
-  #read(number) {
-    const page = this.#pageAt(this.#head.id, number);
-    if (page !== null && revisionOf(page) <= this.#head.revision)
-      return page;
-    this.isIncomplete = true;
-    return EMPTY_PAGE;
-  }
-}
-
-// src/shard/indexes/entry-writer.ts
-var NO_PAGES = new Map;
-
-class EntryWriter {
-  kind = COMPANIONS.index;
-  bounds = ENTRY_BOUNDS;
-  buckets = new Map;
-  #context;
-  #writes;
-  #version = new NewVersion;
-  constructor(context, writes) {
-    this.#context = context;
-    this.#writes = writes;
-  }
-  *follow(bucket, versions, pages) {
-    const indexes = this.buckets.get(bucket);
-    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
-    for (const version of versions) {
-      for (const change of this.#changesOf(indexes, version, newPages))
-        while (!this.write(bucket, change))
-          yield;
-    }
-  }
-  forget() {}
-  write(bucket, { key, value, of }) {
-    const space = companionId(this.kind, bucket);
-    const bytes = bytesOfString(key);
-    const version = this.#version.setKey(space, bytes, 0, bytes.length, murmur3(bytes, 0, bytes.length, space));
-    version.setStamp(of.stampHigh, of.stampLow, FOREIGN_ORIGIN);
-    const { store } = this.#context;
-    return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
-  }
-  #changesOf(indexes, version, pages) {
-    const changes = [];
-    const key = byteString(version.keyBytes);
-    const read = {};
-    for (const { definition, state } of indexes) {
-      const { on, prefixes } = definition;
-      if (!covers(prefixes, key))
-        continue;
-      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
-      const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
-      for (const part of partsOf2(definition)) {
-        const added = entriesOf(part, { key, document: after });
-        const known = entriesOf(part, { key, document: before });
-        const isBlind = isBeforeUnknown() && part.fields[0].type === "vector";
-        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
-        const kept = hasSameExpiry && state !== "building" ? old : [];
-        for (const { key } of without(old, added))
-          changes.push({ key, value: null, of: version });
-        for (const entry of without(added, kept, equalBytes))
-          addEntry2(part, entry, version, changes);
-      }
-    }
-    return changes;
-  }
-  #jsonDocuments(version) {
-    const { old: before, isDamaged } = this.#previous(version, documentOf);
-    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
-    return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
-  }
-  #hashDocuments(version, pages) {
-    const { store } = this.#context;
-    const { bucket } = version;
-    const stored = (id, number) => this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
-    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
-    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
-      const page = pages.get(byteString(pageKey(id, number)));
-      return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
-    });
-    const documentFor = (hash) => hash && new HashDocument(hash);
-    return {
-      before: documentFor(before),
-      after: documentFor(after),
-      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
-      isBeforeUnknown: () => isDamaged || before?.isIncomplete === true
-    };
-  }
-  #previous({ bucket, keyBytes }, read) {
-    const { store } = this.#context;
-    const found = this.#unlessDamaged(bucket, () => {
-      const isPresent = this.#context.isPresentAt(keyBytes, bucket);
-      return { old: isPresent ? read(store.valueBytes.subarray(store.valueStart, store.valueEnd)) : null };
-    });
-    return { old: found?.old ?? null, isDamaged: found === null };
-  }
-  #unlessDamaged(bucket, read) {
-    try {
-      return read();
-    } catch (cause) {
-      this.#writes.damaged(bucket, cause);
-      return null;
-    }
-  }
-}
-function documentIn({ kind, valueBytes }) {
-  return kind === VersionKind.tombstone ? null : documentOf(valueBytes);
-}
-function addEntry2({ head }, entry, of, changes) {
-  changes.push({ key: entry.key, value: entry.value, of });
-  if (!isWide(entry))
-    return;
-  changes.push({
-    key: head + HAS_WIDE,
-    value: EMPTY_BYTES,
-    of: { stampHigh: of.stampHigh, stampLow: of.stampLow, expiryMs: 0 }
-  });
-}
-function without(entries, others, isSame = () => true) {
-  if (entries.length === 0 || others.length === 0)
-    return entries;
-  const byKey = others.length === 1 ? null : new Map(others.map((other) => [other.key, other]));
-  return entries.filter(({ key, value }) => {
-    const other = byKey === null ? others[0] : byKey.get(key);
-    return other?.key !== key || !isSame(value, other.value);
-  });
-}
-
-// src/storage/look-up-batch.ts
-class BatchedKey {
-  lookUp = new LookUp;
-  isComplete = true;
-  table;
-  block = 0;
-  restart = 0;
-}
-
-class LookUpBatch {
-  isCold = false;
-  count = 0;
-  #keys = [];
-  #active = [];
-  #warmth = new Int32Array(1);
-  add(bucket, key, keyStart, keyEnd, keyHash) {
-    if (this.count === this.#keys.length)
-      this.#keys.push(new BatchedKey);
-    const added = this.#keys[this.count++];
-    added.lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
-    added.isComplete = true;
-    return added;
-  }
-  clear() {
-    this.count = 0;
-  }
-  search(layout) {
-    for (let run = 0;run < layout.searches.length; run++) {
-      const count = this.#passFilters(this.#chooseTables(layout, run));
-      this.#chooseBlocks(count);
-      this.#enterBlocks(count);
-      this.#chooseRestarts(count);
-      for (let i = 0;i < count; i++) {
-        const { lookUp, restart } = this.#active[i];
-        const { target, targetBytes, candidate } = lookUp;
-        const { bytes, start, end } = candidate.place;
-        if (findFromRestart(candidate.entry, bytes, start, end, restart, target, targetBytes, MAX_STAMP))
-          lookUp.takeCandidate();
-      }
-    }
-  }
-  #chooseTables(layout, run) {
-    let count = 0;
-    for (let i = 0;i < this.count; i++) {
-      const key = this.#keys[i];
-      const table = key.isComplete ? key.lookUp.tableIn(layout, run) : null;
-      if (table === null)
-        continue;
-      key.table = table;
-      key.isComplete = table.isReadInPlace && table.damage === null;
-      if (key.isComplete)
-        this.#active[count++] = key;
-    }
-    return count;
-  }
-  #passFilters(count) {
-    const active = this.#active;
-    let sum = 0;
-    for (let i = 0;i < count; i++)
-      sum ^= active[i].table.warmFilter(active[i].lookUp.keyHash);
-    this.#warmth[0] = sum;
-    let passed = 0;
-    for (let i = 0;i < count; i++) {
-      const key = active[i];
-      if (key.table.mayHold(key.lookUp.keyHash))
-        active[passed++] = key;
-    }
-    return passed;
-  }
-  #chooseBlocks(count) {
-    const active = this.#active;
-    for (let i = 0;i < count; i++) {
-      const key = active[i];
-      key.block = key.table.findStride(key.lookUp.target, key.lookUp.targetBytes);
-    }
-    let sum = 0;
-    for (let i = 0;i < count; i++)
-      sum ^= active[i].table.warmStride(active[i].block);
-    this.#warmth[0] = sum;
-    for (let i = 0;i < count; i++) {
-      const key = active[i];
-      key.block = key.table.findBlockFrom(key.block, key.lookUp.target, key.lookUp.targetBytes);
-      if (this.isCold)
-        key.table.announceBlock(key.block);
-    }
-  }
-  #enterBlocks(count) {
-    const active = this.#active;
-    for (let i = 0;i < count; i++) {
-      const { table, block, lookUp } = active[i];
-      table.loadBlock(block, lookUp.candidate.place, null);
-    }
-    let sum = 0;
-    for (let i = 0;i < count; i++) {
-      const { bytes, start, end } = active[i].lookUp.candidate.place;
-      sum ^= bytes[start] ^ bytes[end - 1];
-    }
-    for (let i = 0;i < count; i++) {
-      const { bytes, start, end } = active[i].lookUp.candidate.place;
-      const restarts = restartCount(bytes, end);
-      sum ^= bytes[restartOffset(bytes, start, end, restarts >>> 1)] ^ bytes[restartOffset(bytes, start, end, restarts - 1)];
-    }
-    this.#warmth[0] = sum;
-  }
-  #chooseRestarts(count) {
-    let sum = 0;
-    for (let i = 0;i < count; i++) {
-      const key = this.#active[i];
-      const { target, targetBytes, candidate } = key.lookUp;
-      const { bytes, start, end } = candidate.place;
-      key.restart = lastRestartBefore(candidate.entry, bytes, start, end, target, targetBytes);
-      sum ^= warmRestart(bytes, start, end, key.restart);
-    }
-    this.#warmth[0] = sum;
-  }
-}
-
-// src/shard/indexes/store-rows.ts
-var NOTHING2 = () => {
-  return;
-};
-var BATCH_KEYS_MAX = 64;
-var BATCH2 = new LookUpBatch;
-var HASHES = new Uint32Array(BATCH_KEYS_MAX);
-
-class StoreRows {
-  #store;
-  #bucket;
-  #nowMs;
-  constructor(store, bucket, nowMs) {
-    this.#store = store;
-    this.#bucket = bucket;
-    this.#nowMs = nowMs;
-  }
-  hashOf({ kind, value }, fields) {
-    const nowMs = fields === "living" ? this.#nowMs : 0;
-    return storedHash(kind, value, (id, number) => storedPage(this.#store, this.#bucket, id, number), nowMs);
-  }
-  hasExpiredFields(version) {
-    return hasExpiredFields(version, this.#nowMs);
-  }
-  get(space, key, start) {
-    const store = this.#store;
-    const bucket = this.#idOf(space);
-    if (!store.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket)))
-      return null;
-    const { kind, expiryMs, stampHigh, stampLow } = store;
-    if (!isVisible(kind, expiryMs, this.#nowMs))
-      return null;
-    return { kind, value: store.valueBytes.subarray(store.valueStart, store.valueEnd), expiryMs, stampHigh, stampLow };
-  }
-  *values(keys) {
-    const store = this.#store;
-    const bucket = this.#bucket;
-    for (let first = 0;first < keys.length; first += BATCH_KEYS_MAX) {
-      const some = keys.slice(first, first + BATCH_KEYS_MAX);
-      const batched = this.#searchTables(some);
-      for (let at = 0;at < some.length; at++) {
-        const key = some[at];
-        const { isComplete = false, lookUp } = batched[at] ?? {};
-        const isKnown = isComplete && lookUp.found?.kind !== VersionKind.pointer;
-        const found = isKnown ? lookUp.found : store.find(bucket, key, 0, key.length, HASHES[at]) ? store : null;
-        if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs))
-          yield null;
-        else {
-          const { kind, expiryMs, stampHigh, stampLow } = found;
-          noteAllocated(found.valueEnd - found.valueStart);
-          yield {
-            kind,
-            value: found.valueBytes.slice(found.valueStart, found.valueEnd),
-            expiryMs,
-            stampHigh,
-            stampLow
-          };
-        }
-      }
-    }
-  }
-  walk(space, { low, high }, isReverse, visit) {
-    const end = high === "" ? null : bytesOfString(high);
-    const range = { bucket: this.#idOf(space), prefix: EMPTY_BYTES, low: bytesOfString(low), high: end };
-    const present = { stamp: MAX_STAMP, nowMs: this.#nowMs };
-    using iterator = new ShardIterator(this.#store, range, present, NOTHING2, PASSED_PER_VISIT);
-    if (isReverse)
-      iterator.last();
-    else
-      iterator.first();
-    while (iterator.hasKey) {
-      if (!visit(iterator.key, iterator.valid ? versionAt2(iterator) : null))
-        return false;
-      if (iterator.isPaused)
-        iterator.resume();
-      else if (isReverse)
-        iterator.previous();
-      else
-        iterator.next();
-    }
-    return true;
-  }
-  #searchTables(keys) {
-    const { memtables, tree, undecided } = this.#store;
-    const bucket = this.#bucket;
-    for (let at = 0;at < keys.length; at++)
-      HASHES[at] = murmur3(keys[at], 0, keys[at].length, bucket);
-    memtables.warm(HASHES, keys.length);
-    if (undecided.any || tree.tableCount === 0)
-      return [];
-    BATCH2.clear();
-    const batched = keys.map((key, at) => memtables.find(bucket, key, 0, key.length, HASHES[at]) === null ? BATCH2.add(bucket, key, 0, key.length, HASHES[at]) : null);
-    tree.findMany(BATCH2);
-    return batched;
-  }
-  #idOf(space) {
-    return space === "values" ? this.#bucket : companionId(COMPANIONS.index, this.#bucket);
-  }
-}
-function versionAt2(iterator) {
-  if (iterator.kind !== VersionKind.hash)
-    return iterator;
-  const { kind, head, expiryMs, stampHigh, stampLow } = iterator;
-  return { kind, value: head, expiryMs, stampHigh, stampLow };
-}
-
-// src/core/text/shown-bytes.ts
-var SHOWN_BYTES_MAX = 64 * 1024;
-var INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
-var STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-function textIn(bytes) {
-  try {
-    return STRICT.decode(bytes);
-  } catch (cause) {
-    if (cause instanceof TypeError)
-      return null;
-    throw cause;
-  }
-}
-var hex = (byte) => byte.toString(16).padStart(2, "0");
-var isPrintable = (byte) => byte >= 32 && byte < 127;
-function showKey(key) {
-  const text = textIn(key);
-  if (text !== null)
-    return visibleText(text);
-  return Array.from(key, (byte) => isPrintable(byte) ? visibleText(String.fromCharCode(byte)) : `\\x${hex(byte)}`).join("");
-}
-
-// src/shard/indexes/upkeep.ts
-var SHOWN_KEY_BYTES = 48;
-var PORTION_ENTRIES = 4096;
-function nextStep(rows, revision, { index, walk }, visitsMax) {
-  const budget = new Budget(visitsMax);
-  let keyCount = 0;
-  let why = null;
-  const reached = walkStep(rows, walk, budget, (key, version) => {
-    budget.read(version);
-    if (index?.definition.on === "hash")
-      budget.spend(rows.hashOf(version)?.byteCount ?? 0);
-    if (index?.state === "building")
-      keyCount += 1;
-    if (index?.state !== "checking" || why !== null)
-      return;
-    const violation = violationIn(rows, index.definition, [{ key, document: documentOf(version.value.slice()) }]);
-    const keys = violation?.keys.map((one) => showKey(bytesOfString(one.slice(0, SHOWN_KEY_BYTES))));
-    if (violation !== null)
-      why = `${violation.error.message}: ${keys?.join(" and ")}`;
-  });
-  return { revision, through: reached === null ? null : bytesOfString(reached), keyCount, why };
-}
-function* changesOfStep(rows, { index, walk }, step, now) {
-  if (index?.state === "checking")
-    return;
-  let changes = [];
-  const end = step.through === null ? null : `${byteString(step.through)}\x00`;
-  const ranges = walk.ranges.flatMap((range) => end === null ? range : restOf(range, end, true) ?? []);
-  const visit = (key, version) => {
-    if (index === null)
-      return void changes.push({ key, value: null, of: now });
-    const { expiryMs, stampHigh, stampLow } = version;
-    const keyed = { key, document: documentAt(rows, index.definition.on, version) };
-    const of = { expiryMs, stampHigh, stampLow };
-    for (const part of partsOf2(index.definition))
-      for (const entry of entriesOf(part, keyed))
-        addEntry2(part, entry, of, changes);
-  };
-  let { from } = walk;
-  do {
-    const budget = new Budget(Number.POSITIVE_INFINITY);
-    from = walkStep(rows, { ...walk, ranges, from }, budget, (key, version) => {
-      visit(key, version);
-      if (changes.length >= PORTION_ENTRIES)
-        budget.left = 0;
-    });
-    yield changes;
-    changes = [];
-  } while (from !== null);
-}
-
-// src/shard/indexes/shard-indexes.ts
-class ShardIndexes {
-  changeCount = 0;
-  #context;
-  #writes;
-  #entries;
-  #records = new Map;
-  #steps = null;
-  constructor(context, writes) {
-    this.#context = context;
-    this.#writes = writes;
-    this.#entries = new EntryWriter(context, writes);
-    writes.add(this.#entries);
-    context.store.observe(SYSTEM_BUCKET, {
-      written: (version) => {
-        if (bucketOfKey(version.key()) !== null)
-          this.learn({ key: version.key(), value: version.copyValue() });
-      }
-    });
-  }
-  get live() {
-    return this.#entries.buckets;
-  }
-  learn({ key, value }) {
-    const bucket = bucketOfKey(key);
-    if (bucket === null)
-      return;
-    const record = decodeIndexes(value);
-    this.changeCount += 1;
-    const live = liveIndexes(record);
-    const { withUnique } = this.#context.store.settings;
-    for (const known of [this.#records, this.#entries.buckets, withUnique])
-      known.delete(bucket);
-    if (value !== null)
-      this.#records.set(bucket, record);
-    if (live.length > 0)
-      this.#entries.buckets.set(bucket, live);
-    if (live.some(({ definition }) => definition.isUnique))
-      withUnique.add(bucket);
-  }
-  step() {
-    this.#steps ??= this.#step();
-    if (this.#steps.next().done !== true)
-      return null;
-    this.#steps = null;
-    return OK;
-  }
-  judge(result) {
-    const { store, command, nowMs } = this.#context;
-    const staged = store.takeStaged();
-    const writes = staged.map((version) => {
-      const hasExpired = version.expiryMs !== 0 && version.expiryMs <= nowMs;
-      return { key: byteString(version.keyBytes), document: hasExpired ? null : documentIn(version) };
-    });
-    const refusal = this.#refusalOf(command.bucket, writes);
-    if (refusal === null)
-      store.stageAgain(staged);
-    return refusal ?? result;
-  }
-  judgeLocks(locks) {
-    const writes = locks.flatMap(({ keys, staged }) => staged.map(({ position, value }) => ({ ...keys[position], value })));
-    for (const [bucket, ofBucket] of Map.groupBy(writes, (write) => write.bucket)) {
-      if (!this.#context.store.settings.withUnique.has(bucket))
-        continue;
-      const keyed = ofBucket.map(({ key, value }) => ({ key: byteString(key), document: value && documentOf(value) }));
-      const refusal = caught(() => this.#refusalOf(bucket, keyed));
-      if (refusal instanceof EnvelopeError)
-        this.#context.onReadDamage(refusal);
-      if (refusal !== null)
-        return refusal instanceof EnvelopeError ? errorResult(refusal.code, refusal.message) : refusal;
-    }
-    return OK;
-  }
-  answer(bucket, query, nowMs) {
-    const record = this.#records.get(bucket) ?? NO_INDEXES;
-    const rows = new StoreRows(this.#context.store, bucket, nowMs);
-    switch (query.kind) {
-      case "query":
-        return this.query(bucket, query.step, nowMs);
-      case "audit": {
-        const index = record.indexes.find(({ definition }) => definition.number === query.number);
-        const unready = index !== undefined && query.step.pass === "count" ? null : this.unready(bucket, query.number);
-        return unready ?? auditStep(rows, index.definition, query.step);
-      }
-      case "progress":
-        return record.indexes;
-      case "types":
-        return { sample: sampleTypes(rows, query.definition, query.visitsMax) };
-      case "upkeep": {
-        const task = taskOf(record);
-        return task && nextStep(rows, record.revision, task, query.visitsMax);
-      }
-      default:
-        return unreachable(query);
-    }
-  }
-  query(bucket, step, nowMs) {
-    const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
-    return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
-  }
-  unready(bucket, number) {
-    const state = this.#records.get(bucket)?.indexes.find(({ definition }) => definition.number === number)?.state;
-    return state === "ready" ? null : { unready: state ?? "absent" };
-  }
-  #refusalOf(bucket, writes) {
-    const rows = new StoreRows(this.#context.store, bucket, this.#context.nowMs);
-    for (const { definition } of this.#entries.buckets.get(bucket) ?? []) {
-      const error = definition.isUnique ? violationIn(rows, definition, writes)?.error : undefined;
-      if (error !== undefined)
-        return errorResult(error.code, `${error.message}; nothing was done`);
-    }
-    return null;
-  }
-  *#step() {
-    const context = this.#context;
-    const { command, store } = context;
-    const bucket = bucketOfKey(command.key()) ?? SYSTEM_BUCKET;
-    const record = this.#records.get(bucket) ?? NO_INDEXES;
-    const step = decodeStep(command.value());
-    const task = record.revision === step?.revision ? taskOf(record) : null;
-    if (step === null || task === null)
-      return;
-    const now = { stampHigh: command.stampHigh, stampLow: command.stampLow, expiryMs: 0 };
-    const portions = changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now);
-    for (;; ) {
-      const changes = caught(() => portions.next().value);
-      if (changes instanceof EnvelopeError)
-        this.#writes.damaged(bucket, changes);
-      if (changes instanceof EnvelopeError || changes === undefined)
-        break;
-      for (const change of changes)
-        while (!this.#entries.write(bucket, change))
-          yield;
-    }
-    const value = encodeIndexes(afterStep(record, task, step));
-    while (!context.hasRoom(command.keyEnd - command.keyStart + value.length, 1))
-      yield;
-    context.setSystem(command.key(), value);
-  }
-}
-
-// src/record/system/compare-format.ts
-var PLACE3 = record({ bucket: u32, key: blob });
-function startOfBucket(bucket) {
-  return { bucket, key: EMPTY_BYTES };
-}
-var SHARD_START = startOfBucket(1);
-var SHARD_END = startOfBucket(EMPTY_BUCKET);
-function comparePlaces(a, b) {
-  return a.bucket - b.bucket || compareBytes(a.key, b.key);
-}
-var HASH_PAGE = record({ id: u64, from: PLACE3, to: PLACE3, isWide: flag, isListed: flag });
-var JUDGE_PAGE = record({ index: u64, id: u64, bucket: u32, sum: blob, low: blob, high: blob });
-function emptyPart(bucket) {
-  return { bucket, keyCount: 0, byteCount: 0, sum: new Uint8Array(HASH_BYTES2), keys: [] };
-}
-function partOf3({ parts }, bucket) {
-  return parts.find((part) => part.bucket === bucket) ?? emptyPart(bucket);
-}
-function addHash(sum, hash) {
-  for (let i = 0, carry = 0;i < HASH_BYTES2; i++) {
-    carry += sum[i] + hash[i];
-    sum[i] = carry;
-    carry >>= 8;
-  }
-}
-
-// src/shard/page-damage.ts
-var ALL_KEYS = [EMPTY_BYTES, new Uint8Array(256).fill(255)];
-function noteRefusedPages({ command, store }, damage) {
-  const { type, bucket } = command;
-  if (type !== CommandType.transaction && !isCollectionWrite(type))
-    return true;
-  const changesPages = (type) => isCollectionWrite(type) || store.pages.mayExist && (type === CommandType.rename || type === CommandType.copy);
-  if (!plainCommands(command.command()).some((one) => changesPages(one.type)))
-    return true;
-  return damage.onUndecided(bucket, [command.key()]) && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);
-}
-function noteDifferentPages(store, id, damage, reason) {
-  const bucket = owningBucket(id);
-  const space = pageSpaceOf(bucket);
-  const hasPages = () => {
-    using cursor = store.cursor();
-    cursor.seek(space, EMPTY_BYTES);
-    return cursor.valid && cursor.bucket === space;
-  };
-  if (isPageSpace(id) || store.pages.mayExist && caught(hasPages) !== false)
-    damage.onUndecided(bucket, ALL_KEYS, reason);
-  damage.onUndecided(space, ALL_KEYS, reason);
-}
-
-// src/shard/repair/compared-pages.ts
-var KEYS_MAX = 1024;
-var BYTES_MAX2 = 256 * 1024;
-var BUCKETS_MAX = 64;
-var MOVES_MAX = 8192;
-var KEY_GARBAGE_BYTES = 512;
-var KEPT_PAGES_MAX = 16;
-var BEHIND_ENTRIES_MAX = 256;
-var INVALID4 = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
-var DIFFERENT = "keys between these differ from those of the majority of the replicas";
-var hashed = new ByteWriter;
-var hash = new Uint8Array(HASH_BYTES2);
-
-class ComparedPages {
-  commitIndex = () => Number.POSITIVE_INFINITY;
-  #context;
-  #companions;
-  #damage;
-  #kept = [];
-  constructor(context, companions, damage) {
-    this.#context = context;
-    this.#companions = companions;
-    this.#damage = damage;
-  }
-  find(index, id) {
-    return this.#kept.find((kept) => kept.index === index && kept.id === id)?.page ?? null;
-  }
-  hash(index) {
-    const context = this.#context;
-    const { store } = context;
-    const asked = decodeWhole(HASH_PAGE, context.command.value());
-    if (asked === null)
-      return INVALID4;
-    const isOld = this.commitIndex() - index > BEHIND_ENTRIES_MAX;
-    if (isOld || store.tree.hasDamage || store.undecided.any)
-      return integerResult(index);
-    const page = caught(() => hashPage(context, asked));
-    if (page instanceof EnvelopeError)
-      context.onReadDamage(page);
-    else
-      this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];
-    return integerResult(index);
-  }
-  judge() {
-    const verdict = decodeWhole(JUDGE_PAGE, this.#context.command.value());
-    if (verdict === null)
-      return INVALID4;
-    const { index, id, bucket, sum, low, high } = verdict;
-    const page = this.find(index, id);
-    if (page === null || equalBytes(partOf3(page, bucket).sum, sum))
-      return OK;
-    if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT))
-      return OK;
-    noteDifferentPages(this.#context.store, bucket, this.#damage, DIFFERENT);
-    const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
-    if (cause instanceof EnvelopeError)
-      this.#companions.damaged(owningBucket(bucket), cause);
-    return OK;
-  }
-}
-function hashPage({ store, fences, nowMs }, { from, to, isWide, isListed }) {
-  const scale = isWide ? 2 : 1;
-  const parts = [];
-  let keyCount = 0;
-  let byteCount = 0;
-  let moveCount = 0;
-  using cursor = store.cursor();
-  for (cursor.seek(from.bucket, from.key);cursor.valid && comparePlaces(cursor, to) < 0; ) {
-    const { bucket } = cursor;
-    const key = cursor.key.slice();
-    noteAllocated(KEY_GARBAGE_BYTES + key.length);
-    if (moveCount >= MOVES_MAX * scale)
-      return { parts, next: { bucket, key } };
-    const isData = isUserBucket(bucket) || companionKindOf(bucket)?.isData === true;
-    if (!isData || fences.has(owningBucket(bucket))) {
-      cursor.seek(bucket + 1, EMPTY_BYTES);
-      moveCount += NEIGHBOURS_MAX2;
-      continue;
-    }
-    if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
-      const isFull = keyCount >= KEYS_MAX * scale || byteCount >= BYTES_MAX2 * scale;
-      if (isFull || parts.length >= BUCKETS_MAX * scale)
-        return { parts, next: { bucket, key } };
-      if (parts.at(-1)?.bucket !== bucket)
-        parts.push(emptyPart(bucket));
-      byteCount += addKey(parts.at(-1), key, cursor, isListed);
-      keyCount += 1;
-    }
-    moveCount += passKey(cursor, bucket, key);
-  }
-  return { parts, next: { bucket: to.bucket, key: to.key.slice() } };
-}
-function addKey(part, key, { kind, value, expiryMs }, isListed) {
-  hashed.reset(BYTES_MAX2);
-  if (isCollection(kind))
-    hashed.u64(Number.MAX_SAFE_INTEGER - kind);
-  hashed.u64(expiryMs);
-  hashed.raw(sha256(value, hash));
-  hashed.raw(key);
-  addHash(part.sum, sha256(hashed.written(), hash));
-  if (isListed)
-    part.keys.push({ key, hash: hash.slice() });
-  part.keyCount += 1;
-  part.byteCount += key.length + value.length;
-  return key.length + value.length;
-}
-
-// src/record/ledger/ledger-tree.ts
-class LedgerTree {
-  #stored;
-  constructor(stored) {
-    this.#stored = stored;
-  }
-  hash(from, to) {
-    const count = to - from;
-    if (count === 0)
-      return sha256(EMPTY_BYTES);
-    if (count === 1)
-      return recordHash(this.#stored(recordKey(from)));
-    const left = leftCount(count);
-    const isStored = 2 * left === count && count >= 2 ** STORED_LEVEL_MIN;
-    if (isStored)
-      return this.#stored(nodeKey(Math.round(Math.log2(count)), from / count));
-    return nodeHash(this.hash(from, from + left), this.hash(from + left, to));
-  }
-  inclusion(number, size) {
-    return this.#descend(number, size, (from, to) => to - from === 1).path;
-  }
-  consistency(earlier, size) {
-    if (earlier === 0)
-      return [];
-    const { from, path } = this.#descend(earlier - 1, size, (_, to) => to === earlier);
-    return from === 0 ? path : [this.hash(from, earlier), ...path];
-  }
-  #descend(number, size, isEnd) {
-    const path = [];
-    let [from, to] = [0, size];
-    while (!isEnd(from, to)) {
-      const middle = from + leftCount(to - from);
-      path.unshift(number < middle ? this.hash(middle, to) : this.hash(from, middle));
-      if (number < middle)
-        to = middle;
-      else
-        from = middle;
-    }
-    return { from, path };
-  }
-}
-
-class LedgerChain {
-  size = 0;
-  #batch;
-  #peaks = [];
-  #lastBlock = NO_BLOCK;
-  constructor(batch) {
-    this.#batch = batch;
-  }
-  static resume(batch, size, stored) {
-    const chain = new LedgerChain(batch);
-    const tree = new LedgerTree(stored);
-    while (chain.size < size) {
-      const from = chain.size;
-      chain.size += leftCount(size - from + 1);
-      chain.#peaks.push(tree.hash(from, chain.size));
-    }
-    const last = Math.floor(size / batch) - 1;
-    if (last >= 0)
-      chain.#lastBlock = blockHash(last, stored(blockKey(last)));
-    return chain;
-  }
-  get root() {
-    return this.size === 0 ? sha256(EMPTY_BYTES) : this.#peaks.reduceRight((right, left) => nodeHash(left, right));
-  }
-  add(fields) {
-    const record = encodeRecord(fields);
-    let hash = recordHash(record);
-    const entries = [
-      { key: recordKey(this.size), value: record },
-      { key: numberKey(fields.key), value: encodeNumber(this.size, hash) }
-    ];
-    this.size += 1;
-    for (let level = 1, count = this.size / 2;Number.isInteger(count); level++, count /= 2) {
-      hash = nodeHash(this.#peaks.pop(), hash);
-      if (level >= STORED_LEVEL_MIN)
-        entries.push({ key: nodeKey(level, count - 1), value: hash });
-    }
-    this.#peaks.push(hash);
-    if (this.size % this.#batch !== 0)
-      return entries;
-    const number = this.size / this.#batch - 1;
-    const block = encodeBlock({ previous: this.#lastBlock, root: this.root, timeMs: fields.timeMs });
-    this.#lastBlock = blockHash(number, block);
-    entries.push({ key: blockKey(number), value: block });
-    return entries;
-  }
-}
-function leftCount(count) {
-  let left = 1;
-  while (2 * left < count)
-    left *= 2;
-  return left;
-}
-
-// src/record/ledger/ledger-audit.ts
-var KEYS_PER_STEP = 256;
-var LOOK_UP_BYTES = 512;
-function valueIn(source, bucket, key) {
-  const found = source.newest(bucket, key);
-  if (found === null || found.kind === VersionKind.tombstone)
-    return null;
-  return found.valueBytes.slice(found.valueStart, found.valueEnd);
-}
-function ledgerSize(source, bucket, { high, low }) {
-  const space = companionId(COMPANIONS.ledger, bucket);
-  using cursor = source.cursor();
-  for (cursor.seekBefore(space, LEDGER_BOUNDS[1]);cursor.valid; cursor.previous()) {
-    if (cursor.bucket !== space)
-      break;
-    cursor.kind;
-    if (cursor.key[0] !== LedgerPart.record)
-      break;
-    if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0)
-      return lastNumberIn(cursor.key) + 1;
-  }
-  return 0;
-}
-
-class LedgerAudit {
-  chain;
-  #source;
-  #bucket;
-  #space;
-  constructor(source, bucket, batch) {
-    this.chain = new LedgerChain(batch);
-    this.#source = source;
-    this.#bucket = bucket;
-    this.#space = companionId(COMPANIONS.ledger, bucket);
-  }
-  *run(size) {
-    while (this.chain.size < size) {
-      const checked = this.#checkRecord(this.chain.size);
-      if (typeof checked !== "number")
-        return checked;
-      yield checked + 3 * LOOK_UP_BYTES;
-    }
-    for (let keys = this.#keysAfter(null);keys.length > 0; keys = this.#keysAfter(keys.at(-1))) {
-      const key = keys.find((one) => !this.#hasRecord(one));
-      if (key !== undefined)
-        return { what: "a key has no record", key };
-      yield keys.length * 2 * LOOK_UP_BYTES;
-    }
-    return null;
-  }
-  #checkRecord(number) {
-    const record = this.#stored(recordKey(number));
-    if (record === null)
-      return { what: `record ${number} is missing`, key: null };
-    const fields = decodeRecord(record);
-    const { key } = fields;
-    const entry = this.chain.add(fields).find((one) => !equalBytes(this.#stored(one.key) ?? EMPTY_BYTES, one.value));
-    if (entry !== undefined)
-      return this.#faultOf(entry, number, key);
-    const found = this.#source.newest(this.#bucket, key);
-    if (found === null || found.kind === VersionKind.tombstone || found.expiryMs !== 0)
-      return { what: `the value of record ${number} was deleted or given an expiry`, key };
-    const value = found.valueBytes.subarray(found.valueStart, found.valueEnd);
-    return equalBytes(sha256(value), fields.valueHash) ? value.length : { what: `the value of record ${number} was changed`, key };
-  }
-  #faultOf(entry, number, key) {
-    if (entry.key[0] === LedgerPart.block)
-      return { what: `block ${lastNumberIn(entry.key)} does not match its records or the block before it`, key: null };
-    if (entry.key[0] === LedgerPart.node) {
-      const { from, to } = subtreeOf(entry.key);
-      return { what: `records ${from} to ${to - 1} do not match their common hash`, key: null };
-    }
-    const added = this.#numberOf(key) ?? number;
-    const how = added === number ? "was changed" : `is out of order: it was added as record ${added}`;
-    return { what: `record ${number} ${how}`, key };
-  }
-  #hasRecord(key) {
-    const number = this.#numberOf(key);
-    const record = number === null ? null : this.#stored(recordKey(number));
-    return record !== null && equalBytes(decodeRecord(record).key, key);
-  }
-  #numberOf(key) {
-    const entry = this.#stored(numberKey(key));
-    return entry === null ? null : lastNumberIn(entry);
-  }
-  #keysAfter(last) {
-    const keys = [];
-    using cursor = this.#source.cursor();
-    cursor.seek(this.#bucket, last ?? EMPTY_BYTES);
-    for (;cursor.valid && cursor.bucket === this.#bucket && keys.length < KEYS_PER_STEP; cursor.next()) {
-      const before = keys.at(-1) ?? last;
-      if (before === null || !equalBytes(before, cursor.key))
-        keys.push(cursor.key.slice());
-    }
-    return keys;
-  }
-  #stored(key) {
-    return valueIn(this.#source, this.#space, key);
-  }
-}
-
-// src/shard/integrity/ledger-reader.ts
-var PAGE_COUNT_MAX = 1000;
-var PAGE_BYTES_MAX2 = 256 * 1024;
-
-class LedgerGap extends EnvelopeError {
-}
-
-class LedgerReader {
-  bucket;
-  space;
-  batch;
-  tree = new LedgerTree((key) => this.stored(key));
-  #store;
-  constructor(store, bucket) {
-    this.#store = store;
-    this.bucket = bucket;
-    this.space = companionId(COMPANIONS.ledger, bucket);
-    this.batch = store.settings.of(bucket)?.more.batch ?? DEFAULT_BATCH;
-  }
-  sizeAt(stamp) {
-    this.#store.undecided.checkBucket(this.space);
-    return ledgerSize(this, this.bucket, stamp);
-  }
-  newest(bucket, key) {
-    return this.#store.findKey(bucket, key) ? this.#store : null;
-  }
-  cursor() {
-    return this.#store.cursor();
-  }
-  stored(key) {
-    return valueIn(this, this.space, key) ?? this.#lacks(nameOf4(key));
-  }
-  numberOf(key) {
-    const found = valueIn(this, this.space, numberKey(key));
-    return found === null ? null : lastNumberIn(found);
-  }
-  record(number, withValue) {
-    const fields = decodeRecord(this.stored(recordKey(number)));
-    if (!withValue)
-      return { number, ...fields, value: null };
-    return {
-      number,
-      ...fields,
-      value: valueIn(this, this.bucket, fields.key) ?? this.#lacks(`the value of record ${number}`)
-    };
-  }
-  records(size, from, count, withValues) {
-    const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
-    const records = [];
-    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX2; number++) {
-      const record = this.record(number, withValues);
-      const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
-      if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))
-        throw new LedgerGap("CORRUPTION", `record ${number} of the ledger was changed, or is out of order`);
-      records.push(record);
-      byteCount += record.key.length + (record.value?.length ?? 0);
-    }
-    return { size, records };
-  }
-  blocks(size, from, count) {
-    const end = Math.min(Math.floor(size / this.batch), from + Math.min(count, PAGE_COUNT_MAX));
-    const blocks = [];
-    for (let number = from;number < end; number++) {
-      const block = this.stored(blockKey(number));
-      blocks.push({ number, ...decodeBlock(block), hash: blockHash(number, block) });
-    }
-    return { size, blocks };
-  }
-  #lacks(what) {
-    throw new LedgerGap("CORRUPTION", `${what} of the ledger is missing`);
-  }
-}
-function nameOf4(key) {
-  if (key[0] === LedgerPart.node)
-    return "a hash";
-  return `${key[0] === LedgerPart.block ? "block" : "record"} ${lastNumberIn(key)}`;
-}
-
-// src/shard/integrity/ledgers.ts
-var NO_RECORD = errorResult("NO_KEY", "the ledger has no record of this key; its absence cannot be proved");
-var VALUE_HASH = new Uint8Array(HASH_BYTES2);
-
-class Ledgers {
-  kind = COMPANIONS.ledger;
-  bounds = LEDGER_BOUNDS;
-  buckets = new Set;
-  faulty = new Set;
-  #context;
-  #writes;
-  #applied;
-  #open = new Map;
-  constructor(context, writes, applied) {
-    this.#context = context;
-    this.#writes = writes;
-    this.#applied = applied;
-    writes.add(this);
-    context.store.settings.onChange((bucket, { more }) => {
-      if (isLedger(more) && !context.fences.has(bucket))
-        this.buckets.add(bucket);
-    });
-    context.fences.onAdded((bucket) => {
-      this.buckets.delete(bucket);
-      this.faulty.delete(bucket);
-      this.forget(bucket);
-    });
-  }
-  judge(result) {
-    const { store, command } = this.#context;
-    const staged = store.takeStaged();
-    if (staged.length === 0)
-      return result;
-    for (const { bucket, keyBytes, keyHash, kind, expiryMs } of staged) {
-      const wasPresent = store.find(bucket, keyBytes, 0, keyBytes.length, keyHash);
-      if (!isAddition(wasPresent, kind === VersionKind.tombstone, expiryMs))
-        return APPEND_ONLY;
-    }
-    const { size } = this.#opened(command.bucket).chain;
-    if (command.type === CommandType.restoreRecord && decodeSaved(command.value()).number !== size)
-      return errorResult("CONFLICT", `the next record of the ledger is number ${size}`);
-    store.stageAgain(staged);
-    return command.type === CommandType.addRecord ? integerResult(size) : result;
-  }
-  *follow(bucket, versions) {
-    if (versions.length === 0)
-      return;
-    const { command } = this.#context;
-    const ledger = this.#opened(bucket);
-    ledger.sizeBefore = ledger.chain.size;
-    ledger.stampHigh = command.stampHigh;
-    ledger.stampLow = command.stampLow;
-    for (const { keyBytes: key, valueBytes, stampHigh, stampLow } of versions) {
-      const isRestored = command.type === CommandType.restoreRecord;
-      const timeMs = isRestored ? decodeSaved(command.value()).timeMs : stampMilliseconds(stampHigh, stampLow);
-      for (const entry of ledger.chain.add({ timeMs, valueHash: sha256(valueBytes, VALUE_HASH), key })) {
-        while (!this.#writes.writeAhead(ledger.reader.space, entry.key, entry.value, 0))
-          yield;
-      }
-    }
-  }
-  forget(bucket) {
-    this.#open.delete(bucket);
-  }
-  forgetAll() {
-    this.#open.clear();
-    this.faulty.clear();
-  }
-  sizeOf(bucket) {
-    const { chain, sizeBefore, stampHigh, stampLow } = this.#opened(bucket);
-    const isApplied = compareStamps(stampHigh, stampLow, this.#applied.stampHigh, this.#applied.stampLow) <= 0;
-    return isApplied ? chain.size : sizeBefore;
-  }
-  *scrub(bucket, log) {
-    const reader = new LedgerReader(this.#context.store, bucket);
-    const size = reader.sizeAt(stampOf(this.#applied));
-    const fault = yield* new LedgerAudit(reader, bucket, reader.batch).run(size);
-    if (fault === null)
-      return void this.faulty.delete(bucket);
-    this.faulty.add(bucket);
-    const { name } = this.#context.store.settings.of(bucket)?.more.ledger ?? {};
-    log.error("a ledger does not match its hashes", { bucket: name, why: fault.what });
-    this.#writes.distrust(this, bucket, fault.key);
-  }
-  answer(bucket, query) {
-    if (!this.buckets.has(bucket))
-      return NO_LEDGER;
-    const size = this.sizeOf(bucket);
-    const { reader } = this.#opened(bucket);
-    if (query.kind === "ledgerRecords")
-      return encodeAnswer(reader.records(size, query.from, query.count, query.withValues));
-    if (query.kind === "ledgerBlocks")
-      return encodeAnswer(reader.blocks(size, query.from, query.count));
-    const { tree } = reader;
-    const { index } = this.#applied;
-    const asked = query.kind === "ledgerHead" ? query.size ?? size : query.since;
-    if (asked > size)
-      return errorResult("INVALID_ARGUMENT", `the ledger has ${size} records, not ${asked}`);
-    if (query.kind === "ledgerHead")
-      return encodeAnswer({ size: asked, root: tree.hash(0, asked), index });
-    const number = query.key === null ? null : reader.numberOf(query.key) ?? size;
-    if (number !== null && number >= size)
-      return NO_RECORD;
-    const [record, path] = number === null ? [null, []] : [reader.record(number, true), tree.inclusion(number, size)];
-    const consistency = tree.consistency(asked, size);
-    return encodeAnswer({ size, root: tree.hash(0, size), index, consistency, record, path });
-  }
-  #opened(bucket) {
-    const known = this.#open.get(bucket);
-    if (known !== undefined)
-      return known;
-    const reader = new LedgerReader(this.#context.store, bucket);
-    const size = reader.sizeAt(stampOf(this.#applied));
-    const chain = LedgerChain.resume(reader.batch, size, (key) => reader.stored(key));
-    const ledger = { reader, chain, sizeBefore: size, stampHigh: 0, stampLow: 0 };
-    this.#open.set(bucket, ledger);
-    return ledger;
-  }
-}
-
-// src/record/system/prove-format.ts
-var PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
-var RECOUNT = encodeWhole(PROVE, { bucket: 0, isCompared: false, keys: [], nonces: EMPTY_BYTES });
-var HEAD2 = record({ index: u64, stamp: stampField, root: blob, noncesHash: blob });
-var ENTRY2 = record({
-  value: nullable(blob),
-  expiryMs: u64,
-  path: list(nullable(blob), 1),
-  neighbour: nullable(record({ keyHash: blob, valueHash: blob }))
-});
-var PROVED = record({ head: HEAD2, entries: list(ENTRY2, 14) });
-var NOT_BUILT = errorResult("UNAVAILABLE", "the hashes of the bucket are being rebuilt; it is safe to retry");
-
-// src/shard/integrity/trie-slots.ts
-var NONE3 = 0;
-var WORDS2 = HASH_BYTES2 / 4;
-var LINKS = 3;
-var BRANCH_WORDS = LINKS + WORDS2;
-var PAGE_SHIFT = 12;
-var PAGE_SLOTS = 1 << PAGE_SHIFT;
-var IN_PAGE = PAGE_SLOTS - 1;
-var SLOT_BYTES2 = 4 * (BRANCH_WORDS + 2 * WORDS2) + 16;
-
-class TrieSlots {
-  pages = [];
-  keyCount = 0;
-  #unused = 1;
-  #freeLeaf = NONE3;
-  #freeBranch = NONE3;
-  #dropped = [];
-  get byteCount() {
-    return this.pages.length * PAGE_SLOTS * SLOT_BYTES2;
-  }
-  takeLeaf() {
-    while (this.#freeLeaf === NONE3)
-      this.#refill();
-    const leaf = this.#freeLeaf;
-    this.#freeLeaf = this.pages[~leaf >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~leaf & IN_PAGE)];
-    this.keyCount += 1;
-    return leaf;
-  }
-  takeBranch() {
-    while (this.#freeBranch === NONE3)
-      this.#refill();
-    const branch = this.#freeBranch;
-    this.#freeBranch = this.link(branch, 0);
-    return branch;
-  }
-  free(node) {
-    if (node < 0)
-      this.keyCount -= 1;
-    this.#pushFree(node);
-  }
-  drop(root, keyCount) {
-    this.keyCount -= keyCount;
-    if (root !== NONE3)
-      this.#dropped.push(root);
-    if (this.keyCount > 0)
-      return;
-    this.pages.length = 0;
-    this.#dropped.length = 0;
-    this.#unused = 1;
-    this.#freeLeaf = NONE3;
-    this.#freeBranch = NONE3;
-  }
-  touch(node) {
-    if (node === NONE3)
-      return 0;
-    return node > 0 ? this.link(node, 2) : this.pages[~node >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~node & IN_PAGE)];
-  }
-  link(branch, word) {
-    return this.pages[branch >>> PAGE_SHIFT].branches[BRANCH_WORDS * (branch & IN_PAGE) + word];
-  }
-  setLink(branch, word, value) {
-    this.pages[branch >>> PAGE_SHIFT].branches[BRANCH_WORDS * (branch & IN_PAGE) + word] = value;
-  }
-  setHashes(leaf, hashes) {
-    const { leaves } = this.pages[~leaf >>> PAGE_SHIFT];
-    for (let i = 0;i < 2 * WORDS2; i++)
-      leaves[2 * WORDS2 * (~leaf & IN_PAGE) + i] = hashes[i];
-  }
-  expiryOf(node) {
-    const slot = node < 0 ? ~node : node;
-    return this.pages[slot >>> PAGE_SHIFT].expiries[2 * (slot & IN_PAGE) + (node < 0 ? 0 : 1)];
-  }
-  setExpiry(node, expiryMs) {
-    const slot = node < 0 ? ~node : node;
-    this.pages[slot >>> PAGE_SHIFT].expiries[2 * (slot & IN_PAGE) + (node < 0 ? 0 : 1)] = expiryMs;
-  }
-  #refill() {
-    const node = this.#dropped.pop();
-    if (node !== undefined) {
-      if (node > 0)
-        this.#dropped.push(this.link(node, 0), this.link(node, 1));
-      return this.#pushFree(node);
-    }
-    const slot = this.#unused++;
-    this.pages[slot >>> PAGE_SHIFT] ??= {
-      branches: new Int32Array(BRANCH_WORDS * PAGE_SLOTS),
-      leaves: new Int32Array(2 * WORDS2 * PAGE_SLOTS),
-      expiries: new Float64Array(2 * PAGE_SLOTS)
-    };
-    this.#pushFree(slot);
-    this.#pushFree(~slot);
-  }
-  #pushFree(node) {
-    if (node > 0) {
-      this.setLink(node, 0, this.#freeBranch);
-      this.#freeBranch = node;
-    } else {
-      this.pages[~node >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~node & IN_PAGE)] = this.#freeLeaf;
-      this.#freeLeaf = node;
-    }
-  }
-}
-
-// src/shard/integrity/state-trie.ts
-var BITS3 = 8 * HASH_BYTES2;
-var DEPTH = 255;
-var STALE2 = 256;
-var PART_SHIFT = 8;
-var QUEUE_DEPTH = 10;
-var NEVER2 = Number.POSITIVE_INFINITY;
-var INPUT = new Int32Array(1 + 2 * WORDS2);
-var INPUT_BYTES = new Uint8Array(INPUT.buffer, 3);
-var OUTPUT = new Int32Array(WORDS2);
-var OUTPUT_BYTES = new Uint8Array(OUTPUT.buffer);
-var ZEROS3 = new Int32Array(WORDS2);
-var GIVEN = new Int32Array(2 * WORDS2);
-var GIVEN_KEY = new Uint8Array(GIVEN.buffer, 0, HASH_BYTES2);
-var GIVEN_VALUE = new Uint8Array(GIVEN.buffer, HASH_BYTES2);
-var TRAIL = new Int32Array(BITS3);
-var LEFTS = new Int32Array(BITS3 * WORDS2);
-
-class StateTrie {
-  count = 0;
-  staleCount = 0;
-  #slots;
-  #root = NONE3;
-  #trailLength = 0;
-  #nextPart = 0;
-  #queues = new Map;
-  constructor(slots) {
-    this.#slots = slots;
-  }
-  get earliestExpiryMs() {
-    return this.#root === NONE3 ? NEVER2 : this.#slots.expiryOf(this.#root);
-  }
-  put(key, stored, expiryMs) {
-    sha256(key, GIVEN_KEY);
-    sha256(stored, GIVEN_VALUE);
-    const hasExpiries = expiryMs !== 0 || this.earliestExpiryMs !== NEVER2;
-    const nearest = this.#descend();
-    const depth = this.#firstDifference(nearest);
-    if (depth < BITS3)
-      this.#insert(this.#newLeaf(expiryMs), depth);
-    else {
-      this.#slots.setHashes(nearest, GIVEN);
-      if (hasExpiries)
-        this.#slots.setExpiry(nearest, expiryMs || NEVER2);
-    }
-    this.#markTrail();
-    if (hasExpiries)
-      this.#raiseExpiry();
-  }
-  queue(key, stored, expiryMs) {
-    sha256(key, GIVEN_KEY);
-    sha256(stored, GIVEN_VALUE);
-    const part = (GIVEN_KEY[0] << 8 | GIVEN_KEY[1]) >>> 16 - QUEUE_DEPTH;
-    this.#queues.getOrInsertComputed(part, newQueue).push(this.#newLeaf(expiryMs));
-  }
-  linkQueued() {
-    const slots = this.#slots;
-    const [part, leaves] = this.#queues.entries().next().value ?? [0, []];
-    this.#queues.delete(part);
-    for (const leaf of leaves)
-      LEFTS[0] = slots.touch(leaf) + slots.expiryOf(leaf);
-    for (const leaf of leaves) {
-      copyHash(slots.pages[~leaf >>> PAGE_SHIFT].leaves, 2 * WORDS2 * (~leaf & IN_PAGE), GIVEN, 0);
-      const depth = this.#firstDifference(this.#descend());
-      if (depth === BITS3)
-        this.#freeLeaf(leaf);
-      else {
-        this.#insert(leaf, depth);
-        this.#markTrail();
-        if (slots.expiryOf(leaf) !== NEVER2)
-          this.#raiseExpiry();
-      }
-    }
-    this.#hashPart(this.#root, 0, part, QUEUE_DEPTH);
-    return leaves.length;
-  }
-  delete(key) {
-    sha256(key, GIVEN_KEY);
-    const nearest = this.#descend();
-    if (this.#firstDifference(nearest) === BITS3)
-      this.#remove(nearest);
-  }
-  removeExpired(nowMs, countMax) {
-    for (let removed = 0;removed < countMax && this.earliestExpiryMs <= nowMs; removed++) {
-      let node = this.#root;
-      for (this.#trailLength = 0;node > 0; ) {
-        TRAIL[this.#trailLength++] = node;
-        node = this.#slots.link(node, this.#slots.expiryOf(this.#slots.link(node, 0)) <= nowMs ? 0 : 1);
-      }
-      this.#remove(node);
-    }
-    return this.earliestExpiryMs > nowMs;
-  }
-  drop() {
-    for (const leaves of this.#queues.values())
-      for (const leaf of leaves)
-        this.#freeLeaf(leaf);
-    this.#slots.drop(this.#root, this.count);
-  }
-  root() {
-    return this.#hashCopy(this.#root, 0);
-  }
-  hashSome() {
-    const partDepth = Math.max(0, 32 - Math.clz32(this.count) - PART_SHIFT);
-    this.#hashPart(this.#root, 0, this.#nextPart++ & 1073741823, partDepth);
-  }
-  pathOf(key) {
-    sha256(key, GIVEN_KEY);
-    const nearest = this.#descend();
-    if (nearest === NONE3)
-      return { path: [], neighbour: null };
-    const difference = this.#firstDifference(nearest);
-    const path = [];
-    for (const branch of TRAIL.subarray(0, this.#trailLength)) {
-      const depth = this.#depthOf(branch);
-      while (path.length < Math.min(depth, difference))
-        path.push(null);
-      if (difference < depth) {
-        this.#hashBranch(branch, difference + 1);
-        return { path: [...path, OUTPUT_BYTES.slice()].reverse(), neighbour: null };
-      }
-      path.push(this.#hashCopy(this.#slots.link(branch, 1 - bitAt2(GIVEN, 0, depth)), depth + 1));
-    }
-    path.reverse();
-    if (difference === BITS3)
-      return { path, neighbour: null };
-    const { buffer } = this.#slots.pages[~nearest >>> PAGE_SHIFT].leaves;
-    const hashes = new Uint8Array(buffer, 2 * HASH_BYTES2 * (~nearest & IN_PAGE), 2 * HASH_BYTES2);
-    const neighbour = { keyHash: hashes.slice(0, HASH_BYTES2), valueHash: hashes.slice(HASH_BYTES2) };
-    return { path, neighbour };
-  }
-  #descend() {
-    const { pages } = this.#slots;
-    let node = this.#root;
-    let length = 0;
-    while (node > 0) {
-      TRAIL[length++] = node;
-      const { branches } = pages[node >>> PAGE_SHIFT];
-      const at = BRANCH_WORDS * (node & IN_PAGE);
-      node = branches[at + bitAt2(GIVEN, 0, branches[at + 2] & DEPTH)];
-    }
-    this.#trailLength = length;
-    return node;
-  }
-  #firstDifference(leaf) {
-    if (leaf === NONE3)
-      return 0;
-    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT];
-    for (let i = 0;i < WORDS2; i++) {
-      const x = leaves[2 * WORDS2 * (~leaf & IN_PAGE) + i] ^ GIVEN[i];
-      if (x !== 0)
-        return 32 * i + Math.clz32(x << 24 | (x & 65280) << 8 | x >>> 8 & 65280 | x >>> 24);
-    }
-    return BITS3;
-  }
-  #newLeaf(expiryMs) {
-    const leaf = this.#slots.takeLeaf();
-    this.#slots.setHashes(leaf, GIVEN);
-    this.#slots.setExpiry(leaf, expiryMs || NEVER2);
-    this.count += 1;
-    return leaf;
-  }
-  #freeLeaf(leaf) {
-    this.#slots.free(leaf);
-    this.count -= 1;
-  }
-  #insert(leaf, depth) {
-    if (this.#root === NONE3) {
-      this.#root = leaf;
-      return;
-    }
-    while (this.#trailLength > 0 && this.#depthOf(TRAIL[this.#trailLength - 1]) > depth)
-      this.#trailLength -= 1;
-    const parent = this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1];
-    const sibling = parent === NONE3 ? this.#root : this.#slots.link(parent, bitAt2(GIVEN, 0, this.#depthOf(parent)));
-    const branch = this.#slots.takeBranch();
-    const side = bitAt2(GIVEN, 0, depth);
-    this.#slots.setLink(branch, side, leaf);
-    this.#slots.setLink(branch, 1 - side, sibling);
-    this.#slots.setLink(branch, 2, depth);
-    this.#slots.setExpiry(branch, this.earliestExpiryMs === NEVER2 ? NEVER2 : this.#slots.expiryOf(sibling));
-    this.#replaceChild(parent, sibling, branch);
-    this.#mark(sibling);
-    TRAIL[this.#trailLength++] = branch;
-  }
-  #remove(leaf) {
-    this.#freeLeaf(leaf);
-    if (this.#trailLength === 0) {
-      this.#root = NONE3;
-      return;
-    }
-    const branch = TRAIL[--this.#trailLength];
-    const sibling = this.#slots.link(branch, this.#slots.link(branch, 0) === leaf ? 1 : 0);
-    this.#replaceChild(this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1], branch, sibling);
-    if (this.#isStale(branch))
-      this.staleCount -= 1;
-    this.#slots.free(branch);
-    this.#mark(sibling);
-    this.#markTrail();
-    if (this.#slots.expiryOf(leaf) !== NEVER2)
-      this.#raiseExpiry();
-  }
-  #replaceChild(parent, child, replacement) {
-    if (parent === NONE3)
-      this.#root = replacement;
-    else
-      this.#slots.setLink(parent, this.#slots.link(parent, 0) === child ? 0 : 1, replacement);
-  }
-  #markTrail() {
-    for (let i = this.#trailLength - 1;i >= 0 && this.#mark(TRAIL[i]); i--)
-      ;
-  }
-  #mark(node) {
-    if (node < 0 || this.#isStale(node))
-      return false;
-    this.#slots.setLink(node, 2, this.#slots.link(node, 2) | STALE2);
-    this.staleCount += 1;
-    return true;
-  }
-  #raiseExpiry() {
-    for (let i = this.#trailLength - 1;i >= 0; i--) {
-      const branch = TRAIL[i];
-      const earliest = Math.min(this.#slots.expiryOf(this.#slots.link(branch, 0)), this.#slots.expiryOf(this.#slots.link(branch, 1)));
-      if (earliest === this.#slots.expiryOf(branch))
-        return;
-      this.#slots.setExpiry(branch, earliest);
-    }
-  }
-  #depthOf(branch) {
-    return this.#slots.link(branch, 2) & DEPTH;
-  }
-  #isStale(node) {
-    return node > 0 && this.#slots.link(node, 2) >= STALE2;
-  }
-  #hashCopy(node, top) {
-    this.#hash(node, top);
-    return OUTPUT_BYTES.slice();
-  }
-  #hashPart(node, top, part, partDepth) {
-    if (!this.#isStale(node))
-      return;
-    const below = this.#depthOf(node) + 1;
-    if (below <= partDepth) {
-      this.#hashPart(this.#slots.link(node, part >>> partDepth - below & 1), below, part, partDepth);
-      if (this.#isStale(this.#slots.link(node, 0)) || this.#isStale(this.#slots.link(node, 1)))
-        return;
-    }
-    this.#hash(node, top);
-  }
-  #hash(node, top) {
-    if (node === NONE3)
-      return copyHash(ZEROS3, 0, OUTPUT, 0);
-    if (node < 0) {
-      const { leaves } = this.#slots.pages[~node >>> PAGE_SHIFT];
-      const at = 2 * WORDS2 * (~node & IN_PAGE);
-      return hashPair(0, leaves, at, leaves, at + WORDS2);
-    }
-    const { branches } = this.#slots.pages[node >>> PAGE_SHIFT];
-    const at = BRANCH_WORDS * (node & IN_PAGE) + LINKS;
-    if (!this.#isStale(node))
-      return copyHash(branches, at, OUTPUT, 0);
-    this.#hashBranch(node, top);
-    copyHash(OUTPUT, 0, branches, at);
-    this.#slots.setLink(node, 2, this.#depthOf(node));
-    this.staleCount -= 1;
-  }
-  #hashBranch(branch, top) {
-    const depth = this.#depthOf(branch);
-    LEFTS[WORDS2 * depth] = this.#slots.touch(this.#slots.link(branch, 1));
-    this.#hash(this.#slots.link(branch, 0), depth + 1);
-    copyHash(OUTPUT, 0, LEFTS, WORDS2 * depth);
-    this.#hash(this.#slots.link(branch, 1), depth + 1);
-    hashPair(1, LEFTS, WORDS2 * depth, OUTPUT, 0);
-    if (depth === top)
-      return;
-    let leaf = branch;
-    while (leaf > 0)
-      leaf = this.#slots.link(leaf, 0);
-    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT];
-    for (let level = depth - 1;level >= top; level--) {
-      if (bitAt2(leaves, 2 * WORDS2 * (~leaf & IN_PAGE), level) === 0)
-        hashPair(1, OUTPUT, 0, ZEROS3, 0);
-      else
-        hashPair(1, ZEROS3, 0, OUTPUT, 0);
-    }
-  }
-}
-function newQueue() {
-  return [];
-}
-function bitAt2(words, start, depth) {
-  return words[start + (depth >>> 5)] >>> (depth & 31 ^ 7) & 1;
-}
-function copyHash(from, start, into, offset) {
-  for (let i = 0;i < WORDS2; i++)
-    into[offset + i] = from[start + i];
-}
-function hashPair(prefix, left, leftStart, right, rightStart) {
-  INPUT_BYTES[0] = prefix;
-  copyHash(left, leftStart, INPUT, 1);
-  copyHash(right, rightStart, INPUT, 1 + WORDS2);
-  sha256(INPUT_BYTES, OUTPUT_BYTES);
-}
-
-// src/shard/integrity/state-bucket.ts
-var STALE_MAX = 16384;
-var EXPIRED_MAX = 1024;
-var KEY_STEP_BYTES = 64;
-var HEADS_MAX = 256;
-var COMPARED_HEADS_MAX = 8;
-var LONG_AGO_MS = 1;
-var EXPIRY_BYTES = 8;
-var STORED2 = new Uint8Array(1024);
-var STORED_VIEWS = Array.from({ length: STORED2.length + 1 }, (_, length) => STORED2.subarray(0, length));
-var STORED_NUMBERS = viewOf(STORED2);
-
-class StateBucket {
-  id;
-  trie = null;
-  isChanged = true;
-  heads = [];
-  comparedHeads = [];
-  #next = EMPTY_BYTES;
-  #isBuilt = false;
-  #earlierCount = 0;
-  #slots;
-  constructor(id, slots) {
-    this.id = id;
-    this.#slots = slots;
-  }
-  get missingCount() {
-    return this.#next === null ? 0 : Math.max(0, this.#earlierCount - (this.trie?.count ?? 0));
-  }
-  reset() {
-    this.#earlierCount = this.missingCount + (this.trie?.count ?? 0);
-    this.trie?.drop();
-    this.trie = null;
-    this.#next = EMPTY_BYTES;
-    this.#isBuilt = false;
-    this.isChanged = true;
-    this.heads = [];
-    this.comparedHeads = [];
-  }
-  written(version, nowMs) {
-    const { trie } = this;
-    if (trie === null)
-      return;
-    this.isChanged = true;
-    if (this.#isBuilt)
-      trie.removeExpired(nowMs, 1);
-    if (version.kind !== VersionKind.tombstone) {
-      const stored = storedFor(version.expiryMs, version.valueEnd - version.valueStart);
-      version.copyValueTo(stored, EXPIRY_BYTES);
-      trie.put(version.key(), stored, version.expiryMs);
-    } else if (this.#isBuilt)
-      trie.delete(version.key());
-    else
-      trie.put(version.key(), EMPTY_BYTES, LONG_AGO_MS);
-    if (trie.staleCount > STALE_MAX && this.#isBuilt)
-      trie.hashSome();
-  }
-  step(store, nowMs, stepBytes) {
-    this.trie ??= new StateTrie(this.#slots);
-    const { trie } = this;
-    const keyCount = stepBytes / KEY_STEP_BYTES;
-    if (this.#next !== null)
-      this.#next = this.#scan(store, this.#next, nowMs, stepBytes);
-    for (let linked = 0;this.#next === null && !this.#isBuilt && linked < keyCount; ) {
-      const count = trie.linkQueued();
-      linked += count;
-      this.#isBuilt = count === 0;
-    }
-    if (!this.#isBuilt || !trie.removeExpired(nowMs, EXPIRED_MAX))
-      return false;
-    const goal = Math.max(2 * STALE_MAX, trie.staleCount - keyCount);
-    while (trie.staleCount > goal)
-      trie.hashSome();
-    return trie.staleCount <= 2 * STALE_MAX;
-  }
-  remember(head, isCompared) {
-    const heads = isCompared ? this.comparedHeads : this.heads;
-    if (heads.push(head) > (isCompared ? COMPARED_HEADS_MAX : HEADS_MAX))
-      heads.shift();
-    if (isCompared)
-      this.isChanged = false;
-  }
-  #scan(store, from, nowMs, stepBytes) {
-    using cursor = store.cursor();
-    let bytesLeft = stepBytes;
-    let last = null;
-    for (cursor.seek(this.id, from);cursor.valid && cursor.bucket === this.id; cursor.next()) {
-      const { key, kind, expiryMs } = cursor;
-      const isOlder = last !== null && equalBytes(last, key);
-      if (bytesLeft <= 0)
-        return isOlder ? successorOf(key) : key.slice();
-      bytesLeft -= KEY_STEP_BYTES + key.length;
-      if (isOlder)
-        continue;
-      if (last === null || last.length !== key.length)
-        last = new Uint8Array(key.length);
-      last.set(key);
-      if (!isVisible(kind, expiryMs, nowMs))
-        continue;
-      const { value } = cursor;
-      const stored = storedFor(expiryMs, value.length);
-      stored.set(value, EXPIRY_BYTES);
-      this.trie.queue(last, stored, expiryMs);
-      bytesLeft -= value.length;
-    }
-    return null;
-  }
-}
-function storedFor(expiryMs, valueBytes) {
-  STORED_NUMBERS.setUint32(0, Math.floor(expiryMs / 2 ** 32));
-  STORED_NUMBERS.setUint32(4, expiryMs >>> 0);
-  const short = STORED_VIEWS[EXPIRY_BYTES + valueBytes];
-  if (short !== undefined)
-    return short;
-  const long = new Uint8Array(EXPIRY_BYTES + valueBytes);
-  copyBytes(STORED2, 0, EXPIRY_BYTES, long, 0);
-  return long;
-}
-
-// src/shard/integrity/shard-states.ts
-var VALUE_BYTES_MAX = 256 * 1024;
-var PROVE_STEP_BYTES = 32 * 1024;
-var SLACK = 1.25;
-var SWEEP_MS = 1000;
-var RETRY_MS2 = 1e4;
-var HEAD_AGE_MS = 1e4;
-var KEY_COUNT_MAX = 2 ** 30;
-var TOO_LARGE2 = errorResult("QUOTA_EXCEEDED", "the hashes of the bucket do not fit into stateBytes on this node");
-var NO_PROVE = errorResult("INVALID_ARGUMENT", "this is no request for a proof");
-var DAMAGED = errorResult("CORRUPTION", "this replica of the bucket is damaged; it has no root until it is repaired");
-
-class ShardStates {
-  #context;
-  #applied;
-  #buckets = new Map;
-  #behind = new Set;
-  #damaged = new Set;
-  #tooLarge = new Map;
-  #slots = new TrieSlots;
-  #around = null;
-  #keyCountMax = KEY_COUNT_MAX;
-  #nextSweepMs = 0;
-  #fenceCount = 0;
-  #provedMs = 0;
-  constructor(context, applied) {
-    this.#context = context;
-    this.#applied = applied;
-    context.store.settings.onChange((id, { more }) => {
-      if (isState(more) && !this.#buckets.has(id) && !context.fences.has(id))
-        this.#add(id);
-    });
-  }
-  get figures() {
-    const statesRebuilding = this.#behind.size + this.#damaged.size + this.#tooLarge.size;
-    return { stateBytes: this.#slots.byteCount, stateKeys: this.#slots.keyCount, statesRebuilding };
-  }
-  start(around, bytesMax = Number.POSITIVE_INFINITY) {
-    this.#around = around;
-    this.#keyCountMax = Math.min(KEY_COUNT_MAX, Math.floor(bytesMax / SLOT_BYTES2));
-    around.state.setStateRoom(this.#keyCountMax);
-  }
-  publishRoom() {
-    if (this.#buckets.size === 0)
-      return;
-    let room = this.#keyCountMax - this.#slots.keyCount;
-    for (const buckets of [this.#behind, this.#damaged, this.#tooLarge.keys()])
-      for (const { missingCount } of buckets)
-        room -= missingCount;
-    this.#around?.state.setStateRoom(Math.max(0, room));
-  }
-  repaired(ranges) {
-    for (const bucket of this.#buckets.values())
-      if (this.#damaged.has(bucket) || ranges.some((range) => rangesOverlap(range, rangeOf3(bucket))))
-        this.#rebuild(bucket);
-  }
-  step(stepBytes) {
-    if (this.#buckets.size === 0)
-      return false;
-    if (this.#context.fences.size !== this.#fenceCount)
-      this.#dropFenced();
-    if (this.#nowMs >= this.#nextSweepMs)
-      this.#sweep();
-    const bucket = this.#behind.values().next().value;
-    if (bucket === undefined)
-      return false;
-    this.#behind.delete(bucket);
-    this.#advance(bucket, stepBytes);
-    this.publishRoom();
-    return this.#behind.size > 0;
-  }
-  prove() {
-    const { command, fences, nowMs, wantsResults } = this.#context;
-    const prove = decodeWhole(PROVE, command.value());
-    if (prove === null)
-      return NO_PROVE;
-    if (fences.has(prove.bucket))
-      return FENCED;
-    if (this.#around === null)
-      return NOT_BUILT;
-    this.#provedMs = nowMs;
-    if (prove.bucket === 0)
-      return this.#recount();
-    const bucket = this.#buckets.get(prove.bucket);
-    if (bucket === undefined)
-      return NOT_BUILT;
-    const trie = this.#advance(bucket, PROVE_STEP_BYTES);
-    if (trie === null)
-      return this.#damaged.has(bucket) ? DAMAGED : this.#tooLarge.has(bucket) ? TOO_LARGE2 : NOT_BUILT;
-    const { index } = this.#applied;
-    const head = { index, stamp: stampOf(command), root: trie.root(), noncesHash: sha256(prove.nonces) };
-    bucket.remember(head, prove.isCompared);
-    if (!wantsResults)
-      return OK;
-    const entries = this.#unlessDamaged(bucket, () => this.#entries(bucket.id, trie, prove.keys));
-    return entries === null ? DAMAGED : { kind: "bytes", bytes: encodeWhole(PROVED, { head, entries }) };
-  }
-  headAt(id, { high, low }) {
-    const bucket = this.#buckets.get(id);
-    if (bucket === undefined || this.#isDamaged(bucket))
-      return null;
-    const isIt = ({ stamp }) => compareStamps(stamp.high, stamp.low, high, low) === 0;
-    return bucket.heads.findLast(isIt) ?? bucket.comparedHeads.findLast(isIt) ?? null;
-  }
-  statuses(id) {
-    this.#dropFenced();
-    const asked = id === 0 ? [...this.#buckets.values()] : [this.#buckets.get(id)].filter((one) => one !== undefined);
-    return {
-      buckets: asked.map((bucket) => {
-        const isBuilt = !this.#isDamaged(bucket) && !this.#behind.has(bucket) && !this.#tooLarge.has(bucket);
-        const condition = isBuilt ? "ready" : this.#damaged.has(bucket) ? "damaged" : "rebuilding";
-        const { isChanged, comparedHeads } = bucket;
-        return { bucket: bucket.id, condition, isChanged, comparedHeads };
-      })
-    };
-  }
-  get #nowMs() {
-    return Math.max(this.#provedMs, stampMilliseconds(this.#applied.stampHigh, this.#applied.stampLow));
-  }
-  #add(id) {
-    const bucket = new StateBucket(id, this.#slots);
-    this.#buckets.set(id, bucket);
-    this.#behind.add(bucket);
-    this.#context.store.observe(id, {
-      written: (version) => {
-        bucket.written(version, this.#nowMs);
-        this.#keepWithinLimit(bucket);
-      }
-    });
-  }
-  #keepWithinLimit(bucket) {
-    if (this.#slots.keyCount <= SLACK * this.#keyCountMax)
-      return;
-    this.#forget(bucket);
-    this.#tooLarge.set(bucket, this.#nowMs + RETRY_MS2);
-  }
-  #sweep() {
-    const nowMs = this.#nowMs;
-    this.#nextSweepMs = nowMs + SWEEP_MS;
-    for (const [bucket, retryMs] of this.#tooLarge)
-      if (retryMs <= nowMs)
-        this.#rebuild(bucket);
-    for (const bucket of this.#buckets.values()) {
-      if (bucket.trie !== null && bucket.trie.earliestExpiryMs <= nowMs)
-        this.#behind.add(bucket);
-      while (bucket.heads.length > 0 && stampMs(bucket.heads[0].stamp) < nowMs - HEAD_AGE_MS)
-        bucket.heads.shift();
-    }
-  }
-  #recount() {
-    this.#nextSweepMs = 0;
-    this.step(PROVE_STEP_BYTES);
-    return OK;
-  }
-  #dropFenced() {
-    const { fences } = this.#context;
-    this.#fenceCount = fences.size;
-    for (const bucket of this.#buckets.values()) {
-      if (!fences.has(bucket.id))
-        continue;
-      this.#forget(bucket);
-      this.publishRoom();
-      this.#buckets.delete(bucket.id);
-    }
-  }
-  #forget(bucket) {
-    bucket.reset();
-    this.#behind.delete(bucket);
-    this.#damaged.delete(bucket);
-    this.#tooLarge.delete(bucket);
-  }
-  #rebuild(bucket) {
-    this.#forget(bucket);
-    this.#behind.add(bucket);
-  }
-  #advance(bucket, stepBytes) {
-    if (this.#tooLarge.has(bucket) || this.#isDamaged(bucket))
-      return null;
-    const isReady = this.#unlessDamaged(bucket, () => bucket.step(this.#context.store, this.#nowMs, stepBytes));
-    if (isReady === false)
-      this.#behind.add(bucket);
-    else
-      this.#behind.delete(bucket);
-    this.#keepWithinLimit(bucket);
-    return isReady === true ? bucket.trie : null;
-  }
-  #isDamaged(bucket) {
-    const isDamaged = this.#around?.quarantine.concerns([rangeOf3(bucket)]) === true;
-    if (isDamaged)
-      this.#markDamaged(bucket);
-    else if (this.#damaged.has(bucket))
-      this.#rebuild(bucket);
-    return isDamaged;
-  }
-  #markDamaged(bucket) {
-    this.#forget(bucket);
-    this.#damaged.add(bucket);
-  }
-  #unlessDamaged(bucket, read) {
-    try {
-      return read();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError))
-        throw cause;
-      this.#context.onReadDamage(cause);
-      this.#markDamaged(bucket);
-      return null;
-    }
-  }
-  #entries(id, trie, keys) {
-    const context = this.#context;
-    const entries = [];
-    let valueBytes = 0;
-    for (const key of keys) {
-      if (valueBytes > VALUE_BYTES_MAX)
-        break;
-      const value = context.isPresentAt(key, id) ? context.presentValue() : null;
-      entries.push({ value, expiryMs: value === null ? 0 : context.store.expiryMs, ...trie.pathOf(key) });
-      valueBytes += value?.length ?? 0;
-    }
-    return entries;
-  }
-}
-function rangeOf3({ id }) {
-  return { smallest: tableKeyOf(id, EMPTY_BYTES), largest: tableKeyOf(id + 1, EMPTY_BYTES) };
-}
-
-// src/shard/integrity/shard-integrity.ts
-class ShardIntegrity {
-  ledgers;
-  states;
-  pages;
-  constructor(context, companions, applied) {
-    this.pages = new ComparedPages(context, companions, applied);
-    this.ledgers = new Ledgers(context, companions, applied);
-    this.states = new ShardStates(context, applied);
-  }
-  answer({ bucket, query }) {
-    if (query.kind === "stateHead")
-      return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
-    if (query.kind === "stateStatus")
-      return encodeAnswer(this.states.statuses(bucket));
-    if (query.kind === "hashedPage")
-      return encodeAnswer(this.pages.find(query.index, query.id));
-    if (query.kind === "changedStates") {
-      const changed = this.states.statuses(0).buckets.filter((one) => one.isChanged && one.condition === "ready");
-      return encodeAnswer({ buckets: changed.map((one) => one.bucket) });
-    }
-    return this.ledgers.answer(bucket, query);
-  }
-  repaired(ranges) {
-    this.states.repaired(ranges);
-    this.ledgers.forgetAll();
   }
 }
 
@@ -33618,58 +31059,37 @@ class CompanionWrites {
   }
 }
 
-// src/shard/apply/apply-schema.ts
-var WRITTEN_BYTES_MAX = 58 * 1024;
-var VERSION_MAX = 4294967295;
-function applyChangeSchema(context) {
-  if (!context.hasCatalog)
-    return noCatalog();
-  const name = text(context.command.key());
-  const known = decodeBucketEntry(name, context.systemValue(bucketKey(name)));
-  const change = decodeWhole(CHANGE_SCHEMA, context.command.value());
-  if (change === null)
-    return errorResult("INVALID_ARGUMENT", "this is no change of a schema");
-  if (known === null || known.profile.isHidden === true)
-    return noBucket(name);
-  const { id, seed, profile } = known;
-  if (profile.isArriving === true)
-    return SWITCHING;
-  const refusal = kindRefusal(profile, "schemas");
-  if (refusal !== null)
-    return errorResult("INVALID_ARGUMENT", refusal);
-  const { version: newest = 0, text: enforced = null } = profile.schema ?? {};
-  const added = change.kind === SchemaChange.add ? change.text : null;
-  const asked = change.kind === SchemaChange.purge ? 0 : change.version || newest;
-  if (added === enforced && asked === newest)
-    return integerResult(newest);
-  const version = added === null ? asked : change.version || newest + 1;
-  if (added !== null && (version <= newest || version > VERSION_MAX))
-    return errorResult("CONFLICT", `the bucket has version ${newest} of its schema already`);
-  const revision = known.revision + 1;
-  const schema = { version, text: added, revision };
-  const entry = encode({ id, seed, profile: { ...profile, schema }, revision });
-  const stored = utf8(added ?? "");
-  const removed = keptVersions(profile.schema).filter((old) => !keptVersions(schema).includes(old));
-  const byteCount = entry.length + stored.length + 3 * name.length + (removed.length + 2) * SCHEMA_KEY_BYTES;
-  if (byteCount + removed.length * 8 * SCHEMA_KEY_BYTES > WRITTEN_BYTES_MAX)
-    return errorResult("TOO_LARGE", "the schema and the other settings of the bucket are too long together");
-  if (!context.hasRoom(byteCount, removed.length + 2))
-    return null;
-  context.setSystem(bucketKey(name), entry);
-  if (added !== null)
-    context.setSystem(schemaKey(seed, version), stored);
-  for (const old of removed)
-    context.setSystem(schemaKey(seed, old), null);
-  return integerResult(version);
+// src/shard/page-damage.ts
+var ALL_KEYS = [EMPTY_BYTES, new Uint8Array(256).fill(255)];
+function noteRefusedPages({ command, store }, damage) {
+  const { type, bucket } = command;
+  if (type !== CommandType.transaction && !isCollectionWrite(type))
+    return true;
+  const changesPages = (type) => isCollectionWrite(type) || store.pages.mayExist && (type === CommandType.rename || type === CommandType.copy);
+  if (!plainCommands(command.command()).some((one) => changesPages(one.type)))
+    return true;
+  return damage.onUndecided(bucket, [command.key()]) && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);
+}
+function noteDifferentPages(store, id, damage, reason) {
+  const bucket = owningBucket(id);
+  const space = pageSpaceOf(bucket);
+  const hasPages = () => {
+    using cursor = store.cursor();
+    cursor.seek(space, EMPTY_BYTES);
+    return cursor.valid && cursor.bucket === space;
+  };
+  if (isPageSpace(id) || store.pages.mayExist && caught(hasPages) !== false)
+    damage.onUndecided(bucket, ALL_KEYS, reason);
+  damage.onUndecided(space, ALL_KEYS, reason);
 }
 
 // src/shard/apply/apply-garbage.ts
-var INVALID5 = errorResult("INVALID_ARGUMENT", "this is no list of pages");
+var INVALID4 = errorResult("INVALID_ARGUMENT", "this is no list of pages");
 function applyDropPages(context) {
   const value = context.command.value();
   const pages = decodeWhole(DROPPED_PAGES, value);
   if (pages === null || !pages.every(({ space }) => isPageSpace(space)))
-    return INVALID5;
+    return INVALID4;
   if (!context.hasRoom(value.length, pages.length))
     return null;
   for (const { space, key } of pages)
@@ -33685,7 +31105,7 @@ var SCRATCH2 = new Scratch(1024 * 1024);
 var SCRATCH_RESERVE_BYTES = 32 * 1024;
 var STEPS_MAX2 = 2048;
 var GIVEN_UP = new Refusal(errorResult("ABORTED", "the command is applied by itself"));
-var HEAD3 = new NewVersion;
+var HEAD2 = new NewVersion;
 
 class OpenCollections {
   #context;
@@ -33830,12 +31250,12 @@ class OpenKey {
   headVersion(events) {
     const { stampHigh, stampLow, origin } = this.#writer;
     const { collection, expiryMs } = this.#version;
-    HEAD3.setKey(this.#bucket, this.#key, 0, this.#key.length, this.#keyHash);
-    HEAD3.setStamp(stampHigh, stampLow, origin).setValue(collection.head, 0, 0, expiryMs);
-    HEAD3.kind = collection.kind;
-    HEAD3.cause = CommandType.patch;
-    HEAD3.events = events;
-    return HEAD3;
+    HEAD2.setKey(this.#bucket, this.#key, 0, this.#key.length, this.#keyHash);
+    HEAD2.setStamp(stampHigh, stampLow, origin).setValue(collection.head, 0, 0, expiryMs);
+    HEAD2.kind = collection.kind;
+    HEAD2.cause = CommandType.patch;
+    HEAD2.events = events;
+    return HEAD2;
   }
   write() {
     if (this.#writer === null)
@@ -33946,7 +31366,206 @@ class OpenCollection extends Collection {
   }
 }
 
+// src/core/parts.ts
+function partIn2(parts, kind) {
+  for (const part of parts)
+    if (part instanceof kind)
+      return part;
+  assert(false, "a module that is used is in all its lists");
+}
+
+// src/shard/module-parts.ts
+var MODULE_COMMANDS = ["indexStep", "checkUnique", "prove", "changeKeyList", "changeSchema"];
+var NO_DIGESTS = {
+  figures: { stateBytes: 0, stateKeys: 0, statesRebuilding: 0 },
+  scrubbed: { buckets: new Set, faulty: new Set, *scrub() {} },
+  start: () => {
+    return;
+  },
+  publishRoom: () => {
+    return;
+  },
+  step: () => false,
+  repaired: () => {
+    return;
+  }
+};
+var NO_JUDGES = [];
+function lacksModule() {
+  assert(false, "this build knows every command in its log");
+}
+
+class ModuleParts {
+  functions = new Array(256).fill(null);
+  reads;
+  digests;
+  #parts;
+  #judges;
+  constructor(modules, host) {
+    this.#parts = modules.map((module) => module.open(host));
+    this.reads = Object.assign({}, ...this.#parts.map(({ reads }) => reads));
+    this.digests = this.#parts.find(({ digests }) => digests !== undefined)?.digests ?? NO_DIGESTS;
+    this.#judges = this.#parts.flatMap(({ judge }) => judge ?? []).reverse();
+    for (const name of MODULE_COMMANDS)
+      this.functions[CommandType[name]] = this.#parts.flatMap(({ commands }) => commands[name] ?? [])[0] ?? lacksModule;
+  }
+  partOf(kind) {
+    return partIn2(this.#parts, kind);
+  }
+  judgesOf(bucket) {
+    let found = NO_JUDGES;
+    for (const judge of this.#judges)
+      if (judge.buckets.size > 0 && judge.buckets.has(bucket))
+        found = [...found, judge];
+    return found;
+  }
+  learn(change) {
+    for (const part of this.#parts)
+      part.learn?.(change);
+  }
+  query(bucket, step, nowMs) {
+    for (const part of this.#parts)
+      if (part.query !== undefined)
+        return part.query(bucket, step, nowMs);
+    return { unready: "absent" };
+  }
+}
+
+// src/record/system/compare-format.ts
+var PLACE3 = record({ bucket: u32, key: blob });
+function startOfBucket(bucket) {
+  return { bucket, key: EMPTY_BYTES };
+}
+var SHARD_START = startOfBucket(1);
+var SHARD_END = startOfBucket(EMPTY_BUCKET);
+function comparePlaces(a, b) {
+  return a.bucket - b.bucket || compareBytes(a.key, b.key);
+}
+var HASH_PAGE = record({ id: u64, from: PLACE3, to: PLACE3, isWide: flag, isListed: flag });
+var JUDGE_PAGE = record({ index: u64, id: u64, bucket: u32, sum: blob, low: blob, high: blob });
+function emptyPart(bucket) {
+  return { bucket, keyCount: 0, byteCount: 0, sum: new Uint8Array(HASH_BYTES2), keys: [] };
+}
+function partOf3({ parts }, bucket) {
+  return parts.find((part) => part.bucket === bucket) ?? emptyPart(bucket);
+}
+function addHash(sum, hash) {
+  for (let i = 0, carry = 0;i < HASH_BYTES2; i++) {
+    carry += sum[i] + hash[i];
+    sum[i] = carry;
+    carry >>= 8;
+  }
+}
+
+// src/shard/repair/compared-pages.ts
+var KEYS_MAX = 1024;
+var BYTES_MAX2 = 256 * 1024;
+var BUCKETS_MAX = 64;
+var MOVES_MAX = 8192;
+var KEY_GARBAGE_BYTES = 512;
+var KEPT_PAGES_MAX = 16;
+var BEHIND_ENTRIES_MAX = 256;
+var INVALID5 = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
+var DIFFERENT = "keys between these differ from those of the majority of the replicas";
+var hashed = new ByteWriter;
+var hash = new Uint8Array(HASH_BYTES2);
+
+class ComparedPages {
+  commitIndex = () => Number.POSITIVE_INFINITY;
+  #context;
+  #companions;
+  #damage;
+  #kept = [];
+  constructor(context, companions, damage) {
+    this.#context = context;
+    this.#companions = companions;
+    this.#damage = damage;
+  }
+  find(index, id) {
+    return this.#kept.find((kept) => kept.index === index && kept.id === id)?.page ?? null;
+  }
+  hash(index) {
+    const context = this.#context;
+    const { store } = context;
+    const asked = decodeWhole(HASH_PAGE, context.command.value());
+    if (asked === null)
+      return INVALID5;
+    const isOld = this.commitIndex() - index > BEHIND_ENTRIES_MAX;
+    if (isOld || store.tree.hasDamage || store.undecided.any)
+      return integerResult(index);
+    const page = caught(() => hashPage(context, asked));
+    if (page instanceof EnvelopeError)
+      context.onReadDamage(page);
+    else
+      this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];
+    return integerResult(index);
+  }
+  judge() {
+    const verdict = decodeWhole(JUDGE_PAGE, this.#context.command.value());
+    if (verdict === null)
+      return INVALID5;
+    const { index, id, bucket, sum, low, high } = verdict;
+    const page = this.find(index, id);
+    if (page === null || equalBytes(partOf3(page, bucket).sum, sum))
+      return OK;
+    if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT))
+      return OK;
+    noteDifferentPages(this.#context.store, bucket, this.#damage, DIFFERENT);
+    const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
+    if (cause instanceof EnvelopeError)
+      this.#companions.damaged(owningBucket(bucket), cause);
+    return OK;
+  }
+}
+function hashPage({ store, fences, nowMs }, { from, to, isWide, isListed }) {
+  const scale = isWide ? 2 : 1;
+  const parts = [];
+  let keyCount = 0;
+  let byteCount = 0;
+  let moveCount = 0;
+  using cursor = store.cursor();
+  for (cursor.seek(from.bucket, from.key);cursor.valid && comparePlaces(cursor, to) < 0; ) {
+    const { bucket } = cursor;
+    const key = cursor.key.slice();
+    noteAllocated(KEY_GARBAGE_BYTES + key.length);
+    if (moveCount >= MOVES_MAX * scale)
+      return { parts, next: { bucket, key } };
+    const isData = isUserBucket(bucket) || companionKindOf(bucket)?.isData === true;
+    if (!isData || fences.has(owningBucket(bucket))) {
+      cursor.seek(bucket + 1, EMPTY_BYTES);
+      moveCount += NEIGHBOURS_MAX2;
+      continue;
+    }
+    if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+      const isFull = keyCount >= KEYS_MAX * scale || byteCount >= BYTES_MAX2 * scale;
+      if (isFull || parts.length >= BUCKETS_MAX * scale)
+        return { parts, next: { bucket, key } };
+      if (parts.at(-1)?.bucket !== bucket)
+        parts.push(emptyPart(bucket));
+      byteCount += addKey2(parts.at(-1), key, cursor, isListed);
+      keyCount += 1;
+    }
+    moveCount += passKey(cursor, bucket, key);
+  }
+  return { parts, next: { bucket: to.bucket, key: to.key.slice() } };
+}
+function addKey2(part, key, { kind, value, expiryMs }, isListed) {
+  hashed.reset(BYTES_MAX2);
+  if (isCollection(kind))
+    hashed.u64(Number.MAX_SAFE_INTEGER - kind);
+  hashed.u64(expiryMs);
+  hashed.raw(sha256(value, hash));
+  hashed.raw(key);
+  addHash(part.sum, sha256(hashed.written(), hash));
+  if (isListed)
+    part.keys.push({ key, hash: hash.slice() });
+  part.keyCount += 1;
+  part.byteCount += key.length + value.length;
+  return key.length + value.length;
+}
+
 // src/shard/apply/apply.ts
+var COMMANDS_PER_LOOK = 64;
 var YES = () => true;
 var NOT_COMPUTED = errorResult("UNKNOWN_OUTCOME", "the leader that had the result of the lock was lost");
 
@@ -33955,8 +31574,8 @@ class Applier {
   #companions;
   #collections;
   changes;
-  integrity;
-  indexes;
+  pages;
+  modules;
   index = 0;
   entryTerm = 0;
   results = [];
@@ -33974,15 +31593,16 @@ class Applier {
   onDamage = () => false;
   onSessionLost = () => false;
   onUndecided = () => false;
+  onRefused = () => true;
   #ahead = new CommandReader;
   #keysAhead = new KeysAhead;
-  constructor(context) {
+  constructor(context, modules) {
     this.#context = context;
     this.#companions = new CompanionWrites(context, this);
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
-    this.integrity = new ShardIntegrity(context, this.#companions, this);
-    this.indexes = new ShardIndexes(context, this.#companions);
+    this.pages = new ComparedPages(context, this.#companions, this);
+    this.modules = new ModuleParts(modules, { context, companions: this.#companions, applied: this });
   }
   get ordinal() {
     return this.#ordinal;
@@ -34020,6 +31640,8 @@ class Applier {
     while (this.#ordinal < this.#commandCount) {
       if (this.#ordinal % KEYS_AHEAD_MAX === 0)
         this.#lookAhead();
+      if (this.#ordinal % COMMANDS_PER_LOOK === 0)
+        collectIfGrown();
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
@@ -34120,27 +31742,22 @@ class Applier {
     if (bucket !== SYSTEM_BUCKET && context.fences.has(bucket))
       return FENCED;
     const { type } = context.command;
-    if (type === CommandType.prove)
-      return this.integrity.states.prove();
     if (type === CommandType.hashPage)
-      return this.integrity.pages.hash(this.index);
+      return this.pages.hash(this.index);
     if (type === CommandType.judgePage)
-      return this.integrity.pages.judge();
-    if (type === CommandType.indexStep)
-      return this.indexes.step();
-    if (type === CommandType.checkUnique)
-      return this.indexes.judgeLocks(locksOfAttempt(context));
+      return this.pages.judge();
+    const ofModule = this.modules.functions[type];
+    if (ofModule !== null)
+      return ofModule();
     return this.#withoutDamage(bucket, YES, () => applyCommand(context));
   }
   #withoutDamage(bucket, mayForget, decide) {
-    const { ledgers } = this.integrity;
-    const isLedger = ledgers.buckets.size > 0 && ledgers.buckets.has(bucket);
-    const { withUnique } = this.#context.store.settings;
-    const hasUnique = withUnique.size > 0 && withUnique.has(bucket);
+    const judges = this.modules.judgesOf(bucket);
     try {
-      const decided = decide();
-      const result = hasUnique && decided !== null ? this.indexes.judge(decided) : decided;
-      return isLedger && result !== null ? ledgers.judge(result) : result;
+      let result = decide();
+      for (let i = 0;i < judges.length && result !== null; i++)
+        result = judges[i].judge(result);
+      return result;
     } catch (cause) {
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget())
@@ -34149,7 +31766,9 @@ class Applier {
       store.receipts.loseEntry();
       if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
-      if ((isLedger || hasUnique) && !this.onUndecided(bucket, [command.key()]))
+      if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key()))
+        throw cause;
+      if (judges.length > 0 && !this.onUndecided(bucket, [command.key()]))
         throw cause;
       if (!noteRefusedPages(this.#context, this))
         throw cause;
@@ -34165,7 +31784,6 @@ var FUNCTIONS2 = {
   renewBucket: applyRenewBucket,
   fenceDone: applyFenceDone,
   alterBucket: applyAlterBucket,
-  changeSchema: applyChangeSchema,
   setLimits: applySetLimits,
   setBucket: applySetBucket,
   changeMoves: applyChangeMoves,
@@ -34179,7 +31797,6 @@ var FUNCTIONS2 = {
   forgetMember: applyForgetMember,
   reportBackup: applyReportBackup,
   changeSettings: applyChangeSettings,
-  changeKeyList: applyChangeKeyList,
   changeLayout: applyChangeLayout,
   nameMaster: applyNameMaster,
   setReplication: applySetReplication,
@@ -34209,7 +31826,7 @@ function applyCommand(context) {
 }
 
 // src/shard/command-context.ts
-var NAME4 = new Uint8Array(1024);
+var NAME3 = new Uint8Array(1024);
 
 class CommandContext {
   command = new CommandReader;
@@ -34224,6 +31841,7 @@ class CommandContext {
   onReadDamage = () => {
     return;
   };
+  mayDeleteUnread = () => false;
   hasCatalog;
   #version = new NewVersion;
   constructor(store, fences, valueBytesMax, hasCatalog) {
@@ -34258,7 +31876,7 @@ class CommandContext {
     return this.#find(bucket, key, 0, key.length);
   }
   isPresentAs(name) {
-    const bytes = name.length > NAME4.length ? new Uint8Array(name.length) : NAME4;
+    const bytes = name.length > NAME3.length ? new Uint8Array(name.length) : NAME3;
     writeLatin1(name, bytes, 0);
     return this.#find(this.command.bucket, bytes, 0, name.length);
   }
@@ -34487,10 +32105,286 @@ class PendingEntries {
   }
 }
 
+// src/record/ledger/ledger-tree.ts
+class LedgerTree {
+  #stored;
+  constructor(stored) {
+    this.#stored = stored;
+  }
+  hash(from, to) {
+    const count = to - from;
+    if (count === 0)
+      return sha256(EMPTY_BYTES);
+    if (count === 1)
+      return recordHash(this.#stored(recordKey(from)));
+    const left = leftCount(count);
+    const isStored = 2 * left === count && count >= 2 ** STORED_LEVEL_MIN;
+    if (isStored)
+      return this.#stored(nodeKey(Math.round(Math.log2(count)), from / count));
+    return nodeHash(this.hash(from, from + left), this.hash(from + left, to));
+  }
+  inclusion(number, size) {
+    return this.#descend(number, size, (from, to) => to - from === 1).path;
+  }
+  consistency(earlier, size) {
+    if (earlier === 0)
+      return [];
+    const { from, path } = this.#descend(earlier - 1, size, (_, to) => to === earlier);
+    return from === 0 ? path : [this.hash(from, earlier), ...path];
+  }
+  #descend(number, size, isEnd) {
+    const path = [];
+    let [from, to] = [0, size];
+    while (!isEnd(from, to)) {
+      const middle = from + leftCount(to - from);
+      path.unshift(number < middle ? this.hash(middle, to) : this.hash(from, middle));
+      if (number < middle)
+        to = middle;
+      else
+        from = middle;
+    }
+    return { from, path };
+  }
+}
+
+class LedgerChain {
+  size = 0;
+  #batch;
+  #peaks = [];
+  #lastBlock = NO_BLOCK;
+  constructor(batch) {
+    this.#batch = batch;
+  }
+  static resume(batch, size, stored) {
+    const chain = new LedgerChain(batch);
+    const tree = new LedgerTree(stored);
+    while (chain.size < size) {
+      const from = chain.size;
+      chain.size += leftCount(size - from + 1);
+      chain.#peaks.push(tree.hash(from, chain.size));
+    }
+    const last = Math.floor(size / batch) - 1;
+    if (last >= 0)
+      chain.#lastBlock = blockHash(last, stored(blockKey(last)));
+    return chain;
+  }
+  get root() {
+    return this.size === 0 ? sha256(EMPTY_BYTES) : this.#peaks.reduceRight((right, left) => nodeHash(left, right));
+  }
+  add(fields) {
+    const record = encodeRecord(fields);
+    let hash = recordHash(record);
+    const entries = [
+      { key: recordKey(this.size), value: record },
+      { key: numberKey(fields.key), value: encodeNumber(this.size, hash) }
+    ];
+    this.size += 1;
+    for (let level = 1, count = this.size / 2;Number.isInteger(count); level++, count /= 2) {
+      hash = nodeHash(this.#peaks.pop(), hash);
+      if (level >= STORED_LEVEL_MIN)
+        entries.push({ key: nodeKey(level, count - 1), value: hash });
+    }
+    this.#peaks.push(hash);
+    if (this.size % this.#batch !== 0)
+      return entries;
+    const number = this.size / this.#batch - 1;
+    const block = encodeBlock({ previous: this.#lastBlock, root: this.root, timeMs: fields.timeMs });
+    this.#lastBlock = blockHash(number, block);
+    entries.push({ key: blockKey(number), value: block });
+    return entries;
+  }
+}
+function leftCount(count) {
+  let left = 1;
+  while (2 * left < count)
+    left *= 2;
+  return left;
+}
+
+// src/record/ledger/ledger-audit.ts
+var KEYS_PER_STEP = 256;
+var LOOK_UP_BYTES = 512;
+function valueIn(source, bucket, key) {
+  const found = source.newest(bucket, key);
+  if (found === null || found.kind === VersionKind.tombstone)
+    return null;
+  return found.valueBytes.slice(found.valueStart, found.valueEnd);
+}
+function ledgerSize(source, bucket, { high, low }) {
+  const space = companionId(COMPANIONS.ledger, bucket);
+  using cursor = source.cursor();
+  for (cursor.seekBefore(space, LEDGER_BOUNDS[1]);cursor.valid; cursor.previous()) {
+    if (cursor.bucket !== space)
+      break;
+    cursor.kind;
+    if (cursor.key[0] !== LedgerPart.record)
+      break;
+    if (compareStamps(cursor.stampHigh, cursor.stampLow, high, low) <= 0)
+      return lastNumberIn(cursor.key) + 1;
+  }
+  return 0;
+}
+
+class LedgerAudit {
+  chain;
+  #source;
+  #bucket;
+  #space;
+  constructor(source, bucket, batch) {
+    this.chain = new LedgerChain(batch);
+    this.#source = source;
+    this.#bucket = bucket;
+    this.#space = companionId(COMPANIONS.ledger, bucket);
+  }
+  *run(size) {
+    while (this.chain.size < size) {
+      const checked = this.#checkRecord(this.chain.size);
+      if (typeof checked !== "number")
+        return checked;
+      yield checked + 3 * LOOK_UP_BYTES;
+    }
+    for (let keys = this.#keysAfter(null);keys.length > 0; keys = this.#keysAfter(keys.at(-1))) {
+      const key = keys.find((one) => !this.#hasRecord(one));
+      if (key !== undefined)
+        return { what: "a key has no record", key };
+      yield keys.length * 2 * LOOK_UP_BYTES;
+    }
+    return null;
+  }
+  #checkRecord(number) {
+    const record = this.#stored(recordKey(number));
+    if (record === null)
+      return { what: `record ${number} is missing`, key: null };
+    const fields = decodeRecord(record);
+    const { key } = fields;
+    const entry = this.chain.add(fields).find((one) => !equalBytes(this.#stored(one.key) ?? EMPTY_BYTES, one.value));
+    if (entry !== undefined)
+      return this.#faultOf(entry, number, key);
+    const found = this.#source.newest(this.#bucket, key);
+    if (found === null || found.kind === VersionKind.tombstone || found.expiryMs !== 0)
+      return { what: `the value of record ${number} was deleted or given an expiry`, key };
+    const value = found.valueBytes.subarray(found.valueStart, found.valueEnd);
+    return equalBytes(sha256(value), fields.valueHash) ? value.length : { what: `the value of record ${number} was changed`, key };
+  }
+  #faultOf(entry, number, key) {
+    if (entry.key[0] === LedgerPart.block)
+      return { what: `block ${lastNumberIn(entry.key)} does not match its records or the block before it`, key: null };
+    if (entry.key[0] === LedgerPart.node) {
+      const { from, to } = subtreeOf(entry.key);
+      return { what: `records ${from} to ${to - 1} do not match their common hash`, key: null };
+    }
+    const added = this.#numberOf(key) ?? number;
+    const how = added === number ? "was changed" : `is out of order: it was added as record ${added}`;
+    return { what: `record ${number} ${how}`, key };
+  }
+  #hasRecord(key) {
+    const number = this.#numberOf(key);
+    const record = number === null ? null : this.#stored(recordKey(number));
+    return record !== null && equalBytes(decodeRecord(record).key, key);
+  }
+  #numberOf(key) {
+    const entry = this.#stored(numberKey(key));
+    return entry === null ? null : lastNumberIn(entry);
+  }
+  #keysAfter(last) {
+    const keys = [];
+    using cursor = this.#source.cursor();
+    cursor.seek(this.#bucket, last ?? EMPTY_BYTES);
+    for (;cursor.valid && cursor.bucket === this.#bucket && keys.length < KEYS_PER_STEP; cursor.next()) {
+      const before = keys.at(-1) ?? last;
+      if (before === null || !equalBytes(before, cursor.key))
+        keys.push(cursor.key.slice());
+    }
+    return keys;
+  }
+  #stored(key) {
+    return valueIn(this.#source, this.#space, key);
+  }
+}
+
+// src/shard/reads/ledger-reader.ts
+var PAGE_COUNT_MAX = 1000;
+var PAGE_BYTES_MAX2 = 256 * 1024;
+
+class LedgerGap extends EnvelopeError {
+}
+
+class LedgerReader {
+  bucket;
+  space;
+  batch;
+  tree = new LedgerTree((key) => this.stored(key));
+  #store;
+  constructor(store, bucket) {
+    this.#store = store;
+    this.bucket = bucket;
+    this.space = companionId(COMPANIONS.ledger, bucket);
+    this.batch = store.settings.of(bucket)?.more.batch ?? DEFAULT_BATCH;
+  }
+  sizeAt(stamp) {
+    this.#store.undecided.checkBucket(this.space);
+    return ledgerSize(this, this.bucket, stamp);
+  }
+  newest(bucket, key) {
+    return this.#store.findKey(bucket, key) ? this.#store : null;
+  }
+  cursor() {
+    return this.#store.cursor();
+  }
+  stored(key) {
+    return valueIn(this, this.space, key) ?? this.#lacks(nameOf4(key));
+  }
+  numberOf(key) {
+    const found = valueIn(this, this.space, numberKey(key));
+    return found === null ? null : lastNumberIn(found);
+  }
+  record(number, withValue) {
+    const fields = decodeRecord(this.stored(recordKey(number)));
+    if (!withValue)
+      return { number, ...fields, value: null };
+    return {
+      number,
+      ...fields,
+      value: valueIn(this, this.bucket, fields.key) ?? this.#lacks(`the value of record ${number}`)
+    };
+  }
+  records(size, from, count, withValues) {
+    const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
+    const records = [];
+    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX2; number++) {
+      const record = this.record(number, withValues);
+      const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
+      if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))
+        throw new LedgerGap("CORRUPTION", `record ${number} of the ledger was changed, or is out of order`);
+      records.push(record);
+      byteCount += record.key.length + (record.value?.length ?? 0);
+    }
+    return { size, records };
+  }
+  blocks(size, from, count) {
+    const end = Math.min(Math.floor(size / this.batch), from + Math.min(count, PAGE_COUNT_MAX));
+    const blocks = [];
+    for (let number = from;number < end; number++) {
+      const block = this.stored(blockKey(number));
+      blocks.push({ number, ...decodeBlock(block), hash: blockHash(number, block) });
+    }
+    return { size, blocks };
+  }
+  #lacks(what) {
+    throw new LedgerGap("CORRUPTION", `${what} of the ledger is missing`);
+  }
+}
+function nameOf4(key) {
+  if (key[0] === LedgerPart.node)
+    return "a hash";
+  return `${key[0] === LedgerPart.block ? "block" : "record"} ${lastNumberIn(key)}`;
+}
+
 // src/log/recovery/quarantine-format.ts
 var HEADER_BYTES7 = 88;
 var MAGIC5 = 1364219461;
-var VERSION6 = 3;
+var VERSION6 = 4;
+var KEYS_VERSION = 3;
 var SESSIONS_VERSION = 2;
 var FIRST_VERSION = 1;
 var CLUSTER_ID_OFFSET6 = 16;
@@ -34505,10 +32399,13 @@ function quarantinedName(name) {
 }
 function encodeQuarantine(record, identity) {
   const reason = utf8(record.reason);
-  const bytes = new Uint8Array(HEADER_BYTES7 + record.smallest.length + record.largest.length + reason.length);
+  const refused = encodeRefused(record.refused);
+  const reasonEnd = HEADER_BYTES7 + record.smallest.length + record.largest.length + reason.length;
+  const bytes = new Uint8Array(reasonEnd + refused.length);
+  bytes.set(refused, reasonEnd);
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC5, true);
-  view.setUint16(8, versionOf2(record.kind), true);
+  view.setUint16(8, record.refused === undefined ? versionOf2(record.kind) : VERSION6, true);
   view.setUint16(10, record.kind, true);
   view.setUint16(12, identity.shard, true);
   bytes.set(identity.clusterId, CLUSTER_ID_OFFSET6);
@@ -34547,7 +32444,9 @@ function decodeQuarantine(bytes, identity, file) {
   const kind = view.getUint16(10, true);
   const largestStart = HEADER_BYTES7 + view.getUint32(72, true);
   const reasonStart = largestStart + view.getUint32(76, true);
-  if (!isKind(kind) || reasonStart + view.getUint32(84, true) !== bytes.length) {
+  const reasonEnd = reasonStart + view.getUint32(84, true);
+  const refused = version === VERSION6 ? decodeRefused(bytes.subarray(reasonEnd)) : undefined;
+  if (!isKind(kind) || refused === null || refused === undefined && reasonEnd !== bytes.length) {
     return corruption(file, 8, "an absurd quarantine record");
   }
   return {
@@ -34560,12 +32459,38 @@ function decodeQuarantine(bytes, identity, file) {
     fileChecksum: view.getUint32(80, true),
     smallest: bytes.slice(HEADER_BYTES7, largestStart),
     largest: bytes.slice(largestStart, reasonStart),
-    reason: text(bytes.subarray(reasonStart))
+    reason: text(bytes.subarray(reasonStart, reasonEnd)),
+    ...refused && { refused }
   };
+}
+function encodeRefused(refused) {
+  if (refused === undefined)
+    return new Uint8Array(0);
+  const bytes = new Uint8Array(refused.keys.reduce((sum, key) => sum + 4 + key.length, 8));
+  const view = viewOf(bytes);
+  setU64(view, 0, refused.untilMs);
+  let offset = 8;
+  for (const key of refused.keys) {
+    view.setUint32(offset, key.length, true);
+    bytes.set(key, offset + 4);
+    offset += 4 + key.length;
+  }
+  return bytes;
+}
+function decodeRefused(bytes) {
+  const view = viewOf(bytes);
+  const keys = [];
+  let offset = 8;
+  while (offset + 4 <= bytes.length) {
+    const end = offset + 4 + view.getUint32(offset, true);
+    keys.push(bytes.slice(offset + 4, end));
+    offset = end;
+  }
+  return offset === bytes.length ? { keys, untilMs: getU64(view, 0) } : null;
 }
 function versionOf2(kind) {
   if (kind === QuarantineKind.keys)
-    return VERSION6;
+    return KEYS_VERSION;
   return kind === QuarantineKind.sessions ? SESSIONS_VERSION : FIRST_VERSION;
 }
 function isKind(kind) {
@@ -34573,43 +32498,56 @@ function isKind(kind) {
 }
 
 // src/shard/repair/lone-member.ts
+function isLone({ hasPeers, shard }, applier) {
+  return !hasPeers && applier.configuration.index === 0 && shard !== LOCAL_SHARD;
+}
+
 class LoneMember {
-  #hasPeers;
+  #options;
   #applier;
   #quarantine;
   #oldIndex;
   #knownCount;
   #knownSinceMs;
-  #isLocal;
   constructor(options, lastIndex, applier, quarantine) {
-    this.#hasPeers = options.hasPeers;
+    this.#options = options;
     this.#applier = applier;
     this.#quarantine = quarantine;
     this.#oldIndex = lastIndex;
-    this.#isLocal = options.shard === LOCAL_SHARD;
     const { records } = quarantine;
-    this.#knownCount = records.length;
+    this.#knownCount = quarantine.growthCount;
     const timed = records.filter(({ kind }) => kind !== QuarantineKind.sessions);
     this.#knownSinceMs = Math.max(...timed.map(({ foundMs }) => foundMs || Number.POSITIVE_INFINITY));
   }
   get mayJustRefuse() {
-    return this.#isAlone && (this.#isLocal || !this.#mayHaveRun);
+    return this.#options.shard === LOCAL_SHARD || this.isAlone && !this.#mayHaveRun;
   }
   get flushesAtDamage() {
-    return this.#isAlone && !this.#isLocal && this.#applier.index > this.#oldIndex;
+    return this.isAlone && this.#applier.index > this.#oldIndex;
   }
-  get #isAlone() {
-    return !this.#hasPeers && this.#applier.configuration.index === 0;
+  get isAlone() {
+    return isLone(this.#options, this.#applier);
+  }
+  get repeatedMs() {
+    return this.isAlone && this.#mayHaveRun ? this.#applier.commandMs : null;
   }
   get #mayHaveRun() {
     const { index, commandMs } = this.#applier;
     if (index > this.#oldIndex || commandMs === null)
       return false;
-    return this.#quarantine.records.length > this.#knownCount || commandMs <= this.#knownSinceMs;
+    return this.#quarantine.growthCount > this.#knownCount || commandMs <= this.#knownSinceMs;
   }
 }
 
+// src/core/reports/damage-advice.ts
+var SALVAGE = "restore a backup, or copy what can be read to a new directory with `envelopedb salvage";
+function quarantineAdvice(isAlone) {
+  const alone = `write or delete the keys that fail, or empty their buckets; or stop the node and ${SALVAGE} OLD NEW\``;
+  return isAlone ? alone : `other replicas repair it; if none can, ${alone}`;
+}
+
 // src/shard/repair/quarantine-records.ts
+var REFUSED_KEYS_MAX = 256;
 function recordOf4({ table, segment, values }, found) {
   if (table !== null)
     return tableRecord(table, found);
@@ -34643,13 +32581,35 @@ function valuesRecord({ record }, found) {
   const nothing = { smallest: EMPTY_BYTES, largest: EMPTY_BYTES, firstIndex: 0, lastIndex: 0 };
   return { ...found, ...nothing, kind, number: stemOf(record.id), fileChecksum: record.checksum };
 }
+function blocksOf({ firstIndex, lastIndex }) {
+  return firstIndex === 0 ? null : { first: firstIndex - 1, end: lastIndex };
+}
+function withBlocks(record, { first, end }) {
+  const firstIndex = Math.min(first + 1, record.firstIndex || Number.POSITIVE_INFINITY);
+  return { ...record, firstIndex, lastIndex: Math.max(end, record.lastIndex) };
+}
+function withRefused(known, more, commandMs) {
+  if (known?.keys.length === 0)
+    return known;
+  const keys = [...known?.keys ?? []];
+  for (const key of more.keys) {
+    if (keys.length <= REFUSED_KEYS_MAX && !keys.some((one) => equalBytes(one, key)))
+      keys.push(key);
+  }
+  if (keys.length === known?.keys.length && commandMs <= known.untilMs)
+    return known;
+  return { keys: keys.length > REFUSED_KEYS_MAX ? [] : keys, untilMs: Math.max(more.untilMs, known?.untilMs ?? 0) };
+}
 
 // src/shard/repair/quarantine.ts
 var KEYS = "keys-";
 var SESSIONS = "sessions";
-var RETRY_MS3 = 500;
+var RETRY_MS2 = 500;
 
 class Quarantine {
+  refusalCount = 0;
+  growthCount = 0;
+  #isAlone;
   #disk;
   #directory;
   #identity;
@@ -34664,7 +32624,8 @@ class Quarantine {
   #listener = () => {
     return;
   };
-  constructor(disk, directory, identity, tree, log, clock, logger, undecided) {
+  constructor({ disk, clock, log: logger }, directory, identity, { tree, log, undecided, isAlone }) {
+    this.#isAlone = isAlone;
     this.#disk = disk;
     this.#directory = directory;
     this.#identity = identity;
@@ -34682,6 +32643,15 @@ class Quarantine {
   get records() {
     return [...this.#records.values()];
   }
+  get isEmpty() {
+    return this.#records.size === 0;
+  }
+  get undecidedRecords() {
+    return this.records.filter(({ kind }) => kind === QuarantineKind.keys);
+  }
+  refusedFor({ path }) {
+    return this.#records.get(path)?.refused;
+  }
   get isDurable() {
     return this.#unwritten.size === 0;
   }
@@ -34696,15 +32666,19 @@ class Quarantine {
     this.retry();
     return this.isDurable;
   }
-  noteUndecided(bucket, keys, reason) {
+  noteUndecided(bucket, keys, reason, commandMs = null) {
     const path = this.#keysPath(bucket);
     const known = this.#records.get(path);
     const named = keys.map((key) => tableKeyOf(bucket, key)).map((key) => ({ smallest: key, largest: key }));
     const range = spanOf(known === undefined ? named : [known, ...named]);
-    if (range === null || known !== undefined && coversRange([known], range))
+    const isListed = commandMs !== null && (known === undefined || known.refused !== undefined);
+    const refused = isListed ? this.#withRefused(known, bucket, keys, commandMs) : undefined;
+    const isKnown = range !== null && known !== undefined && coversRange([known], range) && refused === known.refused;
+    if (range === null || isKnown)
       return this.isDurable;
-    const record = keysRecord(bucket, range, this.#clock.wallMs(), reason);
+    const record = { ...keysRecord(bucket, range, this.#clock.wallMs(), reason), refused };
     this.#records.set(path, record);
+    this.growthCount += 1;
     this.#undecided.set(bucket, range, corruption(path, 0, record.reason));
     this.#unwritten.add(path);
     this.#retryAtMs = 0;
@@ -34712,9 +32686,33 @@ class Quarantine {
     this.retry();
     return this.isDurable;
   }
+  noteRefused(cause, bucket, key, commandMs) {
+    const path = cause.place?.file ?? "";
+    const known = this.#records.get(path);
+    if (known?.kind === QuarantineKind.keys && known.number === bucket)
+      return this.noteUndecided(bucket, [key], known.reason, commandMs);
+    if (known?.kind !== QuarantineKind.table)
+      return this.isDurable;
+    const refused = this.#withRefused(known, bucket, [key], commandMs);
+    if (refused !== known.refused)
+      this.#change(path, { ...known, refused });
+    return this.isDurable;
+  }
+  #withRefused(known, bucket, keys, atMs) {
+    const untilMs = Math.max(atMs, this.#clock.wallMs());
+    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), untilMs }, atMs);
+  }
+  #change(path, record) {
+    this.#records.set(path, record);
+    this.#unwritten.add(path);
+    this.retry();
+  }
   keysRepaired(ranges) {
+    this.keysDecided(this.undecidedRecords.filter((record) => coversRange(ranges, record)));
+  }
+  keysDecided(records) {
     for (const [path, record] of this.#records) {
-      if (record.kind !== QuarantineKind.keys || !coversRange(ranges, record))
+      if (!records.includes(record))
         continue;
       this.#undecided.forget(record.number);
       this.#unwritten.delete(path);
@@ -34752,6 +32750,13 @@ class Quarantine {
       return true;
     return this.#tree.valueFiles.live.some((file) => file.damage !== null && isHere(rangeOf2(this.#tree.tablesInto(file))));
   }
+  concernsBucket(bucket, range) {
+    if (!this.concerns([range]))
+      return false;
+    if (this.#undecided.ranges.some((own) => rangesOverlap(own, range)))
+      return true;
+    return this.#tree.withheldTables.some((table) => table.mayHoldBucket(bucket));
+  }
   newestLostIn(ranges) {
     const files = this.#tree.valueFiles.live.filter(({ damage }) => damage !== null);
     return [...this.#tree.damagedTables, ...files.flatMap((file) => this.#tree.tablesInto(file))].filter(({ footer }) => ranges.some((range) => rangesOverlap(range, footer))).reduce((newest, { footer }) => laterStamp(newest, footer.maxStamp), ZERO_STAMP);
@@ -34769,12 +32774,20 @@ class Quarantine {
     const file = values?.writtenAs ?? seen;
     const parts = this.#partsOf(file);
     const found = { offset: cause.place.offset, reason: cause.place.what, foundMs: this.#clock.wallMs() };
-    const record = recordOf4(parts, found);
-    if (record === null)
+    const whole = recordOf4(parts, found);
+    if (whole === null)
       return false;
-    if (this.#records.has(file))
+    const known = this.#records.get(file);
+    if (known !== undefined) {
+      if (parts.table !== null)
+        this.#widen(parts.table, known, found.offset);
       return true;
-    this.#heed(parts, cause);
+    }
+    const { table } = parts;
+    const isNarrow = table !== null && table.blockCount > 0 && this.#isAlone();
+    const record = isNarrow ? withBlocks(whole, table.blocksAt(found.offset)) : whole;
+    this.growthCount += 1;
+    this.#heed(parts, cause, record);
     this.#records.set(file, record);
     this.#unwritten.add(file);
     const { shard } = this.#identity;
@@ -34782,11 +32795,23 @@ class Quarantine {
       shard,
       file,
       offset: record.offset,
-      why: record.reason
+      why: record.reason,
+      next: quarantineAdvice(this.#isAlone())
     });
     this.#listener(parts.segment);
     this.retry();
     return true;
+  }
+  #widen(table, known, offset) {
+    if (table.damagedBlocks === null)
+      return;
+    const record = withBlocks(known, table.blocksAt(offset));
+    if (record.firstIndex === known.firstIndex && record.lastIndex === known.lastIndex)
+      return;
+    this.growthCount += 1;
+    table.damagedBlocks = blocksOf(record);
+    this.#change(table.path, { ...record, foundMs: this.#clock.wallMs() });
+    this.#listener(null);
   }
   retry() {
     if (this.#unwritten.size === 0 || this.#clock.monotonicMs() < this.#retryAtMs)
@@ -34801,7 +32826,7 @@ class Quarantine {
         if (!(cause instanceof EnvelopeError) || cause.code !== "DISKFULL")
           throw cause;
         this.#logger.warn("no room for a quarantine record; trying again", { file, error: cause.message });
-        this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS3;
+        this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS2;
         return;
       }
       this.#unwritten.delete(file);
@@ -34848,10 +32873,11 @@ class Quarantine {
     const checksum = table?.record.footerChecksum ?? segment?.checksum ?? values?.record.checksum ?? null;
     if (record === null || checksum !== record.fileChecksum)
       return this.#remove(path);
-    this.#heed(parts, corruption(file, record.offset, record.reason));
+    this.#heed(parts, corruption(file, record.offset, record.reason), record);
     this.#records.set(file, record);
     const { shard } = this.#identity;
-    this.#logger.error("a file is quarantined", { shard, file, offset: record.offset, why: record.reason });
+    const next = quarantineAdvice(this.#isAlone());
+    this.#logger.error("a file is quarantined", { shard, file, offset: record.offset, why: record.reason, next });
   }
   #loadKeys(path, file, bucket) {
     const read = decodeQuarantine(this.#disk.readWhole(path), this.#identity, path);
@@ -34884,7 +32910,9 @@ class Quarantine {
       values: this.#tree.valueFiles.live.find(({ writtenAs }) => writtenAs === file) ?? null
     };
   }
-  #heed({ table, segment, values }, damage) {
+  #heed({ table, segment, values }, damage, record) {
+    if (table !== null && table.blockCount > 0)
+      table.damagedBlocks = blocksOf(record);
     if (table !== null)
       this.#tree.quarantine(table, damage);
     if (segment !== null)
@@ -36168,7 +34196,7 @@ class UndecidedKeys {
 
 // src/shard/store/version-store.ts
 var VERSION_OVERHEAD_BYTES3 = 116;
-var LONG_BYTES2 = 64 * 1024;
+var LONG_BYTES = 64 * 1024;
 var LONG_PART = 1024;
 
 class VersionStore {
@@ -36217,7 +34245,7 @@ class VersionStore {
     this.arenas = new ArenaPool(state, memory.arenas, firstArena);
     this.memtables = new MemtableSet(state, memory.arenas, firstArena);
     this.#active = this.arenas.active;
-    this.longBytes = Math.min(LONG_BYTES2, this.#active.bytesMax / LONG_PART);
+    this.longBytes = Math.min(LONG_BYTES, this.#active.bytesMax / LONG_PART);
   }
   get active() {
     return this.#active;
@@ -36450,11 +34478,17 @@ class VersionStore {
     return !this.#isEnded && this.#active.entryCount === state.insertCount && this.tree.publishCount === state.publishCount && this.memtables.oldestArena === state.oldestArena && this.arenas.activeArena === state.activeArena;
   }
   cursor(within = null) {
+    return this.tree.cursor(this.#memtableCursors(), within);
+  }
+  soundCursor() {
+    return this.tree.soundCursor(this.#memtableCursors());
+  }
+  #memtableCursors() {
     this.writeOpen();
     const { arenas, memtables } = this;
     for (let arena = memtables.oldestArena;arena <= arenas.activeArena; arena++)
       arenas.writerOf(arena).link();
-    return this.tree.cursor(memtables.cursors(), within);
+    return memtables.cursors();
   }
 }
 
@@ -36473,7 +34507,6 @@ function lookAtTables(env, options, directory, isLenient = false) {
   return Tree.look(env.disk, directory, withPossibleReads(env, options), options.log, env.blockCache, isLenient);
 }
 function continueWith(env, options, memory, hardState, loss, { generation, directory, tables: found }, firstArena) {
-  const { disk } = env;
   const log = openLog(env, withPossibleIo(env, options), options.hasPeers, loss, directory, found);
   const tree = found.start();
   report(env.log, options, log, tree);
@@ -36483,27 +34516,30 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
   const fences = new Fences;
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
-  const quarantine = new Quarantine(disk, directory, options.log, tree, log, env.clock, env.log, store.undecided);
-  const applier = new Applier(context);
-  applier.onDamage = (cause) => cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
+  const { flushed } = tree;
+  const applier = new Applier(context, env.modules);
+  applier.continueBehind(flushed);
+  const isAlone = () => isLone(options, applier);
+  const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
+  applier.onDamage = (cause) => {
+    quarantine.refusalCount += 1;
+    return cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
+  };
+  context.mayDeleteUnread = (cause) => isAlone() && quarantine.note(cause);
   context.onReadDamage = (cause) => {
     store.receipts.loseEntry();
     return quarantine.note(cause);
   };
   applier.onSessionLost = () => quarantine.noteSessions();
   const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
-  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason);
-  const { flushed } = tree;
-  applier.continueBehind(flushed);
+  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs);
+  applier.onRefused = (cause, bucket, key) => {
+    const { repeatedMs } = lone;
+    return repeatedMs === null || quarantine.noteRefused(cause, bucket, key, repeatedMs);
+  };
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
-  for (const change of system) {
-    noteFence(fences, change.key);
-    noteLimits(context, change);
-    applier.indexes.learn(change);
-  }
-  loadPast(store, system);
+  loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
-  fences.flushed(fences.size);
   const firstIndex = logIndex(flushed.index + 1);
   const commitIndex = logIndex(Math.max(Math.min(log.commitIndex, log.lastIndex), flushed.index));
   const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
@@ -36531,6 +34567,16 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
     generation
   };
   return { ...opened, commitIndex, appliedIndex, appliedTerm, configurations };
+}
+function loadSystem(context, applier, system) {
+  const { store, fences } = context;
+  for (const change of system) {
+    noteFence(fences, change.key);
+    noteLimits(context, change);
+    applier.modules.learn(change);
+  }
+  loadPast(store, system);
+  fences.flushed(fences.size);
 }
 function withPossibleIo({ disk, log }, { shard, directory, log: options }) {
   const obstacle = options.isDirect ? disk.directWriteObstacle(directory) : null;
@@ -36673,11 +34719,11 @@ function logContent(parts) {
 }
 function pastDamage(quarantine, read) {
   for (;; ) {
-    const knownCount = quarantine.records.length;
+    const known = quarantine.records;
     try {
       return read();
     } catch (cause) {
-      if (!quarantine.note(cause) || quarantine.records.length === knownCount)
+      if (!quarantine.note(cause) || quarantine.records.every((record) => known.includes(record)))
         throw cause;
     }
   }
@@ -36707,6 +34753,338 @@ function noteFence(fences, key) {
   const name = text(key);
   if (name.startsWith(FENCE_PREFIX))
     fences.add(Number(name.slice(FENCE_PREFIX.length)));
+}
+
+// src/storage/table/table-remains.ts
+class TableRemains {
+  table;
+  footer;
+  lost = [];
+  keys = { keyCount: 0, hashSum: 0 };
+  #disk;
+  #readable = [];
+  constructor(disk, table) {
+    this.#disk = disk;
+    this.table = table;
+    this.footer = table.footer;
+  }
+  *survey() {
+    const { table } = this;
+    if (table.blockCount === 0)
+      this.lost.push(new TablePart(table, { first: 0, end: 0 }, table.damage));
+    for (let block = 0;block < table.blockCount; block++) {
+      const place = caught(() => this.#read(block));
+      if (place instanceof EnvelopeError)
+        this.lost.push(new TablePart(table, { first: block, end: block + 1 }, place));
+      else
+        this.#add(block, place);
+      yield place instanceof EnvelopeError ? place : place.end - place.start;
+    }
+  }
+  get blockCount() {
+    return this.#readable.length;
+  }
+  findBlock() {
+    return 0;
+  }
+  loadBlock(block, place) {
+    const { bytes, start, end } = this.#read(this.#readable[block]);
+    place.set(bytes, start, end);
+  }
+  #add(block, place) {
+    const cursor = new BlockCursor;
+    let isFirst = true;
+    for (cursor.first(place);cursor.valid; cursor.next(), isFirst = false) {
+      const isOlder = !isFirst && cursor.sharedBytes === cursor.keyBytes;
+      if (!isOlder)
+        addKey(this.keys, murmur3(cursor.key, 0, cursor.key.length, cursor.bucket));
+    }
+    this.#readable.push(block);
+  }
+  #read(block) {
+    const { path, stored } = this.table;
+    const place = caught(() => {
+      const file = this.#disk.open(path, this.table.isDirect ? "readDirect" : "read");
+      try {
+        return readTableBlock({ file, stored }, block).place;
+      } finally {
+        file.close();
+      }
+    });
+    if (place instanceof EnvelopeError)
+      throw corruption(path, stored.blockOffsets[block], place.place?.what ?? place.message);
+    return place;
+  }
+}
+
+// src/shard/repair/losses.ts
+var VERSIONS_MAX = 65536;
+var VERSION_BYTES = 64;
+var LOOK_UP_BYTES2 = 4096;
+
+class Losses {
+  #store;
+  #fences;
+  #retention;
+  #isAlone;
+  constructor(store, fences, retention, isAlone) {
+    this.#store = store;
+    this.#fences = fences;
+    this.#retention = retention;
+    this.#isAlone = isAlone;
+  }
+  #isGone(id) {
+    const bucket = owningBucket(id);
+    return this.#fences.has(bucket) && !this.#store.holdsFenced(bucket);
+  }
+  *isDecided({ number, refused }) {
+    return this.#isGone(number) || refused !== undefined && (yield* this.#areRewritten(refused));
+  }
+  *#areRewritten({ keys, untilMs }) {
+    for (const tableKey of keys) {
+      const bucket = tableKeyBucket(tableKey, 0);
+      const newest = this.#hidingStamp(bucket, tableKey.subarray(BUCKET_BYTES));
+      if (!this.#isGone(bucket) && !(this.#isAlone && newest !== null && stampMs(newest) > untilMs))
+        return false;
+      yield LOOK_UP_BYTES2;
+    }
+    return keys.length > 0;
+  }
+  maySpare(table) {
+    const isNarrow = this.#isAlone && table.damagedBlocks !== null;
+    return table.damage === null || isNarrow || this.#areGone(table, table.footer);
+  }
+  *suffice(remains, refused) {
+    const { table, lost } = remains;
+    const areLostGone = lost.every((part) => !mayHaveOwnBuckets(part) && this.#areGone(table, part.footer));
+    if (table.damage !== null && !(areLostGone && this.#areGone(table, table.footer))) {
+      if (!this.#isAlone || table.damagedBlocks === null)
+        return false;
+      if (refused !== undefined && !(yield* this.#areRewritten(refused)))
+        return false;
+      if (!areLostGone && !(yield* this.#areLostKeysHidden(remains)))
+        return false;
+    }
+    return yield* this.#areLostValuesHidden(remains);
+  }
+  #areGone(table, { smallest, largest }) {
+    const { contents } = table.footer;
+    const [first, last] = [tableKeyBucket(smallest, 0), tableKeyBucket(largest, 0)];
+    if (contents === null) {
+      for (let id = Math.max(first, SYSTEM_BUCKET + 1);id <= last; id++)
+        if (!this.#isGone(id))
+          return false;
+      return true;
+    }
+    const isInside = (id) => id >= first && id <= last;
+    for (let bucket = SYSTEM_BUCKET + 1;bucket <= contents.lastBucket; bucket++) {
+      if (!table.mayHoldBucket(bucket) || this.#isGone(bucket))
+        continue;
+      if (isInside(bucket) || companionIdsOf(bucket).some(isInside))
+        return false;
+    }
+    return true;
+  }
+  *#areLostKeysHidden({ table, lost, keys }) {
+    const { contents } = table.footer;
+    if (contents === null)
+      return false;
+    const hashes = [];
+    for (const part of lost)
+      yield VERSION_BYTES * this.#addNewerKeys(part, hashes);
+    return completes(contents, keys, hashes);
+  }
+  #addNewerKeys({ table, footer, isEndOpen }, hashes) {
+    using cursor = this.#store.soundCursor();
+    let previous = EMPTY_BYTES;
+    let count = 0;
+    cursor.seek(tableKeyBucket(footer.smallest, 0), footer.smallest.subarray(BUCKET_BYTES));
+    for (;cursor.valid && count < VERSIONS_MAX; cursor.next(), count++) {
+      const { bucket, key } = cursor;
+      const tableKey = tableKeyOf(bucket, key);
+      if (compareBytes(tableKey, footer.largest) >= (isEndOpen ? 0 : 1))
+        break;
+      if (equalBytes(tableKey, previous))
+        continue;
+      previous = tableKey;
+      const stamp = stampOf(cursor);
+      const hash = murmur3(key, 0, key.length, bucket);
+      const isNewer = isAbove(stamp, table.footer.maxStamp) && this.#hidesPast(bucket, stamp);
+      if (isNewer && table.mayHoldBucket(bucket) && table.mayHold(hash))
+        hashes.push(hash);
+    }
+    return count;
+  }
+  *#areLostValuesHidden(remains) {
+    const { valueFiles } = this.#store.tree;
+    if (remains.blockCount === 0 || remains.table.valueFiles.every(({ damage }) => damage === null))
+      return true;
+    const cursor = new RunCursor([remains]);
+    for (cursor.seek(SYSTEM_BUCKET, EMPTY_BYTES);cursor.valid; cursor.next()) {
+      const isLost = valueFiles.isLost(cursor) && !this.#isGone(cursor.bucket);
+      if (isLost && !this.#isHidden(cursor))
+        return false;
+      yield isLost ? LOOK_UP_BYTES2 : VERSION_BYTES;
+    }
+    return true;
+  }
+  #isHidden(version) {
+    const newest = this.#hidingStamp(version.bucket, version.key);
+    return newest !== null && isAbove(newest, stampOf(version));
+  }
+  #hidingStamp(bucket, key) {
+    using cursor = this.#store.soundCursor();
+    cursor.seek(bucket, key);
+    if (!cursor.valid || cursor.bucket !== bucket || !equalBytes(cursor.key, key))
+      return null;
+    return this.#hidesPast(bucket, stampOf(cursor)) ? stampOf(cursor) : null;
+  }
+  #hidesPast(bucket, stamp) {
+    const historyStart = this.#retention.histories?.get(bucket);
+    return !isReadBefore(this.#retention, stamp) && (historyStart === undefined || !isAbove(stamp, historyStart));
+  }
+}
+function mayHaveOwnBuckets({ footer: { smallest, largest } }) {
+  return tableKeyBucket(smallest, 0) === SYSTEM_BUCKET || tableKeyBucket(largest, 0) === SESSION_BUCKET;
+}
+
+// src/shard/repair/quarantine-end.ts
+var ROUND_PAUSE_MS = 1000;
+var BYTES_PER_PAUSE_MS = 16 * 1024;
+var FLUSH_POLL_MS = 10;
+var REWRITE_STEP_BYTES = 32 * 1024;
+
+class QuarantineEnd {
+  #parts;
+  #env;
+  #ended;
+  #remains = new WeakMap;
+  #round = null;
+  #roundBytes = 0;
+  #dueMs = 0;
+  constructor(parts, env, ended) {
+    this.#parts = parts;
+    this.#env = env;
+    this.#ended = ended;
+  }
+  get dueInMs() {
+    if (this.#parts.quarantine.isEmpty)
+      return Number.POSITIVE_INFINITY;
+    return Math.max(0, this.#dueMs - this.#env.clock.monotonicMs());
+  }
+  step(stepBytes, isRepairing) {
+    if (isRepairing || this.#round !== null && this.#parts.quarantine.isEmpty)
+      this.abort();
+    if (this.dueInMs > 0)
+      return false;
+    try {
+      return this.#advance(this.#roundBytes + stepBytes);
+    } catch (cause) {
+      if (!isDiskFull(cause) && !this.#parts.quarantine.note(cause))
+        throw cause;
+      if (!isDiskFull(cause))
+        this.#remains = new WeakMap;
+      this.abort();
+      return false;
+    }
+  }
+  abort() {
+    this.#round?.return();
+    this.#round = null;
+    this.#dueMs = this.#env.clock.monotonicMs() + ROUND_PAUSE_MS + this.#roundBytes / BYTES_PER_PAUSE_MS;
+    this.#roundBytes = 0;
+  }
+  #advance(untilBytes) {
+    this.#round ??= this.#run();
+    while (this.#roundBytes < untilBytes) {
+      const { done, value } = this.#round.next();
+      if (done === true)
+        this.abort();
+      else if (value === "flushing")
+        this.#dueMs = this.#env.clock.monotonicMs() + FLUSH_POLL_MS;
+      else
+        this.#roundBytes += value;
+      if (typeof value !== "number")
+        return false;
+    }
+    return true;
+  }
+  *#run() {
+    const { store, fences, quarantine, lone, maintenance } = this.#parts;
+    const surveyed = [];
+    const losses = new Losses(store, fences, maintenance.dropRule().retention, lone.isAlone);
+    for (const table of store.tree.withheldTables)
+      if (losses.maySpare(table))
+        surveyed.push(yield* this.#remainsOf(table));
+    const { records } = quarantine;
+    const spared = [];
+    for (const remains of surveyed)
+      if (yield* losses.suffice(remains, quarantine.refusedFor(remains.table)))
+        spared.push(remains);
+    const decided = [];
+    for (const record of quarantine.undecidedRecords)
+      if (yield* losses.isDecided(record))
+        decided.push(record);
+    if (spared.length + decided.length > 0) {
+      const { refusalCount } = quarantine;
+      const mayEnd = () => quarantine.refusalCount === refusalCount && quarantine.records.every((one) => records.includes(one));
+      yield* this.#flush();
+      for (const remains of spared)
+        if (mayEnd())
+          yield* this.#replace(remains, mayEnd);
+      if (decided.length > 0 && mayEnd())
+        this.#end(decided, () => quarantine.keysDecided(decided));
+    }
+    if (lone.isAlone && quarantine.lacksSessions && quarantine.records.length === 1)
+      this.#end([], () => quarantine.sessionsRepaired());
+  }
+  *#remainsOf(table) {
+    const known = this.#remains.get(table);
+    if (known !== undefined)
+      return known;
+    const remains = new TableRemains(this.#env.disk, table);
+    for (const found of remains.survey()) {
+      if (found instanceof EnvelopeError)
+        this.#parts.quarantine.note(found);
+      yield found instanceof EnvelopeError ? REWRITE_STEP_BYTES : found;
+    }
+    this.#remains.set(table, remains);
+    return remains;
+  }
+  *#flush() {
+    const { maintenance } = this.#parts;
+    let isFlushed = false;
+    while (!maintenance.freeze())
+      yield "flushing";
+    maintenance.request("flush", () => {
+      isFlushed = true;
+    });
+    while (!isFlushed)
+      yield "flushing";
+  }
+  *#replace(remains, mayEnd) {
+    const { store, quarantine, maintenance } = this.#parts;
+    const job = store.tree.beginRescue(remains, maintenance.dropRule());
+    try {
+      while (!job.isWritten && job.step(REWRITE_STEP_BYTES))
+        yield REWRITE_STEP_BYTES;
+      if (!mayEnd())
+        return;
+      job.step(REWRITE_STEP_BYTES);
+      this.#end([remains.footer], () => quarantine.sweep());
+    } finally {
+      job.abort();
+    }
+  }
+  #end(ranges, removeRecords) {
+    const { store, quarantine } = this.#parts;
+    const { length } = quarantine.records;
+    removeRecords();
+    const fields = { shard: store.tree.identity.shard, quarantined: quarantine.records.length };
+    if (fields.quarantined < length)
+      this.#env.log.info("a quarantine has ended; nothing of it is needed", fields);
+    this.#ended(ranges);
+  }
 }
 
 // src/log/segments/segment-walk.ts
@@ -37175,7 +35553,7 @@ class StateMachine {
   }
   publish() {
     const { state, applier } = this.#parts;
-    applier.integrity.states.publishRoom();
+    applier.modules.digests.publishRoom();
     state.publishApplied(this.#appliedIndex);
   }
   #replyApplied() {
@@ -37198,6 +35576,7 @@ class Generation {
   commit;
   machine;
   figures;
+  quarantineEnd;
   #scrubber;
   #host;
   #releaseIndex = 0;
@@ -37215,17 +35594,19 @@ class Generation {
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
       damaged: (cause) => quarantine.note(cause)
     });
-    this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.integrity.ledgers }, env, {
+    this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.modules.digests.scrubbed }, env, {
       bytesPerSecond: options.scrubBytesPerSecond,
       intervalMs: options.scrubIntervalMs,
       stepBytes: options.stepBytes
     });
+    const damaged = { store, fences: context.fences, quarantine, lone: parts.lone, maintenance: this.maintenance };
+    this.quarantineEnd = new QuarantineEnd(damaged, env, (ranges) => this.noteRepaired(ranges));
     const provenCommit = () => this.machine.provenCommit;
-    parts.applier.integrity.pages.commitIndex = provenCommit;
+    parts.applier.pages.commitIndex = provenCommit;
     this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
-    parts.applier.integrity.states.start(parts, options.stateBytesMax);
+    parts.applier.modules.digests.start(parts, options.stateBytesMax);
     quarantine.onDamage((segment) => this.#onDamage(segment));
     this.maintenance.noteWritten(0, 0, log.endPosition);
     if (quarantine.records.length > 0)
@@ -37233,7 +35614,7 @@ class Generation {
   }
   get dueInMs() {
     const untilScrub = Math.max(this.#scrubber.dueInMs, this.commit.busyMs);
-    return Math.min(this.commit.dueInMs, this.commit.sparesDueInMs, untilScrub, this.maintenance.dueInMs, this.#untilPauseMs);
+    return Math.min(this.commit.dueInMs, this.commit.sparesDueInMs, untilScrub, this.maintenance.dueInMs, this.quarantineEnd.dueInMs, this.#untilPauseMs);
   }
   get stepBytes() {
     const { stepBytes } = this.#host.options;
@@ -37292,7 +35673,7 @@ class Generation {
       this.parts.tree.endDeferral();
       return true;
     }
-    const { faulty } = this.parts.applier.integrity.ledgers;
+    const { faulty } = this.parts.applier.modules.digests.scrubbed;
     const isMore = this.commit.busyMs === 0 && (this.maintenance.stepOrder() || this.#scrubber.step());
     if (faulty.size !== this.#faultyCount)
       this.#publishDamage();
@@ -37321,7 +35702,7 @@ class Generation {
   }
   noteRepaired(ranges) {
     const { state, tree, applier } = this.parts;
-    applier.integrity.repaired(ranges);
+    applier.modules.digests.repaired(ranges);
     this.#host.repaired();
     this.#publishDamage();
     if (tree.tableCount > 0)
@@ -37339,6 +35720,7 @@ class Generation {
       ;
   }
   close() {
+    this.quarantineEnd.abort();
     this.maintenance.abort();
     this.#scrubber.close();
     this.parts.tree.close();
@@ -37347,7 +35729,7 @@ class Generation {
     this.parts.log.close();
   }
   #publishDamage() {
-    this.#faultyCount = this.parts.applier.integrity.ledgers.faulty.size;
+    this.#faultyCount = this.parts.applier.modules.digests.scrubbed.faulty.size;
     this.parts.state.setQuarantined(Math.max(damageCount(this.parts), this.#faultyCount));
   }
   #onDamage(segment) {
@@ -37379,7 +35761,7 @@ class Generation {
 }
 
 // src/shard/hard-state-saves.ts
-var RETRY_MS4 = 100;
+var RETRY_MS3 = 100;
 
 class HardStateSaves {
   #file;
@@ -37411,7 +35793,7 @@ class HardStateSaves {
     } catch (failure) {
       if (!isDiskFull(failure))
         throw failure;
-      this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS4;
+      this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS3;
       return;
     }
     this.#unsaved = null;
@@ -38610,6 +36992,123 @@ function resultBytes(result) {
   }
 }
 
+// src/storage/look-up-batch.ts
+class BatchedKey {
+  lookUp = new LookUp;
+  isComplete = true;
+  table;
+  block = 0;
+  restart = 0;
+}
+
+class LookUpBatch {
+  isCold = false;
+  count = 0;
+  #keys = [];
+  #active = [];
+  #warmth = new Int32Array(1);
+  add(bucket, key, keyStart, keyEnd, keyHash) {
+    if (this.count === this.#keys.length)
+      this.#keys.push(new BatchedKey);
+    const added = this.#keys[this.count++];
+    added.lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
+    added.isComplete = true;
+    return added;
+  }
+  clear() {
+    this.count = 0;
+  }
+  search(layout) {
+    for (let run = 0;run < layout.searches.length; run++) {
+      const count = this.#passFilters(this.#chooseTables(layout, run));
+      this.#chooseBlocks(count);
+      this.#enterBlocks(count);
+      this.#chooseRestarts(count);
+      for (let i = 0;i < count; i++) {
+        const { lookUp, restart } = this.#active[i];
+        const { target, targetBytes, candidate } = lookUp;
+        const { bytes, start, end } = candidate.place;
+        if (findFromRestart(candidate.entry, bytes, start, end, restart, target, targetBytes, MAX_STAMP))
+          lookUp.takeCandidate();
+      }
+    }
+  }
+  #chooseTables(layout, run) {
+    let count = 0;
+    for (let i = 0;i < this.count; i++) {
+      const key = this.#keys[i];
+      const table = key.isComplete ? key.lookUp.tableIn(layout, run) : null;
+      if (table === null)
+        continue;
+      key.table = table;
+      key.isComplete = table.isReadInPlace && table.damage === null;
+      if (key.isComplete)
+        this.#active[count++] = key;
+    }
+    return count;
+  }
+  #passFilters(count) {
+    const active = this.#active;
+    let sum = 0;
+    for (let i = 0;i < count; i++)
+      sum ^= active[i].table.warmFilter(active[i].lookUp.keyHash);
+    this.#warmth[0] = sum;
+    let passed = 0;
+    for (let i = 0;i < count; i++) {
+      const key = active[i];
+      if (key.table.mayHold(key.lookUp.keyHash))
+        active[passed++] = key;
+    }
+    return passed;
+  }
+  #chooseBlocks(count) {
+    const active = this.#active;
+    for (let i = 0;i < count; i++) {
+      const key = active[i];
+      key.block = key.table.findStride(key.lookUp.target, key.lookUp.targetBytes);
+    }
+    let sum = 0;
+    for (let i = 0;i < count; i++)
+      sum ^= active[i].table.warmStride(active[i].block);
+    this.#warmth[0] = sum;
+    for (let i = 0;i < count; i++) {
+      const key = active[i];
+      key.block = key.table.findBlockFrom(key.block, key.lookUp.target, key.lookUp.targetBytes);
+      if (this.isCold)
+        key.table.announceBlock(key.block);
+    }
+  }
+  #enterBlocks(count) {
+    const active = this.#active;
+    for (let i = 0;i < count; i++) {
+      const { table, block, lookUp } = active[i];
+      table.loadBlock(block, lookUp.candidate.place, null);
+    }
+    let sum = 0;
+    for (let i = 0;i < count; i++) {
+      const { bytes, start, end } = active[i].lookUp.candidate.place;
+      sum ^= bytes[start] ^ bytes[end - 1];
+    }
+    for (let i = 0;i < count; i++) {
+      const { bytes, start, end } = active[i].lookUp.candidate.place;
+      const restarts = restartCount(bytes, end);
+      sum ^= bytes[restartOffset(bytes, start, end, restarts >>> 1)] ^ bytes[restartOffset(bytes, start, end, restarts - 1)];
+    }
+    this.#warmth[0] = sum;
+  }
+  #chooseRestarts(count) {
+    let sum = 0;
+    for (let i = 0;i < count; i++) {
+      const key = this.#active[i];
+      const { target, targetBytes, candidate } = key.lookUp;
+      const { bytes, start, end } = candidate.place;
+      key.restart = lastRestartBefore(candidate.entry, bytes, start, end, target, targetBytes);
+      sum ^= warmRestart(bytes, start, end, key.restart);
+    }
+    this.#warmth[0] = sum;
+  }
+}
+
 // src/shard/reads/gets.ts
 var PART_BYTES3 = 32 * 1024;
 var KEPT_BYTES_MAX3 = 8 * PART_BYTES3;
@@ -39112,7 +37611,7 @@ class Sample {
     this.#store.memtables.visitKeys((found) => this.#offer(found.bucket, found, found, 1));
   }
   *takeTables(tables, bucket) {
-    const ranges = tables.flatMap((table) => blocksOf(table, bucket) ?? []);
+    const ranges = tables.flatMap((table) => blocksOf2(table, bucket) ?? []);
     const stride = Math.max(1, ranges.reduce((sum, { first, end }) => sum + end - first, 0) / BLOCKS);
     const place = new BlockPlace;
     const cursor = new BlockCursor;
@@ -39158,7 +37657,7 @@ class Sample {
       stratum.liveTtlMs += share * (expiryMs - this.#nowMs);
   }
 }
-function blocksOf(table, bucket) {
+function blocksOf2(table, bucket) {
   const [lowest, highest] = [tableKeyBucket(table.footer.smallest, 0), tableKeyBucket(table.footer.largest, 0)];
   if (bucket < lowest || bucket > highest)
     return null;
@@ -39624,8 +38123,6 @@ function answerRead(parts, read, nowMs) {
       return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
     case "before":
       return getBefore(context, read);
-    case "integrity":
-      return applier.integrity.answer(read);
     case "garbage":
       return findGarbage(context, read);
     case "estimate": {
@@ -39763,9 +38260,10 @@ function samplePlace(store, bucket, random) {
 // src/shard/reads/read-requests.ts
 var AT_ONCE_BYTES_MAX = 256 * 1024;
 var DROPPED = errorResult("FENCED", "the bucket was emptied, dropped or moved during the read");
+var NO_MODULE = errorResult("INVALID_ARGUMENT", "this node was built without the module of the read");
 
 class ReadRequests {
-  #vectors;
+  #ofServices;
   #parts;
   #clock;
   #reply;
@@ -39774,8 +38272,8 @@ class ReadRequests {
   #deferred = new Map;
   #lastTicket = 0;
   #gets = null;
-  constructor(parts, clock, reply, vectors) {
-    this.#vectors = vectors;
+  constructor(parts, clock, reply, ofServices) {
+    this.#ofServices = ofServices;
     this.#parts = parts;
     this.#clock = clock;
     this.#reply = reply;
@@ -39837,8 +38335,11 @@ class ReadRequests {
   }
   #begin(task, nowMs) {
     const { read } = task;
-    if (read.type === "index")
-      this.#readIndex(task, read, nowMs);
+    if (read.type === "integrity" && read.query.kind === "hashedPage") {
+      const { index, id } = read.query;
+      this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
+    } else if (read.type === "index" || read.type === "integrity")
+      this.#askModule(task, read.type, read, nowMs);
     else
       this.#run(task, () => answerRead(this.#parts, read, nowMs));
   }
@@ -39851,17 +38352,11 @@ class ReadRequests {
     else
       this.#begin(task, this.#readingMs(nowMs));
   }
-  #readIndex(task, { bucket, query }, nowMs) {
-    if (query.kind === "graph" || query.kind === "walk")
-      return this.#vectors.search(bucket, query, nowMs, (result) => this.#finish(task, result));
-    this.#run(task, () => {
-      const answer = this.#parts.applier.indexes.answer(bucket, query, nowMs);
-      const withRoom = (index) => ({
-        ...index,
-        isFull: this.#vectors.isFull(bucket, index.definition.number)
-      });
-      return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
-    });
+  #askModule(task, type, read, nowMs) {
+    const answer = this.#parts.applier.modules.reads[type] ?? this.#ofServices[type];
+    if (answer === undefined)
+      return this.#finish(task, NO_MODULE);
+    answer(read, nowMs, { run: (compute) => this.#run(task, compute), finish: (result) => this.#finish(task, result) });
   }
   #run(task, read) {
     let outcome;
@@ -39959,7 +38454,1780 @@ class ShardReader {
   }
 }
 
-// src/vectors/graph-format.ts
+// src/shard/shard.ts
+var READS3 = new Set(["read", "gets", "resumeRead"]);
+
+class Shard {
+  reader;
+  #host;
+  #defects;
+  #memory;
+  #reply;
+  #exchange;
+  #hardStates;
+  #env;
+  #services;
+  #openedIndex;
+  #data;
+  #isRecalled = false;
+  #queue = [];
+  #emptyQueue = [];
+  #entryReads = [];
+  #isWorking = false;
+  #owesSteps = false;
+  #isTurnAsked = false;
+  #isStopping = false;
+  #tidyUntilMs = 0;
+  #isStopped = false;
+  static open(env, options, memory, reply) {
+    const parts = recover(env, options, memory);
+    const shard = new Shard(env, options, memory, parts, reply);
+    shard.#data.publishRoom();
+    reply({ type: "opened", boot: bootOf(parts) });
+    return shard;
+  }
+  constructor(env, options, memory, parts, reply) {
+    this.reader = new ShardReader(parts.store, env.clock);
+    this.#defects = new DefectLog(env);
+    this.#memory = memory;
+    this.#reply = reply;
+    const clearing = new FileClearing(env.disk);
+    const meters = new ShardMeters(memory.meters);
+    this.#env = env;
+    this.#services = env.modules.flatMap((one) => one.serve?.({ parts, env, options, figures: meters.storage }) ?? []);
+    this.#host = {
+      env,
+      options,
+      clearing,
+      meters,
+      reply,
+      reads: new ReadRequests(parts, env.clock, reply, Object.assign({}, ...this.#services.map(({ reads }) => reads))),
+      written: (lastIndex, lastTerm, hasEntries) => this.#written(lastIndex, lastTerm, hasEntries),
+      failed: (failure) => this.#fail(failure),
+      repaired: () => {
+        for (const service of this.#services)
+          service.repaired();
+      }
+    };
+    this.#data = new Generation(parts, this.#host);
+    this.#openedIndex = this.#data.commit.persistedIndex;
+    this.#hardStates = new HardStateSaves(parts.hardState, env.clock, reply);
+    this.#exchange = new MemberExchange(this.#data, this.#host);
+    if (parts.generation > 0)
+      clearing.addFiles(options.directory, rootDataFiles(env.disk, options.directory));
+    this.#data.machine.publish();
+  }
+  get stopped() {
+    return this.#isStopped;
+  }
+  get isWorking() {
+    return this.#isWorking;
+  }
+  get currentParts() {
+    const { machine, commit, parts } = this.#data;
+    const isBehind = machine.appliedIndex < commit.persistedIndex;
+    return isBehind || this.#isWorking || this.#isStopped ? null : parts;
+  }
+  get idleMs() {
+    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs, this.servicesDueInMs);
+  }
+  get servicesDueInMs() {
+    let dueInMs = Number.POSITIVE_INFINITY;
+    for (const service of this.#services)
+      dueInMs = Math.min(dueInMs, service.dueInMs);
+    return dueInMs;
+  }
+  handle(request) {
+    if (this.#isStopped)
+      return;
+    if (request.type === "returnArena")
+      this.#data.parts.store.arenas.returned(request.arena);
+    else
+      this.#queue.push(request);
+  }
+  turn() {
+    this.takeAndWrite();
+    this.applyCommitted();
+  }
+  takeAndWrite() {
+    this.#isTurnAsked = this.#isWorking;
+    this.#guarded(this.#takeAllAndWrite);
+  }
+  applyCommitted() {
+    this.#guarded(this.#applyAndStop);
+    if (this.#isTurnAsked && !this.#isWorking)
+      this.turn();
+  }
+  backgroundStep() {
+    this.#owesSteps = false;
+    this.#guarded(this.#stepEverything);
+    if (this.#isTurnAsked)
+      this.turn();
+    if (this.#owesSteps)
+      noteStored(this.#data.stepBytes);
+    collectIfDue();
+    return this.#owesSteps && !this.#isStopped;
+  }
+  #stepEverything() {
+    const { prepared } = this.#exchange;
+    if (prepared !== null) {
+      this.#owesSteps = this.#stepSwitch(prepared);
+      return;
+    }
+    const applied = this.#data.machine.appliedIndex;
+    this.#apply();
+    const isPreparing = this.#data.stepLog();
+    const isMaintaining = this.#data.maintenance.step(this.#data.stepBytes);
+    const isClearing = this.#host.clearing.step();
+    const isExchanging = this.#exchange.step();
+    const isReading = this.#host.reads.step();
+    const isHashing = this.#data.parts.applier.modules.digests.step(this.#data.stepBytes);
+    const hasAppliedLog = applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex);
+    let isServing = false;
+    for (const service of this.#services)
+      if (service.step(hasAppliedLog))
+        isServing = true;
+    const isEnding = this.#data.quarantineEnd.step(this.#data.stepBytes, Number.isFinite(this.#exchange.holdIndex));
+    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isServing;
+    this.#owesSteps = isBehind || isEnding || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
+    this.#data.publishRoom();
+    this.#data.figures.update();
+  }
+  #takeAllAndWrite() {
+    const { prepared } = this.#exchange;
+    if (prepared !== null)
+      this.#stepSwitch(prepared);
+    if (this.#exchange.prepared !== null) {
+      if (this.#queue.some(({ type }) => type === "stop"))
+        this.#isStopping = true;
+      return;
+    }
+    this.#hardStates.retry();
+    for (const service of this.#services)
+      service.resume();
+    do {
+      const requests = this.#queue;
+      this.#queue = this.#emptyQueue;
+      for (const request of requests)
+        this.#take(request);
+      this.#data.commit.write(requests.length === 0);
+      this.#answerEntryReads();
+      requests.length = 0;
+      this.#emptyQueue = requests;
+    } while (this.#queue.length > 0);
+    this.#data.publishRoom();
+  }
+  #take(request) {
+    if ("requestId" in request && !READS3.has(request.type))
+      this.#apply();
+    switch (request.type) {
+      case "append":
+        return this.#data.append(request);
+      case "commit":
+        return this.#data.machine.committed(request.commitIndex);
+      case "saveHardState":
+        return this.#hardStates.save(request);
+      case "read":
+      case "gets":
+        return this.#host.reads.take(request, this.#data.machine.appliedIndex);
+      case "resumeRead":
+        return this.#host.reads.resume(request);
+      case "readEntries":
+        this.#entryReads.push(request);
+        return;
+      case "release":
+        return this.#data.release(request.index, request.retainedBytes);
+      case "flush":
+      case "compact":
+        return this.#data.maintenance.request(request.type, (result) => this.#reply({ type: "done", requestId: request.requestId, result }));
+      case "stats":
+        return this.#reply({
+          type: "stats",
+          requestId: request.requestId,
+          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex)
+        });
+      case "listen":
+        this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
+      case "reportWrites":
+        this.#data.parts.applier.changes.writtenKeys.report(request.isOn);
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
+      case "sweep": {
+        const { changes } = this.#data.parts.applier;
+        this.#reply({ type: "swept", requestId: request.requestId, ...changes.sweep(request.nowMs) });
+        return changes.sendNotices(this.#reply);
+      }
+      case "returnArena":
+        return this.#data.parts.store.arenas.returned(request.arena);
+      case "stop":
+        this.#isStopping = true;
+        this.#tidyUntilMs = request.tidyUntilMs;
+        return;
+      default:
+        return this.#exchange.take(request);
+    }
+  }
+  #answerEntryReads() {
+    const reads = this.#entryReads;
+    if (reads.length === 0)
+      return;
+    this.#entryReads = [];
+    for (const { from, bytesMax } of reads) {
+      this.#reply({ type: "entriesRead", from, entries: this.#data.readEntries(from, bytesMax) });
+    }
+  }
+  #written(lastIndex, lastTerm, hasEntries) {
+    if (this.#isStopped)
+      return;
+    if (hasEntries)
+      this.#reply({ type: "persisted", lastIndex, lastTerm });
+    this.#data.notePersisted(lastTerm);
+    if (!this.#isWorking)
+      this.applyCommitted();
+  }
+  #applyAndStop() {
+    this.#apply();
+    this.#stopIfAsked();
+  }
+  #apply() {
+    const { prepared, holdIndex } = this.#exchange;
+    if (prepared === null)
+      this.#data.machine.apply(this.#data.commit.persistedIndex, holdIndex);
+  }
+  #stepSwitch(prepared) {
+    const { state, store } = this.#data.parts;
+    if (!this.#isRecalled) {
+      if (this.#data.maintenance.isFlushingElsewhere) {
+        this.#data.maintenance.step();
+        return false;
+      }
+      this.#exchange.leave();
+      this.#data.maintenance.abort();
+      state.noteTables();
+      store.arenas.recall();
+      this.#isRecalled = true;
+      this.#reply({ type: "arenasRecalled" });
+    }
+    if (!store.arenas.isReturned)
+      return false;
+    this.#switchTo(prepared);
+    return true;
+  }
+  #switchTo(prepared) {
+    const { env, options, clearing, reads } = this.#host;
+    const root = options.directory;
+    const old = this.#data;
+    const { store, hardState, loss, generation } = old.parts;
+    switchGeneration(env.disk, root);
+    store.end();
+    old.close();
+    const parts = continueWith(this.#env, options, this.#memory, hardState, loss, prepared, store.arenas.activeArena + 1);
+    this.#data = new Generation(parts, this.#host);
+    this.#data.retainedBytes = old.retainedBytes;
+    this.reader.continueOn(parts.store);
+    reads.continueOn(parts);
+    for (const service of this.#services)
+      service.continueOn(parts);
+    this.#exchange.continueOn(this.#data, prepared);
+    this.#isRecalled = false;
+    for (const { what, done } of old.maintenance.takeRequests())
+      this.#data.maintenance.request(what, done);
+    if (generation > 0)
+      clearing.addDirectory(dataDirectory(root, generation));
+    else
+      clearing.addFiles(root, rootDataFiles(env.disk, root));
+    this.#data.machine.publish();
+    const type = prepared.isEmpty ? "emptied" : "installed";
+    this.#reply({ type, requestId: prepared.requestId, boot: bootOf(parts) });
+    this.#queue = this.#queue.filter(({ type: about }) => !["append", "commit", "release"].includes(about));
+    reads.answerThrough(parts.appliedIndex);
+    this.#isTurnAsked = true;
+  }
+  #stopIfAsked() {
+    if (!this.#isStopping || this.#isStopped || !this.#closeServices(false) || !this.#data.commit.finish())
+      return;
+    const isReplaced = this.#exchange.prepared !== null;
+    this.#exchange.close();
+    if (!isReplaced)
+      this.#data.tidy(this.#tidyUntilMs);
+    this.#data.close();
+    this.#data.parts.hardState.close();
+    this.#isStopped = true;
+    this.#reply({ type: "stopped" });
+  }
+  #closeServices(hasFailed) {
+    return this.#services.filter((service) => !service.close(hasFailed)).length === 0;
+  }
+  #guarded(work) {
+    if (this.#isStopped || this.#isWorking)
+      return;
+    this.#isWorking = true;
+    try {
+      work.call(this);
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError))
+        throw cause;
+      this.#fail(cause);
+    } finally {
+      this.#isWorking = false;
+      if (this.#defects.collect())
+        this.#data.parts.state.setDefectCount(this.#defects.count);
+    }
+  }
+  #fail(cause) {
+    if (this.#isStopped)
+      return;
+    this.#isStopped = true;
+    this.#closeServices(true);
+    this.#data.parts.state.setWritable(false);
+    this.#host.env.log.error("the shard has failed", {
+      shard: this.#host.options.shard,
+      code: cause.code,
+      error: cause.message
+    });
+    this.#reply({ type: "failed", code: cause.code, message: cause.message });
+  }
+}
+
+// src/shard/worker-loop.ts
+var VALUES_WORK_BYTES = 512;
+function runWorker(env, data, nextShard, sideThread) {
+  const port = new WorkerRingPort(data.rings, data.queueBytesMax);
+  const shards = new Map;
+  const all = [];
+  const reports = [];
+  const host = ({ shard, options, memory }) => {
+    const report = new HeldReport(env.clock, (reply) => {
+      port.open();
+      const start = port.writer.length;
+      encodeReply2(shard, reply, port.writer, port.attach);
+      const byteCount = port.writer.length - start;
+      noteWork(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
+      port.close();
+      if (reply.type === "values" || reply.type === "readResult")
+        port.flush();
+    });
+    const opened = openShard(env, options, memory, report.reply);
+    shards.set(shard, { shard: opened, report });
+    all.push(opened);
+    reports.push(report);
+    port.flush();
+  };
+  for (const shard of data.shards)
+    host(shard);
+  const reader = new ByteReader("PROTOCOL", "the main thread");
+  while (all.some((shard) => !shard.stopped)) {
+    port.drain((bytes, start, end) => {
+      reader.over(bytes, start, end);
+      const hosted = shards.get(decodeShard(reader));
+      if (reader.remaining === 0)
+        return host(nextShard());
+      assert(hosted !== undefined, "main speaks to the shards of this worker only");
+      const request = decodeRequest(reader);
+      if (request.type !== "append")
+        noteWork(end - start);
+      hosted.report.noteRequest(request);
+      hosted.shard.handle(request);
+    });
+    sideThread?.drain();
+    for (const shard of all)
+      shard.takeAndWrite();
+    port.flush();
+    for (const shard of all)
+      shard.applyCommitted();
+    for (const report of reports)
+      report.sendIfDue();
+    port.flush();
+    if (!stepAll(all))
+      sleep(port, all, reports, env.clock, sideThread);
+  }
+  sideThread?.stop();
+  sendRest(port);
+}
+function stepAll(shards) {
+  let isMore = false;
+  for (const shard of shards)
+    if (shard.backgroundStep())
+      isMore = true;
+  return isMore;
+}
+function sleep(port, shards, reports, clock, sideThread) {
+  port.flush();
+  let idleMs = collectAtRest(clock);
+  for (const shard of shards)
+    if (!shard.stopped)
+      idleMs = Math.min(idleMs, shard.idleMs);
+  for (const report of reports)
+    idleMs = Math.min(idleMs, report.dueInMs);
+  if (shards.some((shard) => !shard.stopped))
+    port.wait(idleMs, sideThread);
+}
+function sendRest(port) {
+  port.flush();
+  while (port.congested) {
+    port.waitForRoom();
+    port.flush();
+  }
+}
+function openShard(env, options, memory, reply) {
+  try {
+    return Shard.open(env, options, memory, reply);
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    env.log.error("the shard cannot be opened", { shard: options.shard, code: cause.code, error: cause.message });
+    reply({ type: "failed", code: cause.code, message: cause.message });
+    return UNOPENED;
+  }
+}
+var UNOPENED = {
+  stopped: true,
+  idleMs: Number.POSITIVE_INFINITY,
+  handle: () => {
+    return;
+  },
+  takeAndWrite: () => {
+    return;
+  },
+  applyCommitted: () => {
+    return;
+  },
+  backgroundStep: () => false
+};
+
+// src/indexing/entry-owners.ts
+var SLOTS_AT_FIRST = 64;
+var OWNED_ENTRIES_MAX = 1500000;
+
+class EntryOwners {
+  count = 0;
+  #slots = new Int32Array(2 * SLOTS_AT_FIRST);
+  #has;
+  constructor(has) {
+    this.#has = has;
+  }
+  find(start) {
+    const slots = this.#slots;
+    const hash = hashOf3(start);
+    for (let at = firstSlot(slots, hash);slots[at + 1] !== 0; at = at + 2 & slots.length - 1)
+      if (slots[at] === hash && this.#has(slots[at + 1] - 1, start))
+        return slots[at + 1] - 1;
+    return -1;
+  }
+  add(start, place) {
+    if (8 * ++this.count > 3 * this.#slots.length)
+      this.#grow();
+    insert2(this.#slots, hashOf3(start), place + 1);
+  }
+  #grow() {
+    const old = this.#slots;
+    noteAllocated(2 * old.byteLength);
+    this.#slots = new Int32Array(2 * old.length);
+    for (let at = 0;at < old.length; at += 2)
+      if (old[at + 1] !== 0)
+        insert2(this.#slots, old[at], old[at + 1]);
+  }
+}
+function insert2(slots, hash, owner) {
+  let at = firstSlot(slots, hash);
+  while (slots[at + 1] !== 0)
+    at = at + 2 & slots.length - 1;
+  slots[at] = hash;
+  slots[at + 1] = owner;
+}
+function firstSlot(slots, hash) {
+  return hash << 1 & slots.length - 1;
+}
+function hashOf3(start) {
+  let hash = 0;
+  for (let i = 0;i < start.length; i++) {
+    hash = Math.imul(hash ^ start.charCodeAt(i), 2654435761);
+    hash ^= hash >>> 15;
+  }
+  return hash;
+}
+
+// src/indexing/json-document.ts
+var TESTED_VALUES_MAX = 1e7;
+var LISTED_VALUES_MAX = 1e5;
+var LONG_BYTES2 = 4096;
+var PLAIN_BYTES_MAX = 64;
+var FIRST_PATH_ELEMENTS_MAX = 500000;
+var CHILDREN_MAX = FIRST_PATH_ELEMENTS_MAX + 1;
+var KEPT_MAX = 500000;
+var DOCUMENT_BYTES = 256;
+var OFFSET_BYTES = 24;
+var VALUE_BYTES = 128;
+var VECTOR_PATH_ELEMENTS_MAX = 256;
+var NUMBER_BYTES_MAX = 128;
+var [LETTER_T, LETTER_F, LETTER_N] = [116, 102, 110];
+
+class TestedValues {
+  #count = 0;
+  add(count) {
+    this.#count += count;
+    if (this.#count > TESTED_VALUES_MAX)
+      throw new EnvelopeError("TOO_LARGE", `the query would test more than ${TESTED_VALUES_MAX} elements of one value; use fewer conditions on its arrays`);
+  }
+  *piecesOf(text, { folds, separator }) {
+    const whole = folds ? foldCase(text) : text;
+    for (let start = 0;start < whole.length; ) {
+      this.add(1);
+      noteAllocated(VALUE_BYTES);
+      const found = whole.indexOf(separator, start);
+      const end = found < 0 ? whole.length : found;
+      const piece = whole.slice(start, end).trim();
+      if (piece !== "")
+        yield stringValue(piece);
+      start = end + separator.length;
+    }
+  }
+}
+function documentOf(bytes) {
+  const children = [];
+  const problem = jsonProblem(bytes, children, CHILDREN_MAX);
+  noteAllocated(DOCUMENT_BYTES + children.length * OFFSET_BYTES);
+  return problem === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
+}
+
+class JsonDocument {
+  #bytes;
+  #start;
+  #children;
+  #kept;
+  #keptCount = 0;
+  #elementsLeft = 0;
+  #tested = new TestedValues;
+  #lastWords = null;
+  constructor(bytes, start, children) {
+    this.#bytes = bytes;
+    this.#start = start;
+    this.#children = children;
+    this.#kept = bytes.length < LONG_BYTES2 ? null : { children: new Map, values: new Map };
+  }
+  valuesOf(field) {
+    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
+    this.#tested.add(values?.length ?? 0);
+    return values ?? this.#stream(field, this.#start, 0);
+  }
+  fewValuesOf(field, countMax) {
+    if (this.#kept === null)
+      return this.#read(field, countMax);
+    const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
+    const known = this.#kept.values.get(name);
+    if (known !== undefined)
+      return known;
+    const values = this.#read(field, countMax);
+    if (this.#mayKeep(values?.length ?? 0))
+      this.#kept.values.set(name, values);
+    return values;
+  }
+  vectorOf({ path, vector }) {
+    this.#elementsLeft = VECTOR_PATH_ELEMENTS_MAX;
+    const [at, other] = this.#find(this.#start, path, 0, []);
+    if (at === undefined || other !== undefined || this.#bytes[at] !== OPEN_BRACKET2)
+      return null;
+    const end = this.#bytes.indexOf(CLOSE_BRACKET2, at) + 1;
+    const { dimensions } = vector;
+    const numbers = end - at > dimensions * NUMBER_BYTES_MAX ? null : parseIfJson(byteString(this.#bytes, at, end));
+    if (!Array.isArray(numbers) || numbers.length !== dimensions)
+      return null;
+    const floats = new Float32Array(dimensions);
+    for (let i = 0;i < dimensions; i++) {
+      floats[i] = typeof numbers[i] === "number" ? numbers[i] : Number.NaN;
+      if (!Number.isFinite(floats[i]))
+        return null;
+    }
+    return floats;
+  }
+  firstAt(path) {
+    this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
+    const [at] = this.#find(this.#start, path, 0, []);
+    return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
+  }
+  #read(field, countMax) {
+    const values = [];
+    this.#elementsLeft = countMax;
+    for (const at of this.#find(this.#start, field.path, 0, [])) {
+      if (this.#bytes[at] !== OPEN_BRACKET2)
+        this.#addValue(at, field, values);
+      else
+        for (const element of this.#elements(at))
+          this.#addValue(element, field, values);
+    }
+    return this.#elementsLeft < 0 ? null : values;
+  }
+  #find(at, path, depth, found) {
+    const step = path[depth];
+    const first = this.#bytes[at];
+    if (step === undefined)
+      found.push(at);
+    else if (first === OPEN_BRACKET2 && typeof step === "string") {
+      for (const element of this.#elements(at))
+        this.#find(element, path, depth, found);
+    } else if (first === OPEN_BRACKET2 || first === OPEN_BRACE2) {
+      const member = this.#member(at, this.#childrenOf(at), step);
+      if (member !== undefined)
+        this.#find(member, path, depth + 1, found);
+    }
+    return found;
+  }
+  #member(at, children, step) {
+    if (children.length === 2 * CHILDREN_MAX)
+      return searchedMember(this.#bytes, at, step);
+    if (this.#bytes[at] === OPEN_BRACKET2)
+      return children[2 * Number(step) + 1];
+    let member = children.length - 2;
+    while (member >= 0 && !isNamed(this.#bytes, children[member], String(step)))
+      member -= 2;
+    return children[member + 1];
+  }
+  *#stream(field, at, depth) {
+    const bytes = this.#bytes;
+    const step = field.path[depth];
+    const values = [];
+    if (bytes[at] === OPEN_BRACKET2 && (typeof step === "string" || depth === field.path.length)) {
+      for (let element = skipSpace(bytes, at + 1);bytes[element] !== CLOSE_BRACKET2; ) {
+        this.#tested.add(1);
+        if (step !== undefined || field.separator !== undefined || field.type === "words")
+          yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
+        else
+          this.#addValue(element, field, values);
+        if (values.length > 0)
+          yield values.pop();
+        element = skipSpace(bytes, valueEnd(bytes, element));
+        if (bytes[element] === COMMA)
+          element = skipSpace(bytes, element + 1);
+      }
+    } else if (step !== undefined) {
+      const isNested = bytes[at] === OPEN_BRACKET2 || bytes[at] === OPEN_BRACE2;
+      const member = isNested ? searchedMember(bytes, at, step) : undefined;
+      if (member !== undefined)
+        yield* this.#stream(field, member, depth + 1);
+    } else if (bytes[at] === QUOTE2 && field.type === "words") {
+      for (const value of eachWord(stringAt(bytes, at))) {
+        this.#tested.add(1);
+        yield value;
+      }
+    } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
+      yield* this.#tested.piecesOf(stringAt(bytes, at), field);
+    } else {
+      this.#addValue(at, field, values);
+      if (values.length > 0)
+        yield values[0];
+    }
+  }
+  #childrenOf(at) {
+    if (at === this.#start)
+      return this.#children;
+    const known = this.#kept?.children.get(at);
+    if (known !== undefined)
+      return known;
+    const children = childrenOf(this.#bytes, at, CHILDREN_MAX);
+    noteAllocated(children.length * OFFSET_BYTES);
+    if (this.#mayKeep(1 + children.length / 2))
+      this.#kept?.children.set(at, children);
+    return children;
+  }
+  #mayKeep(count) {
+    if (this.#keptCount >= KEPT_MAX)
+      return false;
+    this.#keptCount += count;
+    return true;
+  }
+  #elements(at) {
+    const children = this.#childrenOf(at);
+    this.#elementsLeft -= children.length / 2;
+    return this.#elementsLeft < 0 ? [] : children.filter((_, place) => place % 2 === 1);
+  }
+  #addValue(at, field, values) {
+    const bytes = this.#bytes;
+    const first = bytes[at];
+    const { type } = field;
+    noteAllocated(VALUE_BYTES);
+    if (first === QUOTE2) {
+      if (type === "text")
+        values.push(wordsOf3(stringAt(bytes, at)));
+      else if (type === "words")
+        this.#addWords(at, values);
+      else if (type === "string" || type === "any")
+        this.#addString(at, field, values);
+    } else if (first === LETTER_T || first === LETTER_F) {
+      if (type === "boolean" || type === "any")
+        values.push(first === LETTER_T ? TRUE : FALSE);
+    } else if (first === OPEN_BRACE2 || first === OPEN_BRACKET2) {
+      if (type === "any")
+        values.push(OBJECT);
+    } else if (first !== LETTER_N && (type === "number" || type === "any")) {
+      const value = numberValue(byteString(bytes, at, valueEnd(bytes, at)));
+      if (value !== null)
+        values.push(value);
+    }
+  }
+  #addWords(at, values) {
+    const words = this.#lastWords?.at === at ? this.#lastWords.words : distinctWords(stringAt(this.#bytes, at), this.#elementsLeft + 2);
+    this.#elementsLeft -= Math.max(0, words.length - 1);
+    if (this.#elementsLeft >= 0)
+      this.#lastWords = { at, words };
+    for (const value of words)
+      values.push(value);
+  }
+  #addString(at, { folds, separator }, values) {
+    const bytes = this.#bytes;
+    let end = at + 1;
+    while (bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4)
+      end++;
+    noteAllocated(end - at);
+    if (bytes[end] === QUOTE2 && !folds && separator === undefined)
+      return void values.push(plainStringValue(bytes, at + 1, end));
+    const whole = folds ? foldCase(stringAt(bytes, at)) : stringAt(bytes, at);
+    if (separator === undefined)
+      return void values.push(stringValue(whole));
+    const pieces = whole.split(separator, Math.max(0, this.#elementsLeft) + 2);
+    this.#elementsLeft -= pieces.length - 1;
+    for (const piece of pieces)
+      if (piece.trim() !== "")
+        values.push(stringValue(piece.trim()));
+  }
+}
+function stringAt(bytes, at) {
+  let end = at + 1;
+  while (end - at < PLAIN_BYTES_MAX && bytes[end] !== QUOTE2 && bytes[end] !== BACKSLASH4 && bytes[end] < 128)
+    end++;
+  if (bytes[end] === QUOTE2)
+    return byteString(bytes, at + 1, end);
+  const quoted = bytes.subarray(at, valueEnd(bytes, at));
+  noteAllocated(4 * quoted.length);
+  return JSON.parse(text(quoted));
+}
+function searchedMember(bytes, at, step) {
+  let member;
+  let place = 0;
+  visitChildren(bytes, at, (first, start) => {
+    if (bytes[at] === OPEN_BRACKET2 ? place++ === Number(step) : isNamed(bytes, first, String(step)))
+      member = start;
+    return bytes[at] === OPEN_BRACE2 || member === undefined;
+  });
+  return member;
+}
+function isNamed(bytes, at, name) {
+  for (let i = 0;; i++) {
+    const byte = bytes[at + 1 + i];
+    if (byte === BACKSLASH4 || byte >= 128)
+      return stringAt(bytes, at) === name;
+    if (byte === QUOTE2)
+      return i === name.length;
+    if (i === name.length || byte !== name.charCodeAt(i))
+      return false;
+  }
+}
+
+// src/indexing/hash-document.ts
+var HIT_BYTES_MAX = 4 * 1024 * 1024;
+var NUMBER2 = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d{1,5})?$/i;
+function documentAt(rows, on, version, budget) {
+  return on === "json" ? documentOf(version.value) : hashDocument(rows.hashOf(version), budget);
+}
+function queriedDocumentAt(rows, isHash, version, budget) {
+  return isHash ? hashDocument(rows.hashOf(version, "living"), budget) : documentOf(version.value);
+}
+function hashDocument(hash, budget) {
+  if (hash === null)
+    return null;
+  budget?.spend(hash.byteCount);
+  return new HashDocument(hash);
+}
+
+class HashDocument {
+  #hash;
+  #values = new Map;
+  #tested = new TestedValues;
+  constructor(hash) {
+    this.#hash = hash;
+  }
+  valuesOf(field) {
+    const values = this.fewValuesOf(field, LISTED_VALUES_MAX);
+    this.#tested.add(values?.length ?? 0);
+    return values ?? this.#tested.piecesOf(text(bytesOfString(this.#hash.get(hashFieldOf(field)))), field);
+  }
+  fewValuesOf(field, countMax) {
+    const name = JSON.stringify([field.path, field.type, field.folds, field.separator, countMax]);
+    return this.#values.getOrInsertComputed(name, () => valuesIn(this.#hash.get(hashFieldOf(field)), field, countMax));
+  }
+  vectorOf(field) {
+    const stored = this.#hash.get(hashFieldOf(field));
+    const floats = new Float32Array(field.vector.dimensions);
+    if (stored?.length !== floats.byteLength)
+      return null;
+    const view = viewOf(bytesOfString(stored));
+    for (let i = 0;i < floats.length; i++) {
+      floats[i] = view.getFloat32(4 * i, true);
+      if (!Number.isFinite(floats[i]))
+        return null;
+    }
+    return floats;
+  }
+}
+function hashFieldOf({ path }) {
+  return byteString(utf8(path.join(".")));
+}
+function valuesIn(stored, { type, folds, separator }, countMax) {
+  if (stored === null)
+    return [];
+  noteAllocated(4 * stored.length);
+  if (type === "number") {
+    const [, sign, whole, fraction, exponent = ""] = NUMBER2.exec(stored) ?? [];
+    const value = sign === undefined ? null : numberValue(`${sign.replace("+", "")}0${whole}.${fraction || 0}${exponent}`);
+    return value === null ? [] : [value];
+  }
+  const given = text(bytesOfString(stored));
+  if (type === "text")
+    return [wordsOf3(given)];
+  const whole = folds ? foldCase(given) : given;
+  if (separator === undefined)
+    return [stringValue(whole)];
+  const pieces = whole.split(separator, countMax + 1);
+  if (pieces.length > countMax)
+    return null;
+  return pieces.flatMap((piece) => piece.trim() === "" ? [] : stringValue(piece.trim()));
+}
+function hitValue(rows, version, fields) {
+  if (fields === undefined)
+    return detached(version).value;
+  const hash = rows.hashOf(version, "living");
+  if (hash === null || fields === "all" && hash.byteCount > HIT_BYTES_MAX)
+    return EMPTY_BYTES;
+  const items = fields === "all" ? hash.all() : [];
+  let byteCount = 0;
+  for (const name of fields === "all" ? [] : fields) {
+    const value = hash.get(name);
+    byteCount += value?.length ?? 0;
+    if (byteCount > HIT_BYTES_MAX)
+      return EMPTY_BYTES;
+    if (value !== null)
+      items.push(name, value);
+  }
+  return hash.isIncomplete ? EMPTY_BYTES : encode(items.map(bytesOfString));
+}
+
+// src/indexing/audit.ts
+var WALK_GARBAGE_BYTES = 2048;
+function noCounts() {
+  return { keys: 0, documents: 0, notIndexed: 0, entries: 0, missing: 0, stale: 0, duplicates: 0 };
+}
+function auditStep(rows, index, { pass, from, visitsMax }) {
+  const parts = partsOf3(index);
+  const budget = new Budget(visitsMax);
+  const counts = noCounts();
+  let faultyKey = null;
+  const fault = (kind, key) => {
+    counts[kind] += 1;
+    faultyKey ??= key;
+  };
+  const visitValue = (key, version) => {
+    const copy = detached(version);
+    const keyed = { key, document: documentAt(rows, index.on, copy, budget) };
+    budget.read(copy);
+    counts.keys += 1;
+    if (keyed.document !== null)
+      counts.documents += 1;
+    if (keyed.document === null || !hasAllFields(index, keyed.document))
+      counts.notIndexed += 1;
+    if (pass === "count")
+      return;
+    for (const entry of parts.flatMap((part) => entriesOf(part, keyed))) {
+      budget.left -= 1;
+      if (!isStored(rows, entry, copy.expiryMs))
+        fault("missing", key);
+    }
+    if (index.isUnique && violationIn(rows, index, [keyed]) !== null)
+      fault("duplicates", key);
+  };
+  const visitEntry = (entryKey, { value }) => {
+    if (entryKey[HEAD_BYTES3] === HAS_WIDE)
+      return;
+    const key = entryKey.slice(keyStartOf(value));
+    counts.entries += 1;
+    if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES3 - 1)], key, entryKey, budget))
+      fault("stale", key);
+  };
+  const ranges = (pass === "entries" ? [headOf2(index.number)] : index.prefixes).map(rangeOfPrefix);
+  const walk = { space: pass === "entries" ? pass : "values", ranges, isReverse: false, from };
+  const reached = walkStep(rows, walk, budget, pass === "entries" ? visitEntry : visitValue);
+  return { counts, faultyKey, reached };
+}
+function violationIn(rows, index, writes, blockEntries = OWNED_ENTRIES_MAX) {
+  const part = partsOf3(index)[0];
+  const written = new Set(writes.map(({ key }) => key));
+  const startsAt = (place) => uniqueStarts(part, writes[place]);
+  const judge = (place, owners) => {
+    const { key } = writes[place];
+    const starts = startsAt(place);
+    if (starts === null)
+      return { error: tooWide(index), keys: [key] };
+    for (const start of starts) {
+      const other = writes[owners?.find(start) ?? -1]?.key ?? storedOwner(rows, part, start, written);
+      if (other !== null)
+        return { error: duplicate(index), keys: [other, key] };
+      owners?.add(start, place);
+    }
+    return null;
+  };
+  if (writes.length === 1)
+    return judge(0, null);
+  for (let next = 0;next < writes.length; ) {
+    const owners = new EntryOwners((place, start) => startsAt(place).includes(start));
+    const blockStart = next;
+    let violation = null;
+    while (violation === null && next < writes.length && owners.count < blockEntries)
+      violation = judge(next++, owners);
+    for (let earlier = 0;earlier < blockStart; earlier++) {
+      for (const start of startsAt(earlier)) {
+        const later = owners.find(start);
+        if (later >= 0)
+          return { error: duplicate(index), keys: [writes[earlier].key, writes[later].key] };
+      }
+    }
+    if (violation !== null)
+      return violation;
+  }
+  return null;
+}
+function uniqueStarts(part, write) {
+  if (write.document === null || !hasAllFields(part.index, write.document))
+    return [];
+  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES3] !== STRAY);
+  return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
+}
+function storedOwner(rows, part, start, ignored) {
+  noteAllocated(WALK_GARBAGE_BYTES);
+  let owner = null;
+  rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
+    const key = byteString(entryKey, start.length);
+    if (version !== null && !ignored.has(key) && hasEntry(rows, part, key, start + key, null))
+      owner = key;
+    return owner === null;
+  });
+  return owner;
+}
+function hasEntry(rows, part, key, entryKey, budget) {
+  const version = rows.get("values", bytesOfString(key), 0);
+  if (version === null)
+    return false;
+  budget?.read(version);
+  const document = documentAt(rows, part.index.on, version, budget ?? undefined);
+  return entriesOf(part, { key, document }).some((entry) => entry.key === entryKey);
+}
+function isStored(rows, entry, expiryMs) {
+  const stored = rows.get("entries", bytesOfString(entry.key), 0);
+  return stored?.expiryMs === expiryMs && equalBytes(stored.value, entry.value);
+}
+function hasAllFields({ fields }, document) {
+  return fields.every((field) => field.type === "vector" ? document.vectorOf(field) !== null : document.fewValuesOf(field, ENTRIES_MAX)?.length !== 0);
+}
+function duplicate({ name, fields }) {
+  const names = fields.map((field) => field.name).join(", ");
+  return new EnvelopeError("DUPLICATE", `another key has the same ${names} in the unique index ${quoted(name)}`);
+}
+function tooWide({ name }) {
+  return new EnvelopeError("TOO_LARGE", `a value has at most ${ENTRIES_MAX} entries in the unique index ${quoted(name)}`);
+}
+
+// src/indexing/filter.ts
+function matches(filter, document) {
+  switch (filter.kind) {
+    case "all":
+      return filter.of.every((one) => matches(one, document));
+    case "any":
+      return filter.of.some((one) => matches(one, document));
+    case "not":
+      return !matches(filter.of, document);
+    case "within":
+      return document.valuesOf(filter.field).some((value) => isWithin2(filter.intervals, value));
+    case "contains":
+      return document.valuesOf(filter.field).some((words) => words.includes(filter.needle));
+    default:
+      return unreachable(filter);
+  }
+}
+function sortedBy(order, isReverse, document) {
+  let values = "";
+  for (const { field, intervals, absent, exceptTag } of order) {
+    let first = null;
+    for (const value of document.valuesOf(field)) {
+      if (intervals !== null && !isWithin2(intervals, value))
+        continue;
+      const cut = cutValue(value);
+      if (first === null || comesBefore(cut, first, isReverse))
+        first = cut;
+    }
+    if (first === null ? absent === null : first[0] === exceptTag)
+      return null;
+    values += first ?? absent;
+  }
+  return values;
+}
+function comesBefore(position, other, isReverse) {
+  return isReverse ? position > other : position < other;
+}
+function conditionCount(filter) {
+  if (filter.kind === "not")
+    return conditionCount(filter.of);
+  return "of" in filter ? filter.of.reduce((sum, one) => sum + conditionCount(one), 0) : 1;
+}
+
+// src/indexing/groups.ts
+var GROUPS_MAX = 1e4;
+var GROUP_BYTES_MAX = 1024 * 1024;
+var OVERHEAD_BYTES = 16;
+
+class Groups {
+  #counts = new Map;
+  #byteCount = 0;
+  add(value, count) {
+    const known = this.#counts.get(value);
+    this.#counts.set(value, (known ?? 0) + count);
+    if (known !== undefined)
+      return;
+    this.#byteCount += value.length;
+    if (this.#counts.size > GROUPS_MAX || this.#byteCount > GROUP_BYTES_MAX)
+      throw new EnvelopeError("TOO_LARGE", `countBy has at most ${GROUPS_MAX} groups, whose values have at most ${GROUP_BYTES_MAX} bytes; narrow the query`);
+    willCopy(value.length + OVERHEAD_BYTES, this.#byteCount);
+  }
+  addDocument(document, field) {
+    const seen = new Set([OBJECT]);
+    for (const value of document.valuesOf(field)) {
+      if (!seen.has(value))
+        this.add(value, 1);
+      seen.add(value);
+    }
+  }
+  list() {
+    return [...this.#counts];
+  }
+}
+
+// src/indexing/query-step.ts
+var HIT_BYTES_MAX2 = 512 * 1024;
+var CONDITIONS_PER_PARSE = 8;
+function queryStep(rows, step) {
+  const { head, ranges, isReverse, sorted, strays, marks, merge } = step.plan;
+  const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
+  const found = new StepHits(rows, step);
+  const skips = marks && ((value) => lacksMarks(value, marks));
+  const reached = head === "" ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found) : (merge ? walkMerged : walkEntries)(rows, { space: "entries", ranges, isReverse, from, skips }, step, found);
+  const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
+  const hasStrays = !!strays && step.from === null && !rows.walk("entries", strays.range, false, () => false);
+  const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
+  const answer = { hits, matchCount: found.matchCount, reached, hasWide, hasStrays };
+  return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+}
+
+class StepHits {
+  hits = [];
+  budget;
+  weight;
+  groups;
+  matchCount = 0;
+  entryVisitsLeft;
+  #step;
+  #rows;
+  #byteCount = 0;
+  constructor(rows, step) {
+    this.#rows = rows;
+    this.#step = step;
+    this.budget = new Budget(step.visitsMax);
+    this.entryVisitsLeft = step.visitsMax / 2;
+    this.groups = step.plan.grouping ? new Groups : null;
+    this.weight = 1 + conditionCount(step.plan.filter) / CONDITIONS_PER_PARSE;
+  }
+  get isSpent() {
+    return this.budget.left <= 0 || this.entryVisitsLeft <= 0;
+  }
+  trim() {
+    const { plan, limit, before } = this.#step;
+    if (limit === 0 || this.hits.length < limit)
+      return before;
+    sortHits(this.hits, plan.isReverse).length = limit;
+    return this.hits[limit - 1].position;
+  }
+  test(key, version, met) {
+    const { plan } = this.#step;
+    const document = this.#documentOf(version);
+    const position = positionOf(plan, key, document, met);
+    if (position !== null)
+      this.groups?.addDocument(document, plan.grouping.field);
+    return position;
+  }
+  countEntry(entryKey) {
+    const at = this.#step.plan.grouping?.at ?? -1;
+    if (at < 0 || this.#step.plan.hashFields !== undefined)
+      return false;
+    let start = HEAD_BYTES3;
+    for (let passed = 0;passed < at; passed++)
+      start = endOfValue(entryKey, start);
+    const value = entryKey.slice(start, endOfValue(entryKey, start));
+    if (value.length > WHOLE_BYTES_MAX2)
+      return false;
+    if (value !== MISSING)
+      this.groups.add(value, 1);
+    return true;
+  }
+  #documentOf(version) {
+    return queriedDocumentAt(this.#rows, this.#step.plan.hashFields !== undefined, version, this.budget);
+  }
+  add(position, key, version, ownsValue) {
+    const { plan, after, before, limit, keysOnly } = this.#step;
+    if (after !== null && !comesBefore(after, position, plan.isReverse))
+      return;
+    if (before !== null && !comesBefore(position, before, plan.isReverse))
+      return;
+    this.matchCount += 1;
+    if (limit === 0)
+      return;
+    const isReady = ownsValue && plan.hashFields === undefined;
+    const value = keysOnly ? EMPTY_BYTES : isReady ? version.value : hitValue(this.#rows, version, plan.hashFields);
+    willCopy(key.length + value.length, HIT_BYTES_MAX2);
+    this.hits.push({ position, key, value, expiryMs: version.expiryMs });
+    this.#byteCount += key.length + value.length;
+    if (this.#byteCount > HIT_BYTES_MAX2 || plan.sorted === null && this.hits.length === limit)
+      this.budget.left = 0;
+  }
+}
+function walkValues(rows, walk, plan, found) {
+  return walkStep(rows, walk, found.budget, (key, walked) => {
+    const version = plan.hashFields === undefined ? walked : detached(walked);
+    found.budget.read(version, found.weight);
+    const position = found.test(key, version, null);
+    if (position !== null)
+      found.add(position, bytesOfString(key), version, false);
+  });
+}
+function walkEntries(rows, walk, step, found) {
+  const { sorted, isExact, marks } = step.plan;
+  const mayEndSoon = sorted === null && step.limit > 0;
+  const positionStart = sorted === null ? HEAD_BYTES3 : -1;
+  for (let rest = walk, factor = isExact || marks ? 1 : 4;; factor *= 4) {
+    const wantedCount = mayEndSoon ? factor * (step.limit - found.hits.length) : Number.POSITIVE_INFINITY;
+    const from = walkBatch(rows, rest, step.plan, found, { wantedCount, positionStart });
+    if (from === null || found.isSpent)
+      return from;
+    rest = { ...walk, from };
+  }
+}
+function walkMerged(rows, walk, { plan, after, limit }, found) {
+  const { ranges, isReverse } = walk;
+  let before = found.trim();
+  for (let passed = 0;passed < ranges.length; passed++) {
+    const at = isReverse ? ranges.length - 1 - passed : passed;
+    const positionStart = plan.merge.isLastField ? plan.merge.starts[at] : -1;
+    let { from } = walk;
+    for (let wantedCount = limit || Number.POSITIVE_INFINITY;; wantedCount *= 2) {
+      const range = isReverse ? narrowed(plan, at, before, after) : narrowed(plan, at, after, before);
+      if (range.low >= range.high)
+        break;
+      const { matchCount } = found;
+      from = walkBatch(rows, { ...walk, ranges: [range], from }, plan, found, { wantedCount, positionStart });
+      if (found.matchCount > matchCount)
+        before = found.trim();
+      if (from === null)
+        break;
+      if (found.isSpent)
+        return from;
+    }
+  }
+  return null;
+}
+function narrowed({ ranges, merge }, at, lowest, highest) {
+  const { starts, isLastField } = merge;
+  const { low, high } = ranges[at];
+  const boundAt = (position) => low.slice(0, starts[at]) + (isLastField ? position : position.slice(0, endOfValue(position, 0)));
+  const from = lowest === null ? low : boundAt(lowest);
+  const to = highest === null ? high : isLastField ? boundAt(highest) : endOf2(boundAt(highest));
+  return { low: [low, from].sort()[1], high: [high, to].sort()[0] };
+}
+function walkBatch(rows, walk, plan, found, batch) {
+  const { isExact, prefixes, grouping } = plan;
+  const { wantedCount, positionStart } = batch;
+  const mayProve = isExact && positionStart >= 0 && !grouping;
+  const budget = new Budget(found.entryVisitsLeft);
+  const candidates = [];
+  const keys = [];
+  let unusedVisits = 0;
+  const reached = walkStep(rows, walk, budget, (entryKey, { value, stampHigh, stampLow }) => {
+    const key = entryKey.slice(keyStartOf(value));
+    const isOnly = isOnlyEntry(value);
+    if (!covers(prefixes, key) || isOnly && found.countEntry(entryKey))
+      return;
+    candidates.push({ entryKey, key, isOnly, stampHigh, stampLow });
+    if (keys.push(bytesOfString(key)) < wantedCount)
+      return;
+    unusedVisits = budget.left;
+    budget.left = 0;
+  });
+  found.entryVisitsLeft = unusedVisits + budget.left;
+  if (keys.length === 0)
+    return reached;
+  const versions = rows.values(keys);
+  for (let at = 0;at < candidates.length; at++) {
+    const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at];
+    const version = versions.next().value;
+    if (!version)
+      continue;
+    found.budget.read(version, found.weight);
+    const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
+    const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES3));
+    if (position !== null)
+      found.add(position, keys[at], version, true);
+    if (found.budget.left <= 0)
+      return entryKey;
+  }
+  return reached;
+}
+function sortHits(hits, isReverse) {
+  return hits.sort((a, b) => comesBefore(a.position, b.position, isReverse) ? -1 : 1);
+}
+function positionOf(plan, key, document, met) {
+  const { walked, sorted, isReverse } = plan;
+  if (document === null || !matches(plan.filter, document))
+    return null;
+  const position = (order) => sortedBy(order, isReverse, document)?.concat(key) ?? null;
+  if (walked.length > 0 && position(walked) !== met)
+    return null;
+  return sorted === null ? met ?? key : position(sorted);
+}
+
+// src/indexing/type-sample.ts
+var VISITS_PER_END = 256;
+var TYPE_NAMES2 = {
+  [TAGS.boolean]: "a boolean",
+  [TAGS.number]: "a number",
+  [TAGS.string]: "a string",
+  [OBJECT]: "an object"
+};
+function sampleTypes(rows, { fields, prefixes }, visitsMax) {
+  const sample = fields.map(() => "");
+  const seen = new Set;
+  for (const isReverse of [false, true]) {
+    const budget = new Budget(Math.min(VISITS_PER_END, visitsMax / 2));
+    const visit = (key, version) => {
+      budget.read(version);
+      const document = seen.has(key) ? null : documentOf(version.value);
+      seen.add(key);
+      for (const [at, field] of fields.entries()) {
+        const own = declaredTag(field);
+        const values = own === null ? null : document?.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
+        sample[at] += values?.some((value) => value[0] === own) ? own : values?.[0]?.[0] ?? "";
+      }
+    };
+    walkStep(rows, { space: "values", ranges: prefixes.map(rangeOfPrefix), isReverse, from: null }, budget, visit);
+  }
+  return sample;
+}
+function declaredTag(field) {
+  return field.type === "text" ? TAGS.string : tagOf(field);
+}
+
+// src/record/collections/stored-hash.ts
+function storedHash(kind, value, pageAt, nowMs = 0) {
+  const head = kind === VersionKind.hash ? decodeHead(value.slice()) : null;
+  return head && new StoredHash(head, pageAt, nowMs);
+}
+
+class StoredHash {
+  isIncomplete = false;
+  byteCount;
+  #head;
+  #pageAt;
+  #nowMs;
+  constructor(head, pageAt, nowMs) {
+    this.byteCount = head.first.byteCount;
+    this.#head = head;
+    this.#pageAt = pageAt;
+    this.#nowMs = head.hasExpiringFields && decodeHashTimes(head.meta).firstMs <= nowMs ? nowMs : 0;
+  }
+  get(name) {
+    return this.#hasExpired(name) ? null : this.#find(this.#head.first, name, u32Text(memberHash(name)) + name);
+  }
+  all(page = this.#head.first.root, height = this.#head.first.height) {
+    if (height === 0)
+      return entriesIn(page).flatMap(({ key, value }) => this.#hasExpired(key) ? [] : [key, value]);
+    return childrenIn(page).flatMap((child) => this.all(this.#read(child), height - 1));
+  }
+  #hasExpired(name) {
+    const time = this.#nowMs === 0 ? null : this.#find(this.#head.second, fieldKey(name));
+    return time !== null && decodeTime(time) <= this.#nowMs;
+  }
+  #find(tree, name, sought = name) {
+    let { root: page, height } = tree;
+    for (;height > 0; height--) {
+      const at = new EntryCursor(page);
+      if (!at.next())
+        return null;
+      let { child } = at;
+      while (at.next() && at.compare(sought) <= 0)
+        child = at.child;
+      page = this.#read(child);
+    }
+    for (const at = new EntryCursor(page);at.next(); )
+      if (at.hasKey(name))
+        return at.value;
+    return null;
+  }
+  #read(number) {
+    const page = this.#pageAt(this.#head.id, number);
+    if (page !== null && revisionOf(page) <= this.#head.revision)
+      return page;
+    this.isIncomplete = true;
+    return EMPTY_PAGE;
+  }
+}
+
+// src/modules/search/shard/entry-writer.ts
+var NO_PAGES = new Map;
+
+class EntryWriter {
+  kind = COMPANIONS.index;
+  bounds = ENTRY_BOUNDS;
+  buckets = new Map;
+  #context;
+  #writes;
+  #version = new NewVersion;
+  constructor(context, writes) {
+    this.#context = context;
+    this.#writes = writes;
+  }
+  *follow(bucket, versions, pages) {
+    const indexes = this.buckets.get(bucket);
+    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
+    for (const version of versions) {
+      for (const change of this.#changesOf(indexes, version, newPages))
+        while (!this.write(bucket, change))
+          yield;
+    }
+  }
+  forget() {}
+  write(bucket, { key, value, of }) {
+    const space = companionId(this.kind, bucket);
+    const bytes = bytesOfString(key);
+    const version = this.#version.setKey(space, bytes, 0, bytes.length, murmur3(bytes, 0, bytes.length, space));
+    version.setStamp(of.stampHigh, of.stampLow, FOREIGN_ORIGIN);
+    const { store } = this.#context;
+    return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
+  }
+  #changesOf(indexes, version, pages) {
+    const changes = [];
+    const key = byteString(version.keyBytes);
+    const read = {};
+    for (const { definition, state } of indexes) {
+      const { on, prefixes } = definition;
+      if (!covers(prefixes, key))
+        continue;
+      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
+      const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
+      for (const part of partsOf3(definition)) {
+        const added = entriesOf(part, { key, document: after });
+        const known = entriesOf(part, { key, document: before });
+        const isBlind = isBeforeUnknown() && part.fields[0].type === "vector";
+        const old = isBlind ? [{ key: part.head + VECTOR + key, value: EMPTY_BYTES }] : known;
+        const kept = hasSameExpiry && state !== "building" ? old : [];
+        for (const { key } of without(old, added))
+          changes.push({ key, value: null, of: version });
+        for (const entry of without(added, kept, equalBytes))
+          addEntry2(part, entry, version, changes);
+      }
+    }
+    return changes;
+  }
+  #jsonDocuments(version) {
+    const { old: before, isDamaged } = this.#previous(version, documentOf);
+    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
+    return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
+  }
+  #hashDocuments(version, pages) {
+    const { store } = this.#context;
+    const { bucket } = version;
+    const stored = (id, number) => this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
+    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
+    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
+      const page = pages.get(byteString(pageKey(id, number)));
+      return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
+    });
+    const documentFor = (hash) => hash && new HashDocument(hash);
+    return {
+      before: documentFor(before),
+      after: documentFor(after),
+      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
+      isBeforeUnknown: () => isDamaged || before?.isIncomplete === true
+    };
+  }
+  #previous({ bucket, keyBytes }, read) {
+    const { store } = this.#context;
+    const found = this.#unlessDamaged(bucket, () => {
+      const isPresent = this.#context.isPresentAt(keyBytes, bucket);
+      return { old: isPresent ? read(store.valueBytes.subarray(store.valueStart, store.valueEnd)) : null };
+    });
+    return { old: found?.old ?? null, isDamaged: found === null };
+  }
+  #unlessDamaged(bucket, read) {
+    try {
+      return read();
+    } catch (cause) {
+      this.#writes.damaged(bucket, cause);
+      return null;
+    }
+  }
+}
+function documentIn({ kind, valueBytes }) {
+  return kind === VersionKind.tombstone ? null : documentOf(valueBytes);
+}
+function addEntry2({ head }, entry, of, changes) {
+  changes.push({ key: entry.key, value: entry.value, of });
+  if (!isWide(entry))
+    return;
+  changes.push({
+    key: head + HAS_WIDE,
+    value: EMPTY_BYTES,
+    of: { stampHigh: of.stampHigh, stampLow: of.stampLow, expiryMs: 0 }
+  });
+}
+function without(entries, others, isSame = () => true) {
+  if (entries.length === 0 || others.length === 0)
+    return entries;
+  const byKey = others.length === 1 ? null : new Map(others.map((other) => [other.key, other]));
+  return entries.filter(({ key, value }) => {
+    const other = byKey === null ? others[0] : byKey.get(key);
+    return other?.key !== key || !isSame(value, other.value);
+  });
+}
+
+// src/modules/search/shard/store-rows.ts
+var NOTHING2 = () => {
+  return;
+};
+var BATCH_KEYS_MAX = 64;
+var BATCH2 = new LookUpBatch;
+var HASHES = new Uint32Array(BATCH_KEYS_MAX);
+
+class StoreRows {
+  #store;
+  #bucket;
+  #nowMs;
+  constructor(store, bucket, nowMs) {
+    this.#store = store;
+    this.#bucket = bucket;
+    this.#nowMs = nowMs;
+  }
+  hashOf({ kind, value }, fields) {
+    const nowMs = fields === "living" ? this.#nowMs : 0;
+    return storedHash(kind, value, (id, number) => storedPage(this.#store, this.#bucket, id, number), nowMs);
+  }
+  hasExpiredFields(version) {
+    return hasExpiredFields(version, this.#nowMs);
+  }
+  get(space, key, start) {
+    const store = this.#store;
+    const bucket = this.#idOf(space);
+    if (!store.find(bucket, key, start, key.length, murmur3(key, start, key.length, bucket)))
+      return null;
+    const { kind, expiryMs, stampHigh, stampLow } = store;
+    if (!isVisible(kind, expiryMs, this.#nowMs))
+      return null;
+    return { kind, value: store.valueBytes.subarray(store.valueStart, store.valueEnd), expiryMs, stampHigh, stampLow };
+  }
+  *values(keys) {
+    const store = this.#store;
+    const bucket = this.#bucket;
+    for (let first = 0;first < keys.length; first += BATCH_KEYS_MAX) {
+      const some = keys.slice(first, first + BATCH_KEYS_MAX);
+      const batched = this.#searchTables(some);
+      for (let at = 0;at < some.length; at++) {
+        const key = some[at];
+        const { isComplete = false, lookUp } = batched[at] ?? {};
+        const isKnown = isComplete && lookUp.found?.kind !== VersionKind.pointer;
+        const found = isKnown ? lookUp.found : store.find(bucket, key, 0, key.length, HASHES[at]) ? store : null;
+        if (found === null || !isVisible(found.kind, found.expiryMs, this.#nowMs))
+          yield null;
+        else {
+          const { kind, expiryMs, stampHigh, stampLow } = found;
+          noteAllocated(found.valueEnd - found.valueStart);
+          yield {
+            kind,
+            value: found.valueBytes.slice(found.valueStart, found.valueEnd),
+            expiryMs,
+            stampHigh,
+            stampLow
+          };
+        }
+      }
+    }
+  }
+  walk(space, { low, high }, isReverse, visit) {
+    const end = high === "" ? null : bytesOfString(high);
+    const range = { bucket: this.#idOf(space), prefix: EMPTY_BYTES, low: bytesOfString(low), high: end };
+    const present = { stamp: MAX_STAMP, nowMs: this.#nowMs };
+    using iterator = new ShardIterator(this.#store, range, present, NOTHING2, PASSED_PER_VISIT);
+    if (isReverse)
+      iterator.last();
+    else
+      iterator.first();
+    while (iterator.hasKey) {
+      if (!visit(iterator.key, iterator.valid ? versionAt2(iterator) : null))
+        return false;
+      if (iterator.isPaused)
+        iterator.resume();
+      else if (isReverse)
+        iterator.previous();
+      else
+        iterator.next();
+    }
+    return true;
+  }
+  #searchTables(keys) {
+    const { memtables, tree, undecided } = this.#store;
+    const bucket = this.#bucket;
+    for (let at = 0;at < keys.length; at++)
+      HASHES[at] = murmur3(keys[at], 0, keys[at].length, bucket);
+    memtables.warm(HASHES, keys.length);
+    if (undecided.any || tree.tableCount === 0)
+      return [];
+    BATCH2.clear();
+    const batched = keys.map((key, at) => memtables.find(bucket, key, 0, key.length, HASHES[at]) === null ? BATCH2.add(bucket, key, 0, key.length, HASHES[at]) : null);
+    tree.findMany(BATCH2);
+    return batched;
+  }
+  #idOf(space) {
+    return space === "values" ? this.#bucket : companionId(COMPANIONS.index, this.#bucket);
+  }
+}
+function versionAt2(iterator) {
+  if (iterator.kind !== VersionKind.hash)
+    return iterator;
+  const { kind, head, expiryMs, stampHigh, stampLow } = iterator;
+  return { kind, value: head, expiryMs, stampHigh, stampLow };
+}
+
+// src/core/text/shown-bytes.ts
+var SHOWN_BYTES_MAX = 64 * 1024;
+var INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
+var STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+function textIn(bytes) {
+  try {
+    return STRICT.decode(bytes);
+  } catch (cause) {
+    if (cause instanceof TypeError)
+      return null;
+    throw cause;
+  }
+}
+var hex = (byte) => byte.toString(16).padStart(2, "0");
+var isPrintable = (byte) => byte >= 32 && byte < 127;
+function showKey(key) {
+  const text = textIn(key);
+  if (text !== null)
+    return visibleText(text);
+  return Array.from(key, (byte) => isPrintable(byte) ? visibleText(String.fromCharCode(byte)) : `\\x${hex(byte)}`).join("");
+}
+
+// src/modules/search/shard/upkeep.ts
+var SHOWN_KEY_BYTES = 48;
+var PORTION_ENTRIES = 4096;
+function nextStep(rows, revision, { index, walk }, visitsMax) {
+  const budget = new Budget(visitsMax);
+  let keyCount = 0;
+  let why = null;
+  const reached = walkStep(rows, walk, budget, (key, version) => {
+    budget.read(version);
+    if (index?.definition.on === "hash")
+      budget.spend(rows.hashOf(version)?.byteCount ?? 0);
+    if (index?.state === "building")
+      keyCount += 1;
+    if (index?.state !== "checking" || why !== null)
+      return;
+    const violation = violationIn(rows, index.definition, [{ key, document: documentOf(version.value.slice()) }]);
+    const keys = violation?.keys.map((one) => showKey(bytesOfString(one.slice(0, SHOWN_KEY_BYTES))));
+    if (violation !== null)
+      why = `${violation.error.message}: ${keys?.join(" and ")}`;
+  });
+  return { revision, through: reached === null ? null : bytesOfString(reached), keyCount, why };
+}
+function* changesOfStep(rows, { index, walk }, step, now) {
+  if (index?.state === "checking")
+    return;
+  let changes = [];
+  const end = step.through === null ? null : `${byteString(step.through)}\x00`;
+  const ranges = walk.ranges.flatMap((range) => end === null ? range : restOf(range, end, true) ?? []);
+  const visit = (key, version) => {
+    if (index === null)
+      return void changes.push({ key, value: null, of: now });
+    const { expiryMs, stampHigh, stampLow } = version;
+    const keyed = { key, document: documentAt(rows, index.definition.on, version) };
+    const of = { expiryMs, stampHigh, stampLow };
+    for (const part of partsOf3(index.definition))
+      for (const entry of entriesOf(part, keyed))
+        addEntry2(part, entry, of, changes);
+  };
+  let { from } = walk;
+  do {
+    const budget = new Budget(Number.POSITIVE_INFINITY);
+    from = walkStep(rows, { ...walk, ranges, from }, budget, (key, version) => {
+      visit(key, version);
+      if (changes.length >= PORTION_ENTRIES)
+        budget.left = 0;
+    });
+    yield changes;
+    changes = [];
+  } while (from !== null);
+}
+
+// src/modules/search/shard/shard-indexes.ts
+class ShardIndexes {
+  commands = {
+    indexStep: () => this.#applyStep(),
+    checkUnique: () => this.#judgeLocks(locksOfAttempt(this.#context))
+  };
+  judge;
+  changeCount = 0;
+  #context;
+  #writes;
+  #entries;
+  #records = new Map;
+  #steps = null;
+  constructor({ context, companions: writes }) {
+    this.judge = { buckets: context.store.settings.withUnique, judge: (result) => this.#judge(result) };
+    this.#context = context;
+    this.#writes = writes;
+    this.#entries = new EntryWriter(context, writes);
+    writes.add(this.#entries);
+    context.store.observe(SYSTEM_BUCKET, {
+      written: (version) => {
+        if (bucketOfKey(version.key()) !== null)
+          this.learn({ key: version.key(), value: version.copyValue() });
+      }
+    });
+  }
+  get live() {
+    return this.#entries.buckets;
+  }
+  learn({ key, value }) {
+    const bucket = bucketOfKey(key);
+    if (bucket === null)
+      return;
+    const record = decodeIndexes(value);
+    this.changeCount += 1;
+    const live = liveIndexes(record);
+    const { withUnique } = this.#context.store.settings;
+    for (const known of [this.#records, this.#entries.buckets, withUnique])
+      known.delete(bucket);
+    if (value !== null)
+      this.#records.set(bucket, record);
+    if (live.length > 0)
+      this.#entries.buckets.set(bucket, live);
+    if (live.some(({ definition }) => definition.isUnique))
+      withUnique.add(bucket);
+  }
+  #applyStep() {
+    this.#steps ??= this.#step();
+    if (this.#steps.next().done !== true)
+      return null;
+    this.#steps = null;
+    return OK;
+  }
+  #judge(result) {
+    const { store, command, nowMs } = this.#context;
+    const staged = store.takeStaged();
+    const writes = staged.map((version) => {
+      const hasExpired = version.expiryMs !== 0 && version.expiryMs <= nowMs;
+      return { key: byteString(version.keyBytes), document: hasExpired ? null : documentIn(version) };
+    });
+    const refusal = this.#refusalOf(command.bucket, writes);
+    if (refusal === null)
+      store.stageAgain(staged);
+    return refusal ?? result;
+  }
+  #judgeLocks(locks) {
+    const writes = locks.flatMap(({ keys, staged }) => staged.map(({ position, value }) => ({ ...keys[position], value })));
+    for (const [bucket, ofBucket] of Map.groupBy(writes, (write) => write.bucket)) {
+      if (!this.#context.store.settings.withUnique.has(bucket))
+        continue;
+      const keyed = ofBucket.map(({ key, value }) => ({ key: byteString(key), document: value && documentOf(value) }));
+      const refusal = caught(() => this.#refusalOf(bucket, keyed));
+      if (refusal instanceof EnvelopeError)
+        this.#context.onReadDamage(refusal);
+      if (refusal !== null)
+        return refusal instanceof EnvelopeError ? errorResult(refusal.code, refusal.message) : refusal;
+    }
+    return OK;
+  }
+  answer(bucket, query, nowMs) {
+    const record = this.#records.get(bucket) ?? NO_INDEXES;
+    const rows = new StoreRows(this.#context.store, bucket, nowMs);
+    switch (query.kind) {
+      case "query":
+        return this.query(bucket, query.step, nowMs);
+      case "audit": {
+        const index = record.indexes.find(({ definition }) => definition.number === query.number);
+        const unready = index !== undefined && query.step.pass === "count" ? null : this.unready(bucket, query.number);
+        return unready ?? auditStep(rows, index.definition, query.step);
+      }
+      case "progress":
+        return record.indexes;
+      case "types":
+        return { sample: sampleTypes(rows, query.definition, query.visitsMax) };
+      case "upkeep": {
+        const task = taskOf(record);
+        return task && nextStep(rows, record.revision, task, query.visitsMax);
+      }
+      default:
+        return unreachable(query);
+    }
+  }
+  query(bucket, step, nowMs) {
+    const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
+    return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
+  }
+  unready(bucket, number) {
+    const state = this.#records.get(bucket)?.indexes.find(({ definition }) => definition.number === number)?.state;
+    return state === "ready" ? null : { unready: state ?? "absent" };
+  }
+  #refusalOf(bucket, writes) {
+    const rows = new StoreRows(this.#context.store, bucket, this.#context.nowMs);
+    for (const { definition } of this.#entries.buckets.get(bucket) ?? []) {
+      const error = definition.isUnique ? violationIn(rows, definition, writes)?.error : undefined;
+      if (error !== undefined)
+        return errorResult(error.code, `${error.message}; nothing was done`);
+    }
+    return null;
+  }
+  *#step() {
+    const context = this.#context;
+    const { command, store } = context;
+    const bucket = bucketOfKey(command.key()) ?? SYSTEM_BUCKET;
+    const record = this.#records.get(bucket) ?? NO_INDEXES;
+    const step = decodeStep(command.value());
+    const task = record.revision === step?.revision ? taskOf(record) : null;
+    if (step === null || task === null)
+      return;
+    const now = { stampHigh: command.stampHigh, stampLow: command.stampLow, expiryMs: 0 };
+    const portions = changesOfStep(new StoreRows(store, bucket, context.nowMs), task, step, now);
+    for (;; ) {
+      const changes = caught(() => portions.next().value);
+      if (changes instanceof EnvelopeError)
+        this.#writes.damaged(bucket, changes);
+      if (changes instanceof EnvelopeError || changes === undefined)
+        break;
+      for (const change of changes)
+        while (!this.#entries.write(bucket, change))
+          yield;
+    }
+    const value = encodeIndexes(afterStep(record, task, step));
+    while (!context.hasRoom(command.keyEnd - command.keyStart + value.length, 1))
+      yield;
+    context.setSystem(command.key(), value);
+  }
+}
+
+// src/modules/search/vectors/graph-format.ts
 var MAGIC8 = 1447183429;
 var VERSION9 = 1;
 var METRIC_CODES = { cosine: 1, l2: 2, ip: 3 };
@@ -39997,7 +40265,7 @@ function piecesOf(arrays) {
   }));
 }
 
-// src/vectors/slot-heap.ts
+// src/modules/search/vectors/slot-heap.ts
 class SlotHeap {
   size = 0;
   #slots = new Int32Array(256);
@@ -40067,7 +40335,7 @@ class SlotHeap {
   }
 }
 
-// src/vectors/slot-keys.ts
+// src/modules/search/vectors/slot-keys.ts
 var NO_SLOT = -1;
 
 class SlotKeys {
@@ -40179,7 +40447,7 @@ class SlotKeys {
   }
 }
 
-// src/vectors/hnsw.ts
+// src/modules/search/vectors/hnsw.ts
 var LEVEL_COUNT2 = 8;
 
 class Hnsw {
@@ -40384,12 +40652,12 @@ class Hnsw {
     this.#choose(from, level, count);
   }
 }
-// src/vectors/kernel.json
+// src/modules/search/vectors/kernel.json
 var kernel_default = {
   base64: "AGFzbQEAAAABHwVgAX8BfGACf38AYAR/f39/AX9gA39/fwBgAn9/AXwDCAcBAgAAAAMEBQMBAAAGEAN/AUEAC38BQQALfwFBAAsHRQgJY29uZmlndXJlAAUHbWVhc3VyZQABB2JldHdlZW4ABgV3aWRlbgAAAmlwAAMCbDIAAgZjb3NpbmUABAZtZW1vcnkCAAqsCwdIAQF/IAEjACAAIwFsaiIC/QAEAP0LBABBACEAA0AgACMBQRBrSQRAIAEgAEEBdGogACACav0BABD9CwQQIABBCGohAAwBCwsLpQYDDn8HewF8IwAhCiMBIQgDQCACIARLBEAgCiABIARBAnRqKAIAIAhsaiEGQQAhBQNAIAUgCEkEQCALIAUgBmooAgBzIQsgBUFAayEFDAELCyAEQQFqIQQMAQsLIAAgCEEQa0EBdGohDwNAIAIgCUsEQCAKIAEgCUECdGooAgAgCGxqIgwhBSAKIAEgCUEBaiIEIAJBAWsiByAEIAdJGyIQQQJ0aigCACAIbGoiDSEGIAogASAJQQJqIgQgByAEIAdJGyIRQQJ0aigCACAIbGoiDiEH/QwAAAAAAAAAAAAAAAAAAAAAIRL9DAAAAAAAAAAAAAAAAAAAAAAhE/0MAAAAAAAAAAAAAAAAAAAAACEUIAAhBANAIBIgBf0BABAgBP0ABBAiFf26ASAF/QEAGCAE/QAEICIW/boB/a4BIAX9AQAgIAT9AAQwIhf9ugEgBf0BACggBP0ABEAiGP26Af2uAf2uAf2uASESIBMgBv0BABAgFf26ASAG/QEAGCAW/boB/a4BIAb9AQAgIBf9ugEgBv0BACggGP26Af2uAf2uAf2uASETIBQgB/0BABAgFf26ASAH/QEAGCAW/boB/a4BIAf9AQAgIBf9ugEgB/0BACggGP26Af2uAf2uAf2uASEUIAVBIGohBSAGQSBqIQYgB0EgaiEHIA8gBEFAayIESw0ACyAAKgIAuyAMKgIAu6IgEiASIBL9DQgJCgsMDQ4PAAECAwQFBgf9rgEiEv0bACAS/RsBareiIRkgAyAJQQN0aiMCBHwgACsDCCAMKwMIoCAZIBmgoQUgGZoLOQMAIAAqAgC7IA0qAgC7oiATIBMgE/0NCAkKCwwNDg8AAQIDBAUGB/2uASIS/RsAIBL9GwFqt6IhGSADIBBBA3RqIwIEfCAAKwMIIA0rAwigIBkgGaChBSAZmgs5AwAgACoCALsgDioCALuiIBQgFCAU/Q0ICQoLDA0ODwABAgMEBQYH/a4BIhL9GwAgEv0bAWq3oiEZIAMgEUEDdGojAgR8IAArAwggDisDCKAgGSAZoKEFIBmaCzkDACAJQQNqIQkMAQsLIAsLSQIBewF/A0AgACACSwRAIAEgAv1dAwD9XyAAIAJq/V0DAP1f/fEBIgEgAf3yAf3wASEBIAJBCGohAgwBCwsgAf0hACAB/SEBoAtMAgF7AX8DQCAAIAJLBEAgASAC/V0DAP1fIAAgAmr9XQMA/V/98gH98AEhASACQQhqIQIMAQsLRAAAAAAAAPA/IAH9IQAgAf0hAaChC6wBAwV7AX8BfANAIAAgBksEQCABIAb9XQMA/V8iBCAAIAZq/V0DAP1fIgX98gH98AEhASACIAQgBP3yAf3wASECIAMgBSAF/fIB/fABIQMgBkEIaiEGDAELCyAB/SEAIAH9IQGgIgdEAAAAAAAAAABhBHxEAAAAAAAA8D8FRAAAAAAAAPA/IAcgAv0hACAC/SEBoCAD/SEAIAP9IQGgop+joUQAAAAAAAAAAKULCxEAIAAkACABJAEgAkEARyQCC+IBAwN/AXsBfCMAIAAjAWxqIgIjAWpBEGshBCACIQAjACABIwFsaiIDIQEDQCAAIARJBEAgBSAA/QEAECAB/QEAEP26ASAA/QEAGCAB/QEAGP26Af2uASAA/QEAICAB/QEAIP26ASAA/QEAKCAB/QEAKP26Af2uAf2uAf2uASEFIABBIGohACABQSBqIQEMAQsLIAIqAgC7IAMqAgC7oiAFIAUgBf0NCAkKCwwNDg8AAQIDBAUGB/2uASIF/RsAIAX9GwFqt6IhBiMCBHwgAisDCCADKwMIoCAGIAagoQUgBpoLCw=="
 };
 
-// src/vectors/kernel.ts
+// src/modules/search/vectors/kernel.ts
 var PAGE_BYTES6 = 65536;
 var kernelModule = null;
 var exactKernel = null;
@@ -40420,7 +40688,7 @@ function setOperand(vector, at) {
     operandBytes.set(vector, at * 4);
 }
 
-// src/vectors/quantized-vectors.ts
+// src/modules/search/vectors/quantized-vectors.ts
 var BATCH_SLOTS = 256;
 var DISTANCES_AT = BATCH_SLOTS * 4;
 var PROBE_AT = DISTANCES_AT + BATCH_SLOTS * 8;
@@ -40536,7 +40804,7 @@ class QuantizedVectors {
   }
 }
 
-// src/vectors/shortlist.ts
+// src/modules/search/vectors/shortlist.ts
 var DOUBTFUL_SLOTS_MAX = 1024;
 
 class Shortlist {
@@ -40590,7 +40858,7 @@ class Shortlist {
   }
 }
 
-// src/vectors/vector-set.ts
+// src/modules/search/vectors/vector-set.ts
 var State = { free: 1, waiting: 2, linked: 3, deleted: 4, swept: 5 };
 var SWEPT_SLOTS_PER_STEP = 32;
 var KEY_BYTES_MAX2 = 2 ** 31;
@@ -40862,7 +41130,7 @@ class VectorSet {
   }
 }
 
-// src/shard/vectors/graph-host.ts
+// src/modules/search/shard/graph-host.ts
 var UNSAVED_STEPS_MIN = 1e4;
 
 class GraphHost {
@@ -41030,7 +41298,7 @@ function sharedBudget({ reserved, bytesMax }) {
   return { reserve, release };
 }
 
-// src/shard/vectors/graph-protocol.ts
+// src/modules/search/shard/graph-protocol.ts
 var decimal = {
   write: (value, into) => into.text(String(value)),
   read: (from) => Number(from.text())
@@ -41050,7 +41318,7 @@ var GRAPH_REPLY = variants("type", { graph: u32 }, {
   closed: [4, { error: nullable(words) }]
 });
 
-// src/shard/vectors/graph-thread.ts
+// src/modules/search/shard/graph-thread.ts
 var RING_BYTES = 1024 * 1024;
 var ALL_GRAPHS = 0;
 
@@ -41174,7 +41442,7 @@ function compareHits(a, b) {
 // src/indexing/query-run.ts
 var PAGE_BYTES_MAX4 = 4 * 1024 * 1024;
 
-// src/shard/vectors/shard-graph.ts
+// src/modules/search/shard/shard-graph.ts
 var KEY_START = HEAD_BYTES3 + VECTOR.length;
 var QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 var COMPARED_VISITS_PER_STEP = 1024;
@@ -41291,7 +41559,7 @@ class ShardGraph {
   }
 }
 
-// src/shard/vectors/ranking.ts
+// src/modules/search/shard/ranking.ts
 class Ranking {
   hits = [];
   vector;
@@ -41382,27 +41650,30 @@ class Ranking {
   }
 }
 
-// src/shard/vectors/shard-vectors.ts
+// src/modules/search/shard/shard-vectors.ts
 var RANKED_VISITS_PER_STEP = 2048;
 var SPARE_FACTOR = 4;
 
 class ShardVectors {
+  reads = { index: (read, nowMs, to) => this.#answer(read, nowMs, to) };
   #env;
   #options;
   #figures;
   #parts;
+  #indexes;
   #link;
   #graphs = new Map;
   #observed = new Set;
   #ready = [];
   #followed = null;
   #isClosing = false;
-  constructor(parts, env, options, figures) {
+  constructor({ parts, env, options, figures }, link) {
+    this.#indexes = parts.applier.modules.partOf(ShardIndexes);
     this.#parts = parts;
     this.#env = env;
     this.#options = options;
     this.#figures = figures;
-    this.#link = env.graphs;
+    this.#link = link;
   }
   get dueInMs() {
     if (this.#ready.length > 0)
@@ -41418,6 +41689,7 @@ class ShardVectors {
   }
   continueOn(parts) {
     this.#parts = parts;
+    this.#indexes = parts.applier.modules.partOf(ShardIndexes);
     this.#observed.clear();
     this.#followed &&= -1;
     this.repaired();
@@ -41426,12 +41698,19 @@ class ShardVectors {
     for (const graph of this.#graphs.values())
       graph.markStale();
   }
-  search(bucket, query, nowMs, done) {
+  #answer({ bucket, query }, nowMs, { run, finish: done }) {
+    if (query.kind !== "graph" && query.kind !== "walk") {
+      const withRoom = (index) => ({ ...index, isFull: this.#isFull(bucket, index.definition.number) });
+      return run(() => {
+        const answer = this.#indexes.answer(bucket, query, nowMs);
+        return encodeIndexAnswer(Array.isArray(answer) ? answer.map(withRoom) : answer);
+      });
+    }
     this.#follow();
     const job = { steps: this.#search(bucket, query, nowMs, () => this.#ready.push(job)), done };
     this.#run(job);
   }
-  isFull(bucket, number) {
+  #isFull(bucket, number) {
     const isOwn = ({ place }) => place.bucket === bucket && place.part.index.number === number;
     return this.#graphs.values().some((graph) => graph.figures.isFull && isOwn(graph));
   }
@@ -41459,10 +41738,10 @@ class ShardVectors {
     this.#publish();
     return isLinking || this.dueInMs === 0;
   }
-  close(file) {
+  close(hasFailed) {
     if (!this.#isClosing)
       for (const graph of this.#graphs.values())
-        graph.close(file);
+        graph.close(hasFailed ? "keep" : "save");
     this.#isClosing = true;
     if (this.#areClosed)
       this.#graphs.clear();
@@ -41485,13 +41764,13 @@ class ShardVectors {
     }
   }
   #follow() {
-    const { indexes } = this.#parts.applier;
+    const indexes = this.#indexes;
     if (this.#followed === indexes.changeCount || this.#isClosing)
       return;
     const wanted = new Map;
     const { shard, directory, tree } = this.#options;
     for (const [bucket, ofBucket] of indexes.live) {
-      for (const part of ofBucket.flatMap(({ definition }) => partsOf2(definition))) {
+      for (const part of ofBucket.flatMap(({ definition }) => partsOf3(definition))) {
         if (part.fields[0].type !== "vector")
           continue;
         const path = `${directory}/${graphFileName(bucket, part.index.number, part.head.charCodeAt(HEAD_BYTES3 - 1))}`;
@@ -41552,14 +41831,14 @@ class ShardVectors {
   }
   *#search(bucket, query, nowMs, wake) {
     const { terms } = query;
-    const unready = () => this.#parts.applier.indexes.unready(bucket, terms.number);
+    const unready = () => this.#indexes.unready(bucket, terms.number);
     const rows = () => new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs));
     const graph = this.#graphs.get(bucket + terms.head);
     if (unready() !== null || graph === undefined)
       return unready() ?? { unready: "absent" };
     const ranking = new Ranking(terms, graph.place.part.fields[0]);
     if (query.kind === "walk")
-      return this.#parts.applier.indexes.unready(bucket, query.step.number) ?? ranking.walk(rows(), query.step);
+      return this.#indexes.unready(bucket, query.step.number) ?? ranking.walk(rows(), query.step);
     const near = yield* candidates(graph, ranking.vector, { ...terms, ...query.step }, wake);
     if (near === null)
       return { hits: null, isUsable: false };
@@ -41597,430 +41876,1044 @@ function* candidates(graph, vector, { candidateCount, efSearch, testsPrefixes, p
   return found;
 }
 
-// src/shard/shard.ts
-var READS3 = new Set(["read", "gets", "resumeRead"]);
+// src/modules/search/shard.ts
+function searchInShard(link) {
+  return {
+    open: (host) => new ShardIndexes(host),
+    serve: (host) => new ShardVectors(host, link)
+  };
+}
 
-class Shard {
-  reader;
-  #host;
-  #defects;
-  #memory;
-  #reply;
-  #exchange;
-  #hardStates;
-  #vectors;
-  #openedIndex;
-  #data;
-  #isRecalled = false;
-  #queue = [];
-  #emptyQueue = [];
-  #entryReads = [];
-  #isWorking = false;
-  #owesSteps = false;
-  #isTurnAsked = false;
-  #isStopping = false;
-  #tidyUntilMs = 0;
-  #isStopped = false;
-  static open(env, options, memory, reply) {
-    const parts = recover(env, options, memory);
-    const shard = new Shard(env, options, memory, parts, reply);
-    shard.#data.publishRoom();
-    reply({ type: "opened", boot: bootOf(parts) });
-    return shard;
+// src/modules/integrity/shard/ledgers.ts
+var NO_RECORD = errorResult("NO_KEY", "the ledger has no record of this key; its absence cannot be proved");
+var VALUE_HASH = new Uint8Array(HASH_BYTES2);
+
+class Ledgers {
+  kind = COMPANIONS.ledger;
+  bounds = LEDGER_BOUNDS;
+  buckets = new Set;
+  faulty = new Set;
+  #context;
+  #writes;
+  #applied;
+  #open = new Map;
+  constructor(context, writes, applied) {
+    this.#context = context;
+    this.#writes = writes;
+    this.#applied = applied;
+    writes.add(this);
+    context.store.settings.onChange((bucket, { more }) => {
+      if (isLedger(more) && !context.fences.has(bucket))
+        this.buckets.add(bucket);
+    });
+    context.fences.onAdded((bucket) => {
+      this.buckets.delete(bucket);
+      this.faulty.delete(bucket);
+      this.forget(bucket);
+    });
   }
-  constructor(env, options, memory, parts, reply) {
-    this.reader = new ShardReader(parts.store, env.clock);
-    this.#defects = new DefectLog(env);
-    this.#memory = memory;
-    this.#reply = reply;
-    const clearing = new FileClearing(env.disk);
-    const meters = new ShardMeters(memory.meters);
-    this.#vectors = new ShardVectors(parts, env, options, meters.storage);
-    this.#host = {
-      env,
-      options,
-      clearing,
-      meters,
-      reply,
-      reads: new ReadRequests(parts, env.clock, reply, this.#vectors),
-      written: (lastIndex, lastTerm, hasEntries) => this.#written(lastIndex, lastTerm, hasEntries),
-      failed: (failure) => this.#fail(failure),
-      repaired: () => this.#vectors.repaired()
+  judge(result) {
+    const { store, command } = this.#context;
+    const staged = store.takeStaged();
+    if (staged.length === 0)
+      return result;
+    for (const { bucket, keyBytes, keyHash, kind, expiryMs } of staged) {
+      const wasPresent = store.find(bucket, keyBytes, 0, keyBytes.length, keyHash);
+      if (!isAddition(wasPresent, kind === VersionKind.tombstone, expiryMs))
+        return APPEND_ONLY;
+    }
+    const { size } = this.#opened(command.bucket).chain;
+    if (command.type === CommandType.restoreRecord && decodeSaved(command.value()).number !== size)
+      return errorResult("CONFLICT", `the next record of the ledger is number ${size}`);
+    store.stageAgain(staged);
+    return command.type === CommandType.addRecord ? integerResult(size) : result;
+  }
+  *follow(bucket, versions) {
+    if (versions.length === 0)
+      return;
+    const { command } = this.#context;
+    const ledger = this.#opened(bucket);
+    ledger.sizeBefore = ledger.chain.size;
+    ledger.stampHigh = command.stampHigh;
+    ledger.stampLow = command.stampLow;
+    for (const { keyBytes: key, valueBytes, stampHigh, stampLow } of versions) {
+      const isRestored = command.type === CommandType.restoreRecord;
+      const timeMs = isRestored ? decodeSaved(command.value()).timeMs : stampMilliseconds(stampHigh, stampLow);
+      for (const entry of ledger.chain.add({ timeMs, valueHash: sha256(valueBytes, VALUE_HASH), key })) {
+        while (!this.#writes.writeAhead(ledger.reader.space, entry.key, entry.value, 0))
+          yield;
+      }
+    }
+  }
+  forget(bucket) {
+    this.#open.delete(bucket);
+  }
+  forgetAll() {
+    this.#open.clear();
+    this.faulty.clear();
+  }
+  sizeOf(bucket) {
+    const { chain, sizeBefore, stampHigh, stampLow } = this.#opened(bucket);
+    const isApplied = compareStamps(stampHigh, stampLow, this.#applied.stampHigh, this.#applied.stampLow) <= 0;
+    return isApplied ? chain.size : sizeBefore;
+  }
+  *scrub(bucket, log) {
+    const reader = new LedgerReader(this.#context.store, bucket);
+    const size = reader.sizeAt(stampOf(this.#applied));
+    const fault = yield* new LedgerAudit(reader, bucket, reader.batch).run(size);
+    if (fault === null)
+      return void this.faulty.delete(bucket);
+    this.faulty.add(bucket);
+    const { name } = this.#context.store.settings.of(bucket)?.more.ledger ?? {};
+    log.error("a ledger does not match its hashes", { bucket: name, why: fault.what });
+    this.#writes.distrust(this, bucket, fault.key);
+  }
+  answer(bucket, query) {
+    if (!this.buckets.has(bucket))
+      return NO_LEDGER;
+    const size = this.sizeOf(bucket);
+    const { reader } = this.#opened(bucket);
+    if (query.kind === "ledgerRecords")
+      return encodeAnswer(reader.records(size, query.from, query.count, query.withValues));
+    if (query.kind === "ledgerBlocks")
+      return encodeAnswer(reader.blocks(size, query.from, query.count));
+    const { tree } = reader;
+    const { index } = this.#applied;
+    const asked = query.kind === "ledgerHead" ? query.size ?? size : query.since;
+    if (asked > size)
+      return errorResult("INVALID_ARGUMENT", `the ledger has ${size} records, not ${asked}`);
+    if (query.kind === "ledgerHead")
+      return encodeAnswer({ size: asked, root: tree.hash(0, asked), index });
+    const number = query.key === null ? null : reader.numberOf(query.key) ?? size;
+    if (number !== null && number >= size)
+      return NO_RECORD;
+    const [record, path] = number === null ? [null, []] : [reader.record(number, true), tree.inclusion(number, size)];
+    const consistency = tree.consistency(asked, size);
+    return encodeAnswer({ size, root: tree.hash(0, size), index, consistency, record, path });
+  }
+  #opened(bucket) {
+    const known = this.#open.get(bucket);
+    if (known !== undefined)
+      return known;
+    const reader = new LedgerReader(this.#context.store, bucket);
+    const size = reader.sizeAt(stampOf(this.#applied));
+    const chain = LedgerChain.resume(reader.batch, size, (key) => reader.stored(key));
+    const ledger = { reader, chain, sizeBefore: size, stampHigh: 0, stampLow: 0 };
+    this.#open.set(bucket, ledger);
+    return ledger;
+  }
+}
+
+// src/record/system/prove-format.ts
+var PROVE = record({ bucket: u32, isCompared: flag, keys: list(blob, 4), nonces: rest });
+var RECOUNT = encodeWhole(PROVE, { bucket: 0, isCompared: false, keys: [], nonces: EMPTY_BYTES });
+var HEAD3 = record({ index: u64, stamp: stampField, root: blob, noncesHash: blob });
+var ENTRY2 = record({
+  value: nullable(blob),
+  expiryMs: u64,
+  path: list(nullable(blob), 1),
+  neighbour: nullable(record({ keyHash: blob, valueHash: blob }))
+});
+var PROVED = record({ head: HEAD3, entries: list(ENTRY2, 14) });
+
+// src/modules/integrity/shard/trie-slots.ts
+var NONE3 = 0;
+var WORDS2 = HASH_BYTES2 / 4;
+var LINKS = 3;
+var BRANCH_WORDS = LINKS + WORDS2;
+var PAGE_SHIFT = 12;
+var PAGE_SLOTS = 1 << PAGE_SHIFT;
+var IN_PAGE = PAGE_SLOTS - 1;
+var SLOT_BYTES2 = 4 * (BRANCH_WORDS + 2 * WORDS2) + 16;
+
+class TrieSlots {
+  pages = [];
+  keyCount = 0;
+  #unused = 1;
+  #freeLeaf = NONE3;
+  #freeBranch = NONE3;
+  #dropped = [];
+  get byteCount() {
+    return this.pages.length * PAGE_SLOTS * SLOT_BYTES2;
+  }
+  takeLeaf() {
+    while (this.#freeLeaf === NONE3)
+      this.#refill();
+    const leaf = this.#freeLeaf;
+    this.#freeLeaf = this.pages[~leaf >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~leaf & IN_PAGE)];
+    this.keyCount += 1;
+    return leaf;
+  }
+  takeBranch() {
+    while (this.#freeBranch === NONE3)
+      this.#refill();
+    const branch = this.#freeBranch;
+    this.#freeBranch = this.link(branch, 0);
+    return branch;
+  }
+  free(node) {
+    if (node < 0)
+      this.keyCount -= 1;
+    this.#pushFree(node);
+  }
+  drop(root, keyCount) {
+    this.keyCount -= keyCount;
+    if (root !== NONE3)
+      this.#dropped.push(root);
+    if (this.keyCount > 0)
+      return;
+    this.pages.length = 0;
+    this.#dropped.length = 0;
+    this.#unused = 1;
+    this.#freeLeaf = NONE3;
+    this.#freeBranch = NONE3;
+  }
+  touch(node) {
+    if (node === NONE3)
+      return 0;
+    return node > 0 ? this.link(node, 2) : this.pages[~node >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~node & IN_PAGE)];
+  }
+  link(branch, word) {
+    return this.pages[branch >>> PAGE_SHIFT].branches[BRANCH_WORDS * (branch & IN_PAGE) + word];
+  }
+  setLink(branch, word, value) {
+    this.pages[branch >>> PAGE_SHIFT].branches[BRANCH_WORDS * (branch & IN_PAGE) + word] = value;
+  }
+  setHashes(leaf, hashes) {
+    const { leaves } = this.pages[~leaf >>> PAGE_SHIFT];
+    for (let i = 0;i < 2 * WORDS2; i++)
+      leaves[2 * WORDS2 * (~leaf & IN_PAGE) + i] = hashes[i];
+  }
+  expiryOf(node) {
+    const slot = node < 0 ? ~node : node;
+    return this.pages[slot >>> PAGE_SHIFT].expiries[2 * (slot & IN_PAGE) + (node < 0 ? 0 : 1)];
+  }
+  setExpiry(node, expiryMs) {
+    const slot = node < 0 ? ~node : node;
+    this.pages[slot >>> PAGE_SHIFT].expiries[2 * (slot & IN_PAGE) + (node < 0 ? 0 : 1)] = expiryMs;
+  }
+  #refill() {
+    const node = this.#dropped.pop();
+    if (node !== undefined) {
+      if (node > 0)
+        this.#dropped.push(this.link(node, 0), this.link(node, 1));
+      return this.#pushFree(node);
+    }
+    const slot = this.#unused++;
+    this.pages[slot >>> PAGE_SHIFT] ??= {
+      branches: new Int32Array(BRANCH_WORDS * PAGE_SLOTS),
+      leaves: new Int32Array(2 * WORDS2 * PAGE_SLOTS),
+      expiries: new Float64Array(2 * PAGE_SLOTS)
     };
-    this.#data = new Generation(parts, this.#host);
-    this.#openedIndex = this.#data.commit.persistedIndex;
-    this.#hardStates = new HardStateSaves(parts.hardState, env.clock, reply);
-    this.#exchange = new MemberExchange(this.#data, this.#host);
-    if (parts.generation > 0)
-      clearing.addFiles(options.directory, rootDataFiles(env.disk, options.directory));
-    this.#data.machine.publish();
+    this.#pushFree(slot);
+    this.#pushFree(~slot);
   }
-  get stopped() {
-    return this.#isStopped;
+  #pushFree(node) {
+    if (node > 0) {
+      this.setLink(node, 0, this.#freeBranch);
+      this.#freeBranch = node;
+    } else {
+      this.pages[~node >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~node & IN_PAGE)] = this.#freeLeaf;
+      this.#freeLeaf = node;
+    }
   }
-  get isWorking() {
-    return this.#isWorking;
+}
+
+// src/modules/integrity/shard/state-trie.ts
+var BITS3 = 8 * HASH_BYTES2;
+var DEPTH = 255;
+var STALE2 = 256;
+var PART_SHIFT = 8;
+var QUEUE_DEPTH = 10;
+var NEVER2 = Number.POSITIVE_INFINITY;
+var INPUT = new Int32Array(1 + 2 * WORDS2);
+var INPUT_BYTES = new Uint8Array(INPUT.buffer, 3);
+var OUTPUT = new Int32Array(WORDS2);
+var OUTPUT_BYTES = new Uint8Array(OUTPUT.buffer);
+var ZEROS3 = new Int32Array(WORDS2);
+var GIVEN = new Int32Array(2 * WORDS2);
+var GIVEN_KEY = new Uint8Array(GIVEN.buffer, 0, HASH_BYTES2);
+var GIVEN_VALUE = new Uint8Array(GIVEN.buffer, HASH_BYTES2);
+var TRAIL = new Int32Array(BITS3);
+var LEFTS = new Int32Array(BITS3 * WORDS2);
+
+class StateTrie {
+  count = 0;
+  staleCount = 0;
+  #slots;
+  #root = NONE3;
+  #trailLength = 0;
+  #nextPart = 0;
+  #queues = new Map;
+  constructor(slots) {
+    this.#slots = slots;
   }
-  get currentParts() {
-    const { machine, commit, parts } = this.#data;
-    const isBehind = machine.appliedIndex < commit.persistedIndex;
-    return isBehind || this.#isWorking || this.#isStopped ? null : parts;
+  get earliestExpiryMs() {
+    return this.#root === NONE3 ? NEVER2 : this.#slots.expiryOf(this.#root);
   }
-  get idleMs() {
-    return Math.min(this.#data.dueInMs, this.#hardStates.dueInMs, this.#vectors.dueInMs);
+  put(key, stored, expiryMs) {
+    sha256(key, GIVEN_KEY);
+    sha256(stored, GIVEN_VALUE);
+    const hasExpiries = expiryMs !== 0 || this.earliestExpiryMs !== NEVER2;
+    const nearest = this.#descend();
+    const depth = this.#firstDifference(nearest);
+    if (depth < BITS3)
+      this.#insert(this.#newLeaf(expiryMs), depth);
+    else {
+      this.#slots.setHashes(nearest, GIVEN);
+      if (hasExpiries)
+        this.#slots.setExpiry(nearest, expiryMs || NEVER2);
+    }
+    this.#markTrail();
+    if (hasExpiries)
+      this.#raiseExpiry();
   }
-  get hasVectorWork() {
-    return this.#vectors.dueInMs === 0;
+  queue(key, stored, expiryMs) {
+    sha256(key, GIVEN_KEY);
+    sha256(stored, GIVEN_VALUE);
+    const part = (GIVEN_KEY[0] << 8 | GIVEN_KEY[1]) >>> 16 - QUEUE_DEPTH;
+    this.#queues.getOrInsertComputed(part, newQueue).push(this.#newLeaf(expiryMs));
   }
-  handle(request) {
-    if (this.#isStopped)
+  linkQueued() {
+    const slots = this.#slots;
+    const [part, leaves] = this.#queues.entries().next().value ?? [0, []];
+    this.#queues.delete(part);
+    for (const leaf of leaves)
+      LEFTS[0] = slots.touch(leaf) + slots.expiryOf(leaf);
+    for (const leaf of leaves) {
+      copyHash(slots.pages[~leaf >>> PAGE_SHIFT].leaves, 2 * WORDS2 * (~leaf & IN_PAGE), GIVEN, 0);
+      const depth = this.#firstDifference(this.#descend());
+      if (depth === BITS3)
+        this.#freeLeaf(leaf);
+      else {
+        this.#insert(leaf, depth);
+        this.#markTrail();
+        if (slots.expiryOf(leaf) !== NEVER2)
+          this.#raiseExpiry();
+      }
+    }
+    this.#hashPart(this.#root, 0, part, QUEUE_DEPTH);
+    return leaves.length;
+  }
+  delete(key) {
+    sha256(key, GIVEN_KEY);
+    const nearest = this.#descend();
+    if (this.#firstDifference(nearest) === BITS3)
+      this.#remove(nearest);
+  }
+  removeExpired(nowMs, countMax) {
+    for (let removed = 0;removed < countMax && this.earliestExpiryMs <= nowMs; removed++) {
+      let node = this.#root;
+      for (this.#trailLength = 0;node > 0; ) {
+        TRAIL[this.#trailLength++] = node;
+        node = this.#slots.link(node, this.#slots.expiryOf(this.#slots.link(node, 0)) <= nowMs ? 0 : 1);
+      }
+      this.#remove(node);
+    }
+    return this.earliestExpiryMs > nowMs;
+  }
+  drop() {
+    for (const leaves of this.#queues.values())
+      for (const leaf of leaves)
+        this.#freeLeaf(leaf);
+    this.#slots.drop(this.#root, this.count);
+  }
+  root() {
+    return this.#hashCopy(this.#root, 0);
+  }
+  hashSome() {
+    const partDepth = Math.max(0, 32 - Math.clz32(this.count) - PART_SHIFT);
+    this.#hashPart(this.#root, 0, this.#nextPart++ & 1073741823, partDepth);
+  }
+  pathOf(key) {
+    sha256(key, GIVEN_KEY);
+    const nearest = this.#descend();
+    if (nearest === NONE3)
+      return { path: [], neighbour: null };
+    const difference = this.#firstDifference(nearest);
+    const path = [];
+    for (const branch of TRAIL.subarray(0, this.#trailLength)) {
+      const depth = this.#depthOf(branch);
+      while (path.length < Math.min(depth, difference))
+        path.push(null);
+      if (difference < depth) {
+        this.#hashBranch(branch, difference + 1);
+        return { path: [...path, OUTPUT_BYTES.slice()].reverse(), neighbour: null };
+      }
+      path.push(this.#hashCopy(this.#slots.link(branch, 1 - bitAt2(GIVEN, 0, depth)), depth + 1));
+    }
+    path.reverse();
+    if (difference === BITS3)
+      return { path, neighbour: null };
+    const { buffer } = this.#slots.pages[~nearest >>> PAGE_SHIFT].leaves;
+    const hashes = new Uint8Array(buffer, 2 * HASH_BYTES2 * (~nearest & IN_PAGE), 2 * HASH_BYTES2);
+    const neighbour = { keyHash: hashes.slice(0, HASH_BYTES2), valueHash: hashes.slice(HASH_BYTES2) };
+    return { path, neighbour };
+  }
+  #descend() {
+    const { pages } = this.#slots;
+    let node = this.#root;
+    let length = 0;
+    while (node > 0) {
+      TRAIL[length++] = node;
+      const { branches } = pages[node >>> PAGE_SHIFT];
+      const at = BRANCH_WORDS * (node & IN_PAGE);
+      node = branches[at + bitAt2(GIVEN, 0, branches[at + 2] & DEPTH)];
+    }
+    this.#trailLength = length;
+    return node;
+  }
+  #firstDifference(leaf) {
+    if (leaf === NONE3)
+      return 0;
+    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT];
+    for (let i = 0;i < WORDS2; i++) {
+      const x = leaves[2 * WORDS2 * (~leaf & IN_PAGE) + i] ^ GIVEN[i];
+      if (x !== 0)
+        return 32 * i + Math.clz32(x << 24 | (x & 65280) << 8 | x >>> 8 & 65280 | x >>> 24);
+    }
+    return BITS3;
+  }
+  #newLeaf(expiryMs) {
+    const leaf = this.#slots.takeLeaf();
+    this.#slots.setHashes(leaf, GIVEN);
+    this.#slots.setExpiry(leaf, expiryMs || NEVER2);
+    this.count += 1;
+    return leaf;
+  }
+  #freeLeaf(leaf) {
+    this.#slots.free(leaf);
+    this.count -= 1;
+  }
+  #insert(leaf, depth) {
+    if (this.#root === NONE3) {
+      this.#root = leaf;
       return;
-    if (request.type === "returnArena")
-      this.#data.parts.store.arenas.returned(request.arena);
+    }
+    while (this.#trailLength > 0 && this.#depthOf(TRAIL[this.#trailLength - 1]) > depth)
+      this.#trailLength -= 1;
+    const parent = this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1];
+    const sibling = parent === NONE3 ? this.#root : this.#slots.link(parent, bitAt2(GIVEN, 0, this.#depthOf(parent)));
+    const branch = this.#slots.takeBranch();
+    const side = bitAt2(GIVEN, 0, depth);
+    this.#slots.setLink(branch, side, leaf);
+    this.#slots.setLink(branch, 1 - side, sibling);
+    this.#slots.setLink(branch, 2, depth);
+    this.#slots.setExpiry(branch, this.earliestExpiryMs === NEVER2 ? NEVER2 : this.#slots.expiryOf(sibling));
+    this.#replaceChild(parent, sibling, branch);
+    this.#mark(sibling);
+    TRAIL[this.#trailLength++] = branch;
+  }
+  #remove(leaf) {
+    this.#freeLeaf(leaf);
+    if (this.#trailLength === 0) {
+      this.#root = NONE3;
+      return;
+    }
+    const branch = TRAIL[--this.#trailLength];
+    const sibling = this.#slots.link(branch, this.#slots.link(branch, 0) === leaf ? 1 : 0);
+    this.#replaceChild(this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1], branch, sibling);
+    if (this.#isStale(branch))
+      this.staleCount -= 1;
+    this.#slots.free(branch);
+    this.#mark(sibling);
+    this.#markTrail();
+    if (this.#slots.expiryOf(leaf) !== NEVER2)
+      this.#raiseExpiry();
+  }
+  #replaceChild(parent, child, replacement) {
+    if (parent === NONE3)
+      this.#root = replacement;
     else
-      this.#queue.push(request);
+      this.#slots.setLink(parent, this.#slots.link(parent, 0) === child ? 0 : 1, replacement);
   }
-  turn() {
-    this.takeAndWrite();
-    this.applyCommitted();
+  #markTrail() {
+    for (let i = this.#trailLength - 1;i >= 0 && this.#mark(TRAIL[i]); i--)
+      ;
   }
-  takeAndWrite() {
-    this.#isTurnAsked = this.#isWorking;
-    this.#guarded(this.#takeAllAndWrite);
-  }
-  applyCommitted() {
-    this.#guarded(this.#applyAndStop);
-    if (this.#isTurnAsked && !this.#isWorking)
-      this.turn();
-  }
-  backgroundStep() {
-    this.#owesSteps = false;
-    this.#guarded(this.#stepEverything);
-    if (this.#isTurnAsked)
-      this.turn();
-    if (this.#owesSteps)
-      noteStored(this.#data.stepBytes);
-    collectIfDue();
-    return this.#owesSteps && !this.#isStopped;
-  }
-  #stepEverything() {
-    const { prepared } = this.#exchange;
-    if (prepared !== null) {
-      this.#owesSteps = this.#stepSwitch(prepared);
-      return;
-    }
-    const applied = this.#data.machine.appliedIndex;
-    this.#apply();
-    const isPreparing = this.#data.stepLog();
-    const isMaintaining = this.#data.maintenance.step(this.#data.stepBytes);
-    const isClearing = this.#host.clearing.step();
-    const isExchanging = this.#exchange.step();
-    const isReading = this.#host.reads.step();
-    const isHashing = this.#data.parts.applier.integrity.states.step(this.#data.stepBytes);
-    const isLinking = this.#vectors.step(applied >= Math.min(this.#openedIndex, this.#data.commit.persistedIndex));
-    const isBehind = isPreparing || isMaintaining || isClearing || isExchanging || isReading || isHashing || isLinking;
-    this.#owesSteps = isBehind || this.#data.machine.appliedIndex > applied || this.#data.stepIdle();
-    this.#data.publishRoom();
-    this.#data.figures.update();
-  }
-  #takeAllAndWrite() {
-    const { prepared } = this.#exchange;
-    if (prepared !== null)
-      this.#stepSwitch(prepared);
-    if (this.#exchange.prepared !== null) {
-      if (this.#queue.some(({ type }) => type === "stop"))
-        this.#isStopping = true;
-      return;
-    }
-    this.#hardStates.retry();
-    this.#vectors.resume();
-    do {
-      const requests = this.#queue;
-      this.#queue = this.#emptyQueue;
-      for (const request of requests)
-        this.#take(request);
-      this.#data.commit.write(requests.length === 0);
-      this.#answerEntryReads();
-      requests.length = 0;
-      this.#emptyQueue = requests;
-    } while (this.#queue.length > 0);
-    this.#data.publishRoom();
-  }
-  #take(request) {
-    if ("requestId" in request && !READS3.has(request.type))
-      this.#apply();
-    switch (request.type) {
-      case "append":
-        return this.#data.append(request);
-      case "commit":
-        return this.#data.machine.committed(request.commitIndex);
-      case "saveHardState":
-        return this.#hardStates.save(request);
-      case "read":
-      case "gets":
-        return this.#host.reads.take(request, this.#data.machine.appliedIndex);
-      case "resumeRead":
-        return this.#host.reads.resume(request);
-      case "readEntries":
-        this.#entryReads.push(request);
-        return;
-      case "release":
-        return this.#data.release(request.index, request.retainedBytes);
-      case "flush":
-      case "compact":
-        return this.#data.maintenance.request(request.type, (result) => this.#reply({ type: "done", requestId: request.requestId, result }));
-      case "stats":
-        return this.#reply({
-          type: "stats",
-          requestId: request.requestId,
-          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex)
-        });
-      case "listen":
-        this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);
-        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
-      case "reportWrites":
-        this.#data.parts.applier.changes.writtenKeys.report(request.isOn);
-        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
-      case "sweep": {
-        const { changes } = this.#data.parts.applier;
-        this.#reply({ type: "swept", requestId: request.requestId, ...changes.sweep(request.nowMs) });
-        return changes.sendNotices(this.#reply);
-      }
-      case "returnArena":
-        return this.#data.parts.store.arenas.returned(request.arena);
-      case "stop":
-        this.#isStopping = true;
-        this.#tidyUntilMs = request.tidyUntilMs;
-        return;
-      default:
-        return this.#exchange.take(request);
-    }
-  }
-  #answerEntryReads() {
-    const reads = this.#entryReads;
-    if (reads.length === 0)
-      return;
-    this.#entryReads = [];
-    for (const { from, bytesMax } of reads) {
-      this.#reply({ type: "entriesRead", from, entries: this.#data.readEntries(from, bytesMax) });
-    }
-  }
-  #written(lastIndex, lastTerm, hasEntries) {
-    if (this.#isStopped)
-      return;
-    if (hasEntries)
-      this.#reply({ type: "persisted", lastIndex, lastTerm });
-    this.#data.notePersisted(lastTerm);
-    if (!this.#isWorking)
-      this.applyCommitted();
-  }
-  #applyAndStop() {
-    this.#apply();
-    this.#stopIfAsked();
-  }
-  #apply() {
-    const { prepared, holdIndex } = this.#exchange;
-    if (prepared === null)
-      this.#data.machine.apply(this.#data.commit.persistedIndex, holdIndex);
-  }
-  #stepSwitch(prepared) {
-    const { state, store } = this.#data.parts;
-    if (!this.#isRecalled) {
-      if (this.#data.maintenance.isFlushingElsewhere) {
-        this.#data.maintenance.step();
-        return false;
-      }
-      this.#exchange.leave();
-      this.#data.maintenance.abort();
-      state.noteTables();
-      store.arenas.recall();
-      this.#isRecalled = true;
-      this.#reply({ type: "arenasRecalled" });
-    }
-    if (!store.arenas.isReturned)
+  #mark(node) {
+    if (node < 0 || this.#isStale(node))
       return false;
-    this.#switchTo(prepared);
+    this.#slots.setLink(node, 2, this.#slots.link(node, 2) | STALE2);
+    this.staleCount += 1;
     return true;
   }
-  #switchTo(prepared) {
-    const { env, options, clearing, reads } = this.#host;
-    const root = options.directory;
-    const old = this.#data;
-    const { store, hardState, loss, generation } = old.parts;
-    switchGeneration(env.disk, root);
-    store.end();
-    old.close();
-    const parts = continueWith(env, options, this.#memory, hardState, loss, prepared, store.arenas.activeArena + 1);
-    this.#data = new Generation(parts, this.#host);
-    this.#data.retainedBytes = old.retainedBytes;
-    this.reader.continueOn(parts.store);
-    reads.continueOn(parts);
-    this.#vectors.continueOn(parts);
-    this.#exchange.continueOn(this.#data, prepared);
-    this.#isRecalled = false;
-    for (const { what, done } of old.maintenance.takeRequests())
-      this.#data.maintenance.request(what, done);
-    if (generation > 0)
-      clearing.addDirectory(dataDirectory(root, generation));
+  #raiseExpiry() {
+    for (let i = this.#trailLength - 1;i >= 0; i--) {
+      const branch = TRAIL[i];
+      const earliest = Math.min(this.#slots.expiryOf(this.#slots.link(branch, 0)), this.#slots.expiryOf(this.#slots.link(branch, 1)));
+      if (earliest === this.#slots.expiryOf(branch))
+        return;
+      this.#slots.setExpiry(branch, earliest);
+    }
+  }
+  #depthOf(branch) {
+    return this.#slots.link(branch, 2) & DEPTH;
+  }
+  #isStale(node) {
+    return node > 0 && this.#slots.link(node, 2) >= STALE2;
+  }
+  #hashCopy(node, top) {
+    this.#hash(node, top);
+    return OUTPUT_BYTES.slice();
+  }
+  #hashPart(node, top, part, partDepth) {
+    if (!this.#isStale(node))
+      return;
+    const below = this.#depthOf(node) + 1;
+    if (below <= partDepth) {
+      this.#hashPart(this.#slots.link(node, part >>> partDepth - below & 1), below, part, partDepth);
+      if (this.#isStale(this.#slots.link(node, 0)) || this.#isStale(this.#slots.link(node, 1)))
+        return;
+    }
+    this.#hash(node, top);
+  }
+  #hash(node, top) {
+    if (node === NONE3)
+      return copyHash(ZEROS3, 0, OUTPUT, 0);
+    if (node < 0) {
+      const { leaves } = this.#slots.pages[~node >>> PAGE_SHIFT];
+      const at = 2 * WORDS2 * (~node & IN_PAGE);
+      return hashPair(0, leaves, at, leaves, at + WORDS2);
+    }
+    const { branches } = this.#slots.pages[node >>> PAGE_SHIFT];
+    const at = BRANCH_WORDS * (node & IN_PAGE) + LINKS;
+    if (!this.#isStale(node))
+      return copyHash(branches, at, OUTPUT, 0);
+    this.#hashBranch(node, top);
+    copyHash(OUTPUT, 0, branches, at);
+    this.#slots.setLink(node, 2, this.#depthOf(node));
+    this.staleCount -= 1;
+  }
+  #hashBranch(branch, top) {
+    const depth = this.#depthOf(branch);
+    LEFTS[WORDS2 * depth] = this.#slots.touch(this.#slots.link(branch, 1));
+    this.#hash(this.#slots.link(branch, 0), depth + 1);
+    copyHash(OUTPUT, 0, LEFTS, WORDS2 * depth);
+    this.#hash(this.#slots.link(branch, 1), depth + 1);
+    hashPair(1, LEFTS, WORDS2 * depth, OUTPUT, 0);
+    if (depth === top)
+      return;
+    let leaf = branch;
+    while (leaf > 0)
+      leaf = this.#slots.link(leaf, 0);
+    const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT];
+    for (let level = depth - 1;level >= top; level--) {
+      if (bitAt2(leaves, 2 * WORDS2 * (~leaf & IN_PAGE), level) === 0)
+        hashPair(1, OUTPUT, 0, ZEROS3, 0);
+      else
+        hashPair(1, ZEROS3, 0, OUTPUT, 0);
+    }
+  }
+}
+function newQueue() {
+  return [];
+}
+function bitAt2(words, start, depth) {
+  return words[start + (depth >>> 5)] >>> (depth & 31 ^ 7) & 1;
+}
+function copyHash(from, start, into, offset) {
+  for (let i = 0;i < WORDS2; i++)
+    into[offset + i] = from[start + i];
+}
+function hashPair(prefix, left, leftStart, right, rightStart) {
+  INPUT_BYTES[0] = prefix;
+  copyHash(left, leftStart, INPUT, 1);
+  copyHash(right, rightStart, INPUT, 1 + WORDS2);
+  sha256(INPUT_BYTES, OUTPUT_BYTES);
+}
+
+// src/modules/integrity/shard/state-bucket.ts
+var STALE_MAX = 16384;
+var EXPIRED_MAX = 1024;
+var KEY_STEP_BYTES = 64;
+var HEADS_MAX = 256;
+var COMPARED_HEADS_MAX = 8;
+var LONG_AGO_MS = 1;
+var EXPIRY_BYTES = 8;
+var STORED2 = new Uint8Array(1024);
+var STORED_VIEWS = Array.from({ length: STORED2.length + 1 }, (_, length) => STORED2.subarray(0, length));
+var STORED_NUMBERS = viewOf(STORED2);
+
+class StateBucket {
+  id;
+  trie = null;
+  isChanged = true;
+  heads = [];
+  comparedHeads = [];
+  #next = EMPTY_BYTES;
+  #isBuilt = false;
+  #earlierCount = 0;
+  #slots;
+  constructor(id, slots) {
+    this.id = id;
+    this.#slots = slots;
+  }
+  get missingCount() {
+    return this.#next === null ? 0 : Math.max(0, this.#earlierCount - (this.trie?.count ?? 0));
+  }
+  reset() {
+    this.#earlierCount = this.missingCount + (this.trie?.count ?? 0);
+    this.trie?.drop();
+    this.trie = null;
+    this.#next = EMPTY_BYTES;
+    this.#isBuilt = false;
+    this.isChanged = true;
+    this.heads = [];
+    this.comparedHeads = [];
+  }
+  written(version, nowMs) {
+    const { trie } = this;
+    if (trie === null)
+      return;
+    this.isChanged = true;
+    if (this.#isBuilt)
+      trie.removeExpired(nowMs, 1);
+    if (version.kind !== VersionKind.tombstone) {
+      const stored = storedFor(version.expiryMs, version.valueEnd - version.valueStart);
+      version.copyValueTo(stored, EXPIRY_BYTES);
+      trie.put(version.key(), stored, version.expiryMs);
+    } else if (this.#isBuilt)
+      trie.delete(version.key());
     else
-      clearing.addFiles(root, rootDataFiles(env.disk, root));
-    this.#data.machine.publish();
-    const type = prepared.isEmpty ? "emptied" : "installed";
-    this.#reply({ type, requestId: prepared.requestId, boot: bootOf(parts) });
-    this.#queue = this.#queue.filter(({ type: about }) => !["append", "commit", "release"].includes(about));
-    reads.answerThrough(parts.appliedIndex);
-    this.#isTurnAsked = true;
+      trie.put(version.key(), EMPTY_BYTES, LONG_AGO_MS);
+    if (trie.staleCount > STALE_MAX && this.#isBuilt)
+      trie.hashSome();
   }
-  #stopIfAsked() {
-    if (!this.#isStopping || this.#isStopped || !this.#vectors.close("save") || !this.#data.commit.finish())
-      return;
-    const isReplaced = this.#exchange.prepared !== null;
-    this.#exchange.close();
-    if (!isReplaced)
-      this.#data.tidy(this.#tidyUntilMs);
-    this.#data.close();
-    this.#data.parts.hardState.close();
-    this.#isStopped = true;
-    this.#reply({ type: "stopped" });
+  step(store, nowMs, stepBytes) {
+    this.trie ??= new StateTrie(this.#slots);
+    const { trie } = this;
+    const keyCount = stepBytes / KEY_STEP_BYTES;
+    if (this.#next !== null)
+      this.#next = this.#scan(store, this.#next, nowMs, stepBytes);
+    for (let linked = 0;this.#next === null && !this.#isBuilt && linked < keyCount; ) {
+      const count = trie.linkQueued();
+      linked += count;
+      this.#isBuilt = count === 0;
+    }
+    if (!this.#isBuilt || !trie.removeExpired(nowMs, EXPIRED_MAX))
+      return false;
+    const goal = Math.max(2 * STALE_MAX, trie.staleCount - keyCount);
+    while (trie.staleCount > goal)
+      trie.hashSome();
+    return trie.staleCount <= 2 * STALE_MAX;
   }
-  #guarded(work) {
-    if (this.#isStopped || this.#isWorking)
+  remember(head, isCompared) {
+    const heads = isCompared ? this.comparedHeads : this.heads;
+    if (heads.push(head) > (isCompared ? COMPARED_HEADS_MAX : HEADS_MAX))
+      heads.shift();
+    if (isCompared)
+      this.isChanged = false;
+  }
+  #scan(store, from, nowMs, stepBytes) {
+    using cursor = store.cursor();
+    let bytesLeft = stepBytes;
+    let last = null;
+    for (cursor.seek(this.id, from);cursor.valid && cursor.bucket === this.id; cursor.next()) {
+      const { key, kind, expiryMs } = cursor;
+      const isOlder = last !== null && equalBytes(last, key);
+      if (bytesLeft <= 0)
+        return isOlder ? successorOf(key) : key.slice();
+      bytesLeft -= KEY_STEP_BYTES + key.length;
+      if (isOlder)
+        continue;
+      if (last === null || last.length !== key.length)
+        last = new Uint8Array(key.length);
+      last.set(key);
+      if (!isVisible(kind, expiryMs, nowMs))
+        continue;
+      const { value } = cursor;
+      const stored = storedFor(expiryMs, value.length);
+      stored.set(value, EXPIRY_BYTES);
+      this.trie.queue(last, stored, expiryMs);
+      bytesLeft -= value.length;
+    }
+    return null;
+  }
+}
+function storedFor(expiryMs, valueBytes) {
+  STORED_NUMBERS.setUint32(0, Math.floor(expiryMs / 2 ** 32));
+  STORED_NUMBERS.setUint32(4, expiryMs >>> 0);
+  const short = STORED_VIEWS[EXPIRY_BYTES + valueBytes];
+  if (short !== undefined)
+    return short;
+  const long = new Uint8Array(EXPIRY_BYTES + valueBytes);
+  copyBytes(STORED2, 0, EXPIRY_BYTES, long, 0);
+  return long;
+}
+
+// src/modules/integrity/shard/shard-states.ts
+var VALUE_BYTES_MAX = 256 * 1024;
+var PROVE_STEP_BYTES = 32 * 1024;
+var SLACK = 1.25;
+var SWEEP_MS = 1000;
+var RETRY_MS4 = 1e4;
+var HEAD_AGE_MS = 1e4;
+var KEY_COUNT_MAX = 2 ** 30;
+var TOO_LARGE2 = errorResult("QUOTA_EXCEEDED", "the hashes of the bucket do not fit into stateBytes on this node");
+var NO_PROVE = errorResult("INVALID_ARGUMENT", "this is no request for a proof");
+var DAMAGED = errorResult("CORRUPTION", "this replica of the bucket is damaged; it has no root until it is repaired");
+
+class ShardStates {
+  #context;
+  #applied;
+  #buckets = new Map;
+  #behind = new Set;
+  #damaged = new Set;
+  #tooLarge = new Map;
+  #slots = new TrieSlots;
+  #around = null;
+  #keyCountMax = KEY_COUNT_MAX;
+  #nextSweepMs = 0;
+  #fenceCount = 0;
+  #provedMs = 0;
+  constructor(context, applied) {
+    this.#context = context;
+    this.#applied = applied;
+    context.store.settings.onChange((id, { more }) => {
+      if (isState(more) && !this.#buckets.has(id) && !context.fences.has(id))
+        this.#add(id);
+    });
+  }
+  get figures() {
+    const statesRebuilding = this.#behind.size + this.#damaged.size + this.#tooLarge.size;
+    return { stateBytes: this.#slots.byteCount, stateKeys: this.#slots.keyCount, statesRebuilding };
+  }
+  start(around, bytesMax = Number.POSITIVE_INFINITY) {
+    this.#around = around;
+    this.#keyCountMax = Math.min(KEY_COUNT_MAX, Math.floor(bytesMax / SLOT_BYTES2));
+    around.state.setStateRoom(this.#keyCountMax);
+  }
+  publishRoom() {
+    if (this.#buckets.size === 0)
       return;
-    this.#isWorking = true;
+    let room = this.#keyCountMax - this.#slots.keyCount;
+    for (const buckets of [this.#behind, this.#damaged, this.#tooLarge.keys()])
+      for (const { missingCount } of buckets)
+        room -= missingCount;
+    this.#around?.state.setStateRoom(Math.max(0, room));
+  }
+  repaired(ranges) {
+    for (const bucket of this.#buckets.values())
+      if (this.#damaged.has(bucket) || ranges.some((range) => rangesOverlap(range, rangeOf3(bucket))))
+        this.#rebuild(bucket);
+  }
+  step(stepBytes) {
+    if (this.#buckets.size === 0)
+      return false;
+    if (this.#context.fences.size !== this.#fenceCount)
+      this.#dropFenced();
+    if (this.#nowMs >= this.#nextSweepMs)
+      this.#sweep();
+    const bucket = this.#behind.values().next().value;
+    if (bucket === undefined)
+      return false;
+    this.#behind.delete(bucket);
+    this.#advance(bucket, stepBytes);
+    this.publishRoom();
+    return this.#behind.size > 0;
+  }
+  prove() {
+    const { command, fences, nowMs, wantsResults } = this.#context;
+    const prove = decodeWhole(PROVE, command.value());
+    if (prove === null)
+      return NO_PROVE;
+    if (fences.has(prove.bucket))
+      return FENCED;
+    if (this.#around === null)
+      return CAUSED.notBuilt;
+    this.#provedMs = nowMs;
+    if (prove.bucket === 0)
+      return this.#recount();
+    const bucket = this.#buckets.get(prove.bucket);
+    if (bucket === undefined)
+      return CAUSED.notBuilt;
+    const trie = this.#advance(bucket, PROVE_STEP_BYTES);
+    if (trie === null)
+      return this.#damaged.has(bucket) ? DAMAGED : this.#tooLarge.has(bucket) ? TOO_LARGE2 : CAUSED.notBuilt;
+    const { index } = this.#applied;
+    const head = { index, stamp: stampOf(command), root: trie.root(), noncesHash: sha256(prove.nonces) };
+    bucket.remember(head, prove.isCompared);
+    if (!wantsResults)
+      return OK;
+    const entries = this.#unlessDamaged(bucket, () => this.#entries(bucket.id, trie, prove.keys));
+    return entries === null ? DAMAGED : { kind: "bytes", bytes: encodeWhole(PROVED, { head, entries }) };
+  }
+  headAt(id, { high, low }) {
+    const bucket = this.#buckets.get(id);
+    if (bucket === undefined || this.#isDamaged(bucket))
+      return null;
+    const isIt = ({ stamp }) => compareStamps(stamp.high, stamp.low, high, low) === 0;
+    return bucket.heads.findLast(isIt) ?? bucket.comparedHeads.findLast(isIt) ?? null;
+  }
+  statuses(id) {
+    this.#dropFenced();
+    const asked = id === 0 ? [...this.#buckets.values()] : [this.#buckets.get(id)].filter((one) => one !== undefined);
+    return {
+      buckets: asked.map((bucket) => {
+        const isBuilt = !this.#isDamaged(bucket) && !this.#behind.has(bucket) && !this.#tooLarge.has(bucket);
+        const condition = isBuilt ? "ready" : this.#damaged.has(bucket) ? "damaged" : "rebuilding";
+        const { isChanged, comparedHeads } = bucket;
+        return { bucket: bucket.id, condition, isChanged, comparedHeads };
+      })
+    };
+  }
+  get #nowMs() {
+    return Math.max(this.#provedMs, stampMilliseconds(this.#applied.stampHigh, this.#applied.stampLow));
+  }
+  #add(id) {
+    const bucket = new StateBucket(id, this.#slots);
+    this.#buckets.set(id, bucket);
+    this.#behind.add(bucket);
+    this.#context.store.observe(id, {
+      written: (version) => {
+        bucket.written(version, this.#nowMs);
+        this.#keepWithinLimit(bucket);
+      }
+    });
+  }
+  #keepWithinLimit(bucket) {
+    if (this.#slots.keyCount <= SLACK * this.#keyCountMax)
+      return;
+    this.#forget(bucket);
+    this.#tooLarge.set(bucket, this.#nowMs + RETRY_MS4);
+  }
+  #sweep() {
+    const nowMs = this.#nowMs;
+    this.#nextSweepMs = nowMs + SWEEP_MS;
+    for (const [bucket, retryMs] of this.#tooLarge)
+      if (retryMs <= nowMs)
+        this.#rebuild(bucket);
+    for (const bucket of this.#buckets.values()) {
+      if (bucket.trie !== null && bucket.trie.earliestExpiryMs <= nowMs)
+        this.#behind.add(bucket);
+      while (bucket.heads.length > 0 && stampMs(bucket.heads[0].stamp) < nowMs - HEAD_AGE_MS)
+        bucket.heads.shift();
+    }
+  }
+  #recount() {
+    this.#nextSweepMs = 0;
+    this.step(PROVE_STEP_BYTES);
+    return OK;
+  }
+  #dropFenced() {
+    const { fences } = this.#context;
+    this.#fenceCount = fences.size;
+    for (const bucket of this.#buckets.values()) {
+      if (!fences.has(bucket.id))
+        continue;
+      this.#forget(bucket);
+      this.publishRoom();
+      this.#buckets.delete(bucket.id);
+    }
+  }
+  #forget(bucket) {
+    bucket.reset();
+    this.#behind.delete(bucket);
+    this.#damaged.delete(bucket);
+    this.#tooLarge.delete(bucket);
+  }
+  #rebuild(bucket) {
+    this.#forget(bucket);
+    this.#behind.add(bucket);
+  }
+  #advance(bucket, stepBytes) {
+    if (this.#tooLarge.has(bucket) || this.#isDamaged(bucket))
+      return null;
+    const isReady = this.#unlessDamaged(bucket, () => bucket.step(this.#context.store, this.#nowMs, stepBytes));
+    if (isReady === false)
+      this.#behind.add(bucket);
+    else
+      this.#behind.delete(bucket);
+    this.#keepWithinLimit(bucket);
+    return isReady === true ? bucket.trie : null;
+  }
+  #isDamaged(bucket) {
+    const isDamaged = this.#around?.quarantine.concernsBucket(bucket.id, rangeOf3(bucket)) === true;
+    if (isDamaged)
+      this.#markDamaged(bucket);
+    else if (this.#damaged.has(bucket))
+      this.#rebuild(bucket);
+    return isDamaged;
+  }
+  #markDamaged(bucket) {
+    this.#forget(bucket);
+    this.#damaged.add(bucket);
+  }
+  #unlessDamaged(bucket, read) {
     try {
-      work.call(this);
+      return read();
     } catch (cause) {
       if (!(cause instanceof EnvelopeError))
         throw cause;
-      this.#fail(cause);
-    } finally {
-      this.#isWorking = false;
-      if (this.#defects.collect())
-        this.#data.parts.state.setDefectCount(this.#defects.count);
+      this.#context.onReadDamage(cause);
+      this.#markDamaged(bucket);
+      return null;
     }
   }
-  #fail(cause) {
-    if (this.#isStopped)
-      return;
-    this.#isStopped = true;
-    this.#vectors.close("keep");
-    this.#data.parts.state.setWritable(false);
-    this.#host.env.log.error("the shard has failed", {
-      shard: this.#host.options.shard,
-      code: cause.code,
-      error: cause.message
-    });
-    this.#reply({ type: "failed", code: cause.code, message: cause.message });
+  #entries(id, trie, keys) {
+    const context = this.#context;
+    const entries = [];
+    let valueBytes = 0;
+    for (const key of keys) {
+      if (valueBytes > VALUE_BYTES_MAX)
+        break;
+      const value = context.isPresentAt(key, id) ? context.presentValue() : null;
+      entries.push({ value, expiryMs: value === null ? 0 : context.store.expiryMs, ...trie.pathOf(key) });
+      valueBytes += value?.length ?? 0;
+    }
+    return entries;
+  }
+}
+function rangeOf3({ id }) {
+  return { smallest: tableKeyOf(id, EMPTY_BYTES), largest: tableKeyOf(id + 1, EMPTY_BYTES) };
+}
+
+// src/record/system/key-list-format.ts
+var KEY_LIST_KEY = "signing-keys";
+var KEY_LIST = mapOf({
+  number: whole(1),
+  sharedId: anyText,
+  cluster: anyText,
+  earlierClusters: arrayOf(anyText),
+  threshold: whole(1),
+  signers: arrayOf(mapOf({ id: whole(1), key: anyText })),
+  signedLists: arrayOf(anyText)
+});
+function decodeKeyList(bytes) {
+  const list = caught(() => KEY_LIST(decodePack(bytes, "a list of keys")));
+  return list instanceof EnvelopeError ? null : list ?? null;
+}
+
+// src/modules/integrity/shard/apply-key-list.ts
+var KEY5 = utf8(KEY_LIST_KEY);
+function applyChangeKeyList(context) {
+  if (!context.hasCatalog)
+    return noCatalog();
+  const bytes = new Uint8Array(context.command.value());
+  const list = decodeKeyList(bytes);
+  if (list === null)
+    return errorResult("INVALID_ARGUMENT", "this is no list of keys");
+  const stored = context.systemValue(KEY5);
+  const number = (stored === null ? null : decodeKeyList(stored))?.number ?? 0;
+  if (list.number !== number + 1)
+    return errorResult("CONFLICT", `the list of keys has the number ${number} now`);
+  if (!context.hasRoom(KEY5.length + bytes.length, 1))
+    return null;
+  context.setSystem(KEY5, bytes);
+  return OK;
+}
+
+// src/modules/integrity/shard.ts
+var INTEGRITY_IN_SHARD = { open: (host) => new ShardIntegrity(host) };
+
+class ShardIntegrity {
+  commands = {
+    prove: () => this.states.prove(),
+    changeKeyList: () => applyChangeKeyList(this.#context)
+  };
+  reads = { integrity: (read, _, { run }) => run(() => this.#answer(read)) };
+  judge;
+  digests = this;
+  ledgers;
+  states;
+  #context;
+  constructor({ context, companions, applied }) {
+    this.#context = context;
+    this.ledgers = new Ledgers(context, companions, applied);
+    this.states = new ShardStates(context, applied);
+    this.judge = { buckets: this.ledgers.buckets, judge: (result) => this.ledgers.judge(result) };
+  }
+  get figures() {
+    return this.states.figures;
+  }
+  get scrubbed() {
+    return this.ledgers;
+  }
+  start(...given) {
+    this.states.start(...given);
+  }
+  publishRoom() {
+    this.states.publishRoom();
+  }
+  step(stepBytes) {
+    return this.states.step(stepBytes);
+  }
+  #answer({ bucket, query }) {
+    assert(query.kind !== "hashedPage", "the core answers for the pages that it compares");
+    if (query.kind === "stateHead")
+      return encodeAnswer({ head: this.states.headAt(bucket, query.stamp) });
+    if (query.kind === "stateStatus")
+      return encodeAnswer(this.states.statuses(bucket));
+    if (query.kind === "changedStates") {
+      const changed = this.states.statuses(0).buckets.filter((one) => one.isChanged && one.condition === "ready");
+      return encodeAnswer({ buckets: changed.map((one) => one.bucket) });
+    }
+    return this.ledgers.answer(bucket, query);
+  }
+  repaired(ranges) {
+    this.states.repaired(ranges);
+    this.ledgers.forgetAll();
   }
 }
 
-// src/shard/worker-loop.ts
-var VALUES_WORK_BYTES = 512;
-function runWorker(given, data, nextShard) {
-  const graphs = graphThread(data.shards[0]?.options.graphs, data.rings.requests);
-  const env = { ...given, graphs };
-  const port = new WorkerRingPort(data.rings, data.queueBytesMax);
-  const shards = new Map;
-  const all = [];
-  const reports = [];
-  const host = ({ shard, options, memory }) => {
-    const report = new HeldReport(env.clock, (reply) => {
-      port.open();
-      const start = port.writer.length;
-      encodeReply2(shard, reply, port.writer, port.attach);
-      const byteCount = port.writer.length - start;
-      noteWork(reply.type === "values" ? VALUES_WORK_BYTES : byteCount);
-      port.close();
-      if (reply.type === "values" || reply.type === "readResult")
-        port.flush();
-    });
-    const opened = openShard(env, options, memory, report.reply);
-    shards.set(shard, { shard: opened, report });
-    all.push(opened);
-    reports.push(report);
-    port.flush();
-  };
-  for (const shard of data.shards)
-    host(shard);
-  const reader = new ByteReader("PROTOCOL", "the main thread");
-  while (all.some((shard) => !shard.stopped)) {
-    port.drain((bytes, start, end) => {
-      reader.over(bytes, start, end);
-      const hosted = shards.get(decodeShard(reader));
-      if (reader.remaining === 0)
-        return host(nextShard());
-      assert(hosted !== undefined, "main speaks to the shards of this worker only");
-      const request = decodeRequest(reader);
-      if (request.type !== "append")
-        noteWork(end - start);
-      hosted.report.noteRequest(request);
-      hosted.shard.handle(request);
-    });
-    graphs?.drain();
-    for (const shard of all)
-      shard.takeAndWrite();
-    port.flush();
-    for (const shard of all)
-      shard.applyCommitted();
-    for (const report of reports)
-      report.sendIfDue();
-    port.flush();
-    if (!stepAll(all))
-      sleep(port, all, reports, env.clock, graphs);
-  }
-  graphs?.stop();
-  sendRest(port);
-}
-function stepAll(shards) {
-  let isMore = false;
-  for (const shard of shards)
-    if (shard.backgroundStep())
-      isMore = true;
-  return isMore;
-}
-function sleep(port, shards, reports, clock, graphs) {
-  port.flush();
-  let idleMs = collectAtRest(clock);
-  for (const shard of shards)
-    if (!shard.stopped)
-      idleMs = Math.min(idleMs, shard.idleMs);
-  for (const report of reports)
-    idleMs = Math.min(idleMs, report.dueInMs);
-  if (shards.some((shard) => !shard.stopped))
-    port.wait(idleMs, graphs);
-}
-function sendRest(port) {
-  port.flush();
-  while (port.congested) {
-    port.waitForRoom();
-    port.flush();
-  }
-}
-function openShard(env, options, memory, reply) {
-  try {
-    return Shard.open(env, options, memory, reply);
-  } catch (cause) {
-    if (!(cause instanceof EnvelopeError))
-      throw cause;
-    env.log.error("the shard cannot be opened", { shard: options.shard, code: cause.code, error: cause.message });
-    reply({ type: "failed", code: cause.code, message: cause.message });
-    return UNOPENED;
-  }
-}
-var UNOPENED = {
-  stopped: true,
-  idleMs: Number.POSITIVE_INFINITY,
-  handle: () => {
-    return;
-  },
-  takeAndWrite: () => {
-    return;
-  },
-  applyCommitted: () => {
-    return;
-  },
-  backgroundStep: () => false
+// src/modules/schemas/shard.ts
+var WRITTEN_BYTES_MAX = 58 * 1024;
+var VERSION_MAX = 4294967295;
+var SCHEMAS_IN_SHARD = {
+  open: ({ context }) => ({ commands: { changeSchema: () => applyChangeSchema(context) } })
 };
+function applyChangeSchema(context) {
+  if (!context.hasCatalog)
+    return noCatalog();
+  const name = text(context.command.key());
+  const known = decodeBucketEntry(name, context.systemValue(bucketKey(name)));
+  const change = decodeWhole(CHANGE_SCHEMA, context.command.value());
+  if (change === null)
+    return errorResult("INVALID_ARGUMENT", "this is no change of a schema");
+  if (known === null || known.profile.isHidden === true)
+    return noBucket(name);
+  const { id, seed, profile } = known;
+  if (profile.isArriving === true)
+    return CAUSED.switching;
+  const refusal = kindRefusal(profile, "schemas");
+  if (refusal !== null)
+    return errorResult("INVALID_ARGUMENT", refusal);
+  const { version: newest = 0, text: enforced = null } = profile.schema ?? {};
+  const added = change.kind === SchemaChange.add ? change.text : null;
+  const asked = change.kind === SchemaChange.purge ? 0 : change.version || newest;
+  if (added === enforced && asked === newest)
+    return integerResult(newest);
+  const version = added === null ? asked : change.version || newest + 1;
+  if (added !== null && (version <= newest || version > VERSION_MAX))
+    return errorResult("CONFLICT", `the bucket has version ${newest} of its schema already`);
+  const revision = known.revision + 1;
+  const schema = { version, text: added, revision };
+  const entry = encode({ id, seed, profile: { ...profile, schema }, revision });
+  const stored = utf8(added ?? "");
+  const removed = keptVersions(profile.schema).filter((old) => !keptVersions(schema).includes(old));
+  const byteCount = entry.length + stored.length + 3 * name.length + (removed.length + 2) * SCHEMA_KEY_BYTES;
+  if (byteCount + removed.length * 8 * SCHEMA_KEY_BYTES > WRITTEN_BYTES_MAX)
+    return errorResult("TOO_LARGE", "the schema and the other settings of the bucket are too long together");
+  if (!context.hasRoom(byteCount, removed.length + 2))
+    return null;
+  context.setSystem(bucketKey(name), entry);
+  if (added !== null)
+    context.setSystem(schemaKey(seed, version), stored);
+  for (const old of removed)
+    context.setSystem(schemaKey(seed, old), null);
+  return integerResult(version);
+}
+
+// src/node/shard-modules.ts
+function listWith(graphs) {
+  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD];
+}
+var SHARD_MODULES = listWith();
+function modulesOfThread(options, wake) {
+  const sideThread = graphThread(options, wake);
+  return { modules: listWith(sideThread), sideThread };
+}
 
 // workers/shard.worker.ts
 parentPort?.once("message", host);
@@ -42031,7 +42924,8 @@ function host(data) {
   const compactors = new Compactors(data.compactors);
   const blockCache = new BlockCache(data.blockCacheBytes);
   const disk = data.isScratch === true ? new MemoryDisk : diskUnder(data.hold, data.dataKey);
-  runWorker({ disk, clock: new RealClock, log, compactors, blockCache }, data, nextShard);
+  const { modules, sideThread } = modulesOfThread(data.shards[0]?.options.graphs, data.rings.requests);
+  runWorker({ disk, clock: new RealClock, log, compactors, blockCache, modules }, data, nextShard, sideThread);
   if (data.isScratch !== true)
     return;
   Bun.gc(true);
