@@ -28,9 +28,10 @@ export function filesOf(directory: string, ending: string): string[] {
     .map((name) => join(directory, name));
 }
 
+/** A negative offset counts from the end. */
 export function flipBit(path: string, offset: number): void {
   const bytes = readFileSync(path);
-  bytes[offset]! ^= 1;
+  bytes[offset < 0 ? bytes.length + offset : offset]! ^= 1;
   writeFileSync(path, bytes);
 }
 

@@ -1,9 +1,10 @@
 /** A database without a second copy after one flipped bit, as its operator sees it. */
 import { expect, test } from "bun:test";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptionError, type EmbeddedDatabase, open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
+import { flipBit } from "../cli/shard-directory.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `user:${i}`);
 const UNIQUE = { fields: { email: "string" }, unique: true } as const;
@@ -15,12 +16,6 @@ function user(key: string, note = "first") {
 function filesOf(path: string, ending: string): string[] {
   const names = readdirSync(path, { recursive: true, encoding: "utf8" });
   return names.filter((name) => name.endsWith(ending)).map((name) => join(path, name));
-}
-
-function flip(file: string, offset: number): void {
-  const bytes = readFileSync(file);
-  bytes[offset < 0 ? bytes.length + offset : offset] ^= 1;
-  writeFileSync(file, bytes);
 }
 
 async function send(db: EmbeddedDatabase, ...commands: string[][]): Promise<unknown[]> {
@@ -51,7 +46,7 @@ test.each([
   using directory = temporaryDirectory();
   const path = join(directory.path, "data");
   const { options, lines } = await written(path, encryptionKey);
-  flip(filesOf(path, ".sst").at(-1), 15_000);
+  flipBit(filesOf(path, ".sst").at(-1), 15_000);
   await using db = await open(options);
   const bucket = db.bucket("0");
   const lost: string[] = [];
@@ -85,6 +80,6 @@ test.each([
 ])("a refusal to open after damage to %s names the next step", async (ending, offset) => {
   using directory = temporaryDirectory();
   const { options } = await written(directory.path);
-  flip(filesOf(directory.path, ending).at(-1), offset);
+  flipBit(filesOf(directory.path, ending).at(-1), offset);
   await expect(open(options)).rejects.toThrow(`envelopedb salvage ${directory.path} NEW`);
 });

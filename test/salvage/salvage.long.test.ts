@@ -9,13 +9,10 @@ import { settingsFrom } from "../../src/node/config.ts";
 import { startNode } from "../../src/node/start-node.ts";
 import { bytes, connect } from "../../src/client.ts";
 import { cli, contents, plain, respClient, serve } from "../cli/import/served-database.ts";
+import { fingerprint } from "../cli/shard-directory.ts";
 import { freePorts } from "../process/free-ports.ts";
 import { directories, faultsIn, filesIn, findingsIn, flipAt } from "./damage-case.ts";
 import { KEY, PASSWORD, SMALL } from "./sample-database.ts";
-
-function fingerprint(directory: string): string[] {
-  return filesIn(directory).map((name) => `${name} ${Bun.hash(readFileSync(join(directory, name)))}`);
-}
 
 function keysOfKind(report: string, kind: string): string[] {
   return findingsIn(report).flatMap((finding) => (finding.kind === kind ? [finding.key] : []));
