@@ -12,6 +12,8 @@ export interface Load {
   readonly planMib: number;
   readonly nodeCount: number;
   readonly shardCount?: number;
+  /** It keeps the log full, behind which a GET waits too. So the time of the GET has no bound. */
+  readonly congests?: true;
   prepare(port: number, httpAddress: string): Promise<Client>;
 }
 

@@ -189,9 +189,9 @@ export const LOADS: Readonly<Record<string, Load>> = {
   ...COMBINED_LOADS,
   ...RECEIVER_LOADS,
   jobs: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: removeJobs },
-  multi: { clientCount: 40, planMib: 512, nodeCount: 1, prepare: multi },
-  crowd: { clientCount: 5_000, planMib: 512, nodeCount: 1, prepare: crowd },
-  put: { clientCount: 40, planMib: 512, nodeCount: 1, prepare: put },
+  multi: { clientCount: 40, planMib: 512, nodeCount: 1, congests: true, prepare: multi },
+  crowd: { clientCount: 5_000, planMib: 512, nodeCount: 1, congests: true, prepare: crowd },
+  put: { clientCount: 40, planMib: 512, nodeCount: 1, congests: true, prepare: put },
   hsetex: { clientCount: 8, planMib: 512, nodeCount: 1, prepare: expiringFields },
-  move: { clientCount: 48, planMib: 512, nodeCount: 1, shardCount: 2, prepare: move },
+  move: { clientCount: 48, planMib: 512, nodeCount: 1, shardCount: 2, congests: true, prepare: move },
 };

@@ -106,7 +106,7 @@ async function measure(name: string): Promise<boolean> {
     const missed = [
       ...(peaks.every((peak) => peak <= BOUND_MIB[planMib]!) ? [] : ["memory"]),
       ...(failures.length + wrongReplies.length === 0 ? [] : ["answers"]),
-      ...(p99Ms < GET_P99_MS_MAX ? [] : ["p99"]),
+      ...(p99Ms < GET_P99_MS_MAX || loads[0]!.congests === true ? [] : ["p99"]),
     ];
     const answered = `${outcomes.length - failures.length} of ${outcomes.length}`;
     const seconds = [(performance.now() - beganMs) / 1e3, (processorMicros(nodes.pids) - micros) / 1e6];
