@@ -9,13 +9,14 @@
  */
 import type { Clock, Timer } from "../../env/clock.ts";
 
-/** The objects of one argument, and of one operation in a transaction or batch. */
+/** The objects of one argument, of one operation of a batch, and of one command in a running EXEC. */
 export const ARGUMENT_BYTES = 96;
 export const OPERATION_BYTES = 1024;
+export const EXECUTED_COMMAND_BYTES = 2048;
 /** Shorter requests are not counted one by one: each counts like the last one of its connection. */
 const LONG_BYTES_MIN = 2048;
 /** Some requests may stay open for any time, such as WAIT. So the queue advances at least this often. */
-const STALL_MS = 3000;
+const STALL_MS = 10_000;
 const PACE_MS = 500;
 /** So many commands may always be open. */
 const PACED_COUNT_MIN = 2048;

@@ -18,7 +18,7 @@ import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
 import { CommandQueue, queueSelection } from "./command-queue.ts";
 import type { CommandInfo } from "../command/command-info.ts";
-import { OPERATION_BYTES, type UnderwayAccount } from "../port/underway.ts";
+import { EXECUTED_COMMAND_BYTES, type UnderwayAccount } from "../port/underway.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../command/watch-list.ts";
@@ -160,7 +160,7 @@ export class ClientTransactions implements TransactionState {
     const holdsReplies = this.#replies.openCount === 0 && this.#replies.unsentBytes <= acknowledgedBytes;
     this.holdsReplies ||= holdsReplies;
     const slot = client.defer();
-    client.underway.add(slot, heldBytes + count * OPERATION_BYTES);
+    client.underway.add(slot, heldBytes + count * EXECUTED_COMMAND_BYTES);
     const replies = this.#newReplies(this.#nextTag);
     const run = new TransactionRun(replies, (write) => {
       if (client.isGone) return;
