@@ -1,6 +1,6 @@
 /** Clients that send more than the node has room for wait. None is closed, and none keeps the others out. */
 import { afterEach, expect, spyOn, test } from "bun:test";
-import { connect as connectHttp2 } from "node:http2";
+import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Underway } from "../../../src/server/port/underway.ts";
 import { CountingClient, httpRequest } from "../../memory/counting-clients.ts";
@@ -118,7 +118,8 @@ test("pipelines become shallow while the node answers slowly", async () => {
 
 test("long bodies wait in the binary protocol, in HTTP/1.1 and in HTTP/2", async () => {
   const served = await serve({ clientMemoryBytes: 8192 * KIB }, { shards: 1 });
-  const session = connectHttp2(`http://127.0.0.1:${served.port}`, { maxSessionMemory: 100 });
+  // The port would close a session that stays idle during the other ways.
+  let session: ClientHttp2Session | undefined;
   const value = Buffer.alloc(700 * KIB, "v");
   const path = "/v1/buckets/0/keys/key";
   const ways = {
@@ -129,6 +130,7 @@ test("long bodies wait in the binary protocol, in HTTP/1.1 and in HTTP/2", async
     http1: async () => (await httpRequest("PUT", `http://127.0.0.1:${served.port}${path}`, value)()).error,
     http2: () =>
       new Promise((resolve) => {
+        session ??= connectHttp2(`http://127.0.0.1:${served.port}`, { maxSessionMemory: 100 });
         const stream = session.request({ ":method": "PUT", ":path": path }).on("error", resolve);
         stream.on("response", (head) => resolve(head[":status"] < 300 ? null : head[":status"])).resume();
         stream.end(value);
@@ -138,7 +140,7 @@ test("long bodies wait in the binary protocol, in HTTP/1.1 and in HTTP/2", async
     for (const [name, put] of Object.entries(ways))
       expect([name, ...new Set(await Promise.all(times(20, put)))]).toEqual([name, null]);
   } finally {
-    session.destroy();
+    session?.destroy();
     await served.database.close();
   }
 });
