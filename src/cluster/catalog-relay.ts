@@ -52,15 +52,15 @@ export class CatalogRelay {
       get: (_, key, done) => this.#read(key, null, done),
       page: (_, after, pattern, done) => this.#read(after, pattern, done),
     });
-    node.questions.serve(COPY_TOPIC, () => copyOfCatalog(node));
+    node.questions.serve(COPY_TOPIC, () => copyOfCatalog(node.records));
     node.questions.serveLater(READ_TOPIC, (read, answer) => this.#serveRead(read, answer));
   }
 
   /** Copies the catalog from a peer that has a newer one. */
   tick({ isDue }: Tick): void {
     if (!isDue(RELAY_MS)) return;
-    const { health, accessCatalog, settingsCatalog, questions } = this.#node;
-    health.tellCatalog(accessCatalog.version, settingsCatalog.record.revision);
+    const { health, records, questions } = this.#node;
+    health.tellCatalog(records.access.version, records.settings.record.revision);
     const ahead = health.peersWithNewerCatalog;
     const staysBehind = this.#wasBehind && ahead.length > 0;
     this.#wasBehind = ahead.length > 0;
@@ -70,7 +70,7 @@ export class CatalogRelay {
       this.#isCopying = false;
       const copy = CATALOG_COPY(report);
       if (copy === undefined) this.#copyTurn += 1;
-      else adoptCopy(this.#node, copy);
+      else adoptCopy(records, copy);
     });
   }
 

@@ -27,52 +27,48 @@ interface LeavingLane {
   readonly group: Pick<ShardGroup, "accepting" | "isHandingOver" | "pendingCount" | "leave" | "ledgers" | "maintain">;
 }
 
+interface LeavingNode {
+  readonly environment: { readonly clock: Clock };
+  readonly settings: { readonly heartbeatMs: number; readonly electionMs: number };
+  readonly lanes: readonly LeavingLane[];
+  readonly servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">;
+  readonly transport: { connected(peer: NodeId): boolean };
+}
+
 export class Departure {
-  /** Whether the node has other unanswered operations than those of its lanes. */
-  isBusy = (): boolean => false;
   /** Until this time of the wall clock, stopping shards may do work that shortens their next start. */
   tidyUntilMs: number;
-  readonly #clock: Clock;
-  readonly #lanes: readonly LeavingLane[];
-  readonly #servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">;
-  readonly #isConnected: (peer: NodeId) => boolean;
-  readonly #quietMs: number;
+  readonly #node: LeavingNode;
+  readonly #isBusy: () => boolean;
+  readonly #isConnected = (peer: NodeId): boolean => this.#node.transport.connected(peer);
   readonly #deadlineMs: number;
   #frameCount: number;
   #quietSinceMs: number;
   /** Null until the flushes have begun. */
   #flushes: { count: number; readonly deadlineMs: number } | null = null;
 
-  /** Begins the departure. */
-  constructor(
-    clock: Clock,
-    lanes: readonly LeavingLane[],
-    servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">,
-    isConnected: (peer: NodeId) => boolean,
-    times: { readonly heartbeatMs: number; readonly electionMs: number },
-  ) {
-    this.#clock = clock;
+  /** Begins the departure. `isBusy`: the node has other unanswered operations than those of its lanes. */
+  constructor(node: LeavingNode, isBusy: () => boolean) {
+    const { clock } = node.environment;
+    this.#node = node;
+    this.#isBusy = isBusy;
     this.tidyUntilMs = Math.floor(clock.wallMs()) + TIDY_MS;
-    this.#lanes = lanes;
-    this.#servers = servers;
-    this.#isConnected = isConnected;
-    this.#quietMs = times.heartbeatMs;
     this.#quietSinceMs = clock.monotonicMs();
-    this.#deadlineMs = this.#quietSinceMs + Math.min(ELECTIONS_MAX * times.electionMs, DEPARTURE_MS_MAX);
-    this.#frameCount = servers.frameCount;
-    for (const { group } of lanes) group.leave(isConnected);
+    this.#deadlineMs = this.#quietSinceMs + Math.min(ELECTIONS_MAX * node.settings.electionMs, DEPARTURE_MS_MAX);
+    this.#frameCount = node.servers.frameCount;
+    for (const { group } of node.lanes) group.leave(this.#isConnected);
   }
 
   /** Whether the node may stop. Called at every tick and after every turn. `hasPeers`: a peer is connected. */
   isOver(hasPeers: boolean): boolean {
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#node.environment.clock.monotonicMs();
     if (this.#flushes === null && !this.#hasHandedOver(hasPeers, nowMs)) return false;
     this.#flushes ??= this.#flushLedgers(nowMs);
     return this.#flushes.count === 0 || nowMs >= this.#flushes.deadlineMs;
   }
 
   #flushLedgers(nowMs: number): { count: number; readonly deadlineMs: number } {
-    const lanes = this.#lanes.filter(({ group }) => group.ledgers.any);
+    const lanes = this.#node.lanes.filter(({ group }) => group.ledgers.any);
     const flushes = { count: lanes.length, deadlineMs: nowMs + FLUSH_MS_MAX };
     for (const { group } of lanes) group.maintain("flush", () => flushes.count--);
     return flushes;
@@ -80,17 +76,17 @@ export class Departure {
 
   #hasHandedOver(hasPeers: boolean, nowMs: number): boolean {
     if (nowMs >= this.#deadlineMs) return true;
-    const { frameCount } = this.#servers;
+    const { frameCount } = this.#node.servers;
     if (this.#owes() || frameCount !== this.#frameCount) this.#quietSinceMs = nowMs;
-    else if (!hasPeers || nowMs - this.#quietSinceMs >= this.#quietMs) return true;
+    else if (!hasPeers || nowMs - this.#quietSinceMs >= this.#node.settings.heartbeatMs) return true;
     this.#frameCount = frameCount;
     return false;
   }
 
   /** Whether a transfer or an answer is still pending. */
   #owes(): boolean {
-    let owes = this.#servers.awaitsTurn || this.isBusy();
-    for (const { group, isWaiting } of this.#lanes) {
+    let owes = this.#node.servers.awaitsTurn || this.#isBusy();
+    for (const { group, isWaiting } of this.#node.lanes) {
       // The successor may not have taken over in time; try again.
       if (group.accepting) group.leave(this.#isConnected);
       if (group.isHandingOver || group.pendingCount > 0 || isWaiting) owes = true;

@@ -10,27 +10,39 @@ import type { SystemAccess } from "./catalog/bucket-admin.ts";
 import { JoinServer } from "./members/join-server.ts";
 import { MemberAdmin } from "./members/member-admin.ts";
 import type { NodeHealth } from "./health/node-health.ts";
-import type { PeerTransport } from "./peers/peer-transport.ts";
 import { GroupAims } from "./members/placement.ts";
 import { PlacementKeeper } from "./members/placement-keeper.ts";
 import { removalObjection } from "./members/removal.ts";
-import type { Transfers } from "./routing/transfers.ts";
+import { type TransferParts, Transfers } from "./routing/transfers.ts";
 import type { Turns } from "./turns.ts";
 import { type GrowingParts, ShardAdmin } from "./members/new-shards.ts";
+import { Exclusion, type ExclusionHost } from "./health/exclusion.ts";
+import { Founding } from "./members/founding.ts";
+import type { Frames, Subsystem } from "./subsystem.ts";
 
 const STAYS_ALONE = errorResult(
   "INVALID_ARGUMENT",
   "a database inside a process is alone; to let others join, start a server on its directory",
 );
 
-interface MembershipParts extends GrowingParts {
-  readonly transport: PeerTransport;
-  readonly health: NodeHealth;
-  readonly transfers: Transfers;
-  readonly turns: Pick<Turns, "wake">;
-}
+type MembershipParts = GrowingParts &
+  ExclusionHost &
+  TransferParts & {
+    readonly health: NodeHealth;
+    readonly groups: { beginElections(): void };
+    readonly turns: Pick<Turns, "wake">;
+  };
 
-export class Membership {
+export class Membership implements Subsystem {
+  readonly frames: Frames = {
+    [FrameType.members]: (_, { body }) => this.#node.members.adopt(decodeMemberList(body)),
+    [FrameType.handOver]: (_, { shard, body }) => {
+      this.#transfers.asked(shard, body);
+      this.#node.turns.wake();
+    },
+  };
+  readonly founding: Founding;
+  readonly exclusion: Exclusion;
   readonly #node: MembershipParts;
   readonly admin: MemberAdmin;
   readonly joins: JoinServer;
@@ -41,10 +53,16 @@ export class Membership {
   staysAlone = false;
   /** Version of the list that was last sent to the others. */
   #toldVersion = 0;
-  #forgotten: (() => void) | null = null;
+  readonly #transfers: Transfers;
+  readonly #forgotten: () => void;
 
-  constructor(node: MembershipParts, system: SystemAccess) {
+  /** `forgotten` is called when this node learns of its removal. */
+  constructor(node: MembershipParts, system: SystemAccess, forgotten: () => void) {
     this.#node = node;
+    this.#forgotten = forgotten;
+    this.#transfers = new Transfers(node);
+    this.founding = new Founding(node.identity, node.members, node.environment.log, () => node.groups.beginElections());
+    this.exclusion = new Exclusion(node, this.founding);
     this.admin = new MemberAdmin(node, system);
     this.joins = new JoinServer(node, this.admin);
     this.placement = new PlacementKeeper(node, system);
@@ -53,15 +71,19 @@ export class Membership {
     this.aims = new GroupAims(node.members, node.features, node.settings.replicationFactor);
   }
 
-  /** `run` is called when this node learns of its removal. */
-  onForgotten(run: () => void): void {
-    this.#forgotten = run;
-    if (this.#node.members.get(this.#node.identity.nodeId) === null) run();
+  tick(): void {
+    this.joins.tick();
+    this.#transfers.tick();
   }
 
-  /** Takes a list of members that another node has sent. Throws PROTOCOL. */
-  heard(body: Uint8Array): void {
-    this.#node.members.adopt(decodeMemberList(body));
+  welcomedBy(peer: NodeId): void {
+    this.founding.welcomed(peer);
+    this.exclusion.welcomedBy(peer);
+  }
+
+  refusedBy(peerName: string, why: string): void {
+    this.founding.refused(peerName, why);
+    this.exclusion.refusedBy(peerName, why);
   }
 
   /** Resends the list to a node that reports an older version, because the earlier frame may have been lost. */
@@ -103,7 +125,7 @@ export class Membership {
     if (voters.length > 0 && !voters.includes(member.id)) {
       return done(errorResult("INVALID_ARGUMENT", `${name} has no vote in shard ${shard}`));
     }
-    this.#node.transfers.ask(shard, member.id, done);
+    this.#transfers.ask(shard, member.id, done);
   }
 
   #named(name: string): MemberRecord | null {
@@ -117,7 +139,7 @@ export class Membership {
     this.#toldVersion = version;
     for (const { id } of catalogList.members) this.#tell(id);
     this.#node.turns.wake();
-    if (this.#node.members.get(this.#node.identity.nodeId) === null) this.#forgotten?.();
+    if (this.#node.members.get(this.#node.identity.nodeId) === null) this.#forgotten();
   }
 
   #tell(to: NodeId): void {

@@ -10,6 +10,7 @@ import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import { type ConnectionOrdering, withTerms } from "./api/operation.ts";
 import { awaitedOk, type BucketRef, type Waiter } from "./api/request.ts";
+import { AccessAdmin } from "./catalog/access-admin.ts";
 import { BackupAdmin } from "./catalog/backup-admin.ts";
 import { NodeChanges } from "./changes/node-changes.ts";
 import type { Commits } from "./commit/commits.ts";
@@ -38,7 +39,7 @@ export class NodeCoordinator implements Coordinator {
   readonly buckets: Buckets;
   readonly members: Members;
   readonly master: Coordinator["master"];
-  readonly exclusion: Coordinator["exclusion"];
+  readonly access: AccessAdmin;
   readonly status: Status;
   readonly clients: Clients;
   readonly memory: Coordinator["memory"];
@@ -64,8 +65,8 @@ export class NodeCoordinator implements Coordinator {
     const { dispatcher, commits } = this.#router;
     this.dispatcher = dispatcher;
     this.commits = commits;
-    this.master = node.master;
-    this.exclusion = node.exclusion;
+    this.master = node.records.master;
+    this.access = new AccessAdmin(node.records.access, dispatcher, node.features);
     this.memory = node.memory;
     this.clients = new NodeClients(node, dispatcher);
     this.backups = new BackupAdmin(dispatcher, {
@@ -74,7 +75,7 @@ export class NodeCoordinator implements Coordinator {
     });
     this.comparisons = new NodeComparisons(node, dispatcher);
     this.moments = new NodeMoments(node, dispatcher);
-    this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.calls);
+    this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.groups.calls);
     this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
     this.inRing = this.modules.find(({ inRing }) => inRing !== undefined)?.inRing ?? null;
     this.signing = this.modules.find(({ signing }) => signing !== undefined)?.signing ?? null;
@@ -86,6 +87,10 @@ export class NodeCoordinator implements Coordinator {
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
     this.growth = new NodeGrowth(node, this);
+  }
+
+  get exclusion(): Coordinator["exclusion"] {
+    return this.#node.membership.exclusion;
   }
 
   /** While earlier operations on a bucket wait for its look-up, later ones follow them through the router. */
@@ -207,7 +212,7 @@ function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
   const { features, health, catalog } = node;
   const lanes = (): NodeParts["lanes"] => node.lanes.slice(0, dispatcher.shardCount);
   const askGroups = <Value>(ask: (group: ShardGroup, answer: (value: Value) => void) => void): Waiting<Value[]> => {
-    const local = node.localGroup;
+    const local = node.groups.local;
     const groups = [...lanes().map(({ group }) => group), ...(local?.opened === true ? [local] : [])];
     return awaitedAll(groups, ask);
   };

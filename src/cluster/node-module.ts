@@ -64,8 +64,6 @@ export interface RingBuckets {
   readonly unconfirmedDrops: readonly UnconfirmedDrop[];
   /** The node is complete, so the local shard can be opened. Throws as opening any shard does. */
   open(): void;
-  /** Sends the frames of this turn. */
-  flush(): void;
   repair(done: (start: RepairStart) => void): void;
   /** Null without such a bucket. */
   status(): QuorumStatus | null;

@@ -22,6 +22,8 @@ type Figures = Readonly<Record<string, number>>;
 export interface Subsystem {
   tick?(tick: Tick): void;
   readonly frames?: Frames;
+  /** Passes the frames that it has gathered to the transport. Called in every turn and after every tick. */
+  flush?(): void;
   connected?(peer: NodeId): void;
   lost?(peer: NodeId): void;
   /** The node has opened a shard after its start. */
@@ -32,12 +34,14 @@ export interface Subsystem {
 
 export class Subsystems {
   readonly #list: readonly Subsystem[];
+  readonly #flushing: readonly Subsystem[];
   readonly #tickMs: number;
   readonly #handlers: FrameHandler[] = [];
   #tickCount = 0;
 
   constructor(list: readonly Subsystem[], tickMs: number) {
     this.#list = list;
+    this.#flushing = list.filter((subsystem) => subsystem.flush !== undefined);
     this.#tickMs = tickMs;
     for (const [type, handler] of list.flatMap(({ frames = {} }) => Object.entries(frames))) {
       assert(this.#handlers[Number(type)] === undefined, "a type of frame has one handler");
@@ -50,6 +54,10 @@ export class Subsystems {
     const isDue = (intervalMs: number): boolean => number % Math.max(1, Math.round(intervalMs / this.#tickMs)) === 0;
     const tick = { number, nowMs, isDue };
     for (const subsystem of this.#list) subsystem.tick?.(tick);
+  }
+
+  flush(): void {
+    for (const subsystem of this.#flushing) subsystem.flush!();
   }
 
   connected(peer: NodeId): void {

@@ -27,8 +27,9 @@ const LINGER_POLLS_MAX = 4;
  */
 const PASSES_MAX = 4;
 
-/** The node's own work in a turn. */
+/** The node's own work at a tick and in a turn. */
 export interface TurnEvents {
+  ticked(nowMs: number): void;
   begun(): void;
   flushPeers(): void;
   ended(): void;
@@ -59,6 +60,7 @@ export class Turns {
   #isUrged = false;
   #isStepScheduled = false;
   #dueTimer: Timer | null = null;
+  #tickTimer: Timer | null = null;
 
   constructor(time: ClusterTime, tickMs: number, events: TurnEvents) {
     this.#time = time;
@@ -70,6 +72,11 @@ export class Turns {
     this.touched.serve(lanes.map(({ group }) => group));
     this.backlog.lanes = lanes;
     this.isScheduled = false;
+    this.wake();
+  }
+
+  startTicks(): void {
+    this.#scheduleTick();
     this.wake();
   }
 
@@ -94,6 +101,7 @@ export class Turns {
   stop(): void {
     this.isStopped = true;
     this.#dueTimer?.cancel();
+    this.#tickTimer?.cancel();
   }
 
   get isRunning(): boolean {
@@ -187,6 +195,13 @@ export class Turns {
       if (!this.isScheduled) return;
       if (this.#arrivals > seen && polls < LINGER_POLLS_MAX) this.#linger(polls + 1);
       else this.run();
+    });
+  }
+
+  #scheduleTick(): void {
+    this.#tickTimer = this.#time.after(this.#tickMs, () => {
+      if (!this.isStopped) this.#events.ticked(this.#time.monotonicMs());
+      if (!this.isStopped) this.#scheduleTick();
     });
   }
 

@@ -78,10 +78,10 @@ export class NodeAccess {
     const { clock, log } = environment;
     const { loginChecks: checksMax } = settings;
     const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax };
-    this.access = new Access(node.access, realPasswords, audit, clock, log, options);
+    this.access = new Access(node.coordinator.access, realPasswords, audit, clock, log, options);
     node.coordinator.moments.guardWith(new FormerRights(this.access, node.coordinator.moments));
     this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
-    node.access.catalog.onChange(() => this.#rememberLogin());
+    node.records.access.onChange(() => this.#rememberLogin());
   }
 
   /** `addresses` are those on which the node listens. `fail` ends the node. Throws CONFIG and IO. */
@@ -94,7 +94,7 @@ export class NodeAccess {
   ): Promise<NodeAccess> {
     // Before anything is awaited, so that the first report to a peer has it.
     node.health.loginFrom = expectedVersion(settings, environment);
-    node.access.catalog.expect(node.health.loginFrom);
+    node.records.access.expect(node.health.loginFrom);
     const firstUser = await firstUserOf(settings);
     const { file, found } = await openAuditFile(settings.data, environment);
     const audit = new AuditLog(file, found, environment.clock, environment.log, {
@@ -119,12 +119,14 @@ export class NodeAccess {
 
   /** Whether it is known if there are users, and the configured first user has been created if there was none. */
   get isKnown(): boolean {
-    return this.#node.access.isConfirmed && (this.#node.access.catalog.version > 0 || this.#firstUser === null);
+    return (
+      this.#node.coordinator.access.isConfirmed && (this.#node.records.access.version > 0 || this.#firstUser === null)
+    );
   }
 
   /** Why a node without other members must not serve; null if it may. */
   get refusal(): EnvelopeError | null {
-    if (this.#mayBeOpen || this.#node.access.catalog.version > 0) return null;
+    if (this.#mayBeOpen || this.#node.records.access.version > 0) return null;
     return new EnvelopeError("CONFIG", `there are no users, and the ports are open to other machines: ${ADVICE}`);
   }
 
@@ -139,9 +141,9 @@ export class NodeAccess {
     this.#rememberLogin();
     if (this.#isUpToDate()) this.#lookLater();
     else {
-      this.#node.access.refresh((result) => {
+      this.#node.coordinator.access.refresh((result) => {
         const isUnanswered = result.kind === "error" && this.#emptyLooks === 0;
-        if (isUnanswered || this.#node.access.catalog.version > 0) this.#lookLater();
+        if (isUnanswered || this.#node.records.access.version > 0) this.#lookLater();
         else this.#foundNoUsers();
       });
     }
@@ -149,7 +151,7 @@ export class NodeAccess {
 
   /** After a restart the node may not reach shard 0, and its own replica may not have applied the users yet. */
   #rememberLogin(): void {
-    const { catalog } = this.#node.access;
+    const { catalog } = this.#node.coordinator.access;
     if (this.#isRemembered || this.#isStopped || catalog.version === 0 || catalog.isBehind || this.access.isOpen)
       return;
     const { disk, log } = this.#environment;
@@ -167,7 +169,8 @@ export class NodeAccess {
 
   /** A node with a replica of shard 0 receives changes automatically. */
   #isUpToDate(): boolean {
-    const { access, coordinator } = this.#node;
+    const { coordinator } = this.#node;
+    const { access } = coordinator;
     if (!access.isConfirmed || (access.catalog.version === 0 && (this.#firstUser !== null || !this.#mayBeOpen)))
       return false;
     const catalogShard = coordinator.status.shards()[0];
@@ -198,7 +201,7 @@ export class NodeAccess {
     this.#audit.record({ ...event, outcome: "initialUser", details }, (sequence) => {
       if (sequence === 0 || this.#isStopped) return this.#lookLater();
       const act = new RecordedAct(this.#audit, event, sequence);
-      this.#node.access.found(name, user, (result) => {
+      this.#node.coordinator.access.found(name, user, (result) => {
         act.end(errorOf(result));
         if (result.kind !== "error") this.#environment.log.info("the first user has been entered", { user: name });
         this.#lookLater();

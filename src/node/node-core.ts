@@ -4,7 +4,7 @@
  */
 import { lostDirectoryAdvice } from "../core/reports/damage-advice.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
-import { ClusterNode } from "../cluster/cluster-node.ts";
+import { ClusterNode, type NodeHost } from "../cluster/cluster-node.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { Membership } from "../cluster/members/join-format.ts";
 import { Joiner } from "../cluster/members/joiner.ts";
@@ -35,6 +35,7 @@ import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 import { roomObjection } from "./growth/added-shards.ts";
 import { NODE_MODULES } from "./modules.ts";
+import type { Refused } from "../cluster/members/peer-refusals.ts";
 
 const POLL_MS = 5;
 /** A small database opens within a few turns of the event loop, so conditions are first checked after each turn. */
@@ -182,6 +183,8 @@ export class NodeCore {
   readonly reads: LocalReads | null;
   /** A further reason against so many shards (see ShardRoom). */
   growthObjection: (shardCount: number) => string | null = () => null;
+  /** Called when a connection to the peer port is refused. The ports open after the node. */
+  onPeerRefused: Refused = () => undefined;
   readonly #claim: Claim;
   /** This clock also runs while the gate is closed. */
   readonly #clock: Clock;
@@ -227,24 +230,32 @@ export class NodeCore {
     };
     const ofCluster = { ...this.environment, network, log: logs.of("cluster"), raftLog: logs.of("raft") };
     try {
-      this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, open, NODE_MODULES);
+      this.node = new ClusterNode(ofCluster, clusterSettings(settings), identity, this.#hostOf(open));
     } catch (cause) {
       shards.stop();
       throw withNextStep(cause, settings.data, this.isAlone, opening);
     }
     this.reads = claim.isEmbedded && shards.local !== undefined ? new LocalReads(this.node, shards.local) : null;
-    this.node.shardRoom = {
-      objection: (count) =>
-        roomObjection(shards.plan.owner.settings, count, this.environment.disk.freeBytes(settings.data)) ??
-        this.growthObjection(count),
-      prepare: (count) => clusterSettings(shards.plan.grow(count)),
-    };
     this.node.onTurnEnd(() => this.node.coordinator.clients.executeReads());
-    this.node.onFailure((shard, code, message) =>
-      this.fail(code, `${shard === LOCAL_SHARD ? "the local shard" : `shard ${shard}`}: ${message}`, shard),
-    );
-    this.node.onForgotten(() => this.fail("NO_MEMBER", "this node has been removed from the cluster"));
     shards.start();
+  }
+
+  #hostOf(openShard: OpenShard): NodeHost {
+    const { settings, shards, environment } = this;
+    return {
+      openShard,
+      modules: NODE_MODULES,
+      room: {
+        objection: (count) =>
+          roomObjection(shards.plan.owner.settings, count, environment.disk.freeBytes(settings.data)) ??
+          this.growthObjection(count),
+        prepare: (count) => clusterSettings(shards.plan.grow(count)),
+      },
+      failed: (shard, code, message) =>
+        this.fail(code, `${shard === LOCAL_SHARD ? "the local shard" : `shard ${shard}`}: ${message}`, shard),
+      forgotten: () => this.fail("NO_MEMBER", "this node has been removed from the cluster"),
+      peerRefused: (from, why) => this.onPeerRefused(from, why),
+    };
   }
 
   /** Wraps the network so that a closed gate blocks it. */

@@ -44,13 +44,13 @@ export class NodeMonitor implements NodeReports {
 
   /** Throws CONFIG if the stored settings are damaged. */
   constructor(core: NodeCore, settings: NodeSettings, connectionsMax: number) {
-    const { settingsCatalog: catalog, features } = core.node;
+    const { records, features } = core.node;
     const { disk, log } = core.environment;
     this.#core = core;
     this.settings = new LiveSettings(settings, {
       disk,
       log,
-      catalog,
+      catalog: records.settings,
       features,
       connectionsMax,
       status: core.node.coordinator.status,
@@ -147,7 +147,7 @@ export class NodeMonitor implements NodeReports {
       // Use the leader's report, because a removed replica still believes for a while that it is a member.
       const isVoter = node.health.configurationOf(0).voters.includes(node.identity.nodeId);
       if (this.#isStopped || isVoter) later();
-      else node.settingsCatalog.refresh(later);
+      else node.records.settings.refresh(later);
     });
   };
 }

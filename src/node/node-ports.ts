@@ -80,7 +80,7 @@ export async function openPorts(
   const monitor = new NodeMonitor(core, settings, connectionsMax);
   const door = await NodeAccess.open(node, settings, bound, { ...environment, log: core.logs.of("access") }, unfit);
   networks.onRefused((port, from, why) => door.access.connectionRefused(port, from, why));
-  node.onPeerRefused((from, why) => door.access.connectionRefused("peer", from, why));
+  core.onPeerRefused = (from, why) => door.access.connectionRefused("peer", from, why);
   const { control, onShutdown } = nodeControl(core, monitor);
   const clientSettings = { ...settings, connectionsMax, version: packageJson.version };
   const clients = new ClientPort(
@@ -172,7 +172,7 @@ function encryptionOf({ environment }: NodeCore, settings: NodeSettings, address
 
 function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): NodeStatus {
   const { addresses, certificate, encryption = null } = ports;
-  const { obstacle } = node.founding;
+  const { obstacle } = node.membership.founding;
   return {
     certificate,
     encryption,
@@ -185,7 +185,7 @@ function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): 
     figures: node.coordinator.status.figures(),
     features: node.features.status,
     allFeatures: node.features.status,
-    ...(node.ring.current !== null && { servesQuorumBuckets: node.localGroup?.accepting === true }),
+    ...(node.ring.current !== null && { servesQuorumBuckets: node.groups.local?.accepting === true }),
     ...(obstacle === null ? {} : { problem: obstacle }),
   };
 }

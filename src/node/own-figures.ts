@@ -87,9 +87,10 @@ function dropFigures(unconfirmedDrops: readonly UnconfirmedDrop[]): Pick<NodeFig
 }
 
 function quorumFigures(
-  { node: { coordinator, localGroup: group } }: NodeCore,
+  { node: { coordinator, groups } }: NodeCore,
   meter: Omit<StoreFigures, "disk" | "quarantined"> | undefined,
 ): Pick<NodeFigures, "quorum"> {
+  const group = groups.local;
   const status = coordinator.inRing?.status() ?? null;
   if (status === null) return {};
   if (group === null || meter === undefined) return { quorum: { ...status, shard: null } };

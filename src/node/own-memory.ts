@@ -11,7 +11,7 @@ let limitBytes: number | undefined;
 export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort): MemoryFigures {
   const numbers = [...shards.plan.meters.keys()];
   const stores = [...shards.plan.meters.values()].map((meters) => meters.read().storage);
-  const groups = [...node.lanes.map(({ group }) => group), node.localGroup].filter((group) => group !== null);
+  const groups = node.groups.all;
   const rings = shards.rings();
   // The shards of a thread share a block cache.
   const caches = Map.groupBy(stores, (_, at) => shards.threadOf(numbers[at]!)).values();

@@ -32,7 +32,7 @@ export async function restoreRing(node: ClusterNode): Promise<void> {
   const ring = node.ring.current;
   if (ring === null || ring.epoch <= (stored?.epoch ?? 0)) return;
   const next = await get(NEXT_BUCKET_KEY);
-  const used = [...ring.buckets.keys(), ...node.ring.retiredIds, ...node.localGroup!.fences.applied];
+  const used = [...ring.buckets.keys(), ...node.ring.retiredIds, ...node.groups.local!.fences.applied];
   const first = next === null ? FIRST_FREE_BUCKET : decodeWhole(u32, next)!;
   const nextId = used.reduce((id, taken) => Math.max(id, taken + 1), first);
   await set(NEXT_BUCKET_KEY, encodeWhole(u32, nextId));
@@ -54,10 +54,10 @@ export async function restoreRing(node: ClusterNode): Promise<void> {
 export async function restoreCopy(node: ClusterNode): Promise<void> {
   const { get, set } = catalogOf(node);
   const storedSettings = await get(utf8(SETTINGS_KEY));
-  const { record } = node.settingsCatalog;
+  const { record } = node.records.settings;
   if (record.revision > ((storedSettings && decodeSettings(storedSettings)?.revision) ?? 0))
     await set(utf8(SETTINGS_KEY), encodeSettings(record));
-  const { content, applied } = node.accessCatalog;
+  const { content, applied } = node.records.access;
   if (content.version <= applied.version) return;
   const wanted = new Map(content.entries().map(({ key, value }) => [key, value]));
   const keys = new Set([...applied.entries().map(({ key }) => key), ...wanted.keys()]);

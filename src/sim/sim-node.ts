@@ -320,10 +320,13 @@ export class SimNode {
       return opened.port;
     };
     const options = { ...settingsOf(shape, identity, this.#lifeCount), rack: this.rack };
-    const node = new ClusterNode(env, options, identity, openShard, hasModules ? NODE_MODULES : []);
-    node.shardRoom = { objection: () => null, prepare: () => settingsOf(shape, identity, this.#lifeCount) };
-    node.onFailure((shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`));
-    node.onForgotten(() => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)));
+    const node = new ClusterNode(env, options, identity, {
+      openShard,
+      modules: hasModules ? NODE_MODULES : [],
+      room: { objection: () => null, prepare: () => settingsOf(shape, identity, this.#lifeCount) },
+      failed: (shard, code, message) => this.onFailure(`shard ${shard}: ${code} ${message}`),
+      forgotten: () => this.#world.scheduler.schedule(0, null, () => this.#forgotten(life)),
+    });
     node.coordinator.comparisons.background.bytesPerSecond = COMPARE_BYTES_PER_SECOND / (shape.stretch ?? 1);
     if (shape.quorumLimits !== undefined) node.coordinator.partOf(NodeQuorum).limits = shape.quorumLimits;
     const visitsMax = INDEX_VISITS[this.#lifeCount % INDEX_VISITS.length]!;

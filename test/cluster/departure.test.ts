@@ -25,7 +25,9 @@ function start(hasSuccessor = true) {
   };
   const servers = { awaitsTurn: false, frameCount: 0 };
   const lane = { group, isWaiting: false };
-  const departure = new Departure(clock, [lane], servers, () => true, TIMES);
+  const transport = { connected: () => true };
+  const node = { environment: { clock }, settings: TIMES, lanes: [lane], servers, transport };
+  const departure = new Departure(node, () => false);
   const isOverAfter = (ms: number, hasPeers = true): boolean => {
     clock.nowMs += ms;
     return departure.isOver(hasPeers);

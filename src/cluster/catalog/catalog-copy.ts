@@ -16,11 +16,12 @@ const PAUSE_FACTOR = 9;
 const PAUSE_MS_MAX = 1_000;
 
 interface Catalogs {
-  readonly accessCatalog: AccessCatalog;
-  readonly settingsCatalog: SettingsCatalog;
+  readonly access: AccessCatalog;
+  readonly settings: SettingsCatalog;
 }
 
-interface CopyHost extends Catalogs {
+interface CopyHost {
+  readonly records: Catalogs;
   readonly environment: Environment;
   readonly ring: { readonly current: object | null };
   readonly identity: {
@@ -29,18 +30,18 @@ interface CopyHost extends Catalogs {
   };
 }
 
-export function copyOfCatalog({ accessCatalog, settingsCatalog }: Catalogs): CopiedCatalog {
-  const settings = { key: SETTINGS_KEY, value: encodeSettings(settingsCatalog.record) };
-  return { expectedVersion: accessCatalog.expectedVersion, entries: [...accessCatalog.content.entries(), settings] };
+export function copyOfCatalog({ access, settings }: Catalogs): CopiedCatalog {
+  const stored = { key: SETTINGS_KEY, value: encodeSettings(settings.record) };
+  return { expectedVersion: access.expectedVersion, entries: [...access.content.entries(), stored] };
 }
 
 /** Takes the users and the settings of a copy, unless the node knows newer ones. */
-export function adoptCopy({ accessCatalog, settingsCatalog }: Catalogs, copy: CopiedCatalog): void {
+export function adoptCopy({ access, settings }: Catalogs, copy: CopiedCatalog): void {
   const content = new AccessContent();
   for (const { key, value } of copy.entries) content.set(key, value);
-  accessCatalog.adopt(content);
-  accessCatalog.expect(copy.expectedVersion);
-  settingsCatalog.learn(copy.entries.map(({ key, value }) => ({ key: utf8(key), value })));
+  access.adopt(content);
+  access.expect(copy.expectedVersion);
+  settings.learn(copy.entries.map(({ key, value }) => ({ key: utf8(key), value })));
 }
 
 export class CatalogCopy {
@@ -52,14 +53,14 @@ export class CatalogCopy {
 
   /** Throws CORRUPTION if the file is damaged. */
   constructor(node: CopyHost) {
-    const { identity, accessCatalog } = node;
+    const { identity, records } = node;
     this.#node = node;
     const saved = identity.readFile(CATALOG_COPY_FILE);
     if (saved !== null) {
-      adoptCopy(node, saved);
+      adoptCopy(records, saved);
       this.#savedVersion = this.#version;
     }
-    accessCatalog.onChange(() => this.save());
+    records.access.onChange(() => this.save());
   }
 
   /** Writes the file if it is out of date. Called at every tick. */
@@ -69,7 +70,7 @@ export class CatalogCopy {
     const { clock, log } = environment;
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextMs) return;
-    const failure = caught(() => identity.saveFile(CATALOG_COPY_FILE, copyOfCatalog(this.#node)));
+    const failure = caught(() => identity.saveFile(CATALOG_COPY_FILE, copyOfCatalog(this.#node.records)));
     if (!(failure instanceof EnvelopeError)) this.#savedVersion = this.#version;
     else if (!this.#hasFailed) log.error("the copy of the users could not be saved", { why: failure.message });
     this.#hasFailed = failure instanceof EnvelopeError;
@@ -79,7 +80,7 @@ export class CatalogCopy {
 
   /** Each term only grows, so the sum changes whenever one of them does. */
   get #version(): number {
-    const { accessCatalog, settingsCatalog } = this.#node;
-    return accessCatalog.version + accessCatalog.expectedVersion + settingsCatalog.record.revision;
+    const { access, settings } = this.#node.records;
+    return access.version + access.expectedVersion + settings.record.revision;
   }
 }

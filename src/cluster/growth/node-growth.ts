@@ -78,8 +78,8 @@ export class NodeGrowth implements Growth {
       leadsCatalog: () => !node.turns.isStopped && node.lanes[CATALOG_SHARD]!.group.accepting,
       memberInRepair: () => this.#memberInRepair(),
     });
-    node.calls.serve(CallType.flushShard, ({ group, answer }) => group.maintain("flush", answer));
-    node.calls.serve(CallType.moverState, ({ answer }) =>
+    node.groups.calls.serve(CallType.flushShard, ({ group, answer }) => group.maintain("flush", answer));
+    node.groups.calls.serve(CallType.moverState, ({ answer }) =>
       answer({ kind: "bytes", bytes: encode(this.#mover.state()) }),
     );
   }

@@ -19,9 +19,7 @@ import type { MasterHost } from "./master-name.ts";
 const FOUNDING_ELECTIONS_MAX = 5;
 const REMOVED = "this node has been removed from the cluster";
 
-interface ExclusionHost extends Pick<MasterHost, "identity" | "times" | "members" | "transport" | "lanes"> {
-  readonly founding: Founding;
-}
+export type ExclusionHost = Pick<MasterHost, "identity" | "times" | "members" | "transport" | "lanes">;
 
 export class Exclusion {
   /** Why this node is outside its cluster; null if it is not, or does not know yet. */
@@ -29,13 +27,14 @@ export class Exclusion {
   /** Whether peers refuse its new directory, or most members refuse it. Then it cannot serve quorum buckets either. */
   isRefused = false;
   readonly #host: ExclusionHost;
+  readonly #founding: Founding;
   /** The last reason of each peer that has refused this node and has not welcomed it since, by name. */
   readonly #refusals = new Map<string, string>();
   readonly #waiters: (() => void)[] = [];
   #tickCount = 0;
 
-  /** The constructor does not use the host, which may be incomplete. */
-  constructor(host: ExclusionHost) {
+  constructor(host: ExclusionHost, founding: Founding) {
+    this.#founding = founding;
     this.#host = host;
   }
 
@@ -64,16 +63,16 @@ export class Exclusion {
   }
 
   get #isUndecided(): boolean {
-    return this.reason === null && !this.#host.founding.isOver;
+    return this.reason === null && !this.#founding.isOver;
   }
 
   #review(): void {
-    const { identity, members, founding, times } = this.#host;
+    const { identity, members, times } = this.#host;
     const isRemoved = members.get(identity.nodeId) === null;
     const refusal = isRemoved ? null : this.#refusal;
     const isLate = this.#tickCount >= FOUNDING_ELECTIONS_MAX * times.electionTicks;
-    this.isRefused = refusal !== null && (!founding.isOver || this.#isRefusedByMost);
-    this.reason = isRemoved ? REMOVED : (refusal ?? (isLate ? founding.obstacle : null));
+    this.isRefused = refusal !== null && (!this.#founding.isOver || this.#isRefusedByMost);
+    this.reason = isRemoved ? REMOVED : (refusal ?? (isLate ? this.#founding.obstacle : null));
     if (this.#waiters.length > 0 && !this.#isUndecided) for (const resume of this.#waiters.splice(0)) resume();
   }
 
@@ -83,9 +82,9 @@ export class Exclusion {
   }
 
   get #refusal(): string | null {
-    const { members, transport, lanes, founding } = this.#host;
+    const { members, transport, lanes } = this.#host;
     if (this.#refusals.size === 0) return null;
-    if (!founding.isOver) return founding.obstacle;
+    if (!this.#founding.isOver) return this.#founding.obstacle;
     const all = members.list();
     const name = all.find((member) => this.#refusals.has(member.name))?.name;
     if (name === undefined || lanes.some(({ group }) => group.isLeading)) return null;

@@ -29,41 +29,34 @@ interface Known {
   readonly detector: FailureDetector;
 }
 
-export class Gossip {
+interface GossipParts {
+  readonly own: NodeId;
+  /** Identifies this process. */
+  readonly session: number;
+  readonly members: Pick<Members, "get">;
+  readonly clock: Clock;
+  readonly random: Random;
   /** A silence counts only from this length on. */
-  pauseMs = 0;
-  readonly #own: NodeId;
-  readonly #session: number;
-  readonly #members: Pick<Members, "get">;
-  readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #send: (to: NodeId, body: Uint8Array) => void;
+  readonly pauseMs: number;
+  send(to: NodeId, body: Uint8Array): void;
+}
+
+export class Gossip {
+  readonly #parts: GossipParts;
   readonly #known = new Map<number, Known>();
   /** By shard: the leader with the highest reported term. */
   readonly #leads = new Map<number, Lead>();
   #version = 0;
   #ownReport: NodeReport | null = null;
 
-  constructor(
-    own: NodeId,
-    session: number,
-    members: Pick<Members, "get">,
-    clock: Clock,
-    random: Random,
-    send: (to: NodeId, body: Uint8Array) => void,
-  ) {
-    this.#own = own;
-    this.#session = session;
-    this.#members = members;
-    this.#clock = clock;
-    this.#random = random;
-    this.#send = send;
+  constructor(parts: GossipParts) {
+    this.#parts = parts;
   }
 
   /** Sends this node's new report to all connected others. */
   announce(report: OwnReport, others: readonly NodeId[]): void {
     const body = encodeReports([this.#newReport(report)]);
-    for (const other of others) this.#send(other, body);
+    for (const other of others) this.#parts.send(other, body);
   }
 
   /** Sends all known reports to some connected others. */
@@ -72,16 +65,17 @@ export class Gossip {
     const body = encodeReports([own, ...[...this.#known.values()].map((known) => known.report)]);
     const candidates = [...others];
     for (let i = 0; i < FANOUT && candidates.length > 0; i++) {
-      const [chosen] = candidates.splice(this.#random.below(candidates.length), 1);
-      if (chosen !== undefined) this.#send(chosen, body);
+      const [chosen] = candidates.splice(this.#parts.random.below(candidates.length), 1);
+      if (chosen !== undefined) this.#parts.send(chosen, body);
     }
   }
 
   /** Takes the reports that a peer has sent. Throws PROTOCOL. */
   heard(from: NodeId, body: Uint8Array): void {
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#parts.clock.monotonicMs();
     for (const report of decodeReports(body)) {
-      if (report.node !== this.#own && this.#isMember(report.node)) this.#learn(report, report.node === from, nowMs);
+      if (report.node !== this.#parts.own && this.#isMember(report.node))
+        this.#learn(report, report.node === from, nowMs);
     }
   }
 
@@ -108,17 +102,17 @@ export class Gossip {
 
   /** φ of a node (failure-detector.ts); 0 if it has never been heard of. */
   suspicionOf(node: NodeId): number {
-    return this.#known.get(node)?.detector.phi(this.#clock.monotonicMs() - this.pauseMs) ?? 0;
+    return this.#known.get(node)?.detector.phi(this.#parts.clock.monotonicMs() - this.#parts.pauseMs) ?? 0;
   }
 
   #newReport(report: OwnReport): NodeReport {
     this.#version += 1;
-    this.#ownReport = { node: this.#own, session: this.#session, version: this.#version, ...report };
+    this.#ownReport = { node: this.#parts.own, session: this.#parts.session, version: this.#version, ...report };
     return this.#ownReport;
   }
 
   #isMember(id: number): boolean {
-    return this.#members.get(nodeId(id)) !== null;
+    return this.#parts.members.get(nodeId(id)) !== null;
   }
 
   #learn(report: NodeReport, isOwnWord: boolean, nowMs: number): void {
@@ -133,7 +127,7 @@ export class Gossip {
     const isSameLife = report.session === known.report.session;
     const isNews = isSameLife
       ? report.version > known.report.version
-      : isOwnWord || known.detector.phi(nowMs - this.pauseMs) >= SUSPECT_PHI;
+      : isOwnWord || known.detector.phi(nowMs - this.#parts.pauseMs) >= SUSPECT_PHI;
     if (!isNews) return;
     known.report = report;
     known.detector.heard(nowMs);

@@ -5,7 +5,6 @@
 import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
-import type { Logger } from "../../env/environment.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { MasterRecord } from "../../record/system/master-format.ts";
@@ -22,7 +21,8 @@ import { PeerContact } from "../peers/peer-contact.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ShardView } from "../members/removal.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
-import { DefectLog } from "../../core/defects.ts";
+import type { Frames, Subsystem, Tick } from "../subsystem.ts";
+import { type LoadParts, NodeLoad } from "./node-load.ts";
 
 /** A shard's members and leader, and whether clients of this node can read and write it. */
 export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners" | "differing">;
@@ -34,7 +34,30 @@ interface Comparisons {
   heardRoots(from: NodeId, roots: Uint8Array): void;
 }
 
-export class NodeHealth {
+interface HealthParts extends LoadParts {
+  readonly identity: { readonly nodeId: NodeId };
+  readonly settings: { readonly electionMs: number };
+  readonly members: Members;
+  readonly transport: PeerTransport;
+  readonly random: Random;
+  readonly records: {
+    readonly access: { expect(version: number): void };
+    readonly master: { heard(record: MasterRecord): void };
+  };
+  readonly membership: { heardVersion(from: NodeId, version: number): void };
+}
+
+export class NodeHealth implements Subsystem {
+  readonly frames: Frames = {
+    [FrameType.report]: (from, { body }) => {
+      this.heard(from, body);
+      // Waiting operations may have a leader now.
+      this.#node.turns.wake();
+      this.#node.membership.heardVersion(from, this.#gossip.reportOf(from)?.membersVersion ?? this.#members.version);
+    },
+  };
+  readonly load: NodeLoad;
+  readonly #node: HealthParts;
   readonly #self: NodeId;
   readonly #members: Members;
   readonly #transport: PeerTransport;
@@ -42,7 +65,6 @@ export class NodeHealth {
   readonly #gossip: Gossip;
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
-  readonly #defects: DefectLog;
   readonly #contact: PeerContact;
   /** Whether this node's last report said that its disk had room. */
   #hadRoom = true;
@@ -54,51 +76,42 @@ export class NodeHealth {
   loginFrom = 0;
   /** The fields of this node's report about its port for Redis Cluster. */
   redisCluster: Pick<OwnReport, "redisClusterAddress" | "redisClusterPort"> = {};
-  /** Called with `loginFrom` of every report of another node. */
-  onLoginFrom: (version: number) => void = () => undefined;
   /** These two are fields of this node's report too (master-name.ts). */
   master: MasterRecord | null = null;
   isStopping = false;
-  /** Called with `master` of every report of another node that has one. */
-  onMaster: (record: MasterRecord) => void = () => undefined;
   comparisons: Comparisons | null = null;
-  /** For each member whose change makes no progress, the sentence that says so (members/stall-watch.ts). */
+  /** For each member whose change makes no progress, the sentence that says so (stall-watch.ts). */
   stalls: ReadonlyMap<NodeId, string> = new Map();
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
-  /** `session` identifies this process. */
-  constructor(
-    self: NodeId,
-    members: Members,
-    transport: PeerTransport,
-    lanes: readonly Lane[],
-    time: ClusterTime,
-    log: Logger,
-    random: Random,
-    session: number,
-  ) {
-    this.#contact = new PeerContact(time.own, log);
-    this.#defects = new DefectLog({ log, clock: time.own });
-    this.#self = self;
+  constructor(node: HealthParts) {
+    const { identity, members, transport, time, random, settings } = node;
+    this.#node = node;
+    this.#contact = new PeerContact(time.own, node.environment.log);
+    this.load = new NodeLoad(node);
+    this.#self = identity.nodeId;
     this.#time = time;
     this.#members = members;
     this.#transport = transport;
-    this.#lanes = lanes;
-    this.#gossip = new Gossip(self, session, members, time.own, random, (to, body) =>
-      transport.frame(to, FrameType.report, NO_SHARD, (writer) => writer.raw(body)),
-    );
+    this.#lanes = node.lanes;
+    this.#gossip = new Gossip({
+      own: identity.nodeId,
+      session: transport.session,
+      members,
+      clock: time.own,
+      random,
+      // A peer is not suspected for a silence that Raft tolerates, and its reports come only at its ticks.
+      pauseMs: Math.max(0, settings.electionMs - GOSSIP_MS),
+      send: (to, body) => transport.frame(to, FrameType.report, NO_SHARD, (writer) => writer.raw(body)),
+    });
     members.onChange(() => this.#gossip.forgetStrangers());
   }
 
-  /** A peer is not suspected for a silence that Raft tolerates, and its reports come only at its ticks. */
-  toleratePauses(electionMs: number): void {
-    this.#gossip.pauseMs = Math.max(0, electionMs - GOSSIP_MS);
-  }
-
-  /** Called once a second: sends reports, and logs defects and unreachable members. */
-  tick(): void {
-    this.#defects.collect();
+  /** Once a second it sends reports, and logs defects and unreachable members. */
+  tick({ isDue }: Tick): void {
+    if (!isDue(GOSSIP_MS)) return;
+    this.load.defects.collect();
     const others = this.#members.list().filter(({ id }) => id !== this.#self);
     this.#contact.tick(others, (id) => this.#transport.connected(id));
     this.#keepTime();
@@ -260,7 +273,7 @@ export class NodeHealth {
   get #report(): OwnReport {
     const groups = this.#lanes.map(({ group }) => group);
     const { encodedRoots: roots, differing = [] } = this.comparisons ?? {};
-    const snapshotPieces = this.#sum(({ group }) => group.catchUp?.fetchedPieceCount ?? 0);
+    const snapshotPieces = this.load.sum(({ group }) => group.catchUp?.fetchedPieceCount ?? 0);
     return {
       membersVersion: this.#members.version,
       leads: groups
@@ -271,9 +284,9 @@ export class NodeHealth {
           commitIndex,
           ...members,
         })),
-      pending: this.#pendingCount + this.#forwardedCount,
-      debtBytes: this.#debtBytes,
-      quarantined: this.#sum(({ group }) => group.quarantinedCount),
+      pending: this.load.pendingCount + this.load.forwardedCount,
+      debtBytes: this.load.debtBytes,
+      quarantined: this.load.sum(({ group }) => group.quarantinedCount),
       isWritable: this.#hasRoom,
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,
@@ -298,8 +311,8 @@ export class NodeHealth {
     this.#gossip.heard(from, body);
     const report = this.#gossip.reportOf(from);
     if (report === null || report === known) return;
-    this.onLoginFrom(report.loginFrom ?? 0);
-    if (report.master !== undefined) this.onMaster(report.master);
+    this.#node.records.access.expect(report.loginFrom ?? 0);
+    if (report.master !== undefined) this.#node.records.master.heard(report.master);
     if (report.roots !== undefined) this.comparisons?.heardRoots(from, report.roots);
     const { timeMs = 0, stampMs = 0, aheadMs = 0, nodesAhead = [] } = report;
     if (this.#time.isAhead(timeMs - aheadMs)) this.#nodesAhead.add(from);
@@ -341,11 +354,6 @@ export class NodeHealth {
       const { usersVersion = 0, settingsRevision = 0 } = this.#gossip.reportOf(node) ?? {};
       return usersVersion > this.#catalog.usersVersion || settingsRevision > this.#catalog.settingsRevision;
     });
-  }
-
-  /** Version of the list of members that a node last reported; this node's own if it has reported none. */
-  membersVersionOf(node: NodeId): number {
-    return this.#gossip.reportOf(node)?.membersVersion ?? this.#members.version;
   }
 
   /** The shard that this node should hand over, and the new leader; null if none. Nodes with problems are left out. */
@@ -396,43 +404,5 @@ export class NodeHealth {
         report: report?.roots === undefined ? report : ({ ...report, roots: undefined } as MemberStatus["report"]),
       };
     });
-  }
-
-  figures(turnCount: number): Readonly<Record<string, number>> {
-    const lanes = this.#lanes;
-    return {
-      shards: lanes.length,
-      leading: lanes.filter(({ group }) => group.accepting).length,
-      turns: turnCount,
-      pending_requests: this.#pendingCount,
-      forwarded_requests: this.#forwardedCount,
-      reads_from_memory: this.#sum(({ group }) => group.readCounts.memoryCount),
-      reads_from_shard: this.#sum(({ group }) => group.readCounts.shardCount),
-      reads_by_follower: this.#sum(({ followerReads }) => followerReads.followerCount),
-      reads_stale: this.#sum(({ followerReads }) => followerReads.staleCount),
-      compaction_debt_bytes: this.#debtBytes,
-      write_delay_micros_per_mib: Math.max(0, ...lanes.map(({ group }) => group.pressure.writeDelayMicros)),
-      write_stalls: this.#sum(({ group }) => group.pressure.stallCount),
-      command_defects: this.#defects.count + this.#sum(({ group }) => group.port.state.defectCount),
-      clock_behind_ms: this.#time.aheadMs,
-      clock_steps: this.#time.stepCount,
-      clock_last_step_ms: this.#time.lastStepMs,
-    };
-  }
-
-  get #pendingCount(): number {
-    return this.#sum(({ group }) => group.pendingCount);
-  }
-
-  get #forwardedCount(): number {
-    return this.#sum(({ waitingCount }) => waitingCount);
-  }
-
-  get #debtBytes(): number {
-    return this.#sum(({ group }) => group.pressure.debtBytes);
-  }
-
-  #sum(of: (lane: Lane) => number): number {
-    return this.#lanes.reduce((total, lane) => total + of(lane), 0);
   }
 }

@@ -75,7 +75,7 @@ const REPORT = mapOf(
     roots: bytesOf(0, ROOTS_BYTES_MAX),
     /** The replicas in which it has found differences that are not repaired yet. */
     differing: arrayOf(mapOf({ shard: count, nodes: nodeIds })),
-    /** The pieces of snapshots that it has fetched (members/stall-watch.ts). */
+    /** The pieces of snapshots that it has fetched (health/stall-watch.ts). */
     snapshotPieces: count,
   },
 );

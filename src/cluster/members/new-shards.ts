@@ -49,7 +49,6 @@ export interface NewShards {
 
 export interface GrowingParts extends MemberParts {
   readonly catalog: Catalog;
-  readonly limits: LogLimits;
   readonly lanes: readonly {
     readonly leader: NodeId;
     readonly group: { readonly shard: number; readonly opened: boolean; readonly accepting: boolean };
@@ -59,12 +58,15 @@ export interface GrowingParts extends MemberParts {
     serve(topic: string, answer: (argument: unknown) => unknown): void;
     askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void;
   };
-  /** Why this node has no room for so many shards; null if it has. */
-  roomObjection(shardCount: number): string | null;
-  /** Opens the shards that this node has recorded. */
-  openShards(): void;
-  /** Includes all opened shards in the work on every shard. */
-  reachShards(): void;
+  readonly groups: {
+    readonly logLimits: LogLimits;
+    /** Why this node has no room for so many shards; null if it has. */
+    roomObjection(shardCount: number): string | null;
+    /** Opens the shards that this node has recorded. */
+    openAdded(): void;
+    /** Includes all opened shards in the work on every shard. */
+    reachAdded(): void;
+  };
 }
 
 /** A member's answer about a count of shards. */
@@ -214,20 +216,22 @@ export class ShardAdmin implements NewShards {
     this.#ownObjection = objection;
     if (objection !== null) return;
     environment.log.info("opening new shards", { shards: shardCount });
-    this.#node.openShards();
+    this.#node.groups.openAdded();
   }
 
   /** A shard without a leader would hold up all work on every shard, so that work does not include it before. */
   #reach(): void {
     const fresh = this.#node.lanes.slice(this.#access.shardCount);
-    if (fresh.every(({ leader, group }) => group.opened && leader !== NO_NODE)) this.#node.reachShards();
+    if (fresh.every(({ leader, group }) => group.opened && leader !== NO_NODE)) this.#node.groups.reachAdded();
   }
 
   #readiness(shardCount: number): Readiness {
-    const { lanes, limits, features, members } = this.#node;
+    const { lanes, features, members } = this.#node;
+    const { logLimits } = this.#node.groups;
     const groups = lanes.map(({ group }) => group);
-    const served = groups.filter(({ shard, accepting }) => accepting && limits.areCurrent(shard, features));
-    const objection = shardCount > members.shardCount ? this.#node.roomObjection(shardCount) : this.#ownObjection;
+    const served = groups.filter(({ shard, accepting }) => accepting && logLimits.areCurrent(shard, features));
+    const objection =
+      shardCount > members.shardCount ? this.#node.groups.roomObjection(shardCount) : this.#ownObjection;
     return { reachedCount: this.#access.shardCount, served: served.map(({ shard }) => shard), objection };
   }
 

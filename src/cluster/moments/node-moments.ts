@@ -88,7 +88,7 @@ export class NodeMoments implements Moments {
     this.#dispatcher = dispatcher;
     this.#routes = new PastRoutes(node, dispatcher);
     const taker = new Taker(node, dispatcher, new LeaderRounds(node));
-    node.calls.serve(CallType.takeMoment, ({ body, answer }) => {
+    node.groups.calls.serve(CallType.takeMoment, ({ body, answer }) => {
       const holder = decodeWhole(HOLDER, body);
       if (holder === null) answer(NO_HOLDER);
       else taker.take(holder, answer);

@@ -8,7 +8,7 @@ import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { Field } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { CallFrameType } from "../../wire/peer-frame-format.ts";
+import { CALL_FRAMES, type CallFrameType, type Frame } from "../../wire/peer-frame-format.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
 /** How often the open questions are checked. */
@@ -55,6 +55,7 @@ interface CallHost {
 }
 
 export class PeerCalls {
+  readonly frames: Record<number, (from: NodeId, frame: Frame) => void> = {};
   readonly #node: CallHost;
   readonly #handlers = new Map<AnyCall, Handler<never, unknown>>();
   readonly #open = new Set<OpenQuestion>();
@@ -63,6 +64,8 @@ export class PeerCalls {
 
   constructor(node: CallHost) {
     this.#node = node;
+    for (const type of Object.values(CALL_FRAMES))
+      this.frames[type] = (from, { shard, body }) => this.received({ node: from, shard }, type, body);
   }
 
   /** A node serves every call that it makes. */

@@ -80,7 +80,16 @@ interface Voice {
   silentBeats: number;
 }
 
+interface TransportParts {
+  readonly environment: Environment;
+  readonly identity: Identity;
+  readonly members: Members;
+  readonly features: FeatureAgreement;
+}
+
 export class PeerTransport {
+  /** Identifies this process to its peers. */
+  readonly session: number;
   readonly #environment: Environment;
   readonly #identity: Identity;
   readonly #members: Members;
@@ -100,15 +109,10 @@ export class PeerTransport {
   #beatTimer: Timer | null = null;
   #stopped = false;
 
-  constructor(
-    environment: Environment,
-    identity: Identity,
-    members: Members,
-    features: FeatureAgreement,
-    options: TransportOptions,
-    events: PeerEvents,
-  ) {
+  constructor(node: TransportParts, options: TransportOptions, events: PeerEvents) {
+    const { environment, identity, members, features } = node;
     const { clusterName, session, valueBytesMax, replicationFactor, electionMs } = options;
+    this.session = session;
     this.#clusterName = clusterName;
     this.#environment = environment;
     this.#identity = identity;

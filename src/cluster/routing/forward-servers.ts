@@ -1,6 +1,6 @@
 /**
- * The leader's side of forwarding for all peers and shards: one server for each pair that has sent something. Main
- * thread only.
+ * The leader's side of forwarding for all peers and shards: one server for each pair that has sent something. It also
+ * passes replies and lost peers to the forwarders of the lanes. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
@@ -8,33 +8,55 @@ import { type Frame, FrameType } from "../../wire/peer-frame-format.ts";
 import { ForwardServer } from "./forward-server.ts";
 import type { Lane } from "./lane.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
+import type { Clock } from "../../env/clock.ts";
+import { beginAnswers, endAnswers } from "../api/answer-times.ts";
+import type { Frames, Subsystem, Tick } from "../subsystem.ts";
 
-export class ForwardServers {
-  readonly #transport: PeerTransport;
-  readonly #memory: MemoryPool;
-  readonly #wake: () => void;
+interface ForwardingParts {
+  readonly transport: PeerTransport;
+  readonly memory: MemoryPool;
+  readonly time: Clock;
+  readonly settings: { readonly requestTimeoutMs: number };
+  readonly groups: { readonly lanes: readonly Lane[]; openLane(shard: number): Lane | undefined };
+  readonly turns: { readonly wake: () => void; readonly wakeForPeers: () => void };
+}
+
+export class ForwardServers implements Subsystem {
+  readonly frames: Frames = {
+    [FrameType.forward]: (from, frame, session) => this.#received(from, session, frame),
+    [FrameType.forwardRound]: (from, frame, session) => this.#received(from, session, frame),
+    [FrameType.forwardReply]: (from, { shard, body }) => {
+      const { time, groups, turns } = this.#node;
+      beginAnswers("leader", time.monotonicMs());
+      groups.openLane(shard)?.forwarder.onReply(from, body);
+      endAnswers();
+      turns.wake();
+    },
+  };
+  readonly #node: ForwardingParts;
   /** The results on their way to each peer. */
   readonly #grants = new Map<NodeId, Grant>();
   readonly #servers = new Map<string, ForwardServer>();
   /** Number of received frames with operations. */
   frameCount = 0;
 
-  constructor(transport: PeerTransport, memory: MemoryPool, wake: () => void) {
-    this.#memory = memory;
-    this.#transport = transport;
-    this.#wake = wake;
+  constructor(node: ForwardingParts) {
+    this.#node = node;
   }
 
   /** Takes a frame of operations from a peer's process. Throws PROTOCOL. */
-  received(from: NodeId, session: number, lane: Lane, { type, body }: Frame): void {
+  #received(from: NodeId, session: number, { type, shard, body }: Frame): void {
+    const { groups, transport, memory, turns } = this.#node;
+    const lane = groups.openLane(shard);
+    if (lane === undefined) return;
     this.frameCount += 1;
     lane.group.noteForwarder(from);
     const key = `${from}/${lane.group.shard}`;
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
       server?.lose();
-      const grant = this.#grants.getOrInsertComputed(from, () => this.#memory.open("peer"));
-      server = new ForwardServer(lane.group, from, session, { transport: this.#transport, grant, wake: this.#wake });
+      const grant = this.#grants.getOrInsertComputed(from, () => memory.open("peer"));
+      server = new ForwardServer(lane.group, from, session, { transport, grant, wake: turns.wakeForPeers });
       this.#servers.set(key, server);
     }
     server.onForward(body, type === FrameType.forwardRound);
@@ -42,6 +64,7 @@ export class ForwardServers {
 
   /** The peer is lost, so it no longer waits for answers or for operations that have not begun. */
   lost(peer: NodeId): void {
+    for (const { forwarder } of this.#node.groups.lanes) forwarder.onLost(peer);
     for (const server of this.#servers.values()) if (server.peer === peer) server.lose();
   }
 
@@ -57,15 +80,23 @@ export class ForwardServers {
   /** The link does not tell results from Raft's messages, so results count until it has no more than their bytes. */
   #settle(peer: NodeId, grant: Grant): void {
     // Late answers for a peer that may never return have a limit of their own.
-    if (!this.#transport.connected(peer)) return grant.settle(0, 0);
-    let unsentBytes = this.#transport.backlogBytes(peer);
+    if (!this.#node.transport.connected(peer)) return grant.settle(0, 0);
+    let unsentBytes = this.#node.transport.backlogBytes(peer);
     for (const server of this.#servers.values()) if (server.peer === peer) unsentBytes += server.unsentBytes;
     grant.settle(Math.min(grant.outputBytes, unsentBytes), 0);
   }
 
-  /** Drops operations that have waited since before `longAgoMs`. */
-  expire(nowMs: number, longAgoMs: number): void {
+  /** Drops operations that have waited for longer than a request may take. */
+  tick({ nowMs }: Tick): void {
+    const longAgoMs = nowMs - this.#node.settings.requestTimeoutMs;
     for (const server of this.#servers.values()) if (server.isWaiting) server.expire(nowMs, longAgoMs);
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    const sums: Record<string, number> = {};
+    for (const { forwarder } of this.#node.groups.lanes)
+      for (const [name, count] of Object.entries(forwarder.figures)) sums[name] = (sums[name] ?? 0) + count;
+    return sums;
   }
 
   /** Whether waiting operations may continue in the next turn without a new event. */

@@ -20,7 +20,7 @@ interface Awaited {
   readonly done: Done;
 }
 
-interface TransferParts {
+export interface TransferParts {
   readonly lanes: readonly Lane[];
   readonly transport: Pick<PeerTransport, "frame">;
   readonly time: Clock;
@@ -49,7 +49,9 @@ export class Transfers {
   }
 
   /** Another node asks this one to hand over a shard. Throws PROTOCOL. */
-  asked(lane: Lane, body: Uint8Array): void {
+  asked(shard: number, body: Uint8Array): void {
+    const lane = this.#node.lanes[shard];
+    if (lane?.group.opened !== true) return;
     const to = nodeId(this.#reader.over(body).u16());
     if (lane.group.accepting) lane.group.succession?.handOverTo(to);
   }

@@ -3,7 +3,7 @@
  * nothing until the node has seen a ring. Main thread only.
  */
 import { caught, EnvelopeError } from "../../core/errors.ts";
-import type { NodeId } from "../../core/ids.ts";
+import { LOCAL_SHARD, type NodeId } from "../../core/ids.ts";
 import { QUORUM_LIMITS, type QuorumLimits } from "../../core/levels.ts";
 import {
   QUORUM_TOPIC,
@@ -89,7 +89,7 @@ export class NodeQuorum implements NodePart, RingBuckets, QuorumParts, HintParts
 
   open(): void {
     if (this.node.ring.current === null) return;
-    this.local.group ??= this.node.openLocalGroup(() => {
+    this.local.group ??= this.node.groups.openLocal(() => {
       this.#damage.noteOpen();
       this.operations.resume();
     });
@@ -182,7 +182,7 @@ export class NodeQuorum implements NodePart, RingBuckets, QuorumParts, HintParts
     this.node.environment.clock.soon(() => {
       if (this.node.turns.isStopped) return;
       const failure = caught(() => this.open());
-      if (failure instanceof EnvelopeError) this.node.localGroupFailed(failure);
+      if (failure instanceof EnvelopeError) this.node.groups.failed(LOCAL_SHARD, failure);
       this.operations.resume();
     });
   }

@@ -56,13 +56,13 @@ export class ScriptRoutes implements Subsystem {
     const { node } = host;
     this.#node = node;
     this.#host = host;
-    node.calls.serve(CallType.runScripts, ({ group, body, sender, answer }) => {
+    node.groups.calls.serve(CallType.runScripts, ({ group, body, sender, answer }) => {
       const { term } = group;
       const isCurrent = (): boolean => group.term === term && group.accepting && sender?.isWaiting() !== false;
       this.onCall({ body, shard: group.shard, receipt: sender?.receipt ?? null, answer, isCurrent });
     });
     // An older member then runs the scripts itself, and finds their commit in its own log (mark-format.ts).
-    node.calls.serve(CallType.runTracedScripts, ({ answer }) => answer(NIL));
+    node.groups.calls.serve(CallType.runTracedScripts, ({ answer }) => answer(NIL));
   }
 
   figures(): Readonly<Record<string, number>> {

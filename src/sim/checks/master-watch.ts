@@ -42,12 +42,12 @@ export class MasterWatch {
     if (nowMs < this.#lookAtMs) return;
     this.#lookAtMs = nowMs + LOOK_MS;
     for (const { running } of this.#nodes) if (running !== null) this.#noteAbsences(running, nowMs);
-    for (const { running } of this.#nodes) if (running !== null) this.#noteNaming(running.master.record, nowMs);
+    for (const { running } of this.#nodes) if (running !== null) this.#noteNaming(running.records.master.record, nowMs);
   }
 
   /** Null if these nodes all name the same one of them. */
   disagreement(staying: readonly SimNode[]): string | null {
-    const names = staying.map(({ running }) => running?.members.nameOf(running.master.named));
+    const names = staying.map(({ running }) => running?.members.nameOf(running.records.master.named));
     if (new Set(names).size === 1 && staying.some(({ name }) => name === names[0])) return null;
     return `at rest, the nodes name these masters: ${staying.map(({ name }, at) => `${name}: ${names[at]}`).join(", ")}`;
   }

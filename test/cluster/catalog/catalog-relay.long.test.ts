@@ -9,7 +9,7 @@ function prepared(nodeCount) {
   const nodeOf = (name) => cluster.nodes[name].quorum.node;
   const leader = cluster.running.find(({ lanes }) => lanes[0].group.accepting).name;
   const others = Object.keys(cluster.nodes).filter((name) => name !== leader);
-  const { access } = nodeOf(leader);
+  const { access } = nodeOf(leader).coordinator;
   const change = (start) => expect(cluster.call(leader, (_, done) => start(done))?.kind ?? "ok").toBe("ok");
   const cut = (name, peers) => {
     for (const peer of peers) {
@@ -22,7 +22,7 @@ function prepared(nodeCount) {
   cluster.settle(2_000);
   const removeAnn = () =>
     change((done) => access.remove("users", "ann", access.catalog.content.users.get("ann").revision, done));
-  const usersOf = (name) => [...nodeOf(name).accessCatalog.content.users.keys()].sort();
+  const usersOf = (name) => [...nodeOf(name).records.access.content.users.keys()].sort();
   return { cluster, nodeOf, leader, others, change, cut, removeAnn, usersOf };
 }
 
@@ -31,10 +31,10 @@ test("users and settings arrive through a peer, and outlast a restart without an
   const [far, between] = others;
   cut(far, [leader]);
   removeAnn();
-  change((done) => nodeOf(leader).settingsCatalog.change(new Map([["hintBytes", "1234567"]]), done));
+  change((done) => nodeOf(leader).records.settings.change(new Map([["hintBytes", "1234567"]]), done));
   cluster.settle(2_000);
   expect(usersOf(far)).toEqual(["root"]);
-  expect(nodeOf(far).settingsCatalog.values.get("hintBytes")).toBe("1234567");
+  expect(nodeOf(far).records.settings.values.get("hintBytes")).toBe("1234567");
   cut(far, [between]);
   cluster.nodes[far].kill();
   cluster.start(far);

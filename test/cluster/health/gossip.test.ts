@@ -83,10 +83,11 @@ class Village {
   }
 
   start(id: NodeId, session: number): void {
-    const gossip = new Gossip(id, session, this.members, this.clock, this.#random, (to, body) => {
+    const send = (to, body) => {
       if (!this.dead.has(to) && !this.#cut.has(`${id}-${to}`)) this.nodes.get(to)?.heard(id, body);
-    });
-    this.nodes.set(id, gossip);
+    };
+    const { members, clock } = this;
+    this.nodes.set(id, new Gossip({ own: id, session, members, clock, random: this.#random, pauseMs: 0, send }));
     this.dead.delete(id);
   }
 

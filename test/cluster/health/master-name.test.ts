@@ -22,11 +22,12 @@ function start(memberNames = ["n1", "n2", "n3"]) {
   const world = { scheduler, wire, trace: new Trace(scheduler, null), rules: new RaftRules(), syncDelayMs: SHORT };
   const nodes = memberNames.map((name) => new SimNode(name, { ...world, shape }));
   const pass = (elections: number) => scheduler.runUntil(scheduler.nowMs + elections * ELECTION_MS, () => false);
-  const named = ({ running }: SimNode) => running.members.nameOf(running.master.named);
+  const named = ({ running }: SimNode) => running.members.nameOf(running.records.master.named);
   for (const node of nodes) node.start();
   pass(10);
   const switches: string[] = [];
-  for (const node of nodes) node.running.master.onSwitch = () => switches.push(`${node.name} names ${named(node)}`);
+  for (const node of nodes)
+    node.running.records.master.onSwitch = () => switches.push(`${node.name} names ${named(node)}`);
   const master = nodes.find(({ name }) => name === named(nodes[0]));
   const others = nodes.filter((node) => node !== master);
   const leader = () => others.find(({ isLeader }) => isLeader);
@@ -59,7 +60,7 @@ test.each(["kill", "pause"])("after a %s of the master all switch once, and its 
   const answers: string[] = [];
   if (fault === "kill") {
     master.start();
-    run(master.running.master.find(), (id) => answers.push(master.running.members.nameOf(id)));
+    run(master.running.records.master.find(), (id) => answers.push(master.running.members.nameOf(id)));
   }
   pass(12);
   run(successor.coordinator.members.transferShard(0, master.name));
@@ -101,11 +102,11 @@ test("a node that starts without its peers names itself in the end, and a single
   for (const node of nodes) node.kill();
   others[0].start();
   const answers: number[] = [];
-  run(others[0].running.master.find(), (id) => answers.push(id));
+  run(others[0].running.records.master.find(), (id) => answers.push(id));
   expect(answers).toEqual([]);
   pass(6);
   expect(answers).toEqual([others[0].running.identity.nodeId]);
-  const single = start(["n1"]).master.running.master;
+  const single = start(["n1"]).master.running.records.master;
   expect([single.named, single.record.epoch]).toEqual([1, 0]);
 });
 
@@ -144,7 +145,7 @@ test("a node with an emptied directory is outside its cluster, and the nodes tha
 test("a node of another cluster is outside until a member welcomes it", () => {
   const { nodes, pass } = start();
   const [n1, n2, n3] = nodes;
-  const { exclusion } = n1.running;
+  const { exclusion } = n1.running.membership;
   exclusion.refusedBy("n2", "n1 belongs to another cluster");
   expect(exclusion.reason).toBeNull();
   for (const node of [n2, n3]) node.kill();

@@ -7,12 +7,25 @@ import { nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import { QUIET, StillClock } from "../leading-group.ts";
 
+function healthOf(members, lanes) {
+  return new NodeHealth({
+    environment: { log: QUIET },
+    identity: { nodeId: nodeId(1) },
+    settings: { electionMs: 300 },
+    time: new ClusterTime(new StillClock(), QUIET),
+    random: new Random(1),
+    transport: { session: 1 },
+    records: { access: { expect() {} } },
+    members,
+    lanes,
+  });
+}
+
 test("a leaving member has departed only by the report of a present leader that knows it is leaving", () => {
   const list = [1, 2, 3].map((id) => ({ id, state: id === 3 ? "leaving" : "member" }));
   const members = { version: 5, list: () => list, get: (id) => list[id - 1], onChange: () => undefined };
   const lanes = [{ group: { shard: 0, accepting: false } }];
-  const time = new ClusterTime(new StillClock(), QUIET);
-  const health = new NodeHealth(nodeId(1), members, {}, lanes, time, QUIET, new Random(1), 1);
+  const health = healthOf(members, lanes);
   const report = { node: 2, session: 1, version: 0, pending: 0, debtBytes: 0, quarantined: 0, isWritable: true };
   const departedAfter = (membersVersion, leads) => {
     report.version += 1;
@@ -36,8 +49,7 @@ test("a leader shows a new voter only after the change is committed", () => {
     configuration,
     committedConfiguration,
   };
-  const time = new ClusterTime(new StillClock(), QUIET);
-  const health = new NodeHealth(nodeId(1), members, {}, [{ group }], time, QUIET, new Random(1), 1);
+  const health = healthOf(members, [{ group }]);
   expect(health.groupOf(0)).toMatchObject({ voters: ["n1", "n2"], learners: ["n3"] });
   group.committedConfiguration = configuration;
   expect(health.groupOf(0)).toMatchObject({ voters: ["n1", "n2", "n3"], learners: [] });

@@ -76,6 +76,7 @@ test("a node of which a shard could not be opened has no turns", () => {
     inflightCountMax: 10,
     tailBytesMax: 1000,
   };
-  expect(() => new ClusterNode(environment, settings, identity, openShard, [])).toThrow("the disk is gone");
+  const host = { openShard, modules: [], failed() {}, forgotten() {} };
+  expect(() => new ClusterNode(environment, settings, identity, host)).toThrow("the disk is gone");
   for (let run = clock.turns.shift(); run !== undefined; run = clock.turns.shift()) expect(run).not.toThrow();
 });

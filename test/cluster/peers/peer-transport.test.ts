@@ -129,10 +129,7 @@ function setUp() {
   const members = new Members(identity, [{ name: "n2", address: "n2:1" }], QUIET);
   const features = new FeatureAgreement(identity, members, 1000, QUIET);
   const transport = new PeerTransport(
-    { disk, network, clock, log: QUIET, seed: 1 },
-    identity,
-    members,
-    features,
+    { environment: { disk, network, clock, log: QUIET, seed: 1 }, identity, members, features },
     {
       clusterName: "orders",
       session: 5,

@@ -77,8 +77,8 @@ export class KeyLists {
 
   /** Called regularly on the leader of shard 0. */
   tick(): void {
-    const { keyCatalog, environment } = this.#node;
-    if (keyCatalog.latest === null || !this.#renewals.isIdle) return;
+    const { records, environment } = this.#node;
+    if (records.keys.latest === null || !this.#renewals.isIdle) return;
     const [present, nowMs] = [this.#present, environment.clock.monotonicMs()];
     const isQuiet = nowMs < this.#checkedMs + CHECK_MS || this.#node.members.list().length === 1;
     if (present !== null && this.#fits(present) && isQuiet) return;
@@ -108,8 +108,8 @@ export class KeyLists {
 
   /** A list from before a recovery or a fork does not count. */
   get #present(): KeyList | null {
-    const { keyCatalog, identity } = this.#node;
-    return keyCatalog.latest?.sharedId === identity.sharedId ? keyCatalog.latest : null;
+    const { records, identity } = this.#node;
+    return records.keys.latest?.sharedId === identity.sharedId ? records.keys.latest : null;
   }
 
   /** A leaving member signs heads for as long as it has replicas. */
@@ -137,7 +137,7 @@ export class KeyLists {
 
   #read(done: (result: Result) => void): void {
     this.#system.get(CATALOG_SHARD, utf8(KEY_LIST_KEY), (result) => {
-      if (result.kind === "version") this.#node.keyCatalog.adopt(result.value);
+      if (result.kind === "version") this.#node.records.keys.adopt(result.value);
       done(result);
     });
   }
@@ -171,8 +171,8 @@ export class KeyLists {
 
   /** The successor of the latest list; null if it needs none. */
   *#next(): Waiting<KeyList | ErrorResult | null> {
-    const { keyCatalog, identity, environment } = this.#node;
-    const [present, latest] = [this.#present, keyCatalog.latest];
+    const { records, identity, environment } = this.#node;
+    const [present, latest] = [this.#present, records.keys.latest];
     const signers = yield* this.#signersOf(this.#members);
     const [number, threshold] = [(latest?.number ?? 0) + 1, this.#threshold];
     if (threshold === 0 || signers.length < threshold) return TOO_FEW_KEYS;

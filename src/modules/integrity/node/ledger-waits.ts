@@ -24,7 +24,7 @@ export class LedgerWaits {
   constructor(node: NodeParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
-    node.calls.serve(CallType.awaitLedger, ({ group, body, answer }) => {
+    node.groups.calls.serve(CallType.awaitLedger, ({ group, body, answer }) => {
       const wait = decodeWhole(WAIT, body);
       if (wait === null) answer(errorResult("PROTOCOL", "a malformed wait for a ledger"));
       else this.#hold(node.lanes[group.shard]!, wait, answer);

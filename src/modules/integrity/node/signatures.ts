@@ -24,7 +24,7 @@ const SIGNATURE_MS_MAX = 2_500;
 /** The parts of a node that signing uses. */
 export interface SigningParts extends MemberParts {
   readonly catalog: Catalog;
-  readonly keyCatalog: KeyCatalog;
+  readonly records: { readonly keys: KeyCatalog };
   readonly lanes: readonly Lane[];
   readonly peerCalls: PeerCalls;
   readonly times: { readonly patience: number };

@@ -13,7 +13,7 @@
  */
 import { decodeWhole, encodeWhole, nodeField, u64 } from "../../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { LOCAL_DIRECTORY, type NodeId } from "../../../core/ids.ts";
+import { LOCAL_SHARD, LOCAL_DIRECTORY, type NodeId } from "../../../core/ids.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { isError } from "../../../record/result.ts";
@@ -135,7 +135,7 @@ export class PurgeMarks {
       `${LOCAL_DIRECTORY} is a copy from before the last purge, and would bring deleted keys of quorum buckets back: ` +
       `${this.#node.members.nameOf(peer)} knows a later state of it. If the whole data directory is an old copy, ` +
       `replace this member as after a lost disk. Otherwise move ${LOCAL_DIRECTORY} away, and start the node again`;
-    this.#node.localGroupFailed(new EnvelopeError("FOREIGN_DIRECTORY", message));
+    this.#node.groups.failed(LOCAL_SHARD, new EnvelopeError("FOREIGN_DIRECTORY", message));
   }
 
   *#read(): Waiting {

@@ -1,5 +1,4 @@
 /** The parts of a node that quorum buckets use, and the times on which their rules rest. Main thread only. */
-import type { EnvelopeError } from "../../../core/errors.ts";
 import type { MemoryPool } from "../../../core/memory-pool.ts";
 import type { Random } from "../../../core/random.ts";
 import type { Waiting } from "../../../core/waiting.ts";
@@ -7,15 +6,14 @@ import type { Environment } from "../../../env/environment.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import type { ClusterSettings } from "../../../cluster/api/cluster-settings.ts";
 import type { Features } from "../../../cluster/api/features.ts";
-import type { AccessCatalog } from "../../../cluster/catalog/access-catalog.ts";
 import type { Catalog } from "../../../cluster/catalog/catalog.ts";
-import type { SettingsCatalog } from "../../../cluster/catalog/settings-catalog.ts";
-import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import type { Identity } from "../../../cluster/members/identity.ts";
 import type { Members } from "../../../cluster/members/members.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
 import type { PeerTransport } from "../../../cluster/peers/peer-transport.ts";
 import type { KnownRing } from "../../../cluster/members/known-ring.ts";
+import type { NodeRecords } from "../../../cluster/node-records.ts";
+import type { NodeGroups } from "../../../cluster/node-groups.ts";
 
 const HOUR_MS = 3_600_000;
 /** Examining a key takes as long as this many bytes of its value. */
@@ -41,16 +39,13 @@ export interface QuorumHost {
   readonly commonValueBytesMax: number;
   readonly ring: KnownRing;
   readonly catalog: Catalog;
-  readonly accessCatalog: AccessCatalog;
-  readonly settingsCatalog: SettingsCatalog;
+  readonly records: Pick<NodeRecords, "access" | "settings">;
   readonly random: Random;
   readonly memory: MemoryPool;
-  readonly session: number;
-  readonly transport: Pick<PeerTransport, "connected" | "frame" | "backlogBytes">;
+  readonly transport: Pick<PeerTransport, "session" | "connected" | "frame" | "backlogBytes">;
   readonly questions: NodeQuestions;
   readonly turns: { readonly isStopped: boolean; wake(): void; wakeForPeers(): void };
-  openLocalGroup(onAccepting: () => void): ShardGroup;
-  localGroupFailed(cause: EnvelopeError): void;
+  readonly groups: Pick<NodeGroups, "openLocal" | "failed">;
 }
 
 /** Whether a message or hint that was made at this time is still valid. If not, it is too old or a clock is wrong. */

@@ -94,7 +94,7 @@ export class ReplicaLinks {
     const reader = this.#reader.over(body);
     const link = this.#linkTo(from);
     // The answers may be meant for an earlier process of this node.
-    if (reader.u32() !== this.#node.session) return;
+    if (reader.u32() !== this.#node.transport.session) return;
     while (reader.remaining > 0) link.open.end(reader.u32(), decodeResult(reader));
     this.#node.turns.wake();
   }

@@ -8,8 +8,10 @@ import { showMs } from "../../core/text/quantities.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { stallMsOf } from "../api/cluster-settings.ts";
-import type { Members } from "./members.ts";
-import type { GroupAims } from "./placement.ts";
+import type { Members } from "../members/members.ts";
+import type { GroupAims } from "../members/placement.ts";
+import { GOSSIP_MS } from "./gossip.ts";
+import type { Subsystem, Tick } from "../subsystem.ts";
 
 /** A sentence names at most so many shards. */
 const NAMED_SHARDS_MAX = 8;
@@ -19,6 +21,7 @@ interface WatchedParts {
   readonly members: Members;
   readonly membership: { readonly aims: GroupAims };
   readonly health: {
+    stalls: ReadonlyMap<NodeId, string>;
     configurationOf(shard: number): Configuration;
     isConnected(node: NodeId): boolean;
     snapshotPiecesOf(node: NodeId): number;
@@ -30,7 +33,7 @@ interface Group extends Configuration {
   readonly placed: readonly NodeId[];
 }
 
-export class StallWatch {
+export class StallWatch implements Subsystem {
   readonly #node: WatchedParts;
   readonly #isInRing: (member: MemberRecord) => boolean;
   /** Everything whose change counts as progress, and when it was first seen. */
@@ -42,8 +45,12 @@ export class StallWatch {
     this.#node = node;
   }
 
-  /** Called regularly. Returns a sentence for each member whose change has stalled. */
-  check(nowMs: number): ReadonlyMap<NodeId, string> {
+  tick({ isDue, nowMs }: Tick): void {
+    if (isDue(GOSSIP_MS)) this.#node.health.stalls = this.#check(nowMs);
+  }
+
+  /** Returns a sentence for each member whose change has stalled. */
+  #check(nowMs: number): ReadonlyMap<NodeId, string> {
     const { members, health, settings } = this.#node;
     const groups = this.#unfinishedGroups();
     const pieces = groups.flatMap(({ learners }) => learners.map((id) => health.snapshotPiecesOf(id)));
