@@ -92,7 +92,7 @@ function iterate(context: Context, begin: "first" | "last", step: "next" | "prev
   const { tree } = new BenchTables(context);
   const memory = createShardMemory(MIB, 3);
   const limits = { snapshotsMax: 1, snapshotAgeMs: 0 };
-  const store = new VersionStore(tree, memory, new SharedState(memory.state), null, new RealClock(), limits);
+  const store = new VersionStore(tree, { memory, state: new SharedState(memory.state) }, null, new RealClock(), limits);
   const range = keyRange(BUCKET, EMPTY_BYTES, null, null);
   const run = (): number => {
     using iterator = new ShardIterator(store, range, { stamp: MAX_STAMP, nowMs: 0 }, () => undefined);

@@ -61,7 +61,9 @@ export class NodeCoordinator implements Coordinator {
   constructor(node: NodeParts, modules: readonly NodeModule[]) {
     this.#node = node;
     const keyUse = new KeyUse(node.environment.clock, node.questions, (name) => node.catalog.ref(name).id);
-    this.#router = new Router(node, keyUse);
+    this.#router = new Router(node, keyUse, (operation, bucket) =>
+      withTerms(operation.ordering, operation.terms, () => this.inRing!.keys.takeOver(operation, bucket)),
+    );
     const { dispatcher, commits } = this.#router;
     this.dispatcher = dispatcher;
     this.commits = commits;
@@ -79,8 +81,6 @@ export class NodeCoordinator implements Coordinator {
     this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
     this.inRing = this.modules.find(({ inRing }) => inRing !== undefined)?.inRing ?? null;
     this.signing = this.modules.find(({ signing }) => signing !== undefined)?.signing ?? null;
-    dispatcher.onQuorumBucket = (operation, bucket) =>
-      withTerms(operation.ordering, operation.terms, () => this.inRing!.keys.takeOver(operation, bucket));
     this.buckets = bucketsOf(node, dispatcher, this.inRing?.keeper);
     this.members = membersOf(node, this.inRing);
     this.waits = new NodeWaits(node, this);

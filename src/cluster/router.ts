@@ -39,7 +39,7 @@ import { runReplanned } from "./commit/replanning.ts";
 import { inKeyOrder } from "./api/key-order.ts";
 import { BULK_READ_BYTES_MAX, ReadResults } from "./commit/read-results.ts";
 import { type BucketRef, type ShardPage, type ShardScan, type Waiter, waiterOf } from "./api/request.ts";
-import { Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./routing/dispatcher.ts";
+import { type Detours, Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingParts } from "./routing/dispatcher.ts";
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
@@ -94,17 +94,19 @@ export class Router implements Keys {
   /** The `jointId` of the next request alone, because a read may answer others whose clients then read too. */
   #jointId = 0;
 
-  constructor(node: RoutingParts, keyUse: KeyUse) {
+  constructor(node: RoutingParts, keyUse: KeyUse, toRing: Detours["toRing"]) {
     this.keyUse = keyUse;
     this.#node = node;
-    this.dispatcher = new Dispatcher(node);
+    this.dispatcher = new Dispatcher(node, {
+      toRing,
+      acrossShards: ({ ordering, bucket }, write, done) => {
+        if (ordering === null || write.notes !== undefined || !node.features.isAgreed(Feature.twoPhaseCommit))
+          return false;
+        runReplanned(this.commits, { ordering, bucket: bucket!, write, aheadMs: node.time.aheadMs }, done);
+        return true;
+      },
+    });
     this.commits = new Commits(node, this.dispatcher);
-    this.dispatcher.onSplit = ({ ordering, bucket }, write, done) => {
-      if (ordering === null || write.notes !== undefined || !node.features.isAgreed(Feature.twoPhaseCommit))
-        return false;
-      runReplanned(this.commits, { ordering, bucket: bucket!, write, aheadMs: node.time.aheadMs }, done);
-      return true;
-    };
   }
 
   write(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, ownWaiter: Waiter, tag: number): void {

@@ -34,13 +34,19 @@ const BYTES_PER_SYNC_MANY = 64 * 1024;
 /** Limit of sealed segments without a hint while the shard is busy. The next start would have to read them whole. */
 const UNHINTED_SEGMENTS_MAX = 12;
 
+interface LogParts {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly options: LogOptions;
+  /** The log changes this array too: oldest first, the active one last. */
+  readonly segments: Segment[];
+  readonly entries: LogEntries;
+  readonly reader: SegmentReader;
+  readonly claims: SegmentClaims;
+}
+
 export class LogUpkeep {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #options: LogOptions;
-  readonly #segments: Segment[];
-  readonly #entries: LogEntries;
-  readonly #reader: SegmentReader;
+  readonly #log: LogParts;
   readonly #room: DiskRoom;
   #next: MadeSegment | null = null;
   #preparation: SegmentPreparation | null = null;
@@ -50,7 +56,6 @@ export class LogUpkeep {
   #refused = false;
   /** The disk refused the last write into the active segment. */
   #isWriteRefused = false;
-  readonly #claims: SegmentClaims;
   /** Entries below this one are not needed by any member. */
   #releaseBelow = 0;
   /** Entries below this one are kept only for other members, and only up to a limit of log bytes. */
@@ -60,23 +65,9 @@ export class LogUpkeep {
   /** The log is about to be closed, so the next segment is as short as a log's first. */
   #isEnding = false;
 
-  /** `segments` is shared with the log: oldest first, the active one last. */
-  constructor(
-    disk: Disk,
-    directory: string,
-    options: LogOptions,
-    segments: Segment[],
-    entries: LogEntries,
-    reader: SegmentReader,
-    claims: SegmentClaims,
-  ) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#options = options;
-    this.#segments = segments;
-    this.#entries = entries;
-    this.#reader = reader;
-    this.#claims = claims;
+  constructor(log: LogParts) {
+    const { disk, directory, options } = log;
+    this.#log = log;
     this.#room = new DiskRoom(disk, directory, options.segmentBytes);
     this.spares = new SpareSegments(disk, directory, options.segmentBytes);
   }
@@ -141,7 +132,7 @@ export class LogUpkeep {
   beginEnd(active: Segment, writtenBytes: number): boolean {
     this.#isEnding = true;
     this.#abandonPreparation();
-    return Math.min(active.header.segmentBytes, writtenBytes) > grownSegmentBytes(0, this.#options.segmentBytes);
+    return Math.min(active.header.segmentBytes, writtenBytes) > grownSegmentBytes(0, this.#log.options.segmentBytes);
   }
 
   /** A damaged segment gets no hint. */
@@ -150,7 +141,7 @@ export class LogUpkeep {
   }
 
   #hintsAreFarBehind(): boolean {
-    const behind = this.#segments.at(-1 - UNHINTED_SEGMENTS_MAX);
+    const behind = this.#log.segments.at(-1 - UNHINTED_SEGMENTS_MAX);
     return behind !== undefined && !behind.hasHint && !behind.isDamaged;
   }
 
@@ -192,7 +183,7 @@ export class LogUpkeep {
     const made = this.#withRoom(() => {
       this.#preparation ??= this.#begin(active, segmentBytes);
       this.#preparation.fill();
-      return this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#options.isDirect);
+      return this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#log.options.isDirect);
     });
     this.#preparation = null;
     return made;
@@ -206,15 +197,15 @@ export class LogUpkeep {
 
   /** The oldest segment, if it is not needed and the rest of the log is complete and durable without it. */
   #releasable(syncedPosition: number): Segment | null {
-    const oldest = this.#segments[0];
-    if (oldest === undefined || this.#entries.newest === undefined) return null;
-    if (this.#entries.newest === oldest.entries || !isSynced(oldest, syncedPosition)) return null;
+    const oldest = this.#log.segments[0];
+    if (oldest === undefined || this.#log.entries.newest === undefined) return null;
+    if (this.#log.entries.newest === oldest.entries || !isSynced(oldest, syncedPosition)) return null;
     if (oldest.entries.count > 0 && oldest.entries.lastIndex >= this.#limit) return null;
-    const heir = this.#segments.find((segment) => segment !== oldest && segment.entries.count > 0);
+    const heir = this.#log.segments.find((segment) => segment !== oldest && segment.entries.count > 0);
     if (heir === undefined) return null;
     // If the only remaining entries might not survive a crash, keep the ones before them.
     const isDurable = heir.hasHint || isFirstEntrySynced(heir, syncedPosition);
-    return isDurable && this.#segments.at(-1) !== oldest ? oldest : null;
+    return isDurable && this.#log.segments.at(-1) !== oldest ? oldest : null;
   }
 
   /** Segments that end below this entry may be released. */
@@ -223,18 +214,18 @@ export class LogUpkeep {
       return this.#releaseBelow;
     }
     let byteCount = 0;
-    for (const { header } of this.#segments) byteCount += header.segmentBytes;
+    for (const { header } of this.#log.segments) byteCount += header.segmentBytes;
     return byteCount > this.#retainedBytes ? this.#dispensableBelow : this.#releaseBelow;
   }
 
   /** Deletes one segment at a time, each durably, so that a crash never leaves a gap in the ids. */
   #delete(segment: Segment): boolean {
     if (this.#hint?.segment === segment) this.#abandonHint();
-    this.#reader.release(segment.path);
+    this.#log.reader.release(segment.path);
     if (!this.#letGo(segment)) return false;
-    this.#disk.syncDirectory(this.#directory);
-    this.#entries.dropOldest(segment.entries);
-    this.#segments.shift();
+    this.#log.disk.syncDirectory(this.#log.directory);
+    this.#log.entries.dropOldest(segment.entries);
+    this.#log.segments.shift();
     this.#room.look();
     return true;
   }
@@ -242,16 +233,17 @@ export class LogUpkeep {
   /** False if a copy-on-write file system has no room to rename or remove the file. It is tried again later. */
   #letGo(segment: Segment): boolean {
     const { id, path } = segment;
-    const hint = hintPath(this.#directory, id);
+    const hint = hintPath(this.#log.directory, id);
     try {
-      if (this.#disk.exists(hint)) this.#disk.remove(hint);
-      if (this.#claims.holds(id)) this.#disk.rename(path, keptSegmentPath(this.#directory, id));
-      else if (this.#claims.everHeld(id) || segment.isDamaged || !this.spares.keep(segment)) this.#disk.remove(path);
+      if (this.#log.disk.exists(hint)) this.#log.disk.remove(hint);
+      if (this.#log.claims.holds(id)) this.#log.disk.rename(path, keptSegmentPath(this.#log.directory, id));
+      else if (this.#log.claims.everHeld(id) || segment.isDamaged || !this.spares.keep(segment))
+        this.#log.disk.remove(path);
     } catch (failure) {
       if (!isDiskFull(failure)) throw failure;
       return false;
     }
-    this.#claims.released(id);
+    this.#log.claims.released(id);
     return true;
   }
 
@@ -272,7 +264,10 @@ export class LogUpkeep {
           this.#preparation.fillPiece(true);
           return;
         }
-        this.#next = this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#options.isDirect);
+        this.#next = this.#preparation.finish(
+          this.#headerBehind(active, this.#preparation),
+          this.#log.options.isDirect,
+        );
         this.#preparation = null;
         this.#room.look();
       });
@@ -287,8 +282,8 @@ export class LogUpkeep {
     if (this.#hint === null) {
       const due = this.#dueForHint(active, syncedPosition);
       if (due === undefined) return false;
-      const previousTerm = due.entries.count === 0 ? 0 : (this.#entries.termAt(due.entries.firstIndex - 1) ?? 0);
-      this.#hint = new HintWriter(this.#disk, this.#directory, this.#reader, due, previousTerm);
+      const previousTerm = due.entries.count === 0 ? 0 : (this.#log.entries.termAt(due.entries.firstIndex - 1) ?? 0);
+      this.#hint = new HintWriter(this.#log.disk, this.#log.directory, this.#log.reader, due, previousTerm);
     }
     try {
       if (!this.#hint.step()) this.#hint = null;
@@ -303,7 +298,7 @@ export class LogUpkeep {
 
   #dueForHint(active: Segment, syncedPosition: number): Segment | undefined {
     if (!this.#room.suffices(this.#hasNext)) return undefined;
-    return this.#segments.find((segment) => segment !== active && this.#isHintDue(segment, syncedPosition));
+    return this.#log.segments.find((segment) => segment !== active && this.#isHintDue(segment, syncedPosition));
   }
 
   #isHintDue(segment: Segment, syncedPosition: number): boolean {
@@ -319,28 +314,28 @@ export class LogUpkeep {
   #isReplayable(segment: Segment): boolean {
     const { supersededBy } = segment.entries;
     if (supersededBy === null) return true;
-    const from = this.#segments.indexOf(segment) + 1;
-    const to = this.#segments.findIndex(({ entries }) => entries === supersededBy);
-    for (let i = from; i <= to; i++) if (!this.#segments[i]?.hasHint) return false;
+    const from = this.#log.segments.indexOf(segment) + 1;
+    const to = this.#log.segments.findIndex(({ entries }) => entries === supersededBy);
+    for (let i = from; i <= to; i++) if (!this.#log.segments[i]?.hasHint) return false;
     return true;
   }
 
   #bytesBehind(active: Segment): number {
-    return grownSegmentBytes(this.#isEnding ? 0 : active.header.segmentBytes, this.#options.segmentBytes);
+    return grownSegmentBytes(this.#isEnding ? 0 : active.header.segmentBytes, this.#log.options.segmentBytes);
   }
 
   #begin(active: Segment, segmentBytes: number): SegmentPreparation {
-    const spare = segmentBytes === this.#options.segmentBytes ? this.spares.take(active.id + 1) : null;
+    const spare = segmentBytes === this.#log.options.segmentBytes ? this.spares.take(active.id + 1) : null;
     if (spare !== null) return spare;
-    const preparation = SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
+    const preparation = SegmentPreparation.begin(this.#log.disk, this.#log.directory, active.id + 1, segmentBytes);
     if (active.groups.endOffset >= Math.max(1, active.syncCount) * BYTES_PER_SYNC_MANY) preparation.allocate();
     return preparation;
   }
 
   #headerBehind(active: Segment, { segmentBytes, isRecycled }: SegmentPreparation): SegmentHeader {
     return {
-      shard: this.#options.shard,
-      clusterId: this.#options.clusterId,
+      shard: this.#log.options.shard,
+      clusterId: this.#log.options.clusterId,
       segmentId: active.id + 1,
       basePosition: active.endPosition,
       segmentBytes,

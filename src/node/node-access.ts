@@ -43,6 +43,13 @@ const FIRST_ROLES = ["admin", "cluster"];
 const ADVICE =
   "give it initialUser and initialPasswordFile, or bind client, peer and http to 127.0.0.1; insecureOpen = true serves everybody";
 
+interface AccessAtStart {
+  readonly audit: AuditLog;
+  readonly firstUser: UserRecord | null;
+  readonly isForOthers: boolean;
+  readonly leavesDefaultOpen: boolean;
+}
+
 export class NodeAccess {
   readonly access: Access;
   readonly #node: ClusterNode;
@@ -62,10 +69,7 @@ export class NodeAccess {
     node: ClusterNode,
     settings: NodeSettings,
     environment: Environment,
-    audit: AuditLog,
-    firstUser: UserRecord | null,
-    isForOthers: boolean,
-    leavesDefaultOpen: boolean,
+    { audit, firstUser, isForOthers, leavesDefaultOpen }: AccessAtStart,
     fail: (reason: string) => void,
   ) {
     this.#node = node;
@@ -75,10 +79,9 @@ export class NodeAccess {
     this.#firstUser = firstUser;
     this.#fail = fail;
     this.#mayBeOpen = settings.insecureOpen || !isForOthers;
-    const { clock, log } = environment;
     const { loginChecks: checksMax } = settings;
     const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax };
-    this.access = new Access(node.coordinator.access, realPasswords, audit, clock, log, options);
+    this.access = new Access(node.coordinator.access, realPasswords, audit, environment, options);
     node.coordinator.moments.guardWith(new FormerRights(this.access, node.coordinator.moments));
     this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
     node.records.access.onChange(() => this.#rememberLogin());
@@ -108,8 +111,13 @@ export class NodeAccess {
         because: "insecureOpen is set",
       });
     }
-    const leavesOpen = leavesDefaultOpen(settings.data, found, environment);
-    return new NodeAccess(node, settings, environment, audit, firstUser, isForOthers, leavesOpen, fail);
+    const start = {
+      audit,
+      firstUser,
+      isForOthers,
+      leavesDefaultOpen: leavesDefaultOpen(settings.data, found, environment),
+    };
+    return new NodeAccess(node, settings, environment, start, fail);
   }
 
   /** Starts to read the catalog. */

@@ -54,11 +54,10 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
         ? null
         : `does not name this node: ${own} must be among its alternative names, which are ${hosts.join(", ") || "none"}`,
   });
-  const refusalLogs = new Map<string, RefusalLog>();
+  let onRefused: Parameters<NodeNetworks["onRefused"]>[0] | null = null;
   const secured = (port: string, options: PortOptions): Network => {
     const { objection = () => null, ...rest } = options;
-    const refusals = new RefusalLog(clock, log, port);
-    refusalLogs.set(port, refusals);
+    const refusals = new RefusalLog(clock, log, port, (from, why) => onRefused?.(port, from, why));
     const refused = (from: string, why: string): void => refusals.note(from, why);
     return new TlsNetwork(clock, { credentials, checksHost: false, handshakesMax, refused, objection, ...rest });
   };
@@ -77,7 +76,7 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     renewCertificates: () => credentials.look(),
     certificate: () => credentials.status,
     onRefused: (run) => {
-      for (const [port, refusals] of refusalLogs) refusals.onRefused = (from, why) => run(port, from, why);
+      onRefused = run;
     },
     stop: () => credentials.stop(),
   };

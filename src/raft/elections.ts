@@ -20,6 +20,13 @@ import type { RaftLog } from "./raft-log.ts";
 import type { RaftOptions, Restraint, Role } from "./ready.ts";
 import { GROUP_ENTRIES_MAX } from "./spare-voter.ts";
 
+interface ElectionParts {
+  readonly hardState: HardState;
+  readonly log: RaftLog;
+  readonly outbox: Outbox;
+  readonly following: Following;
+}
+
 export class Elections {
   readonly #options: RaftOptions;
   readonly #hardState: HardState;
@@ -43,10 +50,7 @@ export class Elections {
 
   constructor(
     options: RaftOptions,
-    hardState: HardState,
-    log: RaftLog,
-    outbox: Outbox,
-    following: Following,
+    { hardState, log, outbox, following }: ElectionParts,
     random: Random,
     quietTicks: number,
   ) {

@@ -62,10 +62,7 @@ export class Raft {
     const isNew = boot.term === 0 && boot.lastIndex === 0;
     this.#elections = new Elections(
       options,
-      this.#hardState,
-      this.#log,
-      this.#outbox,
-      this.#following,
+      { hardState: this.#hardState, log: this.#log, outbox: this.#outbox, following: this.#following },
       random,
       isNew || this.isAlone ? 0 : options.electionTicks,
     );

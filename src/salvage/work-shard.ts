@@ -122,12 +122,12 @@ export class WorkShard implements Disposable {
     const state = new SharedState(memory.state);
     const fences = new Fences();
     this.stamp = stampOf(tree.flushed);
-    this.store = new WatchedStore(tree, memory, state, null, env.clock, options);
+    this.store = new WatchedStore(tree, { memory, state }, null, env.clock, options);
     this.context = new CommandContext(this.store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
     this.applier = new Applier(this.context, SHARD_MODULES);
     this.applier.continueBehind(tree.flushed);
     loadSystem(this.context, this.applier, systemContent(this.store, this.nowMs));
-    this.#maintenance = new Maintenance(this.store, state, fences, env, options, {
+    this.#maintenance = new Maintenance(this.context, state, env, options, {
       position: () => positionAt(this.stamp),
       wantsLogBack: () => false,
       arenaFlushed: () => undefined,

@@ -144,8 +144,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.control = control;
     this.commands = commandTable(modules);
     this.operations = new Operations(clock, (bucket) => control.hasBucket(bucket));
-    this.refusals = new RefusalLog(clock, log, "client");
-    this.refusals.onRefused = (from, why) => access.connectionRefused("client", from, why);
+    this.refusals = new RefusalLog(clock, log, "client", (from, why) => access.connectionRefused("client", from, why));
     this.respLimits = respLimits(settings);
     this.outputPauseBytes = outputPauseBytes(settings);
     this.binary = binaryServices(coordinator, clock, settings, modules.handlers);

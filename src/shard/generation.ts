@@ -68,7 +68,7 @@ export class Generation {
     this.parts = parts;
     this.#host = host;
     this.figures = new PublishedFigures(parts, host.meters, env, options.shard);
-    this.maintenance = new Maintenance(store, state, context.fences, env, options, {
+    this.maintenance = new Maintenance(context, state, env, options, {
       position: () => this.securePosition(),
       wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,
       arenaFlushed: (arena) => this.#arenaFlushed(arena),

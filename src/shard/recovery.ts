@@ -114,7 +114,7 @@ export function continueWith(
   const state = new SharedState(memory.state);
   const { values } = options.tree;
   const places = values === undefined ? null : new ValuePlaces(log, values);
-  const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
+  const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);
   const fences = new Fences();
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
   const { flushed } = tree;
@@ -286,7 +286,7 @@ function replay(
   const { applier, pending, context, store, state, commitIndex, tree, log } = parts;
   let appliedTerm = tree.flushed.term;
   let appliedIndex = tree.flushed.index;
-  const maintenance = new Maintenance(store, state, context.fences, env, options, {
+  const maintenance = new Maintenance(context, state, env, options, {
     position: () => ({
       sequence: 0,
       index: appliedIndex,

@@ -28,6 +28,8 @@ import type { Table } from "./table/table.ts";
 interface Replaced {
   readonly ranges: readonly KeyRange[];
   readonly tables: readonly Table[];
+  readonly arrived: readonly TableRecord[];
+  readonly position: FlushedPosition;
 }
 
 /** A table stays as it is if all its versions are newer than `keptAfter`. */
@@ -62,9 +64,7 @@ export class RangeReplacement implements Job {
   constructor(
     home: JobHome,
     layout: Layout,
-    { ranges, tables }: Replaced,
-    arrived: readonly TableRecord[],
-    position: FlushedPosition,
+    { ranges, tables, arrived, position }: Replaced,
     rule: DropRule,
     ports: JobPorts,
   ) {

@@ -66,6 +66,12 @@ export interface UnstartedTree {
   close(): void;
 }
 
+interface OpenedFiles {
+  readonly manifest: Manifest;
+  readonly files: ValueFiles;
+  readonly tables: Map<FileNumber, Table>;
+}
+
 export class Tree {
   readonly filterCounts: Readonly<FilterCounts>;
   readonly #home: JobHome;
@@ -93,9 +99,7 @@ export class Tree {
 
   private constructor(
     home: JobHome,
-    manifest: Manifest,
-    files: ValueFiles,
-    tables: Map<FileNumber, Table>,
+    { manifest, files, tables }: OpenedFiles,
     reading: Required<TableReading>,
     garbage: Garbage,
   ) {
@@ -143,7 +147,7 @@ export class Tree {
     });
     const takeFileNumber = () => manifest.takeFileNumber();
     const read = (): Tree =>
-      new Tree({ disk, directory, options, identity, takeFileNumber }, manifest, files, tables, reading, garbage);
+      new Tree({ disk, directory, options, identity, takeFileNumber }, { manifest, files, tables }, reading, garbage);
     return {
       flushed: manifest.flushed,
       claims: files,
@@ -286,8 +290,8 @@ export class Tree {
     const claims = tables.map((table) => claimOf([table], this.#layout.placeOf(table).level));
     for (const claim of claims) this.#claims.add(claim);
     const sequence = this.#manifest.flushed.sequence + 1;
-    const at = { ...position, sequence };
-    return new RangeReplacement(this.#home, this.#layout, { ranges, tables }, arrived, at, drop, {
+    const replaced = { ranges, tables, arrived, position: { ...position, sequence } };
+    return new RangeReplacement(this.#home, this.#layout, replaced, drop, {
       publish: (change) => this.#publish(change),
       mayBePublished: () => this.#manifest.hasFailed,
       ended: () => {
@@ -447,15 +451,8 @@ export class Tree {
     const ports = this.#rewritePorts(claimOf([pick.table], level), true, () => {
       this.#isCollecting = false;
     });
-    return new CollectionJob(
-      this.#home,
-      this.#values.files,
-      this.#layout,
-      pick,
-      this.#values.segmentBytes,
-      drop(),
-      ports,
-    );
+    const { files, segmentBytes: bytesMax } = this.#values;
+    return new CollectionJob(this.#home, { files, layout: this.#layout, pick, bytesMax, rule: drop() }, ports);
   }
 
   /** Compacts all tables into one level. No other compaction may run, and no table may be quarantined. */

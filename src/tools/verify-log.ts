@@ -238,7 +238,7 @@ function segmentOf(
     endOffset: last === undefined ? SEGMENT_HEADER_BYTES : last.offset + last.byteCount,
     commitIndex: counted.reduce((largest, group) => Math.max(largest, group.commitIndex), 0),
   };
-  return new Segment(directory, header, checksum, summary, entries, true);
+  return new Segment(directory, header, checksum, { groups: summary, entries, hasHint: true });
 }
 
 /** A hint must be identical to one that is built from its segment now. */

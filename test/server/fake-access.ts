@@ -73,12 +73,18 @@ export function fakeAccess(
   const passwords = new FakePasswords();
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   const admin = new AccessAdmin(catalog, system, features);
-  const access = new Access(admin, passwords, audit, clock, quiet, {
-    mayBeOpen,
-    isLocal: leavesDefaultOpen,
-    leavesDefaultOpen,
-    checksMax,
-  });
+  const access = new Access(
+    admin,
+    passwords,
+    audit,
+    { clock, log: quiet },
+    {
+      mayBeOpen,
+      isLocal: leavesDefaultOpen,
+      leavesDefaultOpen,
+      checksMax,
+    },
+  );
   return {
     access,
     passwords,

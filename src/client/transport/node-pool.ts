@@ -17,7 +17,15 @@ export interface PoolEvents {
   failed(pool: NodePool): void;
 }
 
+interface PoolHost {
+  readonly open: OpenChannel;
+  readonly events: PoolEvents;
+  readonly random: Random;
+  readonly channelsMax: number;
+}
+
 export class NodePool {
+  readonly #host: PoolHost;
   readonly address: string;
   /** The node's name, from the topology or from the node itself. */
   name: string | null;
@@ -25,29 +33,15 @@ export class NodePool {
   failure: EnvelopeError | null = null;
   /** Monotonic time of the next attempt. */
   retryAt = 0;
-  readonly #open: OpenChannel;
-  readonly #events: PoolEvents;
-  readonly #random: Random;
-  readonly #channelsMax: number;
   readonly #channels: Channel[] = [];
   #opening = 0;
   #failures = 0;
   #isClosed = false;
 
-  constructor(
-    address: string,
-    name: string | null,
-    open: OpenChannel,
-    events: PoolEvents,
-    random: Random,
-    channelsMax: number,
-  ) {
+  constructor(address: string, name: string | null, host: PoolHost) {
+    this.#host = host;
     this.address = address;
     this.name = name;
-    this.#open = open;
-    this.#events = events;
-    this.#random = random;
-    this.#channelsMax = channelsMax;
   }
 
   get isOpen(): boolean {
@@ -68,7 +62,7 @@ export class NodePool {
    * more.
    */
   pick(): Channel | null {
-    if (this.#channels.length < this.#channelsMax) this.tryToOpen();
+    if (this.#channels.length < this.#host.channelsMax) this.tryToOpen();
     let best: Channel | null = null;
     for (const channel of this.#channels) {
       if (best === null || channel.underway < best.underway) best = channel;
@@ -92,8 +86,8 @@ export class NodePool {
     let opened: Channel | null = null;
     let hasEnded = false;
     try {
-      opened = await this.#open(this.address, {
-        learned: (topology) => this.#events.learned(topology),
+      opened = await this.#host.open(this.address, {
+        learned: (topology) => this.#host.events.learned(topology),
         closed: (reason) => {
           hasEnded = true;
           this.failure = new UnavailableError(reason);
@@ -109,20 +103,20 @@ export class NodePool {
     if (this.#isClosed) opened.close("the database was closed");
     // The channel may have been closed at the same moment.
     if (this.#isClosed || hasEnded) {
-      this.#events.failed(this);
+      this.#host.events.failed(this);
       return;
     }
     this.#failures = 0;
     this.failure = null;
     this.name = opened.node;
     this.#channels.push(opened);
-    this.#events.opened(this, opened);
+    this.#host.events.opened(this, opened);
   }
 
   #failed(error: EnvelopeError): void {
     this.failure = error;
     this.#leaveAlone();
-    this.#events.failed(this);
+    this.#host.events.failed(this);
   }
 
   #ended(channel: Channel | null): void {
@@ -134,6 +128,6 @@ export class NodePool {
   #leaveAlone(): void {
     const most = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** this.#failures);
     this.#failures += 1;
-    this.retryAt = performance.now() + most * this.#random.fraction();
+    this.retryAt = performance.now() + most * this.#host.random.fraction();
   }
 }

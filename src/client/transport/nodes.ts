@@ -134,7 +134,8 @@ export class Nodes {
 
   #add(address: string, name: string | null): void {
     const { connectionsPerNode } = this.#settings;
-    this.#pools.push(new NodePool(address, name, this.#open, this.#events, this.#random, connectionsPerNode));
+    const host = { open: this.#open, events: this.#events, random: this.#random, channelsMax: connectionsPerNode };
+    this.#pools.push(new NodePool(address, name, host));
   }
 
   #learn({ members }: Topology): void {

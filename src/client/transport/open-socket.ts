@@ -34,7 +34,8 @@ export async function openSocketChannel(settings: Settings, address: string, eve
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();
       socket.setNoDelay(true);
-      const channel = new SocketChannel(address, socket, events, settings, credentials, {
+      const hello = { settings, credentials };
+      const channel = new SocketChannel(address, socket, events, hello, {
         welcomed: () => {
           clearTimeout(timer);
           resolve(channel);

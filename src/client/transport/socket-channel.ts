@@ -65,6 +65,11 @@ interface Waiting {
   readonly sink: ReplySink;
 }
 
+interface HelloSource {
+  readonly settings: Settings;
+  readonly credentials: Credentials | null;
+}
+
 export class SocketChannel implements Channel {
   readonly #address: string;
   readonly #socket: Socket;
@@ -94,8 +99,7 @@ export class SocketChannel implements Channel {
     address: string,
     socket: Socket,
     events: ChannelEvents,
-    settings: Settings,
-    credentials: Credentials | null,
+    { settings, credentials }: HelloSource,
     greeting: GreetingEvents,
   ) {
     this.#address = address;

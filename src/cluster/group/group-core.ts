@@ -60,10 +60,10 @@ export function openGroupCore(
   );
   const gathering = new Gathering(clock, events.wake);
   const pace = new WritePace(port.state, clock, events.wake);
-  const proposer = new Proposer(raft, limits.id, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
+  const proposer = new Proposer(raft, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const commits = new CommitDelay({ raft, link: port.link, clock, demand: group, wake: events.wake }, boot.commitIndex);
   const disk = new DiskRequests(port.link, commits, logRetainBytes);
-  const reader = new LocalReader(raft, port, clock, proposer, commits, events.wake);
+  const reader = new LocalReader({ raft, port, clock, proposer, commits, wake: events.wake });
   return { raft, proposer, reader, disk, commits };
 }

@@ -57,14 +57,15 @@ const PERIOD_MS = 60_000;
 export type Refused = (from: string, why: string) => void;
 
 export class RefusalLog {
-  onRefused: Refused = () => undefined;
+  readonly #onRefused: Refused;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #port: string;
   #count = 0;
 
   /** `port` is the name that operators use for the port. */
-  constructor(clock: Clock, log: Logger, port: string) {
+  constructor(clock: Clock, log: Logger, port: string, onRefused: Refused) {
+    this.#onRefused = onRefused;
     this.#clock = clock;
     this.#log = log;
     this.#port = port;
@@ -73,7 +74,7 @@ export class RefusalLog {
   note(from: string, why: string): void {
     this.#count += 1;
     if (this.#count === 1) this.#clock.after(PERIOD_MS, () => this.#sum());
-    this.onRefused(from, why);
+    this.#onRefused(from, why);
     if (this.#count <= LINES_MAX) this.#log.warn("connection refused", { port: this.#port, from, why });
   }
 

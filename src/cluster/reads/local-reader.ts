@@ -62,6 +62,15 @@ interface Misses {
 const GETS_MIN = 3;
 const KEPT_KEY_BYTES = 16 * 1024;
 
+interface ReaderParts {
+  readonly raft: Raft;
+  readonly port: ShardPort;
+  readonly clock: Clock;
+  readonly proposer: ReadersProposer;
+  readonly commits: ReadersCommits;
+  readonly wake: () => void;
+}
+
 export class LocalReader {
   readonly #raft: Raft;
   readonly #port: ShardPort;
@@ -89,14 +98,7 @@ export class LocalReader {
   /** The gate of a read that began under a lease; null if the lease still holds. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
 
-  constructor(
-    raft: Raft,
-    port: ShardPort,
-    clock: Clock,
-    proposer: ReadersProposer,
-    commits: ReadersCommits,
-    wake: () => void,
-  ) {
+  constructor({ raft, port, clock, proposer, commits, wake }: ReaderParts) {
     this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
     this.#raft = raft;
     this.#port = port;

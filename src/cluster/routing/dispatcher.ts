@@ -62,22 +62,28 @@ export interface RoutingParts {
   later(run: () => void): void;
 }
 
+/** The other paths of operations that no single lane can execute. */
+export interface Detours {
+  /** Gets the operations whose bucket turns out to be a quorum bucket. */
+  toRing(operation: Operation, bucket: BucketRef): void;
+  /** Executes a transaction whose keys no longer lie in one shard. False if that is not possible. */
+  acrossShards(operation: Operation, write: Write, done: Done): boolean;
+}
+
 export class Dispatcher implements SystemAccess {
   /** The number of shards that this node has *reached* (members/new-shards.ts). Some may not be usable yet. */
   shardCount: number;
   readonly buckets: BucketAdmin;
   readonly lookUps: BucketLookUps;
-  /** Gets the operations whose bucket turns out to be a quorum bucket. */
-  onQuorumBucket: (operation: Operation, bucket: BucketRef) => void = () => undefined;
-  /** Executes a transaction whose keys no longer lie in one shard. False if that is not possible. */
-  onSplit: (operation: Operation, write: Write, done: Done) => boolean = () => false;
   /** Numbers the requests of this node in the order of their arrival, on both paths. */
   lastSequence = 0;
   readonly #node: RoutingParts;
+  readonly #detours: Detours;
   /** Until this time, a read that was refused or that a look-up waited for has waited for memory. */
   #heldUpMs = Number.NEGATIVE_INFINITY;
 
-  constructor(node: RoutingParts) {
+  constructor(node: RoutingParts, detours: Detours) {
+    this.#detours = detours;
     this.#node = node;
     this.shardCount = node.lanes.length;
     this.buckets = new BucketAdmin(node.catalog, this);
@@ -207,7 +213,7 @@ export class Dispatcher implements SystemAccess {
       this.lookUps.add(operation, bucket, 0);
       return;
     }
-    if (bucket !== null && isQuorum(bucket.settings)) return this.onQuorumBucket(operation, bucket);
+    if (bucket !== null && isQuorum(bucket.settings)) return this.#detours.toRing(operation, bucket);
     if (bucket !== null && isWrite && operation.terms.writeLevel === "all")
       return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);
@@ -246,7 +252,7 @@ export class Dispatcher implements SystemAccess {
       this.answered({ ...operation, work: write }, result);
     };
     this.lookUps.begun(operation);
-    if (!this.onSplit(operation, write, end)) end(refusal);
+    if (!this.#detours.acrossShards(operation, write, end)) end(refusal);
     return !hasEnded;
   }
 }

@@ -2,7 +2,7 @@
  * The writing half of a group: it fills the open entry, proposes it to Raft, and answers the writers. It is used only
  * while the group accepts operations. Main thread only.
  */
-import type { LogIndex, NodeId } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/ids.ts";
 import type { Latencies } from "../../core/reports/node-figures.ts";
 import { HybridClock, stampMilliseconds } from "../../core/stamp.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -67,7 +67,6 @@ export class Proposer {
   /** `turnWallMs` gives the time of a write's stamp. The writes that arrive together share it. */
   constructor(
     raft: Raft,
-    origin: NodeId,
     gathering: Gathering,
     pace: WritePace,
     turnWallMs: () => number,
@@ -78,7 +77,7 @@ export class Proposer {
     this.#gathering = gathering;
     this.#pace = pace;
     this.#turnWallMs = turnWallMs;
-    this.#batch = new ProposalBatch(this.clock, origin);
+    this.#batch = new ProposalBatch(this.clock, raft.id);
   }
 
   /**

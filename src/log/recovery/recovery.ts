@@ -86,7 +86,8 @@ export function recoverLog(
   removeLeftovers(disk, directory, files, chain.cutIn === null ? plan.id : lastKeptHint(survey.segments, chain.cutIn));
   const active = writeNewSegment(disk, directory, plan, options);
   const summary = copiedGroups(plan);
-  segments.push(new Segment(directory, active.header, segmentChecksum(active.block), summary, copiedEntries, false));
+  const content = { groups: summary, entries: copiedEntries, hasHint: false };
+  segments.push(new Segment(directory, active.header, segmentChecksum(active.block), content));
   const { segments: _, ...counters } = survey;
   return {
     segments,
@@ -286,7 +287,7 @@ function keptSegment(
     endOffset: last === undefined ? SEGMENT_HEADER_BYTES : last.offset + last.byteCount,
     commitIndex: groups.reduce((largest, group) => Math.max(largest, group.commitIndex), 0),
   };
-  return new Segment(directory, header, checksum, summary, entries, false);
+  return new Segment(directory, header, checksum, { groups: summary, entries, hasHint: false });
 }
 
 /**
@@ -333,14 +334,8 @@ function hintedSegment(
   }
   log.appendSegment(entries, hint.termRuns, hint.header.previousTerm);
   const { firstGroup, groupCount, endOffset, commitIndex } = hint.header;
-  const segment = new Segment(
-    directory,
-    header,
-    checksum,
-    { firstGroup, groupCount, endOffset, commitIndex },
-    entries,
-    true,
-  );
+  const groups = { firstGroup, groupCount, endOffset, commitIndex };
+  const segment = new Segment(directory, header, checksum, { groups, entries, hasHint: true });
   return segment;
 }
 

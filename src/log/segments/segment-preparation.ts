@@ -34,30 +34,23 @@ export interface MadeSegment {
   readonly file: DiskFile;
 }
 
+interface PreparedFile {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly path: string;
+  readonly file: DiskFile;
+}
+
 export class SegmentPreparation {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #path: string;
-  readonly #file: DiskFile;
+  readonly #prepared: PreparedFile;
   #filledBytes: number;
   #isOpen = true;
   readonly segmentBytes: number;
   /** Whether the file may hold groups of its former use instead of zeros. */
   readonly isRecycled: boolean;
 
-  private constructor(
-    disk: Disk,
-    directory: string,
-    path: string,
-    file: DiskFile,
-    filled: number,
-    bytes: number,
-    isRecycled: boolean,
-  ) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#path = path;
-    this.#file = file;
+  private constructor(prepared: PreparedFile, filled: number, bytes: number, isRecycled: boolean) {
+    this.#prepared = prepared;
     this.#filledBytes = filled;
     this.segmentBytes = bytes;
     this.isRecycled = isRecycled;
@@ -69,7 +62,7 @@ export class SegmentPreparation {
     const unfinished = unfinishedPath(path);
     if (disk.exists(unfinished)) disk.remove(unfinished);
     const file = disk.open(unfinished, "create");
-    return new SegmentPreparation(disk, directory, path, file, 0, segmentBytes, false);
+    return new SegmentPreparation({ disk, directory, path, file }, 0, segmentBytes, false);
   }
 
   /**
@@ -83,7 +76,7 @@ export class SegmentPreparation {
     // The file must not be written while the disk could still have it under its old name.
     disk.syncDirectory(directory);
     const file = disk.open(unfinished, "write");
-    return new SegmentPreparation(disk, directory, path, file, segmentBytes, segmentBytes, isRecycled);
+    return new SegmentPreparation({ disk, directory, path, file }, segmentBytes, segmentBytes, isRecycled);
   }
 
   /** Reuses a file of this length under its temporary name. A former segment has written all of its bytes. */
@@ -91,7 +84,7 @@ export class SegmentPreparation {
     const path = segmentPath(directory, id);
     disk.rename(spare, unfinishedPath(path));
     const file = disk.open(unfinishedPath(path), "write");
-    return new SegmentPreparation(disk, directory, path, file, segmentBytes, segmentBytes, true);
+    return new SegmentPreparation({ disk, directory, path, file }, segmentBytes, segmentBytes, true);
   }
 
   get isFilled(): boolean {
@@ -100,7 +93,7 @@ export class SegmentPreparation {
 
   /** Reserves the space instead of writing zeros, if the file system can. Each sync then has to record its blocks. */
   allocate(): void {
-    if (this.#file.allocate?.(this.segmentBytes) === true) this.#filledBytes = this.segmentBytes;
+    if (this.#prepared.file.allocate?.(this.segmentBytes) === true) this.#filledBytes = this.segmentBytes;
   }
 
   /** Writes one piece of zeros; background work also syncs at intervals. */
@@ -108,11 +101,11 @@ export class SegmentPreparation {
     const byteCount = Math.min(ZERO_PIECE_BYTES, this.segmentBytes - this.#filledBytes);
     for (const end = this.#filledBytes + byteCount; this.#filledBytes < end; ) {
       const zeros = ZEROS.subarray(0, Math.min(ZEROS.length, end - this.#filledBytes));
-      this.#file.write(zeros, this.#filledBytes);
+      this.#prepared.file.write(zeros, this.#filledBytes);
       this.#filledBytes += zeros.length;
     }
-    if (sync && this.#filledBytes % UNSYNCED_BYTES_MAX === 0) this.#file.sync();
-    else this.#file.startWriteback?.(this.#filledBytes);
+    if (sync && this.#filledBytes % UNSYNCED_BYTES_MAX === 0) this.#prepared.file.sync();
+    else this.#prepared.file.startWriteback?.(this.#filledBytes);
   }
 
   /** Writes all remaining zeros. */
@@ -122,7 +115,7 @@ export class SegmentPreparation {
 
   /** Writes bytes after the header block, before the segment has its name. */
   write(bytes: Uint8Array, offset: number): void {
-    this.#file.write(bytes, offset);
+    this.#prepared.file.write(bytes, offset);
   }
 
   /**
@@ -131,13 +124,13 @@ export class SegmentPreparation {
    */
   finish(header: SegmentHeader, isDirect: boolean): MadeSegment {
     const block = encodeSegmentHeader(header);
-    this.#file.write(block, 0);
-    this.#file.sync();
+    this.#prepared.file.write(block, 0);
+    this.#prepared.file.sync();
     this.close();
-    this.#disk.rename(unfinishedPath(this.#path), this.#path);
+    this.#prepared.disk.rename(unfinishedPath(this.#prepared.path), this.#prepared.path);
     try {
-      this.#disk.syncDirectory(this.#directory);
-      return { header, block, file: this.#disk.open(this.#path, isDirect ? "writeDirect" : "write") };
+      this.#prepared.disk.syncDirectory(this.#prepared.directory);
+      return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };
     } catch (failure) {
       // The file may have its name for good, so it can be neither removed nor begun again.
       if (!isDiskFull(failure)) throw failure;
@@ -147,14 +140,14 @@ export class SegmentPreparation {
 
   /** Stops without removing the unfinished file; the next start removes it. */
   close(): void {
-    if (this.#isOpen) this.#file.close();
+    if (this.#isOpen) this.#prepared.file.close();
     this.#isOpen = false;
   }
 
   /** Removes a segment that could not be completed. */
   abandon(): void {
     this.close();
-    this.#disk.remove(unfinishedPath(this.#path));
+    this.#prepared.disk.remove(unfinishedPath(this.#prepared.path));
   }
 }
 

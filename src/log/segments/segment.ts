@@ -16,6 +16,12 @@ export interface GroupSummary {
   commitIndex: number;
 }
 
+interface SegmentContent {
+  readonly groups: GroupSummary;
+  readonly entries: SegmentEntries;
+  readonly hasHint: boolean;
+}
+
 export class Segment {
   readonly header: SegmentHeader;
   readonly path: string;
@@ -36,9 +42,7 @@ export class Segment {
     directory: string,
     header: SegmentHeader,
     checksum: number,
-    groups: GroupSummary,
-    entries: SegmentEntries,
-    hasHint: boolean,
+    { groups, entries, hasHint }: SegmentContent,
   ) {
     this.header = header;
     this.path = segmentPath(directory, header.segmentId);

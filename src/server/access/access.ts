@@ -12,7 +12,7 @@ import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import type { AuditEvent } from "../../core/reports/audit-format.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Logger } from "../../env/environment.ts";
+import type { Environment, Logger } from "../../env/environment.ts";
 import type { Passwords } from "../../env/passwords.ts";
 import { type Grant, isAccessName, Right, type UserRecord } from "../../record/system/access-format.ts";
 import type { AuditLog } from "./audit-log.ts";
@@ -82,8 +82,7 @@ export class Access {
     admin: AccessAdmin,
     passwords: Passwords,
     audit: AuditLog | null,
-    clock: Clock,
-    log: Logger,
+    { clock, log }: Pick<Environment, "clock" | "log">,
     { mayBeOpen, isLocal = false, leavesDefaultOpen = false, checksMax }: AccessOptions,
   ) {
     this.admin = admin;

@@ -122,9 +122,8 @@ export class Maintenance {
   #isStalled = false;
 
   constructor(
-    store: VersionStore,
+    { store, fences }: { readonly store: VersionStore; readonly fences: Fences },
     state: SharedState,
-    fences: Fences,
     env: ShardEnvironment,
     limits: MaintenanceLimits,
     events: MaintenanceEvents,

@@ -64,12 +64,16 @@ interface Incoming {
   readonly files: readonly IncomingFile[];
 }
 
+interface InstallerHome {
+  readonly disk: Disk;
+  readonly root: string;
+  readonly identity: LogIdentity;
+  readonly stepBytes: number;
+  readonly clearing: FileClearing;
+}
+
 export class Installer {
-  readonly #disk: Disk;
-  readonly #root: string;
-  readonly #identity: LogIdentity;
-  readonly #stepBytes: number;
-  readonly #clearing: FileClearing;
+  readonly #home: InstallerHome;
   #current: number;
   #incoming: Incoming | null = null;
   /** The pending request to end the installation, or null. */
@@ -79,20 +83,9 @@ export class Installer {
   #isEmptying = false;
 
   /** `current` is the generation in use. Other remains are passed to `clearing`, except one that may be continued. */
-  constructor(
-    disk: Disk,
-    root: string,
-    identity: LogIdentity,
-    stepBytes: number,
-    clearing: FileClearing,
-    current: number,
-    appliedIndex: LogIndex,
-  ) {
-    this.#disk = disk;
-    this.#root = root;
-    this.#identity = identity;
-    this.#stepBytes = stepBytes;
-    this.#clearing = clearing;
+  constructor(home: InstallerHome, current: number, appliedIndex: LogIndex) {
+    const { disk, root, clearing } = home;
+    this.#home = home;
     this.#current = current;
     removeUnfinishedSwitch(disk, root);
     for (const generation of generationNumbers(disk, root)) {
@@ -118,7 +111,7 @@ export class Installer {
    * IO.
    */
   begin(encoded: Uint8Array, refuse: (position: FlushedPosition) => void): readonly InstallFile[] {
-    const description = decodeSnapshotDescription(encoded, this.#identity, "a snapshot that was offered");
+    const description = decodeSnapshotDescription(encoded, this.#home.identity, "a snapshot that was offered");
     refuse(description.position);
     if (this.#incoming === null || !equalBytes(this.#incoming.encoded, encoded)) {
       this.abandon();
@@ -138,7 +131,7 @@ export class Installer {
     if (!isNext) throw new EnvelopeError("INVALID_ARGUMENT", `no piece of file ${file} is expected at ${offset}`);
     const part = this.#pathOf(incoming) + PART_ENDING;
     try {
-      incoming.opened ??= this.#disk.open(part, "create");
+      incoming.opened ??= this.#home.disk.open(part, "create");
       incoming.opened.write(bytes, offset);
       incoming.heldBytes += bytes.length;
       incoming.heldChecksum = crc32(bytes, incoming.heldChecksum);
@@ -178,7 +171,7 @@ export class Installer {
     if (found === "working") return found;
     next.isProven = found === "right";
     if (next.isProven) return "working";
-    this.#disk.remove(this.#pathOf(next));
+    this.#home.disk.remove(this.#pathOf(next));
     next.heldBytes = 0;
     throw corruption(this.#pathOf(next), 0, "a file that is not the one described");
   }
@@ -188,7 +181,7 @@ export class Installer {
     let isWorking = false;
     let isRight = false;
     try {
-      this.#reading ??= new FileChecksum(this.#disk, this.#pathOf(file), this.#stepBytes);
+      this.#reading ??= new FileChecksum(this.#home.disk, this.#pathOf(file), this.#home.stepBytes);
       isWorking = this.#reading.step();
       isRight = this.#reading.byteCount === file.byteCount && this.#reading.checksum === file.checksum;
     } catch (cause) {
@@ -212,11 +205,11 @@ export class Installer {
       .map(({ name }) => valueFileOfName(name))
       .filter((file) => file !== null && isLogSegment(file));
     const lastSegment = Math.max(0, ...segments.map((file) => (file === null ? 0 : stemOf(file))));
-    beginLogBehind(this.#disk, directory, this.#identity, lastSegment + 1, position.index, position.term);
+    beginLogBehind(this.#home.disk, directory, this.#home.identity, lastSegment + 1, position.index, position.term);
     const tables = this.#opened(directory, position, look);
     try {
-      this.#disk.syncDirectory(directory);
-      prepareSwitch(this.#disk, this.#root, this.#identity, generation);
+      this.#home.disk.syncDirectory(directory);
+      prepareSwitch(this.#home.disk, this.#home.root, this.#home.identity, generation);
     } catch (cause) {
       tables.close();
       throw cause;
@@ -228,13 +221,13 @@ export class Installer {
   #prepareEmpty(look: (directory: string) => UnstartedTree): PreparedGeneration {
     const { generation, directory } = this.#newDirectory();
     try {
-      beginLogBehind(this.#disk, directory, this.#identity, 1, logIndex(0), term(0));
+      beginLogBehind(this.#home.disk, directory, this.#home.identity, 1, logIndex(0), term(0));
       look(directory).start().close();
       const tables = look(directory);
-      prepareSwitch(this.#disk, this.#root, this.#identity, generation);
+      prepareSwitch(this.#home.disk, this.#home.root, this.#home.identity, generation);
       return { generation, directory, tables, isEmpty: true, requestId: this.takeEnd() };
     } catch (cause) {
-      this.#clearing.addDirectory(directory);
+      this.#home.clearing.addDirectory(directory);
       throw cause;
     }
   }
@@ -268,13 +261,13 @@ export class Installer {
   installed({ directory, generation, isEmpty }: PreparedGeneration): void {
     this.#incoming = null;
     this.#current = generation;
-    if (!isEmpty) this.#clearing.addFiles(directory, [SNAPSHOT_DESCRIPTION_NAME]);
+    if (!isEmpty) this.#home.clearing.addFiles(directory, [SNAPSHOT_DESCRIPTION_NAME]);
   }
 
   /** The snapshot will not be continued. */
   abandon(): void {
     this.close();
-    if (this.#incoming !== null) this.#clearing.addDirectory(this.#incoming.directory);
+    if (this.#incoming !== null) this.#home.clearing.addDirectory(this.#incoming.directory);
     this.#incoming = null;
   }
 
@@ -308,7 +301,7 @@ export class Installer {
     if (!isWhole) return;
     opened.close();
     file.opened = null;
-    this.#disk.rename(this.#pathOf(file) + PART_ENDING, this.#pathOf(file));
+    this.#home.disk.rename(this.#pathOf(file) + PART_ENDING, this.#pathOf(file));
     file.isProven = true;
   }
 
@@ -320,36 +313,36 @@ export class Installer {
     file.heldChecksum = 0;
     file.unsyncedBytes = 0;
     const part = this.#pathOf(file) + PART_ENDING;
-    if (this.#disk.exists(part)) this.#disk.remove(part);
+    if (this.#home.disk.exists(part)) this.#home.disk.remove(part);
   }
 
   /** The part of this snapshot that an earlier process has received, or null. Other snapshots are removed. */
   #found(encoded: Uint8Array, description: SnapshotDescription): Incoming | null {
-    for (const generation of generationNumbers(this.#disk, this.#root)) {
-      const directory = dataDirectory(this.#root, generation);
+    for (const generation of generationNumbers(this.#home.disk, this.#home.root)) {
+      const directory = dataDirectory(this.#home.root, generation);
       const path = `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`;
-      const isUnused = generation !== this.#current && !this.#clearing.has(directory);
-      if (!isUnused || !this.#disk.exists(path)) continue;
-      if (!equalBytes(this.#disk.readWhole(path), encoded)) this.#clearing.addDirectory(directory);
+      const isUnused = generation !== this.#current && !this.#home.clearing.has(directory);
+      if (!isUnused || !this.#home.disk.exists(path)) continue;
+      if (!equalBytes(this.#home.disk.readWhole(path), encoded)) this.#home.clearing.addDirectory(directory);
       else return { generation, directory, encoded, description, files: this.#filesIn(directory, description) };
     }
     return null;
   }
 
   #filesIn(directory: string, { files }: SnapshotDescription): IncomingFile[] {
-    for (const name of this.#disk.list(directory)) {
-      if (name.endsWith(PART_ENDING)) this.#disk.remove(`${directory}/${name}`);
+    for (const name of this.#home.disk.list(directory)) {
+      if (name.endsWith(PART_ENDING)) this.#home.disk.remove(`${directory}/${name}`);
     }
     return files.map((file) => {
       const path = `${directory}/${file.name}`;
-      const heldBytes = this.#disk.exists(path) ? file.byteCount : 0;
+      const heldBytes = this.#home.disk.exists(path) ? file.byteCount : 0;
       return { ...file, heldBytes, heldChecksum: 0, unsyncedBytes: 0, opened: null, isProven: false };
     });
   }
 
   #started(encoded: Uint8Array, description: SnapshotDescription): Incoming {
     const { generation, directory } = this.#newDirectory();
-    replaceFile(this.#disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
+    replaceFile(this.#home.disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
     const files = description.files.map((file) => ({
       ...file,
       heldBytes: 0,
@@ -362,19 +355,19 @@ export class Installer {
   }
 
   #newDirectory(): { readonly generation: number; readonly directory: string } {
-    const numbers = generationNumbers(this.#disk, this.#root);
+    const numbers = generationNumbers(this.#home.disk, this.#home.root);
     const generation = Math.max(this.#current, numbers.at(-1) ?? 0) + 1;
-    const directory = dataDirectory(this.#root, generation);
-    this.#disk.makeDirectory(directory);
+    const directory = dataDirectory(this.#home.root, generation);
+    this.#home.disk.makeDirectory(directory);
     return { generation, directory };
   }
 
   /** The description in a directory; null if there is no valid one. */
   #stored(directory: string): SnapshotDescription | null {
     const path = `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`;
-    if (!this.#disk.exists(path)) return null;
+    if (!this.#home.disk.exists(path)) return null;
     try {
-      return decodeSnapshotDescription(this.#disk.readWhole(path), this.#identity, path);
+      return decodeSnapshotDescription(this.#home.disk.readWhole(path), this.#home.identity, path);
     } catch (cause) {
       if (!(cause instanceof EnvelopeError) || cause.code === "IO") throw cause;
       return null;

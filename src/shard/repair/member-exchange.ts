@@ -60,10 +60,9 @@ export class MemberExchange {
     this.#options = options;
     this.#present = present;
     this.#reply = reply;
-    this.#snapshots = new TransferSnapshots(disk, directory, stepBytes, clearing, reply, (cause) =>
-      this.#present.parts.quarantine.note(cause),
-    );
-    this.#installer = new Installer(disk, directory, identity, stepBytes, clearing, generation, appliedIndex);
+    const home = { disk, root: directory, identity, stepBytes, clearing };
+    this.#snapshots = new TransferSnapshots(home, reply, (cause) => this.#present.parts.quarantine.note(cause));
+    this.#installer = new Installer(home, generation, appliedIndex);
     this.#repair = new RangeRepair(stepBytes, log, {
       reply,
       position: () => this.#present.securePosition(),

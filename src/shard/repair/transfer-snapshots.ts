@@ -53,11 +53,15 @@ interface Making {
   readonly verification: Generator<number, void>;
 }
 
+interface SnapshotHome {
+  readonly disk: Disk;
+  readonly root: string;
+  readonly stepBytes: number;
+  readonly clearing: FileClearing;
+}
+
 export class TransferSnapshots {
-  readonly #disk: Disk;
-  readonly #root: string;
-  readonly #stepBytes: number;
-  readonly #clearing: FileClearing;
+  readonly #home: SnapshotHome;
   readonly #reply: (reply: ShardReply) => void;
   readonly #onDamage: (cause: unknown) => void;
   /** The readable snapshots, with their files. */
@@ -69,19 +73,10 @@ export class TransferSnapshots {
   #lastId: number;
 
   /** Directories of an earlier process are passed to `clearing`. */
-  constructor(
-    disk: Disk,
-    root: string,
-    stepBytes: number,
-    clearing: FileClearing,
-    reply: (reply: ShardReply) => void,
-    onDamage: (cause: unknown) => void,
-  ) {
+  constructor(home: SnapshotHome, reply: (reply: ShardReply) => void, onDamage: (cause: unknown) => void) {
+    const { disk, root, clearing } = home;
+    this.#home = home;
     this.#onDamage = onDamage;
-    this.#disk = disk;
-    this.#root = root;
-    this.#stepBytes = stepBytes;
-    this.#clearing = clearing;
     this.#reply = reply;
     const left = snapshotIds(disk, root);
     for (const id of left) clearing.addDirectory(snapshotDirectory(root, id));
@@ -102,16 +97,16 @@ export class TransferSnapshots {
     this.#reservedCount -= 1;
     this.#lastId += 1;
     const id = this.#lastId;
-    const directory = snapshotDirectory(this.#root, id);
+    const directory = snapshotDirectory(this.#home.root, id);
     const obstacle = sealSegments(tree, log);
     if (obstacle !== null) return this.#refused(requestId, id, obstacle);
     try {
       if (tree.flushed.index === 0) throw new EnvelopeError("UNAVAILABLE", "there is nothing in tables yet");
       refuseDamage(tree);
-      this.#disk.makeDirectory(directory);
+      this.#home.disk.makeDirectory(directory);
       const names = tree.linkInto(directory);
       const { flushed: position, identity, liveTables: tables } = tree;
-      const verification = verify(this.#disk, tables, tree);
+      const verification = verify(this.#home.disk, tables, tree);
       for (const table of tables) table.retain();
       this.#making.push({ requestId, id, position, identity, names, files: [], reading: null, tables, verification });
     } catch (cause) {
@@ -148,7 +143,7 @@ export class TransferSnapshots {
   read(id: number, file: number, offset: number, byteCount: number): Uint8Array {
     const name = this.#made.get(id)?.[file]?.name;
     if (name === undefined) throw new EnvelopeError("MISSING_FILE", `there is no file ${file} in a snapshot ${id}`);
-    const opened = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${name}`, "read");
+    const opened = this.#home.disk.open(`${snapshotDirectory(this.#home.root, id)}/${name}`, "read");
     try {
       const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX, Math.max(0, opened.size() - offset)));
       return bytes.length === 0 ? EMPTY_BYTES : bytes.subarray(0, opened.read(bytes, offset));
@@ -159,7 +154,7 @@ export class TransferSnapshots {
 
   /** The snapshot is not needed any more. No effect if it does not exist. */
   drop(id: number): void {
-    if (this.#made.delete(id)) this.#clearing.addDirectory(snapshotDirectory(this.#root, id));
+    if (this.#made.delete(id)) this.#home.clearing.addDirectory(snapshotDirectory(this.#home.root, id));
   }
 
   close(): void {
@@ -176,8 +171,8 @@ export class TransferSnapshots {
   #stepOne(making: Making): Uint8Array | null {
     const name = making.names[0];
     if (name === undefined) return this.#verify(making);
-    const path = `${snapshotDirectory(this.#root, making.id)}/${name}`;
-    making.reading ??= new FileChecksum(this.#disk, path, this.#stepBytes);
+    const path = `${snapshotDirectory(this.#home.root, making.id)}/${name}`;
+    making.reading ??= new FileChecksum(this.#home.disk, path, this.#home.stepBytes);
     const { reading } = making;
     if (reading.step()) return null;
     making.reading = null;
@@ -189,7 +184,7 @@ export class TransferSnapshots {
 
   /** One piece of the tables. */
   #verify(making: Making): Uint8Array | null {
-    for (let left = this.#stepBytes; left > 0; ) {
+    for (let left = this.#home.stepBytes; left > 0; ) {
       const { done, value } = making.verification.next();
       if (done === true) return this.#describe(making);
       left -= value;
@@ -199,7 +194,10 @@ export class TransferSnapshots {
 
   #describe({ id, identity, position, files }: Making): Uint8Array {
     const description = encodeSnapshotDescription({ ...identity, position, files });
-    const file = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${SNAPSHOT_DESCRIPTION_NAME}`, "create");
+    const file = this.#home.disk.open(
+      `${snapshotDirectory(this.#home.root, id)}/${SNAPSHOT_DESCRIPTION_NAME}`,
+      "create",
+    );
     try {
       file.write(description, 0);
     } finally {
@@ -216,8 +214,8 @@ export class TransferSnapshots {
 
   #refused(requestId: number, id: number, cause: unknown): void {
     if (!(cause instanceof EnvelopeError)) throw cause;
-    const directory = snapshotDirectory(this.#root, id);
-    if (this.#disk.exists(directory)) this.#clearing.addDirectory(directory);
+    const directory = snapshotDirectory(this.#home.root, id);
+    if (this.#home.disk.exists(directory)) this.#home.clearing.addDirectory(directory);
     this.#reply({ type: "done", requestId, result: errorResult(cause.code, cause.message) });
   }
 }

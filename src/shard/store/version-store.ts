@@ -58,6 +58,12 @@ export interface DeferredWrites {
   write(): void;
 }
 
+interface StoreMemory {
+  readonly memory: ShardMemory;
+  readonly state: SharedState;
+  readonly firstArena?: number;
+}
+
 export class VersionStore implements FoundValue {
   readonly tree: Tree;
   readonly arenas: ArenaPool;
@@ -102,12 +108,10 @@ export class VersionStore implements FoundValue {
 
   constructor(
     tree: Tree,
-    memory: ShardMemory,
-    state: SharedState,
+    { memory, state, firstArena = 1 }: StoreMemory,
     places: ValuePlaces | null,
     clock: Clock,
     limits: ReadPointLimits & { readonly receiptBytesMax?: number },
-    firstArena = 1,
   ) {
     this.tree = tree;
     this.places = places;

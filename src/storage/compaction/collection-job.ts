@@ -30,14 +30,18 @@ import { VALUE_SEGMENT_HEADER_BYTES } from "../values/value-segment-format.ts";
 /** Cost of visiting a version, in addition to its bytes. */
 const VERSION_OVERHEAD_BYTES = 32;
 
+interface CollectionPlan {
+  readonly files: ValueFiles;
+  readonly layout: Layout;
+  readonly pick: CollectionPick;
+  readonly bytesMax: number;
+  readonly rule: DropRule;
+}
+
 export class CollectionJob implements Job {
+  readonly #plan: CollectionPlan;
   readonly #home: JobHome;
-  readonly #files: ValueFiles;
-  readonly #layout: Layout;
-  readonly #pick: CollectionPick;
-  readonly #rule: DropRule;
   readonly #ports: JobPorts;
-  readonly #bytesMax: number;
   readonly #source: RunCursor;
   readonly #pointer = new ValuePointer();
   /** Offsets of the moved commands in the value segment, in the order of the iteration. */
@@ -51,22 +55,11 @@ export class CollectionJob implements Job {
   #movedBytes = 0;
 
   /** `layout` is the one from which the pick was made; the job holds it until it ends. */
-  constructor(
-    home: JobHome,
-    files: ValueFiles,
-    layout: Layout,
-    pick: CollectionPick,
-    bytesMax: number,
-    rule: DropRule,
-    ports: JobPorts,
-  ) {
+  constructor(home: JobHome, plan: CollectionPlan, ports: JobPorts) {
+    const { layout, pick } = plan;
+    this.#plan = plan;
     this.#home = home;
-    this.#files = files;
-    this.#layout = layout;
-    this.#pick = pick;
-    this.#rule = rule;
     this.#ports = ports;
-    this.#bytesMax = bytesMax;
     this.#source = new RunCursor([pick.table]);
     this.#target = home.takeFileNumber();
     layout.retain();
@@ -101,7 +94,7 @@ export class CollectionJob implements Job {
     }
     const segment = this.#segment;
     let left = budgetBytes;
-    while (source.valid && segment.commandBytes < this.#bytesMax) {
+    while (source.valid && segment.commandBytes < this.#plan.bytesMax) {
       if (left <= 0) return;
       let cost = VERSION_OVERHEAD_BYTES;
       if (source.kind === VersionKind.pointer) cost += this.#moveValue(source.value, segment);
@@ -116,20 +109,20 @@ export class CollectionJob implements Job {
   /** Returns the number of moved bytes. */
   #moveValue(encoded: Uint8Array, segment: ValueSegmentWriter): number {
     const pointer = this.#pointer.read(encoded, 0);
-    if (!this.#pick.files.has(pointer.file)) return 0;
-    this.#offsets.push(segment.add(this.#files.of(pointer.file).command(pointer)));
+    if (!this.#plan.pick.files.has(pointer.file)) return 0;
+    this.#offsets.push(segment.add(this.#plan.files.of(pointer.file).command(pointer)));
     return pointer.commandBytes;
   }
 
   #beginRewrite(): RewriteJob {
     const target = valueFileOfNumber(this.#target);
-    const { table, files } = this.#pick;
+    const { table, files } = this.#plan.pick;
     const { footer } = table;
     return new RewriteJob(this.#home, {
       source: new RelocatingCursor(new RunCursor([table]), files, target, this.#offsets),
       inputs: [[table.record]],
-      rule: this.#rule,
-      older: olderRanges(this.#layout.runs, new Set([table]), footer.maxStamp, footer),
+      rule: this.#plan.rule,
+      older: olderRanges(this.#plan.layout.runs, new Set([table]), footer.maxStamp, footer),
       publish: (finished) => this.#publish(finished),
       mayBePublished: () => this.#ports.mayBePublished(),
       ended: () => this.#end(),
@@ -137,8 +130,8 @@ export class CollectionJob implements Job {
   }
 
   #publish(finished: readonly TableRecord[]): void {
-    const { table } = this.#pick;
-    const place = this.#layout.placeOf(table);
+    const { table } = this.#plan.pick;
+    const place = this.#plan.layout.placeOf(table);
     const added = finished.map((record) => ({ ...record, ...place }));
     this.#ports.publish({ flushed: null, removed: [table.record.number], added });
     // All moved values may have expired or been fenced since.
@@ -149,7 +142,7 @@ export class CollectionJob implements Job {
 
   #end(): void {
     this.#hasEnded = true;
-    this.#layout.release();
+    this.#plan.layout.release();
     this.#ports.ended();
   }
 }

@@ -112,6 +112,12 @@ export interface BlockSpan {
   readonly end: number;
 }
 
+interface TableFile {
+  readonly path: string;
+  readonly record: TableRecord;
+  readonly footer: TableFooter;
+}
+
 export class Table {
   readonly path: string;
   readonly record: TableRecord;
@@ -142,9 +148,7 @@ export class Table {
   #garbage: Garbage | null = null;
 
   private constructor(
-    path: string,
-    record: TableRecord,
-    footer: TableFooter,
+    { path, record, footer }: TableFile,
     header: TableHeader,
     blocks: TableBlocks,
     filterCounts: FilterCounts = { checks: 0, rejections: 0 },
@@ -217,7 +221,7 @@ export class Table {
     const { direct } = reading;
     const blocks =
       direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
     table.stored = stored;
     return table;
   }
@@ -227,7 +231,7 @@ export class Table {
     const load = (): never => {
       throw damage;
     };
-    const table = new Table(path, record, footer, NO_HEADER, { isDirect: false, load, close: () => undefined });
+    const table = new Table({ path, record, footer }, NO_HEADER, { isDirect: false, load, close: () => undefined });
     table.damage = damage;
     return table;
   }

@@ -25,6 +25,12 @@ import { checkValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES, valueSegmentChecks
 
 const ANNOUNCED_BYTES_MIN = 8 * 1024;
 
+interface ValueFilePaths {
+  readonly writtenAs: string;
+  readonly path: string;
+  readonly isInLog: boolean;
+}
+
 export class ValueFile {
   readonly record: ValueFileRecord;
   /** No live table points to it: the last release deletes it. */
@@ -46,10 +52,8 @@ export class ValueFile {
   /** `unused` is called at the last release. */
   constructor(
     disk: Disk,
-    writtenAs: string,
-    path: string,
+    { writtenAs, path, isInLog }: ValueFilePaths,
     record: ValueFileRecord,
-    isInLog: boolean,
     unused: (file: ValueFile) => void,
   ) {
     this.#disk = disk;

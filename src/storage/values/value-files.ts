@@ -134,7 +134,7 @@ export class ValueFiles implements SegmentClaims {
 
   #admit(id: ValueFileId, writtenAs: string, path: string, isInLog: boolean): ValueFile {
     const record = describeValueFile(this.#disk, path, id, this.#identity);
-    const file = new ValueFile(this.#disk, writtenAs, path, record, isInLog, (unused) => this.#unused(unused));
+    const file = new ValueFile(this.#disk, { writtenAs, path, isInLog }, record, (unused) => this.#unused(unused));
     this.#files.set(id, file);
     return file;
   }

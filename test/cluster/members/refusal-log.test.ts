@@ -18,7 +18,7 @@ test("five lines a minute, then one with how many more there were", () => {
     },
     soon: () => undefined,
   };
-  const refusals = new RefusalLog(clock, { ...quiet, warn }, "peer");
+  const refusals = new RefusalLog(clock, { ...quiet, warn }, "peer", () => undefined);
   for (let i = 0; i < 1000; i++) refusals.note(`somebody:${i}`, "no");
   expect(lines).toHaveLength(5);
   expect(lines[4]).toBe('connection refused {"port":"peer","from":"somebody:4","why":"no"}');

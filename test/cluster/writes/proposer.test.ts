@@ -26,6 +26,7 @@ test.each([
 ] as const)("writes of %p make an entry of %d, and are told %s", (asked, promised, told) => {
   const entries: Uint8Array[] = [];
   const raft = {
+    id: nodeId(1),
     lastIndex: logIndex(0),
     commitIndex: logIndex(1),
     isAlone: true,
@@ -40,7 +41,6 @@ test.each([
   const pace = new WritePace(state, new StillClock(), () => undefined);
   const proposer = new Proposer(
     raft as unknown as Raft,
-    nodeId(1),
     gathering,
     pace,
     () => 1000,

@@ -69,7 +69,7 @@ test("the hash that nobody has is checked like any other", async () => {
   };
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   const options = { mayBeOpen: true, checksMax: 1 };
-  const real = new Access(access.admin, passwords, null, new RealClock(), quiet, options);
+  const real = new Access(access.admin, passwords, null, { clock: new RealClock(), log: quiet }, options);
   const outcome = await new Promise((resolve) => real.login("nobody", utf8("x"), HERE, resolve));
   expect(outcome).toEqual({ kind: "wrong" });
   const own = await realPasswords.hash(utf8("a password"));

@@ -27,8 +27,9 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
     changes: [
       {
         file: "src/log/segments/segment-preparation.ts",
-        text: 'this.#disk.syncDirectory(this.#directory);\n      return { header, block, file: this.#disk.open(this.#path, isDirect ? "writeDirect" : "write") };',
-        replacement: 'return { header, block, file: this.#disk.open(this.#path, isDirect ? "writeDirect" : "write") };',
+        text: 'this.#prepared.disk.syncDirectory(this.#prepared.directory);\n      return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };',
+        replacement:
+          'return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };',
       },
     ],
     seedCount: 50,

@@ -490,9 +490,9 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/shard/recovery.ts",
-        text: "const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);",
+        text: "const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);",
         replacement:
-          "const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);\n  if (generation > 0) Object.assign(store, { isOfSnapshot: true });",
+          "const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);\n  if (generation > 0) Object.assign(store, { isOfSnapshot: true });",
       },
       {
         file: "src/shard/store/version-store.ts",
