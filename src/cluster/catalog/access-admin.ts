@@ -15,7 +15,7 @@ import {
   encodeAccessChange,
   type UserRecord,
 } from "../../record/system/access-format.ts";
-import { gather } from "../../core/waiting.ts";
+import { awaited, awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, OK, type Result } from "../../record/result.ts";
 import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
@@ -56,12 +56,7 @@ export class AccessAdmin {
 
   /** Reads the entries of shard 0 if they have changed; ok, or the error. */
   refresh(done: Done): void {
-    this.#census((before) => {
-      if (!(before instanceof AccessContent)) return done(before);
-      this.#isConfirmed = true;
-      if (before.version <= this.catalog.version) done(OK);
-      else this.#readAll(before, done);
-    });
+    run(this.#refresh(), done);
   }
 
   /** A change is visible at once on the node where it was made. */
@@ -72,48 +67,49 @@ export class AccessAdmin {
     });
   }
 
-  #census(done: (content: AccessContent | Result) => void): void {
-    this.#access.get(CATALOG_SHARD, utf8(ACCESS_CENSUS_KEY), (result) => {
-      if (result.kind === "error") return done(result);
-      const content = new AccessContent();
-      if (result.kind === "version") content.set(ACCESS_CENSUS_KEY, result.value);
-      done(content);
-    });
+  /** The entries are used only if the census is the same before and after they are read. */
+  *#refresh(): Waiting<Result> {
+    const content = new AccessContent();
+    const before = yield* this.#readInto(content, [ACCESS_CENSUS_KEY]);
+    if (before !== OK) return before;
+    this.#isConfirmed = true;
+    if (content.version <= this.catalog.version) return OK;
+    for (const kind of ACCESS_KINDS.toReversed()) {
+      const read = yield* this.#readKind(content, kind);
+      if (read !== OK) return read;
+    }
+    const census = new AccessContent();
+    const after = yield* this.#readInto(census, [ACCESS_CENSUS_KEY]);
+    if (after === OK && census.version === content.version) this.catalog.adopt(content);
+    return after;
   }
 
-  /** Reads all entries. The result is used only if the census is the same before and after. */
-  #readAll(content: AccessContent, done: Done): void {
-    const prefixes = ACCESS_KINDS.map((kind) => accessKey(kind, ""));
-    const next = (): void => {
-      const prefix = prefixes.pop();
-      if (prefix !== undefined) return this.#readKind(prefix, null, content, (r) => (r === OK ? next() : done(r)));
-      this.#census((after) => {
-        if (!(after instanceof AccessContent)) return done(after);
-        if (after.version === content.version) this.catalog.adopt(content);
-        done(OK);
-      });
-    };
-    next();
+  *#readKind(content: AccessContent, kind: AccessKind): Waiting<Result> {
+    const pattern = utf8(`${accessKey(kind, "")}*`);
+    let after: Uint8Array | null = null;
+    do {
+      let keys: readonly string[] = [];
+      const page = yield* awaited<Result>((done) =>
+        this.#access.page(CATALOG_SHARD, after, pattern, (result) => {
+          // The bytes are valid only during the callback.
+          if (result.kind === "page") keys = result.keys.map((key) => text(key));
+          if (result.kind === "page") after = result.next?.slice() ?? null;
+          done(result);
+        }),
+      );
+      const read = page.kind === "page" ? yield* this.#readInto(content, keys) : page;
+      if (read !== OK) return read;
+    } while (after !== null);
+    return OK;
   }
 
-  #readKind(prefix: string, after: Uint8Array | null, content: AccessContent, done: Done): void {
-    this.#access.page(CATALOG_SHARD, after, utf8(`${prefix}*`), (result) => {
-      if (result.kind !== "page") return done(result);
-      const behind = result.next?.slice() ?? null;
-      const keys = result.keys.map((key) => text(key));
-      this.#readEach(keys, content, (read) => {
-        if (read !== OK || behind === null) done(read);
-        else this.#readKind(prefix, behind, content, done);
-      });
-    });
-  }
-
-  #readEach(keys: readonly string[], content: AccessContent, done: Done): void {
-    const read = (place: number, answer: Done): void =>
-      this.#access.get(CATALOG_SHARD, utf8(keys[place]!), (result) => {
-        if (result.kind === "version") content.set(keys[place]!, result.value);
+  *#readInto(content: AccessContent, keys: readonly string[]): Waiting<Result> {
+    const results = yield* awaitedAll(keys, (key, answer: Done) =>
+      this.#access.get(CATALOG_SHARD, utf8(key), (result) => {
+        if (result.kind === "version") content.set(key, result.value);
         answer(result);
-      });
-    gather(keys.length, read, (results) => done(errorAmong(results) ?? OK));
+      }),
+    );
+    return errorAmong(results) ?? OK;
   }
 }
