@@ -13,6 +13,9 @@ import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const COMMENT_COLUMNS_MAX = 120;
+/** The files that make and connect the parts of a node, its shards and its ports. */
+const WIRING = /^src\/((cluster|server|shard|embedded)\/[^/]*|node\/.*|modules\/\w+\/(node|shard|ports)\.ts)$/;
+const WIRING_FIELDS_MAX = 25;
 const ARCHITECTURE = "docs/internals/architecture.md";
 
 /** The only files of src/env that code below the composition roots may import. */
@@ -315,6 +318,27 @@ test("no two classes have the same name", () => {
   const names = production.flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)]);
   const twice = [...Map.groupBy(names, ([, name]) => name)].filter(([, all]) => all.length > 1);
   expect(twice.map(([name]) => name)).toEqual([]);
+});
+
+test("no class of the wiring has over 25 fields", () => {
+  const field = /^ {2}(?:readonly )?#?\w+[?!]?(?::| =)/gm;
+  const crowded = production
+    .filter((path) => WIRING.test(path))
+    .flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?class (\w+).*?^\}/gms)])
+    .filter(([body]) => (body.match(field)?.length ?? 0) > WIRING_FIELDS_MAX);
+  expect(crowded.map(([, name]) => name)).toEqual([]);
+});
+
+test("no constructor takes over five arguments", () => {
+  const transpiler = new Bun.Transpiler({ loader: "ts" });
+  const isTooLong = ([, list]) => {
+    // Without types and nested brackets, the commas that remain separate the arguments.
+    let flat = /constructor\((.*)\)/s.exec(transpiler.transformSync(`class A { constructor(${list}) {} }`))[1];
+    for (const nested = /[([{][^()[\]{}]*[)\]}]/; nested.test(flat); ) flat = flat.replace(nested, "");
+    return flat.split(",").length > 5;
+  };
+  const lists = (path) => [...sourceOf(path).matchAll(/^ {2}(?:\w+ )?constructor\((.*?)\) \{/gms)];
+  expect(production.filter((path) => lists(path).some(isTooLong))).toEqual([]);
 });
 
 test("comments fit the width of the code", () => {

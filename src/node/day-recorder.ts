@@ -38,7 +38,7 @@ export function readingOf({ node, shards }: NodeCore, port: ClientPort): Reading
     leaderChanges: sumOf(node.lanes, ({ group }) => group.electionCounts.leaderChanges),
     debtBytes: sumOf(stores, ({ storage }) => storage.debtBytes),
     residentBytes: process.memoryUsage.rss(),
-    connections: port.connectionCount + port.httpConnectionCount,
+    connections: port.connectionCount + port.traffic.httpConnectionCount,
   };
 }
 

@@ -96,7 +96,7 @@ export class NodeMonitor implements NodeReports {
   #limitIntake(port: ClientPort): void {
     const { settings, environment, isEmbedded } = this.#core;
     const { memory } = settings.requested;
-    const setShare = (share: number): void => port.limitIntake({ bytesMax: requestBytes(settings.requested), share });
+    const setShare = (share: number): void => port.intake.limit({ bytesMax: requestBytes(settings.requested), share });
     setShare(1);
     if (memory === null || isEmbedded || environment.disk instanceof MemoryDisk) return;
     this.#governor = new Governor(environment, memory.memoryBytes, { anonymousBytes, setShare });

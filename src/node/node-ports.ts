@@ -83,16 +83,8 @@ export async function openPorts(
   core.onPeerRefused = (from, why) => door.access.connectionRefused("peer", from, why);
   const { control, onShutdown } = nodeControl(core, monitor);
   const clientSettings = { ...settings, connectionsMax, version: packageJson.version };
-  const clients = new ClientPort(
-    node.coordinator,
-    core.gated(networks.client),
-    clock,
-    core.logs.of("clients"),
-    door.access,
-    clientSettings,
-    control,
-    PORT_MODULES,
-  );
+  const host = { coordinator: node.coordinator, access: door.access, control, clock, log: core.logs.of("clients") };
+  const clients = new ClientPort({ ...host, network: core.gated(networks.client) }, clientSettings, PORT_MODULES);
   node.onTurnEnd(() => clients.turnEnded());
   clients.scripts.attach(node.questions);
   let listener: Listener | null = null;

@@ -52,7 +52,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     version: port.settings.version,
     bunVersion: Bun.version,
     timeMs: clock.wallMs(),
-    uptimeMs: Math.round(clock.monotonicMs() - port.startedMs),
+    uptimeMs: Math.round(clock.monotonicMs() - port.traffic.startedMs),
     addresses,
     cpuMs: (user + system) / 1000,
     cores: core.settings.requested.cores,
@@ -134,7 +134,7 @@ function connectionFigures(port: ClientPort): ConnectionFigures {
   return {
     open: port.connectionCount,
     binary: port.binaryCount,
-    http: port.httpConnectionCount,
+    http: port.traffic.httpConnectionCount,
     max: port.settings.connectionsMax,
     accepted: traffic.acceptedCount,
     refused: traffic.refusedCount,

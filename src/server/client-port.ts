@@ -1,62 +1,52 @@
 /**
  * The client port: Redis's protocol, typed lines, and the binary protocol, distinguished by the first byte. It owns the
- * connections, sends the replies of a turn, resumes stalled connections when the node has capacity again, and closes
- * those that leave a request incomplete. Main thread only.
+ * connections and the parts that they share, and closes those that leave a request incomplete. Main thread only.
  */
 import type { Coordinator } from "../cluster/coordinator.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Logger } from "../env/environment.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "../env/network.ts";
-import { RefusalLog } from "../cluster/members/peer-refusals.ts";
-import { BufferPool } from "../wire/buffer-pool.ts";
+import type { Environment, Logger } from "../env/environment.ts";
+import type { Connection, ConnectionHandler } from "../env/network.ts";
 import type { RespLimits } from "../wire/resp-frame.ts";
-import { RespWriter } from "../wire/resp-writer.ts";
 import type { Access, Identity } from "./access/access.ts";
 import { BinaryConnection, type BinaryPort } from "./binary/binary-connection.ts";
 import { binaryServices, type BinaryServices } from "./binary/binary-session.ts";
 import { WriterPool } from "./binary/frame-output.ts";
-import { Channels } from "./messages/channels.ts";
-import { KeyspaceNotifications } from "./messages/keyspace-notifications.ts";
-import { publishSwitches } from "./messages/sentinel-places.ts";
-import { Tracking } from "./messages/tracking.ts";
 import { Operations } from "./monitor/operations.ts";
 import { RespConnection } from "./resp/resp-connection.ts";
-import { Arrivals } from "./port/arrivals.ts";
-import { Underway } from "./port/underway.ts";
 import { ClientMemory } from "./port/client-memory.ts";
 import type { CommandTable } from "./command/command-table.ts";
 import { commandTable, type RespModules } from "./commands.ts";
 import type { DrainingPort } from "./port/drain.ts";
 import type { NodeControl } from "./port/node-control.ts";
-import { type PortClient, refusingWith } from "./connection/connection-port.ts";
+import type { PortClient } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./command/scan-cursors.ts";
 import { SlotMaps } from "./slots/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
-import { parseTenant, TurnShares } from "./port/turn-shares.ts";
-import {
-  type ClientPortSettings,
-  type IntakeLimit,
-  intakeRoom,
-  outputPauseBytes,
-  respLimits,
-} from "./port/settings.ts";
+import { parseTenant } from "./port/turn-shares.ts";
+import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { utf8 } from "../core/bytes/bytes.ts";
-import { SharedMessages } from "./messages/message-queue.ts";
-import { Monitors } from "./messages/monitors.ts";
 import { NO_SCRIPTING, type Scripting } from "./command/scripting.ts";
+import { Messaging } from "./messages/messaging.ts";
+import { PortIntake } from "./port/port-intake.ts";
+import { PortListeners } from "./connection/port-listeners.ts";
+import { PortOutput } from "./port/port-output.ts";
 
 const SWEEPS_PER_IDLE_TIME = 8;
 const SWEEP_MS_MIN = 5;
-/** A scratch array grown beyond this is not kept. */
-const SCRATCH_BYTES_KEPT = 256 * 1024;
 
 /** What modules add to the client port. */
 export interface PortModules extends RespModules {
   readonly handlers: BinaryServices["handlers"];
   scripting?(port: ClientPort): Scripting;
+}
+
+/** The node that a port serves. */
+interface PortHost extends Pick<Environment, "network" | "clock" | "log"> {
+  readonly coordinator: Coordinator;
+  readonly access: Access;
+  readonly control: NodeControl;
 }
 
 export class ClientPort implements BinaryPort, DrainingPort, RespPort {
@@ -72,89 +62,46 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   readonly cursors = new ScanCursors();
   readonly slotMaps: SlotMaps;
   readonly scripts: Scripting;
-  readonly channels: Channels;
-  readonly messages: SharedMessages;
-  readonly tracking: Tracking;
-  readonly monitors = new Monitors();
-  readonly #notifications: KeyspaceNotifications;
-  readonly pool = new BufferPool();
+  readonly listeners: PortListeners;
+  readonly intake: PortIntake;
+  readonly output: PortOutput;
+  readonly messaging: Messaging;
   readonly memory: ClientMemory;
-  readonly arrivals: Arrivals;
-  readonly underway: Underway;
-  readonly shares: TurnShares;
-  /** For replies that cannot go straight to an output. Used within one call only. */
-  readonly scratch: RespWriter = new RespWriter(this.pool);
-  readonly refusals: RefusalLog;
   /** Shared by the clients of the binary protocol. */
-  readonly binary: BinaryServices;
-  readonly writers = new WriterPool();
-  readonly startedMs: number;
+  readonly binary: BinaryPort["binary"];
   /** Redis's tuning settings that clients have set (commands/admin/live-settings.ts). */
   readonly tuning = new Map<string, string>();
   maxMemoryBytes = 0;
-  /** The last listening address. */
-  address = "";
-  /** Number of RANDOMKEY commands. */
-  samplesAsked = 0;
-  readonly traffic = new Traffic();
-  /** Connections of the HTTP port that count towards `connectionsMax`. */
-  otherConnectionCount = 0;
-  /** All connections of the HTTP port. */
-  httpConnectionCount = 0;
-  readonly #refuse = refusingWith(utf8("-ERR max number of clients reached\r\n"), this.traffic);
-  /** The commands of closed connections, minus all commands before the last reset of the counters. */
-  #pastCommandCount = 0;
-
-  readonly #network: Network;
+  readonly traffic: Traffic;
+  settings: ClientPortSettings;
   readonly #connections = new Map<number, PortConnection>();
-  readonly #listeners: Listener[] = [];
-  #dirty: PortClient[] = [];
-  #flushing: PortClient[] = [];
-  #flushRegistered = false;
-  readonly #stalled = new Set<PortClient>();
-  #reliefRegistered = false;
-  #prefersQuiet = false;
   #sweep: Timer | null = null;
-  #intake: IntakeLimit = { bytesMax: Number.POSITIVE_INFINITY, share: 1 };
   /** The connections that the port had when it was closed; null until then. */
   #last: readonly PortConnection[] | null = null;
 
-  settings: ClientPortSettings;
-
-  constructor(
-    coordinator: Coordinator,
-    network: Network,
-    clock: Clock,
-    log: Logger,
-    access: Access,
-    settings: ClientPortSettings,
-    control: NodeControl,
-    modules: PortModules,
-  ) {
+  constructor(host: PortHost, settings: ClientPortSettings, modules: PortModules) {
+    const { coordinator, clock, log, access, control } = host;
     this.coordinator = coordinator;
-    this.#network = network;
     this.clock = clock;
     this.log = log;
     this.access = access;
     access.admin.catalog.onChange(() => {
       for (const connection of this.connections()) connection.login.accessChanged();
-      this.shares.ratesChanged();
+      this.intake.shares.ratesChanged();
     });
     this.settings = settings;
     this.control = control;
     this.commands = commandTable(modules);
+    this.traffic = new Traffic(clock.monotonicMs());
     this.operations = new Operations(clock, (bucket) => control.hasBucket(bucket));
-    this.refusals = new RefusalLog(clock, log, "client", (from, why) => access.connectionRefused("client", from, why));
+    this.listeners = new PortListeners(host, this.traffic, (from, why) =>
+      access.connectionRefused("client", from, why),
+    );
     this.respLimits = respLimits(settings);
     this.outputPauseBytes = outputPauseBytes(settings);
-    this.binary = binaryServices(coordinator, clock, settings, modules.handlers);
-    this.shares = new TurnShares(clock, settings.rateDelayMs, {
-      isTurnAhead: () => coordinator.clients.isTurnAhead,
-      rateOf: (name) => this.#rateOf(name),
-    });
-    this.arrivals = new Arrivals(clock);
-    this.underway = new Underway(clock);
-    this.limitIntake(this.#intake);
+    this.binary = { ...binaryServices(coordinator, clock, settings, modules.handlers), writers: new WriterPool() };
+    this.intake = new PortIntake(this, (tenant) => this.#rateOf(tenant));
+    this.output = new PortOutput(this);
     this.memory = new ClientMemory(
       settings.clientMemoryBytes,
       coordinator.memory,
@@ -162,29 +109,19 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       clock,
     );
     this.slotMaps = new SlotMaps(coordinator, clock);
-    this.messages = new SharedMessages(this.memory);
-    this.channels = new Channels(coordinator.changes);
-    publishSwitches(coordinator, this.channels);
-    this.tracking = new Tracking(coordinator, clock);
-    this.#notifications = new KeyspaceNotifications(coordinator, this.channels);
-    this.#configureMessages();
-    this.startedMs = clock.monotonicMs();
+    this.messaging = new Messaging(coordinator, clock, this.memory);
+    this.messaging.configure(settings);
     this.scripts = modules.scripting?.(this) ?? NO_SCRIPTING;
   }
 
   /** Begins to accept clients at `host:port` (port 0: a free one); returns the port. Throws CONFIG. */
   listen(address: string): number {
-    const listener = this.#network.listen(address, (connection) => this.#accept(connection, false));
-    this.#listeners.push(listener);
-    this.address = `${address.slice(0, address.lastIndexOf(":"))}:${listener.port}`;
-    return listener.port;
+    return this.listeners.openMain(address, (connection) => this.#accept(connection, false));
   }
 
   /** As `listen`, for clients of Redis Cluster. They share all limits with the others. */
   listenAsCluster(address: string): number {
-    const listener = this.#network.listen(address, (connection) => this.#accept(connection, true));
-    this.#listeners.push(listener);
-    return listener.port;
+    return this.listeners.open(address, (connection) => this.#accept(connection, true));
   }
 
   /** Takes effect with the next command of each connection. */
@@ -192,22 +129,8 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.settings = { ...this.settings, ...changes };
     this.outputPauseBytes = outputPauseBytes(this.settings);
     this.memory.bytesMax = this.settings.clientMemoryBytes;
-    this.limitIntake(this.#intake);
-    this.shares.delayMsMax = this.settings.rateDelayMs;
-    this.#configureMessages();
-    this.shares.ratesChanged();
-  }
-
-  limitIntake(limit: IntakeLimit): void {
-    this.#intake = limit;
-    const { arrivingBytes, underwayBytes } = intakeRoom(this.settings, limit);
-    this.arrivals.resize(arrivingBytes, limit.share);
-    this.underway.resize(underwayBytes, limit.share);
-  }
-
-  #configureMessages(): void {
-    this.#notifications.configure(this.settings.notifyKeyspaceEvents);
-    this.tracking.keys.limit(this.settings.trackedKeysMax);
+    this.intake.settingsChanged();
+    this.messaging.configure(this.settings);
   }
 
   receiver(id: number): RespConnection | null {
@@ -218,7 +141,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   resetCounters(): void {
     this.traffic.reset();
     this.operations.series.resetCalls();
-    this.#pastCommandCount -= this.commandCount;
+    this.traffic.pastCommandCount -= this.commandCount;
   }
 
   get connectionCount(): number {
@@ -226,7 +149,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   }
 
   get isFull(): boolean {
-    return this.#connections.size + this.otherConnectionCount >= this.settings.connectionsMax;
+    return this.#connections.size + this.traffic.otherConnectionCount >= this.settings.connectionsMax;
   }
 
   /** Number of clients of the binary protocol. */
@@ -235,7 +158,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   }
 
   get commandCount(): number {
-    return this.connections().reduce((sum, { commandCount }) => sum + commandCount, this.#pastCommandCount);
+    return this.connections().reduce((sum, { commandCount }) => sum + commandCount, this.traffic.pastCommandCount);
   }
 
   connections(): readonly PortConnection[] {
@@ -244,10 +167,9 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
 
   close(): void {
     this.#last = this.connections();
-    this.#notifications.configure("");
+    this.messaging.close();
     this.slotMaps.close();
-    for (const listener of this.#listeners) listener.close();
-    this.#listeners.length = 0;
+    this.listeners.close();
     for (const connection of this.#last) connection.endInput();
   }
 
@@ -267,26 +189,10 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     return this.#last?.some(({ isSocketClosed }) => !isSocketClosed) === true;
   }
 
-  /**
-   * Sends all gathered replies now. This happens by itself at the end of each turn. A caller that resolves operations
-   * at the end of a turn can avoid a delay until the next one.
-   */
-  flush(): void {
-    this.coordinator.clients.executeReads();
-    const batch = this.#dirty;
-    if (batch.length === 0) return;
-    this.#dirty = this.#flushing;
-    this.#flushing = batch;
-    for (const connection of batch) connection.flush();
-    this.operations.endDue();
-    batch.length = 0;
-    if (this.scratch.bytes.length > SCRATCH_BYTES_KEPT) this.scratch.release();
-  }
-
   /** The node has finished a turn. */
   turnEnded(): void {
-    this.flush();
-    this.shares.turnEnded();
+    this.output.flush();
+    this.intake.shares.turnEnded();
   }
 
   /** A user and a bucket may have rates of their own. */
@@ -299,32 +205,6 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
 
   // ── for its connections ──
 
-  flushSoon(connection: PortClient): void {
-    this.#dirty.push(connection);
-    if (this.#flushRegistered) return;
-    this.#flushRegistered = true;
-    this.clock.soon(this.#flushTurn);
-  }
-
-  waitForRelief(connection: PortClient): void {
-    this.#stalled.add(connection);
-    if (this.#reliefRegistered) return;
-    this.#reliefRegistered = true;
-    this.coordinator.clients.onRelief(() => {
-      this.#reliefRegistered = false;
-      // Quiet connections go first, but only every other time, so that they cannot keep the others out.
-      this.#prefersQuiet = !this.#prefersQuiet;
-      const all = [...this.#stalled];
-      for (const stalled of this.#prefersQuiet ? [...all.filter(({ isQuiet }) => isQuiet), ...all] : all) {
-        // One of them may congest the node again; the others keep their places.
-        if (this.coordinator.clients.congested) break;
-        if (this.#stalled.delete(stalled)) stalled.tryContinue();
-      }
-      const [first] = this.#stalled;
-      if (first !== undefined) this.waitForRelief(first);
-    });
-  }
-
   speaksBinary(id: number, connection: Connection): BinaryConnection {
     const successor = new BinaryConnection(id, this, connection);
     this.#connections.set(id, successor);
@@ -333,14 +213,9 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
 
   forget(connection: PortClient): void {
     this.#connections.delete(connection.id);
-    this.#pastCommandCount += connection.commandCount;
-    this.#stalled.delete(connection);
+    this.traffic.pastCommandCount += connection.commandCount;
+    this.intake.forget(connection);
   }
-
-  readonly #flushTurn = (): void => {
-    this.#flushRegistered = false;
-    this.flush();
-  };
 
   /** Accepts a connection in RESP3 whose login was checked by another port. Throws OVERLOADED. */
   acceptAs(connection: Connection, identity: Identity | null): RespConnection {
@@ -352,7 +227,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   }
 
   #accept(connection: Connection, isClusterClient: boolean): ConnectionHandler {
-    if (this.isFull) return this.#refuse(connection);
+    if (this.isFull) return this.listeners.refuse(connection);
     const client = this.#open(connection, isClusterClient);
     // A handshake of TLS may end after the listener has closed.
     if (this.#last !== null) client.finish();
@@ -385,7 +260,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
   #sweepConnections(dueMs: number): void {
     this.#sweep = null;
     if (this.#connections.size === 0) return;
-    this.shares.ratesChanged();
+    this.intake.shares.ratesChanged();
     for (const connection of this.#connections.values()) {
       connection.login.check(dueMs, this.settings.loginTimeoutMs);
       this.#closeIfStill(connection, dueMs);

@@ -90,12 +90,12 @@ export class HttpPort implements ConnectionHome, DrainingPort {
   }
 
   #count(): void {
-    this.port.httpConnectionCount = this.#connections.size;
-    this.port.otherConnectionCount = Math.max(0, this.#connections.size - SPARE_CONNECTIONS);
+    this.port.traffic.httpConnectionCount = this.#connections.size;
+    this.port.traffic.otherConnectionCount = Math.max(0, this.#connections.size - SPARE_CONNECTIONS);
   }
 
   #sweepLater(): void {
-    const { clock, settings, shares } = this.port;
+    const { clock, settings, intake } = this.port;
     const periodMs = Math.min(SWEEP_MS_MAX, settings.frameIdleMs / SWEEPS_PER_IDLE_TIME);
     // The delay of a late sweep is a pause of the process, and does not count against the clients.
     const dueMs = clock.monotonicMs() + periodMs;
@@ -103,7 +103,7 @@ export class HttpPort implements ConnectionHome, DrainingPort {
       this.#sweep = null;
       for (const connection of this.#connections) connection.check(dueMs);
       this.#gate.reviewLogins();
-      shares.ratesChanged();
+      intake.shares.ratesChanged();
       if (this.#connections.size > 0) this.#sweepLater();
     });
   }

@@ -17,7 +17,8 @@ function connect(cluster, name) {
   const { clock, log } = node.environment;
   const network = new MemoryNetwork(clock);
   const { access } = fakeAccess();
-  const port = new ClientPort(node.coordinator, network, clock, log, access, SETTINGS, NO_CONTROL, NO_MODULES);
+  const host = { coordinator: node.coordinator, network, clock, log, access, control: NO_CONTROL };
+  const port = new ClientPort(host, SETTINGS, NO_MODULES);
   node.onTurnEnd(() => port.turnEnded());
   port.listen("127.0.0.1:1");
   let socket = null;

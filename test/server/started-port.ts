@@ -63,7 +63,7 @@ export function startPort(changes: Partial<ClientPortSettings> = {}, parts: Port
   const { access = fakeAccess().access, network = new RealNetwork(clock), log = QUIET } = parts;
   coordinator.random = random;
   const settings = { ...SETTINGS, ...changes };
-  const clientPort = new ClientPort(coordinator, network, clock, log, access, settings, control, PORT_MODULES);
+  const clientPort = new ClientPort({ coordinator, network, clock, log, access, control }, settings, PORT_MODULES);
   const port = clientPort.listen("127.0.0.1:0");
   const deliveries =
     random === null

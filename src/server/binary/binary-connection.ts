@@ -49,8 +49,7 @@ const STRANGER_REQUESTS_MAX = 100;
 
 /** The interface of the port for connections of the binary protocol. */
 export interface BinaryPort extends ConnectionPort {
-  readonly binary: BinaryServices;
-  readonly writers: WriterPool;
+  readonly binary: BinaryServices & { readonly writers: WriterPool };
 }
 
 /** The thread needs one reader, because each body is decoded before the next one is read. */
@@ -75,7 +74,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   constructor(id: number, port: BinaryPort, connection: Connection) {
     super(id, port, connection);
     this.#timer = new RequestTimer(port.operations, this);
-    this.#output = new FrameOutput(port.writers);
+    this.#output = new FrameOutput(port.binary.writers);
     this.#frames.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
     this.session = new BinarySession(port.binary, this, new LoginGuard(this.login));
   }
@@ -183,8 +182,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   /** A client sends its calls for all buckets over one connection, so a backlog of one bucket must not block it. */
   protected override get isOverdue(): boolean {
-    const { clock, shares } = this.port;
-    return clock.monotonicMs() - this.#receivedMs > shares.delayMsMax;
+    const { clock, intake } = this.port;
+    return clock.monotonicMs() - this.#receivedMs > intake.shares.delayMsMax;
   }
 
   protected get isInsideRequest(): boolean {

@@ -23,12 +23,9 @@ import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
-import type { Channels, Subscriptions } from "../messages/channels.ts";
-import type { SharedMessages } from "../messages/message-queue.ts";
-import type { Monitors } from "../messages/monitors.ts";
+import type { Subscriptions } from "../messages/channels.ts";
 import type { Receiver } from "../messages/push.ts";
 import type { Tracker } from "../messages/tracker.ts";
-import type { Tracking } from "../messages/tracking.ts";
 import type { Operations } from "../monitor/operations.ts";
 import type { CommandList } from "./command-info.ts";
 import type { WatchList } from "./watch-list.ts";
@@ -41,6 +38,7 @@ import type { ReadChoice, Session } from "../port/session.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
 import type { SlotMaps } from "../slots/slot-map.ts";
+import type { Messaging } from "../messages/messaging.ts";
 
 export interface CommandClient {
   readonly limits: Pick<ClientPortSettings, "valueBytesMax" | "outputBytesMax">;
@@ -260,15 +258,10 @@ export interface CommandPort {
   readonly cursors: ScanCursors;
   readonly slotMaps: SlotMaps;
   readonly scripts: Scripting;
-  readonly channels: Channels;
-  readonly messages: SharedMessages;
-  readonly tracking: Tracking;
-  readonly monitors: Monitors;
+  readonly messaging: Messaging;
   readonly traffic: Traffic;
   readonly memory: { readonly bytes: number; readonly cutOffCount: number };
-  /** The listening address. */
-  readonly address: string;
-  readonly startedMs: number;
+  readonly listeners: { readonly address: string };
   readonly connectionCount: number;
   /** Clients of the binary protocol. */
   readonly binaryCount: number;
@@ -278,8 +271,6 @@ export interface CommandPort {
   /** Redis's `maxmemory`. Any value but 0 counts as exceeded (commands/admin/live-settings.ts). */
   maxMemoryBytes: number;
   readonly operations: Operations;
-  /** The number of RANDOMKEY commands so far. */
-  samplesAsked: number;
   connections(): readonly ListedClient[];
   /** The RESP connection with this id, or null. */
   receiver(id: number): Receiver | null;

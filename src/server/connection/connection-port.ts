@@ -4,42 +4,33 @@ import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientMemory } from "../port/client-memory.ts";
-import type { Arrivals } from "../port/arrivals.ts";
-import type { Underway } from "../port/underway.ts";
 import type { Operations } from "../monitor/operations.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
-import type { TurnShares } from "../port/turn-shares.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
+import type { PortIntake, Stallable } from "../port/port-intake.ts";
+import type { PortOutput } from "../port/port-output.ts";
 
 /** A connection, as its port uses it. */
-export interface PortClient {
+export interface PortClient extends Stallable {
   readonly id: number;
   readonly commandCount: number;
-  /** It has only a few short requests. */
-  readonly isQuiet?: boolean;
   flush(): void;
-  tryContinue(): void;
 }
 
 export interface ConnectionPort {
-  readonly arrivals: Arrivals;
-  readonly underway: Underway;
+  readonly intake: PortIntake;
+  readonly output: PortOutput;
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly log: Logger;
   readonly access: Access;
   readonly settings: ClientPortSettings;
   readonly memory: ClientMemory;
-  readonly shares: TurnShares;
   readonly operations: Operations;
   readonly traffic: Traffic;
   /** Unsent bytes of replies at which the requests of a connection wait. */
   readonly outputPauseBytes: number;
-  /** Flushes the connection at the end of this turn. */
-  flushSoon(connection: PortClient): void;
-  /** Resumes the connection when the node is not congested any more. */
-  waitForRelief(connection: PortClient): void;
   /** The connection is closed. */
   forget(connection: PortClient): void;
 }

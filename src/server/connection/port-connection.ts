@@ -102,10 +102,10 @@ export abstract class PortConnection
     this.frameWatch = new FrameWatch(clock);
     this.outputWatch = new FrameWatch(clock);
     this.#gate = new InputGate(connection, clock);
-    this.#arrival = port.arrivals.open(this);
-    this.underway = new UnderwayAccount(port.underway, (tag) => this.isUnanswered(tag));
+    this.#arrival = port.intake.arrivals.open(this);
+    this.underway = new UnderwayAccount(port.intake.underway, (tag) => this.isUnanswered(tag));
     this.login = new ConnectionLogin(port.access, clock, this);
-    this.share = new ConnectionShare(port.shares, this, this.login.tenantName(FIRST_BUCKET));
+    this.share = new ConnectionShare(port.intake.shares, this, this.login.tenantName(FIRST_BUCKET));
   }
 
   // ── implemented by each protocol ──
@@ -175,7 +175,7 @@ export abstract class PortConnection
     if (this.#isSocketFull) this.outputWatch.progress(bytes.length, 0);
     if (this.#isStalled) this.#keep();
     else this.#pump();
-    this.port.arrivals.update(this.#arrival, bytes.length);
+    this.port.intake.arrivals.update(this.#arrival, bytes.length);
     this.#watchFrame(bytes.length);
     // If all requests were taken, the pending flush counts the remaining memory.
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
@@ -206,7 +206,7 @@ export abstract class PortConnection
 
   /** The port has accepted the connection, which may have to wait for its first read. */
   accepted(): void {
-    this.port.arrivals.update(this.#arrival);
+    this.port.intake.arrivals.update(this.#arrival);
   }
 
   get inputState(): Sender["inputState"] {
@@ -287,7 +287,7 @@ export abstract class PortConnection
       this.resumedMs = this.port.clock.monotonicMs();
       this.#pump();
     }
-    this.port.arrivals.update(this.#arrival);
+    this.port.intake.arrivals.update(this.#arrival);
     if (this.#isStalled || !this.isOpen) return;
     this.#gate.open();
     this.#watchFrame(FRAME_PROGRESS_BYTES);
@@ -299,13 +299,13 @@ export abstract class PortConnection
     if (!this.isOpen) return;
     this.isOpen = false;
     this.wait?.drop();
-    this.port.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.#arrival);
     this.touch();
   }
 
   /** Executes only the requests that have arrived. Later input is read and dropped, so no client waits to write. */
   endInput(): void {
-    this.port.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.#arrival);
     this.#gate.open();
     this.onEnd();
   }
@@ -366,7 +366,7 @@ export abstract class PortConnection
   protected touch(): void {
     if (this.#isDirty) return;
     this.#isDirty = true;
-    this.port.flushSoon(this);
+    this.port.output.flushSoon(this);
   }
 
   /**
@@ -392,7 +392,7 @@ export abstract class PortConnection
     this.isGone = true;
     this.login.end();
     this.share.end();
-    this.port.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.#arrival);
     this.release();
     this.#successor = successor;
     successor.onData(bytes);
@@ -429,14 +429,14 @@ export abstract class PortConnection
   #isBlocked(): boolean {
     const { port } = this;
     if (this.isHeldUp || this.wait !== null || this.replies.openCount >= port.settings.requestsInflightMax) return true;
-    if (port.underway.isBehind && this.underwayCount >= SHALLOW_COUNT && !this.mayHoldLocks) return true;
+    if (port.intake.underway.isBehind && this.underwayCount >= SHALLOW_COUNT && !this.mayHoldLocks) return true;
     if (this.#isAhead() || this.#lacksRoom()) return true;
     return port.coordinator.clients.congested || !this.#isAdmitted();
   }
 
   /** Whether the next request must wait until less is under way. */
   #lacksRoom(): boolean {
-    const { underway } = this.port;
+    const { underway } = this.port.intake;
     if (!underway.isFull || !this.hasFurtherInput || this.isQuiet) return false;
     return !this.mayHoldLocks || this.underway.bytes >= underway.capacityBytes;
   }
@@ -461,9 +461,9 @@ export abstract class PortConnection
   /** Registers for the end of congestion, for a share or for room. An answer resumes the connection without that. */
   #waitForWhatBlocks(): void {
     const { port } = this;
-    if (port.coordinator.clients.congested) port.waitForRelief(this);
+    if (port.coordinator.clients.congested) port.intake.waitForRelief(this);
     else if (!this.#isAdmitted()) this.share.wait();
-    else if (this.#lacksRoom()) port.underway.wait(this);
+    else if (this.#lacksRoom()) port.intake.underway.wait(this);
   }
 
   #watchFrame(byteCount: number): void {
@@ -510,8 +510,8 @@ export abstract class PortConnection
     this.isOpen = false;
     this.isGone = true;
     this.wait?.drop();
-    this.port.arrivals.close(this.#arrival);
-    this.port.underway.forget(this);
+    this.port.intake.arrivals.close(this.#arrival);
+    this.port.intake.underway.forget(this);
     this.underway.close();
     this.#gate.end();
     this.frameWatch.stop();

@@ -29,8 +29,8 @@ export class BodyRoom implements Sender, Taker {
   constructor(port: ConnectionPort, source: BodySource) {
     this.#port = port;
     this.#source = source;
-    this.#arrival = port.arrivals.open(this);
-    this.#underway = new UnderwayAccount(port.underway, () => true);
+    this.#arrival = port.intake.arrivals.open(this);
+    this.#underway = new UnderwayAccount(port.intake.underway, () => true);
   }
 
   get arrivingBytes(): number {
@@ -56,7 +56,7 @@ export class BodyRoom implements Sender, Taker {
   }
 
   update(receivedBytes = 0): void {
-    this.#port.arrivals.update(this.#arrival, receivedBytes);
+    this.#port.intake.arrivals.update(this.#arrival, receivedBytes);
   }
 
   /** The body takes this much memory now. */
@@ -74,9 +74,9 @@ export class BodyRoom implements Sender, Taker {
       this.#complete();
       resolve();
     };
-    if (byteCount <= SHORT_BYTES || !this.#port.underway.isFull) this.tryContinue();
+    if (byteCount <= SHORT_BYTES || !this.#port.intake.underway.isFull) this.tryContinue();
     else {
-      this.#port.underway.wait(this);
+      this.#port.intake.underway.wait(this);
       this.update();
     }
     return promise;
@@ -94,14 +94,14 @@ export class BodyRoom implements Sender, Taker {
 
   /** The request has its answer, or its client has gone. */
   release(): void {
-    this.#port.underway.forget(this);
+    this.#port.intake.underway.forget(this);
     this.tryContinue();
     this.#underway.close();
     this.#complete();
   }
 
   close(): void {
-    this.#port.arrivals.close(this.#arrival);
+    this.#port.intake.arrivals.close(this.#arrival);
     this.release();
   }
 

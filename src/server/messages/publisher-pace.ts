@@ -18,14 +18,13 @@ const PROGRESS_BYTES_MIN = 1024 * 1024;
 const PROGRESS_POLLS = 250;
 
 interface Port {
-  readonly channels: Channels;
-  readonly messages: SharedMessages;
+  readonly messaging: { readonly channels: Channels; readonly messages: SharedMessages };
   readonly settings: { readonly outputBytesMax: number };
   readonly clock: Clock;
 }
 
 export function afterReceivers(
-  { channels, messages, settings, clock }: Port,
+  { messaging: { channels, messages }, settings, clock }: Port,
   sent: Publication,
   done: () => void,
 ): void {

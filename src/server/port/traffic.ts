@@ -5,6 +5,7 @@ import type { Result } from "../../record/result.ts";
 const ERROR_WORDS_MAX = 128;
 
 export class Traffic {
+  readonly startedMs: number;
   receivedBytes = 0;
   sentBytes = 0;
   /** Replies that are errors. */
@@ -18,6 +19,17 @@ export class Traffic {
   /** Keys that the reads of Redis clients have found, and have not found. */
   hitCount = 0;
   missCount = 0;
+  /** The number of RANDOMKEY commands so far. */
+  samplesAsked = 0;
+  /** The commands of closed connections, minus all commands before the last reset of the counters. */
+  pastCommandCount = 0;
+  /** All connections of the HTTP port, and those of them that count towards `connectionsMax`. */
+  httpConnectionCount = 0;
+  otherConnectionCount = 0;
+
+  constructor(startedMs: number) {
+    this.startedMs = startedMs;
+  }
 
   /** Takes the result of a read of one key. As in Redis, a key of the wrong type is a hit. */
   noteLookUp(result: Result): void {

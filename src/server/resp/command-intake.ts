@@ -343,7 +343,7 @@ export class CommandIntake {
   }
 
   #call(entry: CommandEntry, request: RequestArguments): void {
-    const isMonitored = this.#client.port.monitors.clients.size > 0;
+    const isMonitored = this.#client.port.messaging.monitors.clients.size > 0;
     if (isMonitored && entry.name !== "exec") this.#showMonitors(entry, request);
     if (entry.collection === undefined || !ClientWait.start(this.#client, entry, request))
       entry.handler(this.#client, request);
@@ -357,11 +357,19 @@ export class CommandIntake {
     const form = request.count > 1 ? chosenSubcommand(entry.subcommands, request) : null;
     const shownCount = hasOnlyData(form ?? entry) ? request.count : form === null ? 1 : 2;
     const label = numberOfBucket(coordinator, bucket) ?? bucket;
-    port.monitors.show({ clientId, address, bucket, label, wallMs: coordinator.wallMs(), request, shownCount });
+    port.messaging.monitors.show({
+      clientId,
+      address,
+      bucket,
+      label,
+      wallMs: coordinator.wallMs(),
+      request,
+      shownCount,
+    });
   }
 
   #handleTracked(tracker: Tracker, entry: CommandEntry, request: RequestArguments): void {
-    this.#client.port.tracking.run(tracker, entry, request, () => this.#call(entry, request));
+    this.#client.port.messaging.tracking.run(tracker, entry, request, () => this.#call(entry, request));
   }
 
   #afterTracked(tracker: Tracker, { name }: CommandEntry): void {

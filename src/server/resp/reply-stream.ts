@@ -43,8 +43,7 @@ const SHAPE_RESP3 = 0x80;
 type ReplyChoices = Pick<Session, "version" | "replies">;
 
 interface ReplyPort {
-  readonly pool: BufferPool;
-  readonly scratch: RespWriter;
+  readonly output: { readonly pool: BufferPool; readonly scratch: RespWriter };
   readonly coordinator: Coordinator;
   readonly traffic: Traffic;
 }
@@ -70,7 +69,7 @@ export class ReplyStream {
   #listener: ((error: string | null) => void) | null = null;
   #listenedTag = NO_SLOT;
 
-  constructor({ pool, scratch, coordinator, traffic }: ReplyPort, grant: Grant, firstTag: number) {
+  constructor({ output: { pool, scratch }, coordinator, traffic }: ReplyPort, grant: Grant, firstTag: number) {
     this.#grant = grant;
     this.#slots = new SlotRing(firstTag);
     this.#output = new RespWriter(pool);

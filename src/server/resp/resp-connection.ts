@@ -137,8 +137,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.replies.messages?.clear();
     this.transactions.end();
     this.subscriptions?.clear();
-    this.port.monitors.clients.delete(this);
-    if (this.tracker !== null) this.port.tracking.delete(this.tracker);
+    this.port.messaging.monitors.clients.delete(this);
+    if (this.tracker !== null) this.port.messaging.tracking.delete(this.tracker);
     this.coordinator.clients.endOrdering(this.session.ordering);
   }
 
@@ -146,7 +146,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   #greet(bytes: Uint8Array): boolean {
     this.#isGreeted = bytes.length > 0;
     if (bytes[0] === TLS_HANDSHAKE) {
-      this.port.refusals.note(this.remoteAddress, "it speaks TLS, and this port is without");
+      this.port.listeners.refusals.note(this.remoteAddress, "it speaks TLS, and this port is without");
       this.cut();
       return false;
     }
@@ -272,14 +272,14 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   /** A message cannot wait for a slow reader as a reply does, so the limits are checked at once. */
   push(message: Message): void {
     if (!this.isOpen) return;
-    const { messages, settings } = this.port;
+    const { messaging, settings } = this.port;
     const bytes = message.bytes(this.session.version);
     const unsentBytes = this.replies.unsentBytes + bytes.length;
     if (unsentBytes > settings.outputBytesMax)
       return this.#fellBehind(`${unsentBytes} bytes of messages were not read`);
-    this.replies.push(bytes, () => new MessageQueue(messages, (reason) => this.#fellBehind(reason)));
+    this.replies.push(bytes, () => new MessageQueue(messaging.messages, (reason) => this.#fellBehind(reason)));
     this.touch();
-    messages.relieve();
+    messaging.messages.relieve();
   }
 
   #fellBehind(reason: string): void {
@@ -288,7 +288,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   setTracker(tracker: Tracker | null): void {
-    if (tracker === null && this.tracker !== null) this.port.tracking.delete(this.tracker);
+    if (tracker === null && this.tracker !== null) this.port.messaging.tracking.delete(this.tracker);
     this.tracker = tracker;
     this.setReadMode(this.session.read);
   }
@@ -300,7 +300,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.wait?.rightsChanged();
     this.#chooseTenant();
     this.#intake.parser.isRestricted = this.login.isStranger;
-    if (!this.port.monitors.dropIfForbidden(this)) return;
+    if (!this.port.messaging.monitors.dropIfForbidden(this)) return;
     this.push({ bytes: () => utf8(`-${noPermission("command", "monitor")}\r\n`) });
     this.finish();
   }
@@ -365,7 +365,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   newWriter(): RespWriter {
-    const writer = new RespWriter(this.port.pool);
+    const writer = new RespWriter(this.port.output.pool);
     writer.version = this.session.version;
     return writer;
   }
@@ -440,7 +440,9 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const { session } = this;
     if (!this.transactions.isInside) {
       const own =
-        this.tracker?.options.noLoop === true ? this.port.tracking.ownWrite(this.tracker, write, waiter) : waiter;
+        this.tracker?.options.noLoop === true
+          ? this.port.messaging.tracking.ownWrite(this.tracker, write, waiter)
+          : waiter;
       return this.coordinator.keysOf(session.bucket).write(session.ordering, session.bucket, write, own, tag);
     }
     const { type, modifiers, expiryMs } = write;

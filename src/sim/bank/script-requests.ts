@@ -78,7 +78,7 @@ export function startScripts(
   const fixed = {
     maxMemoryBytes: 0,
     commands: COMMANDS,
-    channels: NO_CHANNELS,
+    messaging: { channels: NO_CHANNELS },
     settings: { ...SETTINGS, scriptStallMs },
   };
   const scripts = new Scripts({ ...fixed, coordinator, clock, log, cursors: new ScanCursors() });

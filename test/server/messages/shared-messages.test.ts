@@ -35,7 +35,7 @@ test.each([1, 2, 3, 4, 5, 6])(
     const random = new Random(seed);
     const { memory, shared } = sharedMessages();
     const pool = new BufferPool();
-    const replies = new ReplyStream({ pool, scratch: new RespWriter(pool) }, { note() {} }, 0);
+    const replies = new ReplyStream({ output: { pool, scratch: new RespWriter(pool) } }, { note() {} }, 0);
     const [expected, sent, open] = [[], [], []];
     const line = () => `${expected.length}:`.padEnd(random.below(20) === 0 ? 70_000 : random.below(3000), "x");
     const socket = {
@@ -97,7 +97,8 @@ test("a publisher waits for receivers that catch up, not for a laggard, and for 
     const clock = { after: (_, run) => due.push(run) };
     let pollCount = 0;
     let isAnswered = false;
-    afterReceivers({ channels, messages: shared, settings: { outputBytesMax: 64 * MIB }, clock }, {}, () => {
+    const messaging = { channels, messages: shared };
+    afterReceivers({ messaging, settings: { outputBytesMax: 64 * MIB }, clock }, {}, () => {
       isAnswered = true;
     });
     for (; !isAnswered && pollCount < 10_000; pollCount++) {

@@ -33,7 +33,8 @@ function answerAll(): void {
 
 afterEach(async () => {
   if (server === null) return;
-  const { arrivals, underway, memory } = server.clientPort;
+  const { arrivals, underway } = server.clientPort.intake;
+  const { memory } = server.clientPort;
   for (const client of clients) client.close();
   await until(() => server.clientPort.connectionCount === 0);
   server.stop();
@@ -57,7 +58,7 @@ test("a client that waits for room is not closed for its half request", async ()
   server.coordinator.holding = true;
   const request = command("SET", "key", Buffer.alloc(1100 * KIB));
   for (const client of clients) client.send(request);
-  await until(() => arrivals.waitingCount > 0 && server.clientPort.underway.waitingCount > 0);
+  await until(() => arrivals.waitingCount > 0 && server.clientPort.intake.underway.waitingCount > 0);
   await Bun.sleep(700);
   answerAll();
   await Promise.all(clients.map((client) => client.until("+OK\r\n")));

@@ -127,7 +127,8 @@ test.each([
 ])("%s is charged its work and not a pause", async (_, request, reply) => {
   const server = startPort();
   using _stop = { [Symbol.dispose]: server.stop };
-  const { clock, shares } = server.clientPort;
+  const { clock } = server.clientPort;
+  const { shares } = server.clientPort.intake;
   const client = await RawClient.open(server.port);
   await client.send(command("SET", "long", "x".repeat(20_000))).until("+OK");
   // Each reading of the clock follows a pause of ten seconds, and 2 ms of work.

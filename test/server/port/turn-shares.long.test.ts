@@ -95,7 +95,7 @@ test("LCS come one at a time, and not more of them in a turn than leave room for
   // Each is charged about fifteen milliseconds.
   expect(client.text()).not.toContain(":2000\r\n".repeat(8));
   await client.until(`+OK\r\n${":2000\r\n".repeat(8)}`);
-  expect(server.clientPort.shares.waitCount).toBeGreaterThan(2);
+  expect(server.clientPort.intake.shares.waitCount).toBeGreaterThan(2);
   client.close();
   other.close();
   server.stop();
@@ -276,7 +276,7 @@ test("a connection that goes on in the binary protocol, or is gone, leaves its t
     binary.close();
     while (server.clientPort.binaryCount > 0) await Bun.sleep(1);
   }
-  const tenant = server.clientPort.shares.enter("bucket 0");
+  const tenant = server.clientPort.intake.shares.enter("bucket 0");
   expect(tenant.connectionCount).toBe(2);
   first.close();
   server.stop();
@@ -317,7 +317,7 @@ test("a tenant's connections stall and go on while another is active, and every 
   const expected = Array.from({ length: count }, (_, i) => `:${i + 1}\r\n`).join("");
   expect(await noisy.untilBytes(expected.length)).toBe(expected);
   await asking;
-  expect(server.clientPort.shares.waitCount).toBeGreaterThan(0);
+  expect(server.clientPort.intake.shares.waitCount).toBeGreaterThan(0);
   noisy.close();
   quiet.close();
   server.stop();

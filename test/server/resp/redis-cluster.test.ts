@@ -164,7 +164,7 @@ test("READONLY lets a replica answer reads", async () => {
 
 test("a master sends the keyspace notifications of its own keys, and every published message", async () => {
   await peer.ask("SUBSCRIBE events");
-  const { channels } = started.clientPort;
+  const { channels } = started.clientPort.messaging;
   const messageOf = (key: string) => ({ bucket: "0", channel: utf8("events"), payload: utf8(key), isSharded: false });
   for (const key of ["foo", "bar"]) channels.deliver(messageOf(key), utf8(key), true);
   channels.deliver(messageOf("foo"), utf8("foo"));

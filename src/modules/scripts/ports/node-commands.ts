@@ -88,8 +88,8 @@ function publish(program: ScriptProgram, request: RequestArguments, isSharded: b
   const message = { bucket, channel: request.copy(1), payload: request.copy(2), isSharded };
   const problem = lengthProblem("channel", [message.channel]);
   if (problem !== null) return errorTable(problem);
-  program.afterCommit(message.channel.length + message.payload.length, () => host.channels.publish(message));
-  return host.channels.receivers(message).length;
+  program.afterCommit(message.channel.length + message.payload.length, () => host.messaging.channels.publish(message));
+  return host.messaging.channels.receivers(message).length;
 }
 
 /** The keys with the pattern's prefix. Null only if it `isOptional` and they are too many. */

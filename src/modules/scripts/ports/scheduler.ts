@@ -25,7 +25,7 @@ export interface ScriptHost {
   readonly commands: CommandTable;
   readonly cursors: ScanCursors;
   readonly maxMemoryBytes: number;
-  readonly channels: Pick<CommandPort["channels"], "publish" | "receivers">;
+  readonly messaging: { readonly channels: Pick<CommandPort["messaging"]["channels"], "publish" | "receivers"> };
   readonly settings: Pick<
     ClientPortSettings,
     | "keyBytesMax"

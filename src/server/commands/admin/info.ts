@@ -84,7 +84,7 @@ function section(title: string, fields: Fields): string {
 }
 
 function serverFields(port: CommandPort, { isClusterClient }: ReportingClient): Fields {
-  const uptimeSeconds = Math.floor((port.clock.monotonicMs() - port.startedMs) / 1000);
+  const uptimeSeconds = Math.floor((port.clock.monotonicMs() - port.traffic.startedMs) / 1000);
   return [
     ["redis_version", REDIS_VERSION],
     ["redis_mode", isClusterClient ? "cluster" : "standalone"],
@@ -95,7 +95,10 @@ function serverFields(port: CommandPort, { isClusterClient }: ReportingClient): 
     ["arch_bits", 64],
     ["process_id", process.pid],
     ["run_id", runIdOf(port)],
-    ["tcp_port", isClusterClient ? port.slotMaps.own.port : (port.settings.announceClientPort ?? portOf(port.address))],
+    [
+      "tcp_port",
+      isClusterClient ? port.slotMaps.own.port : (port.settings.announceClientPort ?? portOf(port.listeners.address)),
+    ],
     ["server_time_usec", Math.floor(1000 * port.coordinator.wallMs())],
     ["uptime_in_seconds", uptimeSeconds],
     ["uptime_in_days", Math.floor(uptimeSeconds / 86_400)],
@@ -103,7 +106,7 @@ function serverFields(port: CommandPort, { isClusterClient }: ReportingClient): 
 }
 
 /** It differs for each start of each node, and has the 40 digits of Redis. */
-function runIdOf({ coordinator, control, startedMs }: CommandPort): string {
+function runIdOf({ coordinator, control, traffic: { startedMs } }: CommandPort): string {
   const run = [control.databaseId(), coordinator.status.nodeName, process.pid, performance.timeOrigin, startedMs];
   return new Bun.CryptoHasher("sha1").update(run.join()).digest("hex");
 }
@@ -114,8 +117,8 @@ function clientsFields(port: CommandPort): Fields {
     ["binary_clients", port.binaryCount],
     ["maxclients", port.settings.connectionsMax],
     ["blocked_clients", port.coordinator.waits.blockedCount],
-    ["tracking_clients", port.tracking.trackers.size],
-    ["monitoring_clients", port.monitors.clients.size],
+    ["tracking_clients", port.messaging.tracking.trackers.size],
+    ["monitoring_clients", port.messaging.monitors.clients.size],
     ["clients_memory_bytes", port.memory.bytes],
   ];
 }
@@ -187,12 +190,12 @@ function statsFields(port: CommandPort): Fields {
     ["keyspace_hits", port.traffic.hitCount],
     ["keyspace_misses", port.traffic.missCount],
     ["latest_fork_usec", 0],
-    ["pubsub_channels", port.channels.topics.channel.size],
-    ["pubsub_patterns", port.channels.topics.pattern.size],
-    ["pubsubshard_channels", port.channels.topics.sharded.size],
-    ["tracking_total_keys", port.tracking.keys.count],
-    ["tracking_total_items", port.tracking.keys.itemCount],
-    ["tracking_total_prefixes", port.tracking.prefixCount],
+    ["pubsub_channels", port.messaging.channels.topics.channel.size],
+    ["pubsub_patterns", port.messaging.channels.topics.pattern.size],
+    ["pubsubshard_channels", port.messaging.channels.topics.sharded.size],
+    ["tracking_total_keys", port.messaging.tracking.keys.count],
+    ["tracking_total_items", port.messaging.tracking.keys.itemCount],
+    ["tracking_total_prefixes", port.messaging.tracking.prefixCount],
     ["slow_readers_closed", port.traffic.slowReaderCount],
     ["total_commands_processed", port.commandCount],
     ["refused_logins", port.access.refusedCount],

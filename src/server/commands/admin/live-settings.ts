@@ -74,8 +74,8 @@ export function settingTexts(port: CommandPort): readonly (readonly [string, str
   const others: readonly [string, string][] = [
     ["maxmemory", String(port.maxMemoryBytes)],
     ["proto-max-bulk-len", String(port.settings.valueBytesMax)],
-    ["bind", hostOf(port.address).replace(/[[\]]/g, "")],
-    ["port", portOf(port.address)],
+    ["bind", hostOf(port.listeners.address).replace(/[[\]]/g, "")],
+    ["port", portOf(port.listeners.address)],
   ];
   const tuning = [...REDIS_TUNING].map(([name, usual]) => [name, port.tuning.get(name) ?? usual] as const);
   return [...FIXED, ...aliases, ...others, ...tuning, ...own];

@@ -55,7 +55,7 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
 
 function monitor(client: ConnectedClient): void {
   client.replyOk();
-  client.port.monitors.clients.add(client);
+  client.port.messaging.monitors.clients.add(client);
 }
 
 /** WAIT numreplicas timeout. It never waits, because a write is answered only when a majority has it. */

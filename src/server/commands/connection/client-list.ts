@@ -40,7 +40,7 @@ export function describe(port: CommandPort, about: ListedClient): string {
   return [
     `id=${about.id}`,
     `addr=${about.remoteAddress}`,
-    `laddr=${port.address}`,
+    `laddr=${port.listeners.address}`,
     "fd=-1",
     `name=${name}`,
     `age=${seconds(now - about.openedMs)}`,
@@ -123,7 +123,7 @@ function filterOf({ port }: ConnectedClient, request: RequestArguments, index: n
     case "addr":
       return (connection) => connection.remoteAddress === wanted;
     case "laddr":
-      return () => port.address === wanted;
+      return () => port.listeners.address === wanted;
     case "type": {
       const type = wanted.toLowerCase();
       return CLIENT_TYPES.has(type)

@@ -55,7 +55,7 @@ function reset(client: ConnectedClient): void {
   if (session.replies !== "skip") session.replies = "on";
   client.transactions.drop();
   client.subscriptions?.clear();
-  client.port.monitors.clients.delete(client);
+  client.port.messaging.monitors.clients.delete(client);
   client.setTracker(null);
   client.login.logOut();
   client.setReadMode(LINEARIZABLE);

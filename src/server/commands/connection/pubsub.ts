@@ -125,7 +125,7 @@ function publish(isSharded: boolean): CommandHandler {
     const answer = replyLater(client);
     // A queued command owns its bytes.
     client.transactions.afterCommit(() => {
-      const count = client.port.channels.publish(message);
+      const count = client.port.messaging.channels.publish(message);
       client.share.worked(count);
       afterReceivers(client.port, message, () => answer(null, count));
     });
@@ -165,13 +165,13 @@ function countSubscribers(kind: TopicKind): ReportHandler {
       );
     };
     // Socket.IO waits for as many answers as there are subscribers on all nodes. Clients of Redis Cluster add them up.
-    if (client.isClusterClient) finish(port.channels.countHere(kind === "sharded", channels));
-    else port.channels.countEverywhere(kind === "sharded", channels, finish);
+    if (client.isClusterClient) finish(port.messaging.channels.countHere(kind === "sharded", channels));
+    else port.messaging.channels.countEverywhere(kind === "sharded", channels, finish);
   };
 }
 
 function seenTopics(client: ReportingClient, kind: TopicKind): Topic[] {
-  return [...client.port.channels.topics[kind].values()].filter((topic) => seenCount(client, topic) > 0);
+  return [...client.port.messaging.channels.topics[kind].values()].filter((topic) => seenCount(client, topic) > 0);
 }
 
 /** A user sees the subscriptions that it could make itself. */
@@ -182,7 +182,7 @@ function seenCount({ login, coordinator }: ReportingClient, { receivers, prefix 
 }
 
 function subscriptionsOf(client: ConnectedClient): Subscriptions {
-  client.subscriptions ??= new Subscriptions(client.port.channels, client);
+  client.subscriptions ??= new Subscriptions(client.port.messaging.channels, client);
   return client.subscriptions;
 }
 

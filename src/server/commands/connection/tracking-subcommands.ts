@@ -65,7 +65,7 @@ function switchOn(self: ConnectedClient, choices: Choices): void {
   self.setTracker(tracker);
   const wantsAll = mode === "bcast" && choices.prefixes.length === 0 && known.every(({ length }) => length > 0);
   const done = replyWhenDone(self);
-  self.port.tracking.add(tracker, wantsAll ? [EMPTY_BYTES] : choices.prefixes, () => done(null));
+  self.port.messaging.tracking.add(tracker, wantsAll ? [EMPTY_BYTES] : choices.prefixes, () => done(null));
 }
 
 function choicesIn(self: ConnectedClient, request: RequestArguments): Choices | string {

@@ -223,7 +223,7 @@ function* sampleKey(client: ConnectedClient, bucket: BucketRef): Waiting<Uint8Ar
   let first = 0;
   if (shards.length > 1) {
     const weights = yield* weighShards(client, bucket, shards);
-    let rest = ((port.samplesAsked++ * GOLDEN_RATIO) % 1) * weights.reduce((sum, weight) => sum + weight);
+    let rest = ((port.traffic.samplesAsked++ * GOLDEN_RATIO) % 1) * weights.reduce((sum, weight) => sum + weight);
     while (first < shards.length - 1 && rest >= weights[first]!) rest -= weights[first++]!;
   }
   // The chosen shard may have no key left. Then the following ones are asked.

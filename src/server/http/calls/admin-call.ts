@@ -66,7 +66,7 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
     this.#exchange = exchange;
     this.#work = work;
     const bucket = work.shownAs !== null && "bucket" in work.shownAs ? work.shownAs.bucket : FIRST_BUCKET;
-    this.share = new ConnectionShare(port.shares, this, login.tenantName(bucket));
+    this.share = new ConnectionShare(port.intake.shares, this, login.tenantName(bucket));
     port.clock.soon(() => this.takeTurn());
   }
 
@@ -86,8 +86,8 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
 
   takeTurn(): void {
     if (this.isGone || this.commandCount > 0) return;
-    if (this.port.coordinator.clients.congested) return this.port.waitForRelief(this);
-    const { shares } = this.port;
+    if (this.port.coordinator.clients.congested) return this.port.intake.waitForRelief(this);
+    const { shares } = this.port.intake;
     // A request that makes several calls counts once against the rate.
     const { isCounted } = this.#exchange;
     if (!(isCounted ? shares.hasShare(this.share.tenant) : shares.admits(this.share.tenant))) return this.share.wait();

@@ -61,7 +61,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     this.#session = new BinarySession(port.binary, this, this.#guard);
     this.#session.skipGreeting();
     const tenant = login.tenantName("bucket" in request ? request.bucket : FIRST_BUCKET);
-    this.#share = new ConnectionShare(port.shares, this, tenant);
+    this.#share = new ConnectionShare(port.intake.shares, this, tenant);
     port.clock.soon(() => this.takeTurn());
   }
 
@@ -119,15 +119,15 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   /** Sends the request, or later a credit. */
   takeTurn(): void {
     if (this.#state === "ended") return;
-    const { coordinator, shares, clock } = this.#port;
+    const { coordinator, intake, clock } = this.#port;
     if (this.#state === "running") {
-      if (!shares.hasShare(this.#share.tenant)) return this.#share.wait();
+      if (!intake.shares.hasShare(this.#share.tenant)) return this.#share.wait();
       return this.#session.handle(NO_REQUEST, { type: "credit", target: REQUEST_ID, credits: 1 }, clock.monotonicMs());
     }
-    if (coordinator.clients.congested) return this.#port.waitForRelief(this);
+    if (coordinator.clients.congested) return this.#port.intake.waitForRelief(this);
     const { isCounted } = this.#exchange;
     const { tenant } = this.#share;
-    if (!(isCounted ? shares.hasShare(tenant) : shares.admits(tenant))) return this.#share.wait();
+    if (!(isCounted ? intake.shares.hasShare(tenant) : intake.shares.admits(tenant))) return this.#share.wait();
     const request = this.#request;
     const operationCount = "operations" in request ? request.operations.length : 1;
     this.#share.worked(HTTP_COST + operationCount);
@@ -173,7 +173,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
 
   /** The port executes reads before it flushes. */
   gathering(): void {
-    this.#port.flushSoon(this);
+    this.#port.output.flushSoon(this);
   }
 
   eased(): void {}
