@@ -96,15 +96,8 @@ export class Log {
     this.#segments = recovered.segments;
     this.#entries = recovered.entries;
     this.#reader = new SegmentReader(disk);
-    this.#upkeep = new LogUpkeep({
-      disk,
-      directory,
-      options,
-      claims,
-      segments: this.#segments,
-      entries: this.#entries,
-      reader: this.#reader,
-    });
+    const content = { segments: this.#segments, entries: this.#entries, reader: this.#reader };
+    this.#upkeep = new LogUpkeep({ disk, directory, options, claims, ...content });
     this.#syncs = new SyncQueue((ticket) => this.#delivered(ticket));
     this.#active = at(recovered.segments, recovered.segments.length - 1);
     this.#file = recovered.active.file;
@@ -546,11 +539,8 @@ export class Log {
     else this.#file.close();
     const groups = { firstGroup: 0, groupCount: 0, endOffset: SEGMENT_HEADER_BYTES, commitIndex: 0 };
     const checksum = segmentChecksum(made.block);
-    this.#active = new Segment(this.#directory, made.header, checksum, {
-      groups,
-      entries: new SegmentEntries(),
-      hasHint: false,
-    });
+    const content = { groups, entries: new SegmentEntries(), hasHint: false };
+    this.#active = new Segment(this.#directory, made.header, checksum, content);
     this.#active.isRecyclable = true;
     this.#file = made.file;
     this.#segments.push(this.#active);

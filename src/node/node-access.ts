@@ -111,12 +111,8 @@ export class NodeAccess {
         because: "insecureOpen is set",
       });
     }
-    const start = {
-      audit,
-      firstUser,
-      isForOthers,
-      leavesDefaultOpen: leavesDefaultOpen(settings.data, found, environment),
-    };
+    const leavesOpen = leavesDefaultOpen(settings.data, found, environment);
+    const start = { audit, firstUser, isForOthers, leavesDefaultOpen: leavesOpen };
     return new NodeAccess(node, settings, environment, start, fail);
   }
 

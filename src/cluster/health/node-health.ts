@@ -14,7 +14,6 @@ import type { MemberStatus, ShardStatus } from "./status.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import { Gossip, GOSSIP_MS, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
 import type { NodeReport } from "./node-report-format.ts";
-import type { Lane } from "../routing/lane.ts";
 import { nextHandOver, type Standing } from "../members/leader-balance.ts";
 import type { Members } from "../members/members.ts";
 import { PeerContact } from "../peers/peer-contact.ts";
@@ -53,15 +52,15 @@ export class NodeHealth implements Subsystem {
       this.heard(from, body);
       // Waiting operations may have a leader now.
       this.#node.turns.wake();
-      this.#node.membership.heardVersion(from, this.#gossip.reportOf(from)?.membersVersion ?? this.#members.version);
+      this.#node.membership.heardVersion(
+        from,
+        this.#gossip.reportOf(from)?.membersVersion ?? this.#node.members.version,
+      );
     },
   };
   readonly load: NodeLoad;
   readonly #node: HealthParts;
   readonly #self: NodeId;
-  readonly #members: Members;
-  readonly #transport: PeerTransport;
-  readonly #lanes: readonly Lane[];
   readonly #gossip: Gossip;
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
@@ -92,9 +91,6 @@ export class NodeHealth implements Subsystem {
     this.load = new NodeLoad(node);
     this.#self = identity.nodeId;
     this.#time = time;
-    this.#members = members;
-    this.#transport = transport;
-    this.#lanes = node.lanes;
     this.#gossip = new Gossip({
       own: identity.nodeId,
       session: transport.session,
@@ -112,8 +108,8 @@ export class NodeHealth implements Subsystem {
   tick({ isDue }: Tick): void {
     if (!isDue(GOSSIP_MS)) return;
     this.load.defects.collect();
-    const others = this.#members.list().filter(({ id }) => id !== this.#self);
-    this.#contact.tick(others, (id) => this.#transport.connected(id));
+    const others = this.#node.members.list().filter(({ id }) => id !== this.#self);
+    this.#contact.tick(others, (id) => this.#node.transport.connected(id));
     this.#keepTime();
     this.#gossip.tick(this.#report, this.#connected);
   }
@@ -130,14 +126,15 @@ export class NodeHealth implements Subsystem {
    * others learn at once when this node's disks become full or have room again.
    */
   tickRoom(): void {
-    for (const { group } of this.#lanes) group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
+    for (const { group } of this.#node.lanes)
+      group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
     const hadRoom = this.#hadRoom;
     this.#hadRoom = this.#hasRoom;
     if (hadRoom !== this.#hadRoom) this.hasNews = true;
   }
 
   get #hasRoom(): boolean {
-    return this.#lanes.every(({ group }) => group.hasRoom || !group.opened);
+    return this.#node.lanes.every(({ group }) => group.hasRoom || !group.opened);
   }
 
   /** False if enough voters for a majority are connected, but too few of them have room. */
@@ -146,7 +143,7 @@ export class NodeHealth implements Subsystem {
     const connected = voters.filter((voter) => this.isConnected(voter));
     const isFull = (voter: NodeId): boolean =>
       voter === this.#self
-        ? this.#lanes[shard]?.group.hasRoom === false
+        ? this.#node.lanes[shard]?.group.hasRoom === false
         : this.#gossip.reportOf(voter)?.isWritable === false;
     const roomyCount = connected.filter((voter) => !isFull(voter)).length;
     const majority = majorityOf(voters.length);
@@ -155,11 +152,11 @@ export class NodeHealth implements Subsystem {
 
   /** The shard's leader, and whether clients of this node can read and write the shard. */
   #serviceOf(shard: number): Pick<GroupView, "leader" | "readable" | "writable"> {
-    const { group } = at(this.#lanes, shard);
+    const { group } = at(this.#node.lanes, shard);
     const leader = this.#presentLeader(group);
     if (leader === NO_NODE) return { leader: null, readable: false, writable: false };
     const isOwn = leader === this.#self;
-    const readable = isOwn ? group.isLeading : this.#transport.connected(leader) && this.#isServing(group, leader);
+    const readable = isOwn ? group.isLeading : this.#node.transport.connected(leader) && this.#isServing(group, leader);
     const hasLeaderRoom = isOwn ? group.hasRoom : this.#gossip.reportOf(leader)?.isWritable !== false;
     const writable = readable && hasLeaderRoom && this.#hasQuorumRoom(shard);
     return { leader: this.nameOf(leader), readable, writable };
@@ -185,7 +182,7 @@ export class NodeHealth implements Subsystem {
   }
 
   #isThere(node: NodeId): boolean {
-    return this.#transport.connected(node) && this.#gossip.suspicionOf(node) < SUSPECT_PHI;
+    return this.#node.transport.connected(node) && this.#gossip.suspicionOf(node) < SUSPECT_PHI;
   }
 
   /** The leader of a shard according to the reports of others. */
@@ -205,7 +202,7 @@ export class NodeHealth implements Subsystem {
 
   /** The shards with their leaders and voters, as far as this node knows. */
   shardViews(): readonly ShardView[] {
-    return this.#lanes.map(({ group: { shard }, leader }) => ({
+    return this.#node.lanes.map(({ group: { shard }, leader }) => ({
       shard,
       hasLeader: leader !== NO_NODE,
       voters: this.configurationOf(shard).voters,
@@ -217,9 +214,9 @@ export class NodeHealth implements Subsystem {
    * merely proposed cannot help to replace it.
    */
   groupOf(shard: number): GroupView {
-    const { group } = at(this.#lanes, shard);
+    const { group } = at(this.#node.lanes, shard);
     const { voters, learners } = group.accepting ? group.committedConfiguration : this.configurationOf(shard);
-    const named = (ids: readonly number[]): string[] => ids.map((id) => this.#members.nameOf(id) ?? `(${id})`);
+    const named = (ids: readonly number[]): string[] => ids.map((id) => this.#node.members.nameOf(id) ?? `(${id})`);
     const others = this.#connected.flatMap((node) => this.#gossip.reportOf(node)?.differing ?? []);
     const found = [...(this.comparisons?.differing ?? []), ...others].filter((one) => one.shard === shard);
     const differing = named([...new Set(found.flatMap(({ nodes }) => nodes))]).sort();
@@ -228,7 +225,7 @@ export class NodeHealth implements Subsystem {
 
   /** The members of a shard's group: by its leader's report, or by this node's own replica if that is newer. */
   configurationOf(shard: number): Configuration {
-    const group = this.#lanes[shard]?.group;
+    const group = this.#node.lanes[shard]?.group;
     const lead = this.leadOf(shard);
     const isOwn = group?.isMember === true && group.term >= (lead?.term ?? 0) && (group.accepting || lead === null);
     if (isOwn || lead === null) return group?.configuration ?? NO_MEMBERS;
@@ -236,7 +233,7 @@ export class NodeHealth implements Subsystem {
   }
 
   isConnected(node: NodeId): boolean {
-    return node === this.#self || this.#transport.connected(node);
+    return node === this.#self || this.#node.transport.connected(node);
   }
 
   /**
@@ -244,10 +241,10 @@ export class NodeHealth implements Subsystem {
    * already knows who is leaving.
    */
   get departed(): readonly MemberRecord[] {
-    const leaving = this.#members.list().filter(({ state }) => state === "leaving");
-    if (leaving.length === 0 || this.#lanes.length < this.#members.shardCount) return [];
+    const leaving = this.#node.members.list().filter(({ state }) => state === "leaving");
+    if (leaving.length === 0 || this.#node.lanes.length < this.#node.members.shardCount) return [];
     const named = new Set<number>();
-    for (const { group } of this.#lanes) {
+    for (const { group } of this.#node.lanes) {
       const lead = group.accepting ? group.committedConfiguration : this.#knowingLeadOf(group.shard);
       if (lead === null) return [];
       for (const id of [...lead.voters, ...lead.learners]) named.add(id);
@@ -260,22 +257,22 @@ export class NodeHealth implements Subsystem {
     if (lead === null) return null;
     const { membersVersion = 0, leads = [] } = this.#gossip.reportOf(lead.node) ?? {};
     const isItsLastWord = leads.some((led) => led.shard === shard && led.term === lead.term);
-    return isItsLastWord && membersVersion >= this.#members.version ? lead : null;
+    return isItsLastWord && membersVersion >= this.#node.members.version ? lead : null;
   }
 
   get #connected(): readonly NodeId[] {
-    return this.#members
+    return this.#node.members
       .list()
       .map(({ id }) => id)
-      .filter((id) => this.#transport.connected(id));
+      .filter((id) => this.#node.transport.connected(id));
   }
 
   get #report(): OwnReport {
-    const groups = this.#lanes.map(({ group }) => group);
+    const groups = this.#node.lanes.map(({ group }) => group);
     const { encodedRoots: roots, differing = [] } = this.comparisons ?? {};
     const snapshotPieces = this.load.sum(({ group }) => group.catchUp?.fetchedPieceCount ?? 0);
     return {
-      membersVersion: this.#members.version,
+      membersVersion: this.#node.members.version,
       leads: groups
         .filter((group) => group.accepting)
         .map(({ shard, term, commitIndex, committedConfiguration: members }) => ({
@@ -327,7 +324,7 @@ export class NodeHealth implements Subsystem {
 
   /** Whether the others take their time from this node. */
   get #hasTime(): boolean {
-    return this.#lanes[0]?.group.accepting === true;
+    return this.#node.lanes[0]?.group.accepting === true;
   }
 
   #keepTime(): void {
@@ -335,7 +332,7 @@ export class NodeHealth implements Subsystem {
   }
 
   get #newestStampMs(): number {
-    return this.#lanes.reduce(
+    return this.#node.lanes.reduce(
       (newest, { group }) => (group.accepting ? Math.max(newest, group.newestStampMs) : newest),
       0,
     );
@@ -359,10 +356,10 @@ export class NodeHealth implements Subsystem {
   /** The shard that this node should hand over, and the new leader; null if none. Nodes with problems are left out. */
   get nextHandOver(): { readonly shard: number; readonly to: NodeId } | null {
     const standings: Standing[] = [];
-    for (const { id: node } of this.#members.list()) {
+    for (const { id: node } of this.#node.members.list()) {
       if (this.isWell(node)) standings.push({ node, leading: this.#gossip.reportOf(node)?.leads.length ?? 0 });
     }
-    const led = this.#lanes.filter(({ group }) => group.accepting);
+    const led = this.#node.lanes.filter(({ group }) => group.accepting);
     return nextHandOver(
       led.map(({ group: { shard, members } }) => ({ shard, voters: members?.lastingVoters ?? [] })),
       standings,
@@ -377,16 +374,16 @@ export class NodeHealth implements Subsystem {
 
   /** Whether this node, or a member that has sent a report, has a port for Redis Cluster. */
   get wantsSlots(): boolean {
-    const reports = [this.redisCluster, ...this.#members.list().map(({ id }) => this.#gossip.reportOf(id))];
+    const reports = [this.redisCluster, ...this.#node.members.list().map(({ id }) => this.#gossip.reportOf(id))];
     return reports.some((report) => report?.redisClusterPort !== undefined);
   }
 
   nameOf(id: number): string | null {
-    return this.#members.nameOf(id);
+    return this.#node.members.nameOf(id);
   }
 
   members(): readonly MemberStatus[] {
-    return this.#members.list().map(({ id, name, peerAddress, rack, state }) => {
+    return this.#node.members.list().map(({ id, name, peerAddress, rack, state }) => {
       const isSelf = id === this.#self;
       const report = isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id);
       return {
@@ -395,9 +392,9 @@ export class NodeHealth implements Subsystem {
         peerAddress,
         rack,
         state,
-        connected: isSelf || this.#transport.connected(id),
+        connected: isSelf || this.#node.transport.connected(id),
         unreachableSince: this.#contact.since(id),
-        ...(this.#members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
+        ...(this.#node.members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
         ...(this.stalls.has(id) && { stall: this.stalls.get(id)! }),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
         // Roots are only for those who may read their buckets.

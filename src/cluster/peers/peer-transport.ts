@@ -90,10 +90,7 @@ interface TransportParts {
 export class PeerTransport {
   /** Identifies this process to its peers. */
   readonly session: number;
-  readonly #environment: Environment;
-  readonly #identity: Identity;
-  readonly #members: Members;
-  readonly #features: FeatureAgreement;
+  readonly #node: TransportParts;
   readonly #events: PeerEvents;
   readonly #hello: Omit<PeerHello, "members" | "agreed" | "valueBytesMax" | "peerAddress">;
   /** This node's address. */
@@ -110,14 +107,11 @@ export class PeerTransport {
   #stopped = false;
 
   constructor(node: TransportParts, options: TransportOptions, events: PeerEvents) {
-    const { environment, identity, members, features } = node;
+    const { identity } = node;
     const { clusterName, session, valueBytesMax, replicationFactor, electionMs } = options;
     this.session = session;
     this.#clusterName = clusterName;
-    this.#environment = environment;
-    this.#identity = identity;
-    this.#members = members;
-    this.#features = features;
+    this.#node = node;
     this.#events = events;
     const { sharedId: clusterId, nodeName, incarnation, shardCount, pointsPerShard } = identity;
     this.#hello = {
@@ -138,29 +132,29 @@ export class PeerTransport {
 
   /** Listens, and dials all peers, including later ones. Returns the port. */
   start(address: string): number {
-    this.#peerAddress = this.#members.ownAddress(address);
-    this.#listener = this.#environment.network.listen(address, (connection) => this.#accept(connection));
+    this.#peerAddress = this.#node.members.ownAddress(address);
+    this.#listener = this.#node.environment.network.listen(address, (connection) => this.#accept(connection));
     this.#meetMembers();
-    this.#members.onChange(() => this.#meetMembers());
+    this.#node.members.onChange(() => this.#meetMembers());
     this.#scheduleBeat();
     return this.#listener.port;
   }
 
   /** Whether a forwarded write can ask for its version, at every possible leader. */
   get tellsVersions(): boolean {
-    return this.#features.isAgreed(Feature.versionsOfWrites);
+    return this.#node.features.isAgreed(Feature.versionsOfWrites);
   }
 
   get namesConnections(): boolean {
-    return this.#features.isAgreed(Feature.twoPhaseCommit);
+    return this.#node.features.isAgreed(Feature.twoPhaseCommit);
   }
 
   get hasGrants(): boolean {
-    return this.#features.isAgreed(Feature.readGrants);
+    return this.#node.features.isAgreed(Feature.readGrants);
   }
 
   get hasReceipts(): boolean {
-    return this.#features.isAgreed(Feature.receipts);
+    return this.#node.features.isAgreed(Feature.receipts);
   }
 
   /** Whether both directions to the peer are connected, as far as known. */
@@ -199,20 +193,21 @@ export class PeerTransport {
   #meetMembers(): void {
     if (this.#stopped) return;
     for (const [id, outbox] of this.#outboxes) {
-      if (this.#members.get(id)?.peerAddress === outbox.address) continue;
+      if (this.#node.members.get(id)?.peerAddress === outbox.address) continue;
       this.#outboxes.delete(id);
       outbox.stop();
     }
     for (const { peer, incarnation, connection } of this.#voices.values()) {
-      if (this.#members.get(peer)?.incarnation !== incarnation) connection.terminate();
+      if (this.#node.members.get(peer)?.incarnation !== incarnation) connection.terminate();
     }
-    for (const { id, peerAddress } of this.#members.list()) {
-      if (id !== this.#identity.nodeId && peerAddress !== "" && !this.#outboxes.has(id)) this.#dial(id, peerAddress);
+    for (const { id, peerAddress } of this.#node.members.list()) {
+      if (id !== this.#node.identity.nodeId && peerAddress !== "" && !this.#outboxes.has(id))
+        this.#dial(id, peerAddress);
     }
   }
 
   #dial(id: NodeId, address: string): void {
-    const { clock, network, log } = this.#environment;
+    const { clock, network, log } = this.#node.environment;
     this.#outboxes.set(
       id,
       new PeerOutbox(clock, network, log, {
@@ -226,13 +221,13 @@ export class PeerTransport {
           this.#events.onConnected(id);
         },
         onLost: () => this.#events.onLost(id),
-        onRefused: (why) => this.#events.onRefusedBy(this.#members.nameOf(id) ?? address, why),
+        onRefused: (why) => this.#events.onRefusedBy(this.#node.members.nameOf(id) ?? address, why),
       }),
     );
   }
 
   #scheduleBeat(): void {
-    this.#beatTimer = this.#environment.clock.after(this.#beatMs, () => {
+    this.#beatTimer = this.#node.environment.clock.after(this.#beatMs, () => {
       this.#beat();
       this.#scheduleBeat();
     });
@@ -244,7 +239,7 @@ export class PeerTransport {
       const { connection } = voice;
       voice.silentBeats += 1;
       const isSilent = voice.silentBeats > SILENT_BEATS_MAX;
-      if (isSilent) this.#environment.log.warn(PEER_SILENT, { from: connection.remoteAddress });
+      if (isSilent) this.#node.environment.log.warn(PEER_SILENT, { from: connection.remoteAddress });
       // A peer whose connection has no room for these few bytes has not read for a long time.
       if (isSilent || connection.write(ALIVE_FRAME, 0, ALIVE_FRAME.length) < ALIVE_FRAME.length) connection.terminate();
     }
@@ -252,7 +247,7 @@ export class PeerTransport {
 
   #noteSignOfLife(voice: Voice): void {
     voice.silentBeats = 0;
-    this.#heardMs.set(voice.peer, this.#environment.clock.monotonicMs());
+    this.#heardMs.set(voice.peer, this.#node.environment.clock.monotonicMs());
   }
 
   #accept(connection: Connection): ConnectionHandler {
@@ -263,7 +258,7 @@ export class PeerTransport {
     /** Later events of this connection are ignored. */
     let isClosing = false;
     const limitMs = Math.round(HELLO_MS_MAX * this.#patience);
-    const impatience = this.#environment.clock.after(limitMs, () => {
+    const impatience = this.#node.environment.clock.after(limitMs, () => {
       if (voice !== null) return;
       const why = `it did not introduce itself within ${limitMs} ms`;
       if (!isClosing) this.#events.onRefused(connection.remoteAddress, why);
@@ -297,7 +292,10 @@ export class PeerTransport {
         } catch (error) {
           // A failed assertion is a defect of this node and ends it; the peer is not to blame.
           if (!(error instanceof EnvelopeError)) throw error;
-          this.#environment.log.warn("peer connection dropped", { from: connection.remoteAddress, why: String(error) });
+          this.#node.environment.log.warn("peer connection dropped", {
+            from: connection.remoteAddress,
+            why: String(error),
+          });
           this.#events.onRefused(connection.remoteAddress, error.message);
           connection.terminate();
         }
@@ -329,12 +327,12 @@ export class PeerTransport {
     connection.write(answer.bytes, 0, answer.length);
     if (hello !== null && objection === null) {
       const { incarnation, session, peerAddress } = hello;
-      this.#members.announced(nodeId(hello.nodeId), peerAddress);
+      this.#node.members.announced(nodeId(hello.nodeId), peerAddress);
       const voice = { connection, peer: nodeId(hello.nodeId), incarnation, session, silentBeats: 0 };
       this.#heard(voice);
       return voice;
     }
-    this.#environment.log.warn("peer refused", { from: connection.remoteAddress, why: objection });
+    this.#node.environment.log.warn("peer refused", { from: connection.remoteAddress, why: objection });
     this.#events.onRefused(connection.remoteAddress, objection ?? "");
     connection.shutdown();
     return null;
@@ -360,25 +358,25 @@ export class PeerTransport {
   }
 
   get #introduction(): PeerHello {
-    const { catalogList: members } = this.#members;
-    const { agreed, unloggedValueBytesMax: valueBytesMax } = this.#features;
+    const { catalogList: members } = this.#node.members;
+    const { agreed, unloggedValueBytesMax: valueBytesMax } = this.#node.features;
     return { ...this.#hello, valueBytesMax, peerAddress: this.#peerAddress, members, agreed };
   }
 
   #objection(hello: PeerHello, connection: Connection): string | null {
-    const own = this.#identity;
+    const own = this.#node.identity;
     if (!this.#isNamed(connection, hello.nodeName)) return `its certificate is not that of ${hello.nodeName}`;
     if (hello.clusterId !== own.sharedId) return otherCluster(hello, own.nodeName);
-    const known = this.#members.get(nodeId(hello.nodeId))?.incarnation ?? "";
+    const known = this.#node.members.get(nodeId(hello.nodeId))?.incarnation ?? "";
     // An id is bound only once. A list with another binding belongs to another cluster, or comes from an impostor.
     if (known !== "" && known !== hello.incarnation) return otherDirectory(hello.nodeName);
-    if (!own.isFounded && this.#members.replacesOwnDirectory(hello.members)) {
+    if (!own.isFounded && this.#node.members.replacesOwnDirectory(hello.members)) {
       this.#events.onRefusedBy(hello.nodeName, otherDirectory(own.nodeName));
       return newDirectory(own.nodeName, hello.nodeName);
     }
-    this.#members.adopt(hello.members);
-    const shape = { ...this.#hello, valueBytesMax: this.#features.unloggedValueBytesMax };
-    return otherShape(hello, shape) ?? this.#membershipObjection(hello) ?? this.#features.meet(hello);
+    this.#node.members.adopt(hello.members);
+    const shape = { ...this.#hello, valueBytesMax: this.#node.features.unloggedValueBytesMax };
+    return otherShape(hello, shape) ?? this.#membershipObjection(hello) ?? this.#node.features.meet(hello);
   }
 
   /** Whether the peer's certificate is that of a node; always true without TLS. */
@@ -387,18 +385,18 @@ export class PeerTransport {
   }
 
   #isFormerMember(hello: PeerHello): boolean {
-    return hello.clusterId === this.#identity.sharedId && this.#members.isForgotten(hello.nodeId);
+    return hello.clusterId === this.#node.identity.sharedId && this.#node.members.isForgotten(hello.nodeId);
   }
 
   #membershipObjection(hello: PeerHello): string | null {
     const { nodeId: id, nodeName, incarnation } = hello;
-    const member = this.#members.get(nodeId(id));
+    const member = this.#node.members.get(nodeId(id));
     if (member?.name !== nodeName) {
       return this.#isFormerMember(hello)
         ? `${nodeName} has been removed from the cluster; it may join again with an empty data directory`
         : `${nodeName} is not a member`;
     }
-    if (nodeName === this.#identity.nodeName) return `${nodeName} is this node's own name`;
-    return this.#members.bind(id, incarnation) ? null : otherDirectory(nodeName);
+    if (nodeName === this.#node.identity.nodeName) return `${nodeName} is this node's own name`;
+    return this.#node.members.bind(id, incarnation) ? null : otherDirectory(nodeName);
   }
 }

@@ -357,15 +357,8 @@ export class CommandIntake {
     const form = request.count > 1 ? chosenSubcommand(entry.subcommands, request) : null;
     const shownCount = hasOnlyData(form ?? entry) ? request.count : form === null ? 1 : 2;
     const label = numberOfBucket(coordinator, bucket) ?? bucket;
-    port.messaging.monitors.show({
-      clientId,
-      address,
-      bucket,
-      label,
-      wallMs: coordinator.wallMs(),
-      request,
-      shownCount,
-    });
+    const { monitors } = port.messaging;
+    monitors.show({ clientId, address, bucket, label, wallMs: coordinator.wallMs(), request, shownCount });
   }
 
   #handleTracked(tracker: Tracker, entry: CommandEntry, request: RequestArguments): void {

@@ -18,7 +18,7 @@ import { crc32 } from "../../core/bytes/crc32.ts";
 import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, logIndex, term } from "../../core/ids.ts";
 import type { InstallFile } from "../../bridge/shard-protocol.ts";
-import type { Disk, DiskFile } from "../../env/disk.ts";
+import type { DiskFile } from "../../env/disk.ts";
 import { beginLogBehind } from "../../log/recovery/log-origin.ts";
 import type { LogIdentity } from "../../log/log-options.ts";
 import { replaceFile } from "../../log/replace-file.ts";
@@ -39,7 +39,7 @@ import {
 import type { UnstartedTree } from "../../storage/tree.ts";
 import { isLogSegment, stemOf } from "../../storage/values/value-pointer-format.ts";
 import { valueFileOfName } from "../../storage/values/value-file-names.ts";
-import type { FileClearing } from "../maintenance/file-clearing.ts";
+import type { SnapshotHome } from "./transfer-snapshots.ts";
 
 /** Bytes between two syncs of a file. */
 const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
@@ -64,12 +64,8 @@ interface Incoming {
   readonly files: readonly IncomingFile[];
 }
 
-interface InstallerHome {
-  readonly disk: Disk;
-  readonly root: string;
+interface InstallerHome extends SnapshotHome {
   readonly identity: LogIdentity;
-  readonly stepBytes: number;
-  readonly clearing: FileClearing;
 }
 
 export class Installer {

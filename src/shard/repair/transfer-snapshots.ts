@@ -53,7 +53,7 @@ interface Making {
   readonly verification: Generator<number, void>;
 }
 
-interface SnapshotHome {
+export interface SnapshotHome {
   readonly disk: Disk;
   readonly root: string;
   readonly stepBytes: number;
