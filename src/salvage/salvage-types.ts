@@ -55,7 +55,7 @@ export interface SalvageFinding {
 export interface SalvageSummary {
   /** Whether nothing was lost or doubtful. */
   readonly isComplete: boolean;
-  /** The keys in the new database. */
+  /** The keys in the new database, before its first start ends the transactions that were open. */
   readonly keyCount: number;
   /** The number of lines of each kind in the report. */
   readonly findings: Readonly<Partial<Record<SalvageKind, number>>>;

@@ -112,7 +112,8 @@ export async function checkSalvage(sample: Sample, keepDoubtful: boolean, harm: 
   await using database = await open(optionsOf(to, shape));
   const found = await readModel(database);
   expect(unreported(sample, found, findings, keepDoubtful)).toEqual([]);
-  expect(summary.keyCount).toBe(found.keys.size);
+  const openCount = findings.filter(({ kind, key }) => kind === "transaction" && key !== undefined).length;
+  expect(Math.abs(summary.keyCount - found.keys.size)).toBeLessThanOrEqual(openCount);
   expect(summary.isComplete).toBe(findings.every(({ kind }) => kind === "note"));
   await database.bucket("0").put("afterwards", 1);
   const mayLackUser = findings.some(({ kind }) => kind === "users");
