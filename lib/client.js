@@ -3391,7 +3391,7 @@ class SocketChannel {
   #silentLooks = 0;
   #isFlushDue = false;
   #isClosed = false;
-  constructor(address, socket, events, settings, credentials, greeting) {
+  constructor(address, socket, events, { settings, credentials }, greeting) {
     this.#address = address;
     this.#socket = socket;
     this.#events = events;
@@ -3681,7 +3681,8 @@ async function openSocketChannel(settings, address, events) {
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();
       socket.setNoDelay(true);
-      const channel = new SocketChannel(address, socket, events, settings, credentials, {
+      const hello = { settings, credentials };
+      const channel = new SocketChannel(address, socket, events, hello, {
         welcomed: () => {
           clearTimeout(timer);
           resolve(channel);
@@ -3932,25 +3933,19 @@ var init_random = __esm(() => {
 
 // src/client/transport/node-pool.ts
 class NodePool {
+  #host;
   address;
   name;
   failure = null;
   retryAt = 0;
-  #open;
-  #events;
-  #random;
-  #channelsMax;
   #channels = [];
   #opening = 0;
   #failures = 0;
   #isClosed = false;
-  constructor(address, name, open, events, random, channelsMax) {
+  constructor(address, name, host) {
+    this.#host = host;
     this.address = address;
     this.name = name;
-    this.#open = open;
-    this.#events = events;
-    this.#random = random;
-    this.#channelsMax = channelsMax;
   }
   get isOpen() {
     return this.#channels.length > 0;
@@ -3962,7 +3957,7 @@ class NodePool {
     return this.#channels.includes(channel);
   }
   pick() {
-    if (this.#channels.length < this.#channelsMax)
+    if (this.#channels.length < this.#host.channelsMax)
       this.tryToOpen();
     let best = null;
     for (const channel of this.#channels) {
@@ -3986,8 +3981,8 @@ class NodePool {
     let opened = null;
     let hasEnded = false;
     try {
-      opened = await this.#open(this.address, {
-        learned: (topology) => this.#events.learned(topology),
+      opened = await this.#host.open(this.address, {
+        learned: (topology) => this.#host.events.learned(topology),
         closed: (reason) => {
           hasEnded = true;
           this.failure = new UnavailableError(reason);
@@ -4003,19 +3998,19 @@ class NodePool {
     if (this.#isClosed)
       opened.close("the database was closed");
     if (this.#isClosed || hasEnded) {
-      this.#events.failed(this);
+      this.#host.events.failed(this);
       return;
     }
     this.#failures = 0;
     this.failure = null;
     this.name = opened.node;
     this.#channels.push(opened);
-    this.#events.opened(this, opened);
+    this.#host.events.opened(this, opened);
   }
   #failed(error) {
     this.failure = error;
     this.#leaveAlone();
-    this.#events.failed(this);
+    this.#host.events.failed(this);
   }
   #ended(channel) {
     const place = channel === null ? -1 : this.#channels.indexOf(channel);
@@ -4026,7 +4021,7 @@ class NodePool {
   #leaveAlone() {
     const most = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** this.#failures);
     this.#failures += 1;
-    this.retryAt = performance.now() + most * this.#random.fraction();
+    this.retryAt = performance.now() + most * this.#host.random.fraction();
   }
 }
 var BACKOFF_MS_MIN = 25, BACKOFF_MS_MAX = 2000;
@@ -4128,7 +4123,8 @@ class Nodes {
   }
   #add(address, name) {
     const { connectionsPerNode } = this.#settings;
-    this.#pools.push(new NodePool(address, name, this.#open, this.#events, this.#random, connectionsPerNode));
+    const host = { open: this.#open, events: this.#events, random: this.#random, channelsMax: connectionsPerNode };
+    this.#pools.push(new NodePool(address, name, host));
   }
   #learn({ members }) {
     for (const { name, clientAddress } of members) {

@@ -332,7 +332,7 @@ interface SalvageFinding {
 interface SalvageSummary {
     /** Whether nothing was lost or doubtful. */
     readonly isComplete: boolean;
-    /** The keys in the new database. */
+    /** The keys in the new database, before its first start ends the transactions that were open. */
     readonly keyCount: number;
     /** The number of lines of each kind in the report. */
     readonly findings: Readonly<Partial<Record<SalvageKind, number>>>;

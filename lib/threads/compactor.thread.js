@@ -3633,6 +3633,12 @@ function encodeTableHeader(version, number, filters, blockOffsets, anchors) {
   view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
   return { region, checksum };
 }
+function anchorOf({ region, anchorOffsets }, block) {
+  const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
+  const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+  anchor.set(stored);
+  return anchor;
+}
 function decodeTableHeader(region, footer, file) {
   if (region.length !== footer.headerBytes)
     return corruption(file, 0, "a header region cut short");
@@ -4632,7 +4638,7 @@ class Table {
   #filterCounts;
   #references = 0;
   #garbage = null;
-  constructor(path, record, footer, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
+  constructor({ path, record, footer }, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
     this.#filterCounts = filterCounts;
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
@@ -4680,7 +4686,7 @@ class Table {
     const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
     const { direct } = reading;
     const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
     table.stored = stored;
     return table;
   }
@@ -4688,7 +4694,7 @@ class Table {
     const load = () => {
       throw damage;
     };
-    const table = new Table(path, record, footer, NO_HEADER, { isDirect: false, load, close: () => {
+    const table = new Table({ path, record, footer }, NO_HEADER, { isDirect: false, load, close: () => {
       return;
     } });
     table.damage = damage;
@@ -4820,11 +4826,7 @@ class Table {
     return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
   }
   anchor(block) {
-    const { region, anchorOffsets } = this.#header;
-    const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
-    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
-    anchor.set(stored);
-    return anchor;
+    return anchorOf(this.#header, block);
   }
   anchorBucket(block) {
     return tableKeyBucket(this.anchor(block), 0);

@@ -6676,19 +6676,13 @@ var LEAST_ROOM_BYTES = 8 * 1024;
 var SHORT_SHARE = 1 / 8;
 
 class SegmentPreparation {
-  #disk;
-  #directory;
-  #path;
-  #file;
+  #prepared;
   #filledBytes;
   #isOpen = true;
   segmentBytes;
   isRecycled;
-  constructor(disk, directory, path, file, filled, bytes, isRecycled) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#path = path;
-    this.#file = file;
+  constructor(prepared, filled, bytes, isRecycled) {
+    this.#prepared = prepared;
     this.#filledBytes = filled;
     this.segmentBytes = bytes;
     this.isRecycled = isRecycled;
@@ -6699,7 +6693,7 @@ class SegmentPreparation {
     if (disk.exists(unfinished))
       disk.remove(unfinished);
     const file = disk.open(unfinished, "create");
-    return new SegmentPreparation(disk, directory, path, file, 0, segmentBytes, false);
+    return new SegmentPreparation({ disk, directory, path, file }, 0, segmentBytes, false);
   }
   static reuse(disk, directory, unused, id) {
     const { segmentId, segmentBytes, isRecycled } = unused;
@@ -6708,49 +6702,49 @@ class SegmentPreparation {
     disk.rename(segmentPath(directory, segmentId), unfinished);
     disk.syncDirectory(directory);
     const file = disk.open(unfinished, "write");
-    return new SegmentPreparation(disk, directory, path, file, segmentBytes, segmentBytes, isRecycled);
+    return new SegmentPreparation({ disk, directory, path, file }, segmentBytes, segmentBytes, isRecycled);
   }
   static recycle(disk, directory, spare, id, segmentBytes) {
     const path = segmentPath(directory, id);
     disk.rename(spare, unfinishedPath(path));
     const file = disk.open(unfinishedPath(path), "write");
-    return new SegmentPreparation(disk, directory, path, file, segmentBytes, segmentBytes, true);
+    return new SegmentPreparation({ disk, directory, path, file }, segmentBytes, segmentBytes, true);
   }
   get isFilled() {
     return this.#filledBytes === this.segmentBytes;
   }
   allocate() {
-    if (this.#file.allocate?.(this.segmentBytes) === true)
+    if (this.#prepared.file.allocate?.(this.segmentBytes) === true)
       this.#filledBytes = this.segmentBytes;
   }
   fillPiece(sync) {
     const byteCount = Math.min(ZERO_PIECE_BYTES, this.segmentBytes - this.#filledBytes);
     for (const end = this.#filledBytes + byteCount;this.#filledBytes < end; ) {
       const zeros = ZEROS.subarray(0, Math.min(ZEROS.length, end - this.#filledBytes));
-      this.#file.write(zeros, this.#filledBytes);
+      this.#prepared.file.write(zeros, this.#filledBytes);
       this.#filledBytes += zeros.length;
     }
     if (sync && this.#filledBytes % UNSYNCED_BYTES_MAX === 0)
-      this.#file.sync();
+      this.#prepared.file.sync();
     else
-      this.#file.startWriteback?.(this.#filledBytes);
+      this.#prepared.file.startWriteback?.(this.#filledBytes);
   }
   fill() {
     while (!this.isFilled)
       this.fillPiece(false);
   }
   write(bytes, offset) {
-    this.#file.write(bytes, offset);
+    this.#prepared.file.write(bytes, offset);
   }
   finish(header, isDirect) {
     const block = encodeSegmentHeader(header);
-    this.#file.write(block, 0);
-    this.#file.sync();
+    this.#prepared.file.write(block, 0);
+    this.#prepared.file.sync();
     this.close();
-    this.#disk.rename(unfinishedPath(this.#path), this.#path);
+    this.#prepared.disk.rename(unfinishedPath(this.#prepared.path), this.#prepared.path);
     try {
-      this.#disk.syncDirectory(this.#directory);
-      return { header, block, file: this.#disk.open(this.#path, isDirect ? "writeDirect" : "write") };
+      this.#prepared.disk.syncDirectory(this.#prepared.directory);
+      return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };
     } catch (failure) {
       if (!isDiskFull(failure))
         throw failure;
@@ -6759,12 +6753,12 @@ class SegmentPreparation {
   }
   close() {
     if (this.#isOpen)
-      this.#file.close();
+      this.#prepared.file.close();
     this.#isOpen = false;
   }
   abandon() {
     this.close();
-    this.#disk.remove(unfinishedPath(this.#path));
+    this.#prepared.disk.remove(unfinishedPath(this.#prepared.path));
   }
 }
 function grownSegmentBytes(previousBytes, segmentBytes) {
@@ -6999,7 +6993,7 @@ class Segment {
   isDamaged = false;
   isRecyclable = false;
   syncCount = 0;
-  constructor(directory, header, checksum, groups, entries, hasHint) {
+  constructor(directory, header, checksum, { groups, entries, hasHint }) {
     this.header = header;
     this.path = segmentPath(directory, header.segmentId);
     this.checksum = checksum;
@@ -7183,7 +7177,8 @@ function recoverLog(disk, directory, options, claims, mayCut = false) {
   removeLeftovers(disk, directory, files, chain.cutIn === null ? plan.id : lastKeptHint(survey.segments, chain.cutIn));
   const active = writeNewSegment(disk, directory, plan, options);
   const summary = copiedGroups(plan);
-  segments.push(new Segment(directory, active.header, segmentChecksum(active.block), summary, copiedEntries, false));
+  const content = { groups: summary, entries: copiedEntries, hasHint: false };
+  segments.push(new Segment(directory, active.header, segmentChecksum(active.block), content));
   const { segments: _, ...counters } = survey;
   return {
     segments,
@@ -7327,7 +7322,7 @@ function keptSegment(disk, directory, evidence, groups, log) {
     endOffset: last === undefined ? SEGMENT_HEADER_BYTES : last.offset + last.byteCount,
     commitIndex: groups.reduce((largest, group) => Math.max(largest, group.commitIndex), 0)
   };
-  return new Segment(directory, header, checksum, summary, entries, false);
+  return new Segment(directory, header, checksum, { groups: summary, entries, hasHint: false });
 }
 function addEntry(log, segment, entry, offset, previousTerm, path) {
   const isBelowOrigin = log.isEmpty && entry.index <= log.lastIndex;
@@ -7357,7 +7352,8 @@ function hintedSegment(disk, directory, evidence, hint, log) {
   }
   log.appendSegment(entries, hint.termRuns, hint.header.previousTerm);
   const { firstGroup, groupCount, endOffset, commitIndex } = hint.header;
-  const segment = new Segment(directory, header, checksum, { firstGroup, groupCount, endOffset, commitIndex }, entries, true);
+  const groups = { firstGroup, groupCount, endOffset, commitIndex };
+  const segment = new Segment(directory, header, checksum, { groups, entries, hasHint: true });
   return segment;
 }
 function rebuildEntries(disk, header, checksum, path, into) {
@@ -8159,7 +8155,7 @@ class Maintenance {
   #grownBytes = 0;
   #stallCount = 0;
   #isStalled = false;
-  constructor(store, state, fences, env, limits, events) {
+  constructor({ store, fences }, state, env, limits, events) {
     this.#store = store;
     this.#tree = store.tree;
     this.#state = state;
@@ -9139,12 +9135,7 @@ var BYTES_PER_SYNC_MANY = 64 * 1024;
 var UNHINTED_SEGMENTS_MAX = 12;
 
 class LogUpkeep {
-  #disk;
-  #directory;
-  #options;
-  #segments;
-  #entries;
-  #reader;
+  #log;
   #room;
   #next = null;
   #preparation = null;
@@ -9152,20 +9143,14 @@ class LogUpkeep {
   spares;
   #refused = false;
   #isWriteRefused = false;
-  #claims;
   #releaseBelow = 0;
   #dispensableBelow = 0;
   #retainedBytes = Number.POSITIVE_INFINITY;
   #appliedIndex = 0;
   #isEnding = false;
-  constructor(disk, directory, options, segments, entries, reader, claims) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#options = options;
-    this.#segments = segments;
-    this.#entries = entries;
-    this.#reader = reader;
-    this.#claims = claims;
+  constructor(log) {
+    const { disk, directory, options } = log;
+    this.#log = log;
     this.#room = new DiskRoom(disk, directory, options.segmentBytes);
     this.spares = new SpareSegments(disk, directory, options.segmentBytes);
   }
@@ -9213,14 +9198,14 @@ class LogUpkeep {
   beginEnd(active, writtenBytes) {
     this.#isEnding = true;
     this.#abandonPreparation();
-    return Math.min(active.header.segmentBytes, writtenBytes) > grownSegmentBytes(0, this.#options.segmentBytes);
+    return Math.min(active.header.segmentBytes, writtenBytes) > grownSegmentBytes(0, this.#log.options.segmentBytes);
   }
   noteDamaged(segment) {
     if (this.#hint?.segment === segment)
       this.#abandonHint();
   }
   #hintsAreFarBehind() {
-    const behind = this.#segments.at(-1 - UNHINTED_SEGMENTS_MAX);
+    const behind = this.#log.segments.at(-1 - UNHINTED_SEGMENTS_MAX);
     return behind !== undefined && !behind.hasHint && !behind.isDamaged;
   }
   takeNext(active, groupBytes) {
@@ -9255,7 +9240,7 @@ class LogUpkeep {
     const made = this.#withRoom(() => {
       this.#preparation ??= this.#begin(active, segmentBytes);
       this.#preparation.fill();
-      return this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#options.isDirect);
+      return this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#log.options.isDirect);
     });
     this.#preparation = null;
     return made;
@@ -9266,56 +9251,56 @@ class LogUpkeep {
     this.#hint?.close();
   }
   #releasable(syncedPosition) {
-    const oldest = this.#segments[0];
-    if (oldest === undefined || this.#entries.newest === undefined)
+    const oldest = this.#log.segments[0];
+    if (oldest === undefined || this.#log.entries.newest === undefined)
       return null;
-    if (this.#entries.newest === oldest.entries || !isSynced(oldest, syncedPosition))
+    if (this.#log.entries.newest === oldest.entries || !isSynced(oldest, syncedPosition))
       return null;
     if (oldest.entries.count > 0 && oldest.entries.lastIndex >= this.#limit)
       return null;
-    const heir = this.#segments.find((segment) => segment !== oldest && segment.entries.count > 0);
+    const heir = this.#log.segments.find((segment) => segment !== oldest && segment.entries.count > 0);
     if (heir === undefined)
       return null;
     const isDurable = heir.hasHint || isFirstEntrySynced(heir, syncedPosition);
-    return isDurable && this.#segments.at(-1) !== oldest ? oldest : null;
+    return isDurable && this.#log.segments.at(-1) !== oldest ? oldest : null;
   }
   get #limit() {
     if (this.#dispensableBelow <= this.#releaseBelow || this.#retainedBytes === Number.POSITIVE_INFINITY) {
       return this.#releaseBelow;
     }
     let byteCount = 0;
-    for (const { header } of this.#segments)
+    for (const { header } of this.#log.segments)
       byteCount += header.segmentBytes;
     return byteCount > this.#retainedBytes ? this.#dispensableBelow : this.#releaseBelow;
   }
   #delete(segment) {
     if (this.#hint?.segment === segment)
       this.#abandonHint();
-    this.#reader.release(segment.path);
+    this.#log.reader.release(segment.path);
     if (!this.#letGo(segment))
       return false;
-    this.#disk.syncDirectory(this.#directory);
-    this.#entries.dropOldest(segment.entries);
-    this.#segments.shift();
+    this.#log.disk.syncDirectory(this.#log.directory);
+    this.#log.entries.dropOldest(segment.entries);
+    this.#log.segments.shift();
     this.#room.look();
     return true;
   }
   #letGo(segment) {
     const { id, path } = segment;
-    const hint = hintPath(this.#directory, id);
+    const hint = hintPath(this.#log.directory, id);
     try {
-      if (this.#disk.exists(hint))
-        this.#disk.remove(hint);
-      if (this.#claims.holds(id))
-        this.#disk.rename(path, keptSegmentPath(this.#directory, id));
-      else if (this.#claims.everHeld(id) || segment.isDamaged || !this.spares.keep(segment))
-        this.#disk.remove(path);
+      if (this.#log.disk.exists(hint))
+        this.#log.disk.remove(hint);
+      if (this.#log.claims.holds(id))
+        this.#log.disk.rename(path, keptSegmentPath(this.#log.directory, id));
+      else if (this.#log.claims.everHeld(id) || segment.isDamaged || !this.spares.keep(segment))
+        this.#log.disk.remove(path);
     } catch (failure) {
       if (!isDiskFull(failure))
         throw failure;
       return false;
     }
-    this.#claims.released(id);
+    this.#log.claims.released(id);
     return true;
   }
   #isPreparing(active) {
@@ -9336,7 +9321,7 @@ class LogUpkeep {
           this.#preparation.fillPiece(true);
           return;
         }
-        this.#next = this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#options.isDirect);
+        this.#next = this.#preparation.finish(this.#headerBehind(active, this.#preparation), this.#log.options.isDirect);
         this.#preparation = null;
         this.#room.look();
       });
@@ -9352,8 +9337,8 @@ class LogUpkeep {
       const due = this.#dueForHint(active, syncedPosition);
       if (due === undefined)
         return false;
-      const previousTerm = due.entries.count === 0 ? 0 : this.#entries.termAt(due.entries.firstIndex - 1) ?? 0;
-      this.#hint = new HintWriter(this.#disk, this.#directory, this.#reader, due, previousTerm);
+      const previousTerm = due.entries.count === 0 ? 0 : this.#log.entries.termAt(due.entries.firstIndex - 1) ?? 0;
+      this.#hint = new HintWriter(this.#log.disk, this.#log.directory, this.#log.reader, due, previousTerm);
     }
     try {
       if (!this.#hint.step())
@@ -9370,7 +9355,7 @@ class LogUpkeep {
   #dueForHint(active, syncedPosition) {
     if (!this.#room.suffices(this.#hasNext))
       return;
-    return this.#segments.find((segment) => segment !== active && this.#isHintDue(segment, syncedPosition));
+    return this.#log.segments.find((segment) => segment !== active && this.#isHintDue(segment, syncedPosition));
   }
   #isHintDue(segment, syncedPosition) {
     if (segment.hasHint || segment.isDamaged || !isSynced(segment, syncedPosition))
@@ -9383,29 +9368,29 @@ class LogUpkeep {
     const { supersededBy } = segment.entries;
     if (supersededBy === null)
       return true;
-    const from = this.#segments.indexOf(segment) + 1;
-    const to = this.#segments.findIndex(({ entries }) => entries === supersededBy);
+    const from = this.#log.segments.indexOf(segment) + 1;
+    const to = this.#log.segments.findIndex(({ entries }) => entries === supersededBy);
     for (let i = from;i <= to; i++)
-      if (!this.#segments[i]?.hasHint)
+      if (!this.#log.segments[i]?.hasHint)
         return false;
     return true;
   }
   #bytesBehind(active) {
-    return grownSegmentBytes(this.#isEnding ? 0 : active.header.segmentBytes, this.#options.segmentBytes);
+    return grownSegmentBytes(this.#isEnding ? 0 : active.header.segmentBytes, this.#log.options.segmentBytes);
   }
   #begin(active, segmentBytes) {
-    const spare = segmentBytes === this.#options.segmentBytes ? this.spares.take(active.id + 1) : null;
+    const spare = segmentBytes === this.#log.options.segmentBytes ? this.spares.take(active.id + 1) : null;
     if (spare !== null)
       return spare;
-    const preparation = SegmentPreparation.begin(this.#disk, this.#directory, active.id + 1, segmentBytes);
+    const preparation = SegmentPreparation.begin(this.#log.disk, this.#log.directory, active.id + 1, segmentBytes);
     if (active.groups.endOffset >= Math.max(1, active.syncCount) * BYTES_PER_SYNC_MANY)
       preparation.allocate();
     return preparation;
   }
   #headerBehind(active, { segmentBytes, isRecycled }) {
     return {
-      shard: this.#options.shard,
-      clusterId: this.#options.clusterId,
+      shard: this.#log.options.shard,
+      clusterId: this.#log.options.clusterId,
       segmentId: active.id + 1,
       basePosition: active.endPosition,
       segmentBytes,
@@ -9526,7 +9511,8 @@ class Log {
     this.#segments = recovered.segments;
     this.#entries = recovered.entries;
     this.#reader = new SegmentReader(disk);
-    this.#upkeep = new LogUpkeep(disk, directory, options, this.#segments, this.#entries, this.#reader, claims);
+    const content = { segments: this.#segments, entries: this.#entries, reader: this.#reader };
+    this.#upkeep = new LogUpkeep({ disk, directory, options, claims, ...content });
     this.#syncs = new SyncQueue((ticket) => this.#delivered(ticket));
     this.#active = at(recovered.segments, recovered.segments.length - 1);
     this.#file = recovered.active.file;
@@ -9863,7 +9849,8 @@ class Log {
       this.#file.close();
     const groups = { firstGroup: 0, groupCount: 0, endOffset: SEGMENT_HEADER_BYTES, commitIndex: 0 };
     const checksum = segmentChecksum(made.block);
-    this.#active = new Segment(this.#directory, made.header, checksum, groups, new SegmentEntries, false);
+    const content = { groups, entries: new SegmentEntries, hasHint: false };
+    this.#active = new Segment(this.#directory, made.header, checksum, content);
     this.#active.isRecyclable = true;
     this.#file = made.file;
     this.#segments.push(this.#active);
@@ -9999,290 +9986,6 @@ function loggedConfiguration(entry) {
   if (entryKind(viewOf(entry)) !== EntryKind.configuration)
     return null;
   return { index: entryIndex(entry), body: entry.slice(ENTRY_HEADER_BYTES) };
-}
-
-// src/storage/table/bloom.ts
-var BLOOM_LINE_BYTES = 64;
-var BITS_PER_LINE = 512;
-var PROBES_MAX = 16;
-var TWO_323 = 4294967296;
-var GOLDEN = 2654435761 | 0;
-function bloomLines(keyCount, bitsPerKey) {
-  return Math.max(1, Math.ceil(keyCount * bitsPerKey / BITS_PER_LINE));
-}
-function bloomProbes(bitsPerKey) {
-  return Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)));
-}
-function bloomLine(start, lines, hash) {
-  return start + Math.floor(hash * lines / TWO_323) * BLOOM_LINE_BYTES;
-}
-function bloomAdd(bytes, start, lines, probes, hash) {
-  const line = bloomLine(start, lines, hash);
-  let mixed = hash | 0;
-  for (let i = 0;i < probes; i++) {
-    mixed = Math.imul(mixed, GOLDEN);
-    const bit = mixed >>> 23;
-    bytes[line + (bit >>> 3)] |= 1 << (bit & 7);
-  }
-}
-function bloomHas(bytes, start, lines, probes, hash) {
-  const line = bloomLine(start, lines, hash);
-  let mixed = hash | 0;
-  for (let i = 0;i < probes; i++) {
-    mixed = Math.imul(mixed, GOLDEN);
-    const bit = mixed >>> 23;
-    if ((bytes[line + (bit >>> 3)] & 1 << (bit & 7)) === 0)
-      return false;
-  }
-  return true;
-}
-
-// src/storage/table/table-contents.ts
-var BUCKET_BITS_BYTES = 20;
-var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
-var SUBSETS_MAX = 20000;
-var SURPLUS_KEYS_MAX = 16;
-function emptyContents() {
-  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
-}
-function addKey(sum, hash) {
-  sum.keyCount += 1;
-  sum.hashSum = sum.hashSum + hash >>> 0;
-}
-function addBucket(contents, id) {
-  const bucket = owningBucket(id);
-  if (!isUserBucket(bucket))
-    return;
-  contents.lastBucket = Math.max(contents.lastBucket, bucket);
-  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
-}
-function mayHaveBucket(contents, id) {
-  const bucket = owningBucket(id);
-  if (contents === null || !isUserBucket(bucket))
-    return true;
-  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
-  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
-}
-function completes(whole, known, hashes) {
-  const surplusCount = known.keyCount + hashes.length - whole.keyCount;
-  let triesLeft = SUBSETS_MAX;
-  const hasSubset = (from, count, sum) => {
-    if (count === 0)
-      return --triesLeft >= 0 && sum === 0;
-    for (let i = from;i + count <= hashes.length && triesLeft > 0; i++)
-      if (hasSubset(i + 1, count - 1, sum - hashes[i] >>> 0))
-        return true;
-    return false;
-  };
-  const surplusSum = hashes.reduce((sum, hash) => sum + hash >>> 0, known.hashSum - whole.hashSum >>> 0);
-  return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
-}
-
-// src/storage/table/table-format.ts
-function tableVersion(isPlain, hasCollections) {
-  return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
-}
-function isPlainVersion(version) {
-  return version % 2 === 1;
-}
-var PROLOGUE_BYTES = 64;
-var FOOTER_FIXED_BYTES = 128;
-var REGION_ALIGNMENT = 64;
-var PROLOGUE_CHECKSUM_OFFSET = 60;
-var HEADER_MAGIC = "EDB.sst\x01";
-var FOOTER_MAGIC = "EDB.end\x01";
-var CLUSTER_ID_BYTES4 = 16;
-function tableName(number) {
-  return `${String(number).padStart(8, "0")}.sst`;
-}
-function prefixFilterStart(filterLines) {
-  return PROLOGUE_BYTES + filterLines * BLOOM_LINE_BYTES;
-}
-function blockSeed(tableSeed, block) {
-  return tableSeed + block >>> 0;
-}
-function tableSeed(identity, number) {
-  const bytes = new Uint8Array(10);
-  const view = viewOf(bytes);
-  setU64(view, 0, number);
-  view.setUint16(8, identity.shard, true);
-  return crc32(bytes, crc32(identity.clusterId));
-}
-function encodeTableHeader(version, number, filters, blockOffsets, anchors) {
-  let anchorBytes = 0;
-  for (const anchor of anchors)
-    anchorBytes += anchor.length;
-  const filtersEnd = prefixFilterStart(filters.lines) + filters.prefixLines * BLOOM_LINE_BYTES;
-  const usedBytes = filtersEnd + 8 * blockOffsets.length + anchorBytes;
-  const headerBytes = Math.ceil(usedBytes / REGION_ALIGNMENT) * REGION_ALIGNMENT;
-  const region = new Uint8Array(headerBytes);
-  const view = viewOf(region);
-  writeMagic(region, 0, HEADER_MAGIC);
-  view.setUint32(8, version, true);
-  view.setUint32(12, headerBytes, true);
-  view.setUint32(16, filters.lines, true);
-  view.setUint32(20, filters.probes, true);
-  view.setUint32(24, anchors.length, true);
-  view.setUint32(28, anchorBytes, true);
-  setU64(view, 32, number);
-  view.setUint32(40, filters.prefixLines, true);
-  view.setUint32(44, filters.prefixBytes, true);
-  filters.fill(region, PROLOGUE_BYTES);
-  filters.fillPrefixes(region, prefixFilterStart(filters.lines));
-  let offset = filtersEnd;
-  for (const blockOffset of blockOffsets) {
-    view.setUint32(offset, blockOffset, true);
-    offset += 4;
-  }
-  let anchorOffset = 0;
-  for (let i = 0;i <= anchors.length; i++) {
-    view.setUint32(offset, anchorOffset, true);
-    offset += 4;
-    anchorOffset += anchors[i]?.length ?? 0;
-  }
-  for (const anchor of anchors) {
-    region.set(anchor, offset);
-    offset += anchor.length;
-  }
-  const checksum = headerChecksum(region);
-  view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
-  return { region, checksum };
-}
-function decodeTableHeader(region, footer, file) {
-  if (region.length !== footer.headerBytes)
-    return corruption(file, 0, "a header region cut short");
-  const checksum = headerChecksum(region);
-  const view = viewOf(region);
-  if (checksum !== footer.headerChecksum || checksum !== view.getUint32(PROLOGUE_CHECKSUM_OFFSET, true)) {
-    return corruption(file, 0, "a header region with a wrong checksum");
-  }
-  if (!hasMagic(region, 0, HEADER_MAGIC) || getU64(view, 32) !== footer.number) {
-    return corruption(file, 0, "a header region that belongs to another file");
-  }
-  const filterLines = view.getUint32(16, true);
-  const blockCount = view.getUint32(24, true);
-  const prefixFilterLines = view.getUint32(40, true);
-  const prefixBytes = view.getUint32(44, true);
-  const blockArray = prefixFilterStart(filterLines) + prefixFilterLines * BLOOM_LINE_BYTES;
-  const anchorArray = blockArray + 4 * (blockCount + 1);
-  const anchorsStart = anchorArray + 4 * (blockCount + 1);
-  if (blockCount === 0 || anchorsStart + view.getUint32(28, true) > region.length) {
-    return corruption(file, 16, "a header region whose parts do not fit");
-  }
-  const blockOffsets = new Uint32Array(blockCount + 1);
-  const anchorOffsets = new Uint32Array(blockCount + 1);
-  for (let i = 0;i <= blockCount; i++) {
-    blockOffsets[i] = region.length + view.getUint32(blockArray + 4 * i, true);
-    anchorOffsets[i] = anchorsStart + view.getUint32(anchorArray + 4 * i, true);
-  }
-  const filterProbes = view.getUint32(20, true);
-  const filters = { filterLines, filterProbes, prefixFilterLines, prefixBytes };
-  return { region, ...filters, blockCount, blockOffsets, anchorOffsets };
-}
-function encodeTableFooter(footer, identity) {
-  const keyBytes = footer.smallest.length + footer.largest.length;
-  const bytes = new Uint8Array(keyBytes + FOOTER_FIXED_BYTES);
-  bytes.set(footer.smallest);
-  bytes.set(footer.largest, footer.smallest.length);
-  const view = new DataView(bytes.buffer, keyBytes);
-  view.setUint32(0, footer.smallest.length, true);
-  view.setUint32(4, footer.largest.length, true);
-  view.setUint32(8, footer.minStamp.high, true);
-  view.setUint32(12, footer.minStamp.low, true);
-  view.setUint32(16, footer.maxStamp.high, true);
-  view.setUint32(20, footer.maxStamp.low, true);
-  setU64(view, 24, footer.entryCount);
-  setU64(view, 32, footer.tombstoneCount);
-  setU64(view, 40, footer.number);
-  bytes.set(identity.clusterId, keyBytes + 48);
-  view.setUint16(64, identity.shard, true);
-  view.setUint32(68, footer.headerBytes, true);
-  view.setUint32(72, footer.headerChecksum, true);
-  view.setUint32(76, footer.blocksBytes, true);
-  view.setUint32(80, footer.version, true);
-  if (footer.contents !== null) {
-    view.setUint32(84, footer.contents.keyCount, true);
-    view.setUint32(88, footer.contents.hashSum, true);
-    view.setUint32(92, footer.contents.lastBucket, true);
-    bytes.set(footer.contents.bucketBits, keyBytes + 96);
-  }
-  writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
-  view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
-  return bytes;
-}
-function footerChecksum(footer) {
-  return viewOf(footer).getUint32(footer.length - 4, true);
-}
-function footerBytes(fixed) {
-  const view = viewOf(fixed);
-  return FOOTER_FIXED_BYTES + view.getUint32(0, true) + view.getUint32(4, true);
-}
-function footerIdentity(bytes) {
-  const fixed = bytes.length - FOOTER_FIXED_BYTES;
-  return {
-    clusterId: bytes.slice(fixed + 48, fixed + 48 + CLUSTER_ID_BYTES4),
-    shard: shardId(viewOf(bytes).getUint16(fixed + 64, true))
-  };
-}
-function decodeTableFooter(bytes, offset, identity, file) {
-  const keyBytes = bytes.length - FOOTER_FIXED_BYTES;
-  if (keyBytes < 0)
-    return corruption(file, offset, "a footer cut short");
-  if (crc32(bytes.subarray(0, bytes.length - 4)) !== footerChecksum(bytes)) {
-    return corruption(file, offset, "a footer with a wrong checksum");
-  }
-  const view = new DataView(bytes.buffer, bytes.byteOffset + keyBytes, FOOTER_FIXED_BYTES);
-  if (!hasMagic(bytes, keyBytes + 116, FOOTER_MAGIC))
-    return corruption(file, offset, "no footer of a table");
-  const version = view.getUint32(80, true);
-  if (version !== 1 && version !== 2 && version !== 3 && version !== 4) {
-    return new EnvelopeError("NEWER_FORMAT", `${file} has table format ${version}: it needs a newer release`);
-  }
-  if (identity !== null && !sameIdentity(bytes, keyBytes, view, identity)) {
-    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
-  }
-  const smallestBytes = view.getUint32(0, true);
-  if (smallestBytes + view.getUint32(4, true) !== keyBytes) {
-    return corruption(file, offset, "a footer whose keys do not fit");
-  }
-  return {
-    version,
-    smallest: bytes.slice(0, smallestBytes),
-    largest: bytes.slice(smallestBytes, keyBytes),
-    minStamp: { high: view.getUint32(8, true), low: view.getUint32(12, true) },
-    maxStamp: { high: view.getUint32(16, true), low: view.getUint32(20, true) },
-    entryCount: getU64(view, 24),
-    tombstoneCount: getU64(view, 32),
-    number: fileNumber(getU64(view, 40)),
-    headerBytes: view.getUint32(68, true),
-    headerChecksum: view.getUint32(72, true),
-    blocksBytes: view.getUint32(76, true),
-    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
-  };
-}
-function decodeContents(view, bucketBits) {
-  const keyCount = view.getUint32(84, true);
-  if (keyCount === 0)
-    return null;
-  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
-}
-function sameIdentity(bytes, keyBytes, view, identity) {
-  if (view.getUint16(64, true) !== identity.shard)
-    return false;
-  return identity.clusterId.every((byte, i) => bytes[keyBytes + 48 + i] === byte);
-}
-function headerChecksum(region) {
-  return crc32(region.subarray(PROLOGUE_BYTES), crc32(region.subarray(0, PROLOGUE_CHECKSUM_OFFSET)));
-}
-function writeMagic(bytes, offset, magic) {
-  for (let i = 0;i < magic.length; i++)
-    bytes[offset + i] = magic.charCodeAt(i);
-}
-function hasMagic(bytes, offset, magic) {
-  for (let i = 0;i < magic.length; i++)
-    if (bytes[offset + i] !== magic.charCodeAt(i))
-      return false;
-  return true;
 }
 
 // src/storage/table/block-format.ts
@@ -10518,6 +10221,296 @@ class BlockBuilder {
     setU64(this.#view, this.#length, value);
     this.#length += 8;
   }
+}
+
+// src/storage/table/bloom.ts
+var BLOOM_LINE_BYTES = 64;
+var BITS_PER_LINE = 512;
+var PROBES_MAX = 16;
+var TWO_323 = 4294967296;
+var GOLDEN = 2654435761 | 0;
+function bloomLines(keyCount, bitsPerKey) {
+  return Math.max(1, Math.ceil(keyCount * bitsPerKey / BITS_PER_LINE));
+}
+function bloomProbes(bitsPerKey) {
+  return Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)));
+}
+function bloomLine(start, lines, hash) {
+  return start + Math.floor(hash * lines / TWO_323) * BLOOM_LINE_BYTES;
+}
+function bloomAdd(bytes, start, lines, probes, hash) {
+  const line = bloomLine(start, lines, hash);
+  let mixed = hash | 0;
+  for (let i = 0;i < probes; i++) {
+    mixed = Math.imul(mixed, GOLDEN);
+    const bit = mixed >>> 23;
+    bytes[line + (bit >>> 3)] |= 1 << (bit & 7);
+  }
+}
+function bloomHas(bytes, start, lines, probes, hash) {
+  const line = bloomLine(start, lines, hash);
+  let mixed = hash | 0;
+  for (let i = 0;i < probes; i++) {
+    mixed = Math.imul(mixed, GOLDEN);
+    const bit = mixed >>> 23;
+    if ((bytes[line + (bit >>> 3)] & 1 << (bit & 7)) === 0)
+      return false;
+  }
+  return true;
+}
+
+// src/storage/table/table-contents.ts
+var BUCKET_BITS_BYTES = 20;
+var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
+var SUBSETS_MAX = 20000;
+var SURPLUS_KEYS_MAX = 16;
+function emptyContents() {
+  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
+}
+function addKey(sum, hash) {
+  sum.keyCount += 1;
+  sum.hashSum = sum.hashSum + hash >>> 0;
+}
+function addBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (!isUserBucket(bucket))
+    return;
+  contents.lastBucket = Math.max(contents.lastBucket, bucket);
+  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
+}
+function mayHaveBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (contents === null || !isUserBucket(bucket))
+    return true;
+  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
+  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
+}
+function completes(whole, known, hashes) {
+  const surplusCount = known.keyCount + hashes.length - whole.keyCount;
+  let triesLeft = SUBSETS_MAX;
+  const hasSubset = (from, count, sum) => {
+    if (count === 0)
+      return --triesLeft >= 0 && sum === 0;
+    for (let i = from;i + count <= hashes.length && triesLeft > 0; i++)
+      if (hasSubset(i + 1, count - 1, sum - hashes[i] >>> 0))
+        return true;
+    return false;
+  };
+  const surplusSum = hashes.reduce((sum, hash) => sum + hash >>> 0, known.hashSum - whole.hashSum >>> 0);
+  return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
+}
+
+// src/storage/table/table-format.ts
+function tableVersion(isPlain, hasCollections) {
+  return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
+}
+function isPlainVersion(version) {
+  return version % 2 === 1;
+}
+var PROLOGUE_BYTES = 64;
+var FOOTER_FIXED_BYTES = 128;
+var REGION_ALIGNMENT = 64;
+var PROLOGUE_CHECKSUM_OFFSET = 60;
+var HEADER_MAGIC = "EDB.sst\x01";
+var FOOTER_MAGIC = "EDB.end\x01";
+var CLUSTER_ID_BYTES4 = 16;
+function tableName(number) {
+  return `${String(number).padStart(8, "0")}.sst`;
+}
+function prefixFilterStart(filterLines) {
+  return PROLOGUE_BYTES + filterLines * BLOOM_LINE_BYTES;
+}
+function blockSeed(tableSeed, block) {
+  return tableSeed + block >>> 0;
+}
+function tableSeed(identity, number) {
+  const bytes = new Uint8Array(10);
+  const view = viewOf(bytes);
+  setU64(view, 0, number);
+  view.setUint16(8, identity.shard, true);
+  return crc32(bytes, crc32(identity.clusterId));
+}
+function encodeTableHeader(version, number, filters, blockOffsets, anchors) {
+  let anchorBytes = 0;
+  for (const anchor of anchors)
+    anchorBytes += anchor.length;
+  const filtersEnd = prefixFilterStart(filters.lines) + filters.prefixLines * BLOOM_LINE_BYTES;
+  const usedBytes = filtersEnd + 8 * blockOffsets.length + anchorBytes;
+  const headerBytes = Math.ceil(usedBytes / REGION_ALIGNMENT) * REGION_ALIGNMENT;
+  const region = new Uint8Array(headerBytes);
+  const view = viewOf(region);
+  writeMagic(region, 0, HEADER_MAGIC);
+  view.setUint32(8, version, true);
+  view.setUint32(12, headerBytes, true);
+  view.setUint32(16, filters.lines, true);
+  view.setUint32(20, filters.probes, true);
+  view.setUint32(24, anchors.length, true);
+  view.setUint32(28, anchorBytes, true);
+  setU64(view, 32, number);
+  view.setUint32(40, filters.prefixLines, true);
+  view.setUint32(44, filters.prefixBytes, true);
+  filters.fill(region, PROLOGUE_BYTES);
+  filters.fillPrefixes(region, prefixFilterStart(filters.lines));
+  let offset = filtersEnd;
+  for (const blockOffset of blockOffsets) {
+    view.setUint32(offset, blockOffset, true);
+    offset += 4;
+  }
+  let anchorOffset = 0;
+  for (let i = 0;i <= anchors.length; i++) {
+    view.setUint32(offset, anchorOffset, true);
+    offset += 4;
+    anchorOffset += anchors[i]?.length ?? 0;
+  }
+  for (const anchor of anchors) {
+    region.set(anchor, offset);
+    offset += anchor.length;
+  }
+  const checksum = headerChecksum(region);
+  view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
+  return { region, checksum };
+}
+function anchorOf({ region, anchorOffsets }, block) {
+  const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
+  const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+  anchor.set(stored);
+  return anchor;
+}
+function decodeTableHeader(region, footer, file) {
+  if (region.length !== footer.headerBytes)
+    return corruption(file, 0, "a header region cut short");
+  const checksum = headerChecksum(region);
+  const view = viewOf(region);
+  if (checksum !== footer.headerChecksum || checksum !== view.getUint32(PROLOGUE_CHECKSUM_OFFSET, true)) {
+    return corruption(file, 0, "a header region with a wrong checksum");
+  }
+  if (!hasMagic(region, 0, HEADER_MAGIC) || getU64(view, 32) !== footer.number) {
+    return corruption(file, 0, "a header region that belongs to another file");
+  }
+  const filterLines = view.getUint32(16, true);
+  const blockCount = view.getUint32(24, true);
+  const prefixFilterLines = view.getUint32(40, true);
+  const prefixBytes = view.getUint32(44, true);
+  const blockArray = prefixFilterStart(filterLines) + prefixFilterLines * BLOOM_LINE_BYTES;
+  const anchorArray = blockArray + 4 * (blockCount + 1);
+  const anchorsStart = anchorArray + 4 * (blockCount + 1);
+  if (blockCount === 0 || anchorsStart + view.getUint32(28, true) > region.length) {
+    return corruption(file, 16, "a header region whose parts do not fit");
+  }
+  const blockOffsets = new Uint32Array(blockCount + 1);
+  const anchorOffsets = new Uint32Array(blockCount + 1);
+  for (let i = 0;i <= blockCount; i++) {
+    blockOffsets[i] = region.length + view.getUint32(blockArray + 4 * i, true);
+    anchorOffsets[i] = anchorsStart + view.getUint32(anchorArray + 4 * i, true);
+  }
+  const filterProbes = view.getUint32(20, true);
+  const filters = { filterLines, filterProbes, prefixFilterLines, prefixBytes };
+  return { region, ...filters, blockCount, blockOffsets, anchorOffsets };
+}
+function encodeTableFooter(footer, identity) {
+  const keyBytes = footer.smallest.length + footer.largest.length;
+  const bytes = new Uint8Array(keyBytes + FOOTER_FIXED_BYTES);
+  bytes.set(footer.smallest);
+  bytes.set(footer.largest, footer.smallest.length);
+  const view = new DataView(bytes.buffer, keyBytes);
+  view.setUint32(0, footer.smallest.length, true);
+  view.setUint32(4, footer.largest.length, true);
+  view.setUint32(8, footer.minStamp.high, true);
+  view.setUint32(12, footer.minStamp.low, true);
+  view.setUint32(16, footer.maxStamp.high, true);
+  view.setUint32(20, footer.maxStamp.low, true);
+  setU64(view, 24, footer.entryCount);
+  setU64(view, 32, footer.tombstoneCount);
+  setU64(view, 40, footer.number);
+  bytes.set(identity.clusterId, keyBytes + 48);
+  view.setUint16(64, identity.shard, true);
+  view.setUint32(68, footer.headerBytes, true);
+  view.setUint32(72, footer.headerChecksum, true);
+  view.setUint32(76, footer.blocksBytes, true);
+  view.setUint32(80, footer.version, true);
+  if (footer.contents !== null) {
+    view.setUint32(84, footer.contents.keyCount, true);
+    view.setUint32(88, footer.contents.hashSum, true);
+    view.setUint32(92, footer.contents.lastBucket, true);
+    bytes.set(footer.contents.bucketBits, keyBytes + 96);
+  }
+  writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
+  view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
+  return bytes;
+}
+function footerChecksum(footer) {
+  return viewOf(footer).getUint32(footer.length - 4, true);
+}
+function footerBytes(fixed) {
+  const view = viewOf(fixed);
+  return FOOTER_FIXED_BYTES + view.getUint32(0, true) + view.getUint32(4, true);
+}
+function footerIdentity(bytes) {
+  const fixed = bytes.length - FOOTER_FIXED_BYTES;
+  return {
+    clusterId: bytes.slice(fixed + 48, fixed + 48 + CLUSTER_ID_BYTES4),
+    shard: shardId(viewOf(bytes).getUint16(fixed + 64, true))
+  };
+}
+function decodeTableFooter(bytes, offset, identity, file) {
+  const keyBytes = bytes.length - FOOTER_FIXED_BYTES;
+  if (keyBytes < 0)
+    return corruption(file, offset, "a footer cut short");
+  if (crc32(bytes.subarray(0, bytes.length - 4)) !== footerChecksum(bytes)) {
+    return corruption(file, offset, "a footer with a wrong checksum");
+  }
+  const view = new DataView(bytes.buffer, bytes.byteOffset + keyBytes, FOOTER_FIXED_BYTES);
+  if (!hasMagic(bytes, keyBytes + 116, FOOTER_MAGIC))
+    return corruption(file, offset, "no footer of a table");
+  const version = view.getUint32(80, true);
+  if (version !== 1 && version !== 2 && version !== 3 && version !== 4) {
+    return new EnvelopeError("NEWER_FORMAT", `${file} has table format ${version}: it needs a newer release`);
+  }
+  if (identity !== null && !sameIdentity(bytes, keyBytes, view, identity)) {
+    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
+  }
+  const smallestBytes = view.getUint32(0, true);
+  if (smallestBytes + view.getUint32(4, true) !== keyBytes) {
+    return corruption(file, offset, "a footer whose keys do not fit");
+  }
+  return {
+    version,
+    smallest: bytes.slice(0, smallestBytes),
+    largest: bytes.slice(smallestBytes, keyBytes),
+    minStamp: { high: view.getUint32(8, true), low: view.getUint32(12, true) },
+    maxStamp: { high: view.getUint32(16, true), low: view.getUint32(20, true) },
+    entryCount: getU64(view, 24),
+    tombstoneCount: getU64(view, 32),
+    number: fileNumber(getU64(view, 40)),
+    headerBytes: view.getUint32(68, true),
+    headerChecksum: view.getUint32(72, true),
+    blocksBytes: view.getUint32(76, true),
+    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
+  };
+}
+function decodeContents(view, bucketBits) {
+  const keyCount = view.getUint32(84, true);
+  if (keyCount === 0)
+    return null;
+  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
+}
+function sameIdentity(bytes, keyBytes, view, identity) {
+  if (view.getUint16(64, true) !== identity.shard)
+    return false;
+  return identity.clusterId.every((byte, i) => bytes[keyBytes + 48 + i] === byte);
+}
+function headerChecksum(region) {
+  return crc32(region.subarray(PROLOGUE_BYTES), crc32(region.subarray(0, PROLOGUE_CHECKSUM_OFFSET)));
+}
+function writeMagic(bytes, offset, magic) {
+  for (let i = 0;i < magic.length; i++)
+    bytes[offset + i] = magic.charCodeAt(i);
+}
+function hasMagic(bytes, offset, magic) {
+  for (let i = 0;i < magic.length; i++)
+    if (bytes[offset + i] !== magic.charCodeAt(i))
+      return false;
+  return true;
 }
 
 // src/storage/table/running-key.ts
@@ -12318,7 +12311,7 @@ class Table {
   #filterCounts;
   #references = 0;
   #garbage = null;
-  constructor(path, record, footer, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
+  constructor({ path, record, footer }, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
     this.#filterCounts = filterCounts;
     this.#blocks = blocks;
     this.isDirect = blocks.isDirect;
@@ -12366,7 +12359,7 @@ class Table {
     const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
     const { direct } = reading;
     const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    const table = new Table(path, record, footer, header, blocks, reading.filterCounts);
+    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
     table.stored = stored;
     return table;
   }
@@ -12374,7 +12367,7 @@ class Table {
     const load = () => {
       throw damage;
     };
-    const table = new Table(path, record, footer, NO_HEADER, { isDirect: false, load, close: () => {
+    const table = new Table({ path, record, footer }, NO_HEADER, { isDirect: false, load, close: () => {
       return;
     } });
     table.damage = damage;
@@ -12506,11 +12499,7 @@ class Table {
     return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
   }
   anchor(block) {
-    const { region, anchorOffsets } = this.#header;
-    const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
-    const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
-    anchor.set(stored);
-    return anchor;
+    return anchorOf(this.#header, block);
   }
   anchorBucket(block) {
     return tableKeyBucket(this.anchor(block), 0);
@@ -12825,13 +12814,9 @@ class ValueSegmentWriter {
 var VERSION_OVERHEAD_BYTES2 = 32;
 
 class CollectionJob {
+  #plan;
   #home;
-  #files;
-  #layout;
-  #pick;
-  #rule;
   #ports;
-  #bytesMax;
   #source;
   #pointer = new ValuePointer;
   #offsets = [];
@@ -12840,14 +12825,11 @@ class CollectionJob {
   #rewrite = null;
   #hasEnded = false;
   #movedBytes = 0;
-  constructor(home, files, layout, pick, bytesMax, rule, ports) {
+  constructor(home, plan, ports) {
+    const { layout, pick } = plan;
+    this.#plan = plan;
     this.#home = home;
-    this.#files = files;
-    this.#layout = layout;
-    this.#pick = pick;
-    this.#rule = rule;
     this.#ports = ports;
-    this.#bytesMax = bytesMax;
     this.#source = new RunCursor([pick.table]);
     this.#target = home.takeFileNumber();
     layout.retain();
@@ -12883,7 +12865,7 @@ class CollectionJob {
     }
     const segment = this.#segment;
     let left = budgetBytes;
-    while (source.valid && segment.commandBytes < this.#bytesMax) {
+    while (source.valid && segment.commandBytes < this.#plan.bytesMax) {
       if (left <= 0)
         return;
       let cost = VERSION_OVERHEAD_BYTES2;
@@ -12898,28 +12880,28 @@ class CollectionJob {
   }
   #moveValue(encoded, segment) {
     const pointer = this.#pointer.read(encoded, 0);
-    if (!this.#pick.files.has(pointer.file))
+    if (!this.#plan.pick.files.has(pointer.file))
       return 0;
-    this.#offsets.push(segment.add(this.#files.of(pointer.file).command(pointer)));
+    this.#offsets.push(segment.add(this.#plan.files.of(pointer.file).command(pointer)));
     return pointer.commandBytes;
   }
   #beginRewrite() {
     const target = valueFileOfNumber(this.#target);
-    const { table, files } = this.#pick;
+    const { table, files } = this.#plan.pick;
     const { footer } = table;
     return new RewriteJob(this.#home, {
       source: new RelocatingCursor(new RunCursor([table]), files, target, this.#offsets),
       inputs: [[table.record]],
-      rule: this.#rule,
-      older: olderRanges(this.#layout.runs, new Set([table]), footer.maxStamp, footer),
+      rule: this.#plan.rule,
+      older: olderRanges(this.#plan.layout.runs, new Set([table]), footer.maxStamp, footer),
       publish: (finished) => this.#publish(finished),
       mayBePublished: () => this.#ports.mayBePublished(),
       ended: () => this.#end()
     });
   }
   #publish(finished) {
-    const { table } = this.#pick;
-    const place = this.#layout.placeOf(table);
+    const { table } = this.#plan.pick;
+    const place = this.#plan.layout.placeOf(table);
     const added = finished.map((record) => ({ ...record, ...place }));
     this.#ports.publish({ flushed: null, removed: [table.record.number], added });
     const target = valueFileOfNumber(this.#target);
@@ -12929,7 +12911,7 @@ class CollectionJob {
   }
   #end() {
     this.#hasEnded = true;
-    this.#layout.release();
+    this.#plan.layout.release();
     this.#ports.ended();
   }
 }
@@ -14399,7 +14381,7 @@ class RangeReplacement {
   #rewrite = null;
   #workedBytes = 0;
   #state = "rewriting";
-  constructor(home, layout, { ranges, tables }, arrived, position, rule, ports) {
+  constructor(home, layout, { ranges, tables, arrived, position }, rule, ports) {
     this.#home = home;
     this.#layout = layout;
     this.#ranges = ranges;
@@ -15497,7 +15479,7 @@ class ValueFile {
   #map = null;
   #reader = new CommandReader;
   #unused;
-  constructor(disk, writtenAs, path, record, isInLog, unused) {
+  constructor(disk, { writtenAs, path, isInLog }, record, unused) {
     this.#disk = disk;
     this.writtenAs = writtenAs;
     this.#path = path;
@@ -15733,7 +15715,7 @@ class ValueFiles {
   }
   #admit(id, writtenAs, path, isInLog) {
     const record = describeValueFile(this.#disk, path, id, this.#identity);
-    const file = new ValueFile(this.#disk, writtenAs, path, record, isInLog, (unused) => this.#unused(unused));
+    const file = new ValueFile(this.#disk, { writtenAs, path, isInLog }, record, (unused) => this.#unused(unused));
     this.#files.set(id, file);
     return file;
   }
@@ -15772,7 +15754,7 @@ class Tree {
   #urgency;
   #mayBeDue = true;
   #lookUp = new LookUp;
-  constructor(home, manifest, files, tables, reading, garbage) {
+  constructor(home, { manifest, files, tables }, reading, garbage) {
     this.#home = home;
     this.#urgency = new CompactionUrgency(home.options);
     this.#reading = reading;
@@ -15804,7 +15786,7 @@ class Tree {
       }
     });
     const takeFileNumber = () => manifest.takeFileNumber();
-    const read = () => new Tree({ disk, directory, options, identity, takeFileNumber }, manifest, files, tables, reading, garbage);
+    const read = () => new Tree({ disk, directory, options, identity, takeFileNumber }, { manifest, files, tables }, reading, garbage);
     return {
       flushed: manifest.flushed,
       claims: files,
@@ -15895,8 +15877,8 @@ class Tree {
     for (const claim of claims)
       this.#claims.add(claim);
     const sequence = this.#manifest.flushed.sequence + 1;
-    const at = { ...position, sequence };
-    return new RangeReplacement(this.#home, this.#layout, { ranges, tables }, arrived, at, drop, {
+    const replaced = { ranges, tables, arrived, position: { ...position, sequence } };
+    return new RangeReplacement(this.#home, this.#layout, replaced, drop, {
       publish: (change) => this.#publish(change),
       mayBePublished: () => this.#manifest.hasFailed,
       ended: () => {
@@ -16010,7 +15992,8 @@ class Tree {
     const ports = this.#rewritePorts(claimOf([pick.table], level), true, () => {
       this.#isCollecting = false;
     });
-    return new CollectionJob(this.#home, this.#values.files, this.#layout, pick, this.#values.segmentBytes, drop(), ports);
+    const { files, segmentBytes: bytesMax } = this.#values;
+    return new CollectionJob(this.#home, { files, layout: this.#layout, pick, bytesMax, rule: drop() }, ports);
   }
   compactAll(drop) {
     assert(this.#claims.count === 0, "everything is compacted while nothing else is");
@@ -32383,6 +32366,7 @@ function nameOf4(key) {
 // src/log/recovery/quarantine-format.ts
 var HEADER_BYTES7 = 88;
 var MAGIC5 = 1364219461;
+var REFUSED_TIMES_BYTES = 16;
 var VERSION6 = 4;
 var KEYS_VERSION = 3;
 var SESSIONS_VERSION = 2;
@@ -32466,10 +32450,11 @@ function decodeQuarantine(bytes, identity, file) {
 function encodeRefused(refused) {
   if (refused === undefined)
     return new Uint8Array(0);
-  const bytes = new Uint8Array(refused.keys.reduce((sum, key) => sum + 4 + key.length, 8));
+  const bytes = new Uint8Array(refused.keys.reduce((sum, key) => sum + 4 + key.length, REFUSED_TIMES_BYTES));
   const view = viewOf(bytes);
-  setU64(view, 0, refused.untilMs);
-  let offset = 8;
+  setU64(view, 0, refused.sinceMs);
+  setU64(view, 8, refused.untilMs);
+  let offset = REFUSED_TIMES_BYTES;
   for (const key of refused.keys) {
     view.setUint32(offset, key.length, true);
     bytes.set(key, offset + 4);
@@ -32480,13 +32465,13 @@ function encodeRefused(refused) {
 function decodeRefused(bytes) {
   const view = viewOf(bytes);
   const keys = [];
-  let offset = 8;
+  let offset = REFUSED_TIMES_BYTES;
   while (offset + 4 <= bytes.length) {
     const end = offset + 4 + view.getUint32(offset, true);
     keys.push(bytes.slice(offset + 4, end));
     offset = end;
   }
-  return offset === bytes.length ? { keys, untilMs: getU64(view, 0) } : null;
+  return offset === bytes.length ? { keys, sinceMs: getU64(view, 0), untilMs: getU64(view, 8) } : null;
 }
 function versionOf2(kind) {
   if (kind === QuarantineKind.keys)
@@ -32588,17 +32573,18 @@ function withBlocks(record, { first, end }) {
   const firstIndex = Math.min(first + 1, record.firstIndex || Number.POSITIVE_INFINITY);
   return { ...record, firstIndex, lastIndex: Math.max(end, record.lastIndex) };
 }
-function withRefused(known, more, commandMs) {
-  if (known?.keys.length === 0)
-    return known;
-  const keys = [...known?.keys ?? []];
-  for (const key of more.keys) {
+function withRefused(known, more) {
+  let keys = [...known?.keys ?? []];
+  for (const key of known?.keys.length === 0 ? [] : more.keys) {
     if (keys.length <= REFUSED_KEYS_MAX && !keys.some((one) => equalBytes(one, key)))
       keys.push(key);
   }
-  if (keys.length === known?.keys.length && commandMs <= known.untilMs)
+  const { sinceMs, untilMs } = known ?? more;
+  if (keys.length === known?.keys.length && more.sinceMs >= sinceMs && more.sinceMs <= untilMs)
     return known;
-  return { keys: keys.length > REFUSED_KEYS_MAX ? [] : keys, untilMs: Math.max(more.untilMs, known?.untilMs ?? 0) };
+  if (keys.length > REFUSED_KEYS_MAX)
+    keys = [];
+  return { keys, sinceMs: Math.min(sinceMs, more.sinceMs), untilMs: Math.max(untilMs, more.untilMs) };
 }
 
 // src/shard/repair/quarantine.ts
@@ -32687,11 +32673,11 @@ class Quarantine {
     return this.isDurable;
   }
   noteRefused(cause, bucket, key, commandMs) {
-    const path = cause.place?.file ?? "";
+    const path = this.#writtenAs(cause.place?.file ?? "");
     const known = this.#records.get(path);
     if (known?.kind === QuarantineKind.keys && known.number === bucket)
       return this.noteUndecided(bucket, [key], known.reason, commandMs);
-    if (known?.kind !== QuarantineKind.table)
+    if (known === undefined || known.kind === QuarantineKind.keys)
       return this.isDurable;
     const refused = this.#withRefused(known, bucket, [key], commandMs);
     if (refused !== known.refused)
@@ -32700,7 +32686,7 @@ class Quarantine {
   }
   #withRefused(known, bucket, keys, atMs) {
     const untilMs = Math.max(atMs, this.#clock.wallMs());
-    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), untilMs }, atMs);
+    return withRefused(known?.refused, { keys: keys.map((key) => tableKeyOf(bucket, key)), sinceMs: atMs, untilMs });
   }
   #change(path, record) {
     this.#records.set(path, record);
@@ -32770,8 +32756,7 @@ class Quarantine {
     const seen = cause.place.file;
     if (this.#records.get(seen)?.kind === QuarantineKind.keys)
       return true;
-    const values = this.#tree.valueFiles.live.find(({ path }) => path === seen) ?? null;
-    const file = values?.writtenAs ?? seen;
+    const file = this.#writtenAs(seen);
     const parts = this.#partsOf(file);
     const found = { offset: cause.place.offset, reason: cause.place.what, foundMs: this.#clock.wallMs() };
     const whole = recordOf4(parts, found);
@@ -32801,6 +32786,9 @@ class Quarantine {
     this.#listener(parts.segment);
     this.retry();
     return true;
+  }
+  #writtenAs(file) {
+    return this.#tree.valueFiles.live.find(({ path }) => path === file)?.writtenAs ?? file;
   }
   #widen(table, known, offset) {
     if (table.damagedBlocks === null)
@@ -34231,7 +34219,7 @@ class VersionStore {
   #observedBits = 0;
   #observerOfAll;
   #staged = null;
-  constructor(tree, memory, state, places, clock, limits, firstArena = 1) {
+  constructor(tree, { memory, state, firstArena = 1 }, places, clock, limits) {
     this.tree = tree;
     this.places = places;
     this.#state = state;
@@ -34513,7 +34501,7 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const state = new SharedState(memory.state);
   const { values } = options.tree;
   const places = values === undefined ? null : new ValuePlaces(log, values);
-  const store = new VersionStore(tree, memory, state, places, env.clock, options, firstArena);
+  const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);
   const fences = new Fences;
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
   const { flushed } = tree;
@@ -34655,7 +34643,7 @@ function replay(env, options, parts, configurations) {
   const { applier, pending, context, store, state, commitIndex, tree, log } = parts;
   let appliedTerm = tree.flushed.term;
   let appliedIndex = tree.flushed.index;
-  const maintenance = new Maintenance(store, state, context.fences, env, options, {
+  const maintenance = new Maintenance(context, state, env, options, {
     position: () => ({
       sequence: 0,
       index: appliedIndex,
@@ -34940,8 +34928,9 @@ class Losses {
     return this.#hidesPast(bucket, stampOf(cursor)) ? stampOf(cursor) : null;
   }
   #hidesPast(bucket, stamp) {
-    const historyStart = this.#retention.histories?.get(bucket);
-    return !isReadBefore(this.#retention, stamp) && (historyStart === undefined || !isAbove(stamp, historyStart));
+    const retention = this.#retention();
+    const historyStart = retention.histories?.get(bucket);
+    return !isReadBefore(retention, stamp) && (historyStart === undefined || !isAbove(stamp, historyStart));
   }
 }
 function mayHaveOwnBuckets({ footer: { smallest, largest } }) {
@@ -34962,6 +34951,7 @@ class QuarantineEnd {
   #round = null;
   #roundBytes = 0;
   #dueMs = 0;
+  #retention = null;
   constructor(parts, env, ended) {
     this.#parts = parts;
     this.#env = env;
@@ -34996,6 +34986,7 @@ class QuarantineEnd {
   }
   #advance(untilBytes) {
     this.#round ??= this.#run();
+    this.#retention = null;
     while (this.#roundBytes < untilBytes) {
       const { done, value } = this.#round.next();
       if (done === true)
@@ -35012,7 +35003,8 @@ class QuarantineEnd {
   *#run() {
     const { store, fences, quarantine, lone, maintenance } = this.#parts;
     const surveyed = [];
-    const losses = new Losses(store, fences, maintenance.dropRule().retention, lone.isAlone);
+    const retention = () => this.#retention ??= maintenance.dropRule().retention;
+    const losses = new Losses(store, fences, retention, lone.isAlone);
     for (const table of store.tree.withheldTables)
       if (losses.maySpare(table))
         surveyed.push(yield* this.#remainsOf(table));
@@ -35588,7 +35580,7 @@ class Generation {
     this.parts = parts;
     this.#host = host;
     this.figures = new PublishedFigures(parts, host.meters, env, options.shard);
-    this.maintenance = new Maintenance(store, state, context.fences, env, options, {
+    this.maintenance = new Maintenance(context, state, env, options, {
       position: () => this.securePosition(),
       wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
@@ -35904,22 +35896,15 @@ var UNSYNCED_BYTES_MAX4 = 4 * 1024 * 1024;
 var PART_ENDING = ".part";
 
 class Installer {
-  #disk;
-  #root;
-  #identity;
-  #stepBytes;
-  #clearing;
+  #home;
   #current;
   #incoming = null;
   #endRequest = null;
   #reading = null;
   #isEmptying = false;
-  constructor(disk, root, identity, stepBytes, clearing, current, appliedIndex) {
-    this.#disk = disk;
-    this.#root = root;
-    this.#identity = identity;
-    this.#stepBytes = stepBytes;
-    this.#clearing = clearing;
+  constructor(home, current, appliedIndex) {
+    const { disk, root, clearing } = home;
+    this.#home = home;
     this.#current = current;
     removeUnfinishedSwitch(disk, root);
     for (const generation of generationNumbers(disk, root)) {
@@ -35938,7 +35923,7 @@ class Installer {
     return this.#endRequest !== null;
   }
   begin(encoded, refuse) {
-    const description = decodeSnapshotDescription(encoded, this.#identity, "a snapshot that was offered");
+    const description = decodeSnapshotDescription(encoded, this.#home.identity, "a snapshot that was offered");
     refuse(description.position);
     if (this.#incoming === null || !equalBytes(this.#incoming.encoded, encoded)) {
       this.abandon();
@@ -35953,7 +35938,7 @@ class Installer {
       throw new EnvelopeError("INVALID_ARGUMENT", `no piece of file ${file} is expected at ${offset}`);
     const part = this.#pathOf(incoming) + PART_ENDING;
     try {
-      incoming.opened ??= this.#disk.open(part, "create");
+      incoming.opened ??= this.#home.disk.open(part, "create");
       incoming.opened.write(bytes, offset);
       incoming.heldBytes += bytes.length;
       incoming.heldChecksum = crc32(bytes, incoming.heldChecksum);
@@ -35988,7 +35973,7 @@ class Installer {
     next.isProven = found === "right";
     if (next.isProven)
       return "working";
-    this.#disk.remove(this.#pathOf(next));
+    this.#home.disk.remove(this.#pathOf(next));
     next.heldBytes = 0;
     throw corruption(this.#pathOf(next), 0, "a file that is not the one described");
   }
@@ -35996,7 +35981,7 @@ class Installer {
     let isWorking = false;
     let isRight = false;
     try {
-      this.#reading ??= new FileChecksum(this.#disk, this.#pathOf(file), this.#stepBytes);
+      this.#reading ??= new FileChecksum(this.#home.disk, this.#pathOf(file), this.#home.stepBytes);
       isWorking = this.#reading.step();
       isRight = this.#reading.byteCount === file.byteCount && this.#reading.checksum === file.checksum;
     } catch (cause) {
@@ -36016,11 +36001,11 @@ class Installer {
     const { position, files } = description;
     const segments = files.map(({ name }) => valueFileOfName(name)).filter((file) => file !== null && isLogSegment(file));
     const lastSegment = Math.max(0, ...segments.map((file) => file === null ? 0 : stemOf(file)));
-    beginLogBehind(this.#disk, directory, this.#identity, lastSegment + 1, position.index, position.term);
+    beginLogBehind(this.#home.disk, directory, this.#home.identity, lastSegment + 1, position.index, position.term);
     const tables = this.#opened(directory, position, look);
     try {
-      this.#disk.syncDirectory(directory);
-      prepareSwitch(this.#disk, this.#root, this.#identity, generation);
+      this.#home.disk.syncDirectory(directory);
+      prepareSwitch(this.#home.disk, this.#home.root, this.#home.identity, generation);
     } catch (cause) {
       tables.close();
       throw cause;
@@ -36030,13 +36015,13 @@ class Installer {
   #prepareEmpty(look) {
     const { generation, directory } = this.#newDirectory();
     try {
-      beginLogBehind(this.#disk, directory, this.#identity, 1, logIndex(0), term(0));
+      beginLogBehind(this.#home.disk, directory, this.#home.identity, 1, logIndex(0), term(0));
       look(directory).start().close();
       const tables = look(directory);
-      prepareSwitch(this.#disk, this.#root, this.#identity, generation);
+      prepareSwitch(this.#home.disk, this.#home.root, this.#home.identity, generation);
       return { generation, directory, tables, isEmpty: true, requestId: this.takeEnd() };
     } catch (cause) {
-      this.#clearing.addDirectory(directory);
+      this.#home.clearing.addDirectory(directory);
       throw cause;
     }
   }
@@ -36064,12 +36049,12 @@ class Installer {
     this.#incoming = null;
     this.#current = generation;
     if (!isEmpty)
-      this.#clearing.addFiles(directory, [SNAPSHOT_DESCRIPTION_NAME]);
+      this.#home.clearing.addFiles(directory, [SNAPSHOT_DESCRIPTION_NAME]);
   }
   abandon() {
     this.close();
     if (this.#incoming !== null)
-      this.#clearing.addDirectory(this.#incoming.directory);
+      this.#home.clearing.addDirectory(this.#incoming.directory);
     this.#incoming = null;
   }
   close() {
@@ -36101,7 +36086,7 @@ class Installer {
       return;
     opened.close();
     file.opened = null;
-    this.#disk.rename(this.#pathOf(file) + PART_ENDING, this.#pathOf(file));
+    this.#home.disk.rename(this.#pathOf(file) + PART_ENDING, this.#pathOf(file));
     file.isProven = true;
   }
   #startOver(file) {
@@ -36111,37 +36096,37 @@ class Installer {
     file.heldChecksum = 0;
     file.unsyncedBytes = 0;
     const part = this.#pathOf(file) + PART_ENDING;
-    if (this.#disk.exists(part))
-      this.#disk.remove(part);
+    if (this.#home.disk.exists(part))
+      this.#home.disk.remove(part);
   }
   #found(encoded, description) {
-    for (const generation of generationNumbers(this.#disk, this.#root)) {
-      const directory = dataDirectory(this.#root, generation);
+    for (const generation of generationNumbers(this.#home.disk, this.#home.root)) {
+      const directory = dataDirectory(this.#home.root, generation);
       const path = `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`;
-      const isUnused = generation !== this.#current && !this.#clearing.has(directory);
-      if (!isUnused || !this.#disk.exists(path))
+      const isUnused = generation !== this.#current && !this.#home.clearing.has(directory);
+      if (!isUnused || !this.#home.disk.exists(path))
         continue;
-      if (!equalBytes(this.#disk.readWhole(path), encoded))
-        this.#clearing.addDirectory(directory);
+      if (!equalBytes(this.#home.disk.readWhole(path), encoded))
+        this.#home.clearing.addDirectory(directory);
       else
         return { generation, directory, encoded, description, files: this.#filesIn(directory, description) };
     }
     return null;
   }
   #filesIn(directory, { files }) {
-    for (const name of this.#disk.list(directory)) {
+    for (const name of this.#home.disk.list(directory)) {
       if (name.endsWith(PART_ENDING))
-        this.#disk.remove(`${directory}/${name}`);
+        this.#home.disk.remove(`${directory}/${name}`);
     }
     return files.map((file) => {
       const path = `${directory}/${file.name}`;
-      const heldBytes = this.#disk.exists(path) ? file.byteCount : 0;
+      const heldBytes = this.#home.disk.exists(path) ? file.byteCount : 0;
       return { ...file, heldBytes, heldChecksum: 0, unsyncedBytes: 0, opened: null, isProven: false };
     });
   }
   #started(encoded, description) {
     const { generation, directory } = this.#newDirectory();
-    replaceFile(this.#disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
+    replaceFile(this.#home.disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
     const files = description.files.map((file) => ({
       ...file,
       heldBytes: 0,
@@ -36153,18 +36138,18 @@ class Installer {
     return { generation, directory, encoded, description, files };
   }
   #newDirectory() {
-    const numbers = generationNumbers(this.#disk, this.#root);
+    const numbers = generationNumbers(this.#home.disk, this.#home.root);
     const generation = Math.max(this.#current, numbers.at(-1) ?? 0) + 1;
-    const directory = dataDirectory(this.#root, generation);
-    this.#disk.makeDirectory(directory);
+    const directory = dataDirectory(this.#home.root, generation);
+    this.#home.disk.makeDirectory(directory);
     return { generation, directory };
   }
   #stored(directory) {
     const path = `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`;
-    if (!this.#disk.exists(path))
+    if (!this.#home.disk.exists(path))
       return null;
     try {
-      return decodeSnapshotDescription(this.#disk.readWhole(path), this.#identity, path);
+      return decodeSnapshotDescription(this.#home.disk.readWhole(path), this.#home.identity, path);
     } catch (cause) {
       if (!(cause instanceof EnvelopeError) || cause.code === "IO")
         throw cause;
@@ -36588,22 +36573,17 @@ var SNAPSHOTS_MAX = 2;
 var PIECE_BYTES_MAX2 = 1024 * 1024;
 
 class TransferSnapshots {
-  #disk;
-  #root;
-  #stepBytes;
-  #clearing;
+  #home;
   #reply;
   #onDamage;
   #made = new Map;
   #making = [];
   #reservedCount = 0;
   #lastId;
-  constructor(disk, root, stepBytes, clearing, reply, onDamage) {
+  constructor(home, reply, onDamage) {
+    const { disk, root, clearing } = home;
+    this.#home = home;
     this.#onDamage = onDamage;
-    this.#disk = disk;
-    this.#root = root;
-    this.#stepBytes = stepBytes;
-    this.#clearing = clearing;
     this.#reply = reply;
     const left = snapshotIds(disk, root);
     for (const id of left)
@@ -36621,7 +36601,7 @@ class TransferSnapshots {
     this.#reservedCount -= 1;
     this.#lastId += 1;
     const id = this.#lastId;
-    const directory = snapshotDirectory(this.#root, id);
+    const directory = snapshotDirectory(this.#home.root, id);
     const obstacle = sealSegments(tree, log);
     if (obstacle !== null)
       return this.#refused(requestId, id, obstacle);
@@ -36629,10 +36609,10 @@ class TransferSnapshots {
       if (tree.flushed.index === 0)
         throw new EnvelopeError("UNAVAILABLE", "there is nothing in tables yet");
       refuseDamage(tree);
-      this.#disk.makeDirectory(directory);
+      this.#home.disk.makeDirectory(directory);
       const names = tree.linkInto(directory);
       const { flushed: position, identity, liveTables: tables } = tree;
-      const verification = verify(this.#disk, tables, tree);
+      const verification = verify(this.#home.disk, tables, tree);
       for (const table of tables)
         table.retain();
       this.#making.push({ requestId, id, position, identity, names, files: [], reading: null, tables, verification });
@@ -36667,7 +36647,7 @@ class TransferSnapshots {
     const name = this.#made.get(id)?.[file]?.name;
     if (name === undefined)
       throw new EnvelopeError("MISSING_FILE", `there is no file ${file} in a snapshot ${id}`);
-    const opened = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${name}`, "read");
+    const opened = this.#home.disk.open(`${snapshotDirectory(this.#home.root, id)}/${name}`, "read");
     try {
       const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX2, Math.max(0, opened.size() - offset)));
       return bytes.length === 0 ? EMPTY_BYTES : bytes.subarray(0, opened.read(bytes, offset));
@@ -36677,7 +36657,7 @@ class TransferSnapshots {
   }
   drop(id) {
     if (this.#made.delete(id))
-      this.#clearing.addDirectory(snapshotDirectory(this.#root, id));
+      this.#home.clearing.addDirectory(snapshotDirectory(this.#home.root, id));
   }
   close() {
     for (const making of this.#making.splice(0))
@@ -36693,8 +36673,8 @@ class TransferSnapshots {
     const name = making.names[0];
     if (name === undefined)
       return this.#verify(making);
-    const path = `${snapshotDirectory(this.#root, making.id)}/${name}`;
-    making.reading ??= new FileChecksum(this.#disk, path, this.#stepBytes);
+    const path = `${snapshotDirectory(this.#home.root, making.id)}/${name}`;
+    making.reading ??= new FileChecksum(this.#home.disk, path, this.#home.stepBytes);
     const { reading } = making;
     if (reading.step())
       return null;
@@ -36705,7 +36685,7 @@ class TransferSnapshots {
     return null;
   }
   #verify(making) {
-    for (let left = this.#stepBytes;left > 0; ) {
+    for (let left = this.#home.stepBytes;left > 0; ) {
       const { done, value } = making.verification.next();
       if (done === true)
         return this.#describe(making);
@@ -36715,7 +36695,7 @@ class TransferSnapshots {
   }
   #describe({ id, identity, position, files }) {
     const description = encodeSnapshotDescription({ ...identity, position, files });
-    const file = this.#disk.open(`${snapshotDirectory(this.#root, id)}/${SNAPSHOT_DESCRIPTION_NAME}`, "create");
+    const file = this.#home.disk.open(`${snapshotDirectory(this.#home.root, id)}/${SNAPSHOT_DESCRIPTION_NAME}`, "create");
     try {
       file.write(description, 0);
     } finally {
@@ -36731,9 +36711,9 @@ class TransferSnapshots {
   #refused(requestId, id, cause) {
     if (!(cause instanceof EnvelopeError))
       throw cause;
-    const directory = snapshotDirectory(this.#root, id);
-    if (this.#disk.exists(directory))
-      this.#clearing.addDirectory(directory);
+    const directory = snapshotDirectory(this.#home.root, id);
+    if (this.#home.disk.exists(directory))
+      this.#home.clearing.addDirectory(directory);
     this.#reply({ type: "done", requestId, result: errorResult(cause.code, cause.message) });
   }
 }
@@ -36780,8 +36760,9 @@ class MemberExchange {
     this.#options = options;
     this.#present = present;
     this.#reply = reply;
-    this.#snapshots = new TransferSnapshots(disk, directory, stepBytes, clearing, reply, (cause) => this.#present.parts.quarantine.note(cause));
-    this.#installer = new Installer(disk, directory, identity, stepBytes, clearing, generation, appliedIndex);
+    const home = { disk, root: directory, identity, stepBytes, clearing };
+    this.#snapshots = new TransferSnapshots(home, reply, (cause) => this.#present.parts.quarantine.note(cause));
+    this.#installer = new Installer(home, generation, appliedIndex);
     this.#repair = new RangeRepair(stepBytes, log, {
       reply,
       position: () => this.#present.securePosition(),
