@@ -18,7 +18,7 @@ import { encodeWhole, record, u32 } from "../../core/bytes/message-fields.ts";
 import { type Stamp, stampField, ZERO_STAMP } from "../../core/stamp.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import { decodeResult, encodeResult } from "../result-format.ts";
-import { type Result } from "../result.ts";
+import type { Result } from "../result.ts";
 import { CAUSED } from "../error-cause-format.ts";
 
 const OPEN_SESSIONS = 1;
