@@ -23,6 +23,7 @@ const LABELS: Record<SalvageKind, string> = {
   transaction: "findings about transactions that may be incomplete",
   ledger: "ledgers that end early",
   shard: "shards that lack their last writes",
+  omitted: "keys that are known to lack such a write",
   bucket: "findings about buckets",
   catalog: "findings about the catalog",
   users: "findings about users",

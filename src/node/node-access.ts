@@ -42,6 +42,8 @@ const FIRST_ROLES = ["admin", "cluster"];
 
 const ADVICE =
   "give it initialUser and initialPasswordFile, or bind client, peer and http to 127.0.0.1; insecureOpen = true serves everybody";
+const USERS_LOST = "this node requires a login, but its users are lost";
+const USERS_LOST_ADVICE = "start it with --initial-user and --initial-password-file";
 
 interface AccessAtStart {
   readonly audit: AuditLog;
@@ -80,7 +82,9 @@ export class NodeAccess {
     this.#fail = fail;
     this.#mayBeOpen = settings.insecureOpen || !isForOthers;
     const { loginChecks: checksMax } = settings;
-    const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax };
+    const whyUnknown = (): string | null =>
+      node.coordinator.exclusion.reason ?? (this.#areUsersLost ? `${USERS_LOST}; ${USERS_LOST_ADVICE}` : null);
+    const options = { mayBeOpen: this.#mayBeOpen, isLocal: !isForOthers, leavesDefaultOpen, checksMax, whyUnknown };
     this.access = new Access(node.coordinator.access, realPasswords, audit, environment, options);
     node.coordinator.moments.guardWith(new FormerRights(this.access, node.coordinator.moments));
     this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
@@ -140,6 +144,13 @@ export class NodeAccess {
     await this.#audit.close();
   }
 
+  /** Whether shard 0 has no users although this node has required a login, as after a salvage. */
+  get #areUsersLost(): boolean {
+    return (
+      this.#isRemembered && this.#firstUser === null && this.#emptyLooks > 0 && this.#node.records.access.version === 0
+    );
+  }
+
   readonly #look = (): void => {
     if (this.#isStopped) return;
     this.#rememberLogin();
@@ -175,8 +186,8 @@ export class NodeAccess {
   #isUpToDate(): boolean {
     const { coordinator } = this.#node;
     const { access } = coordinator;
-    if (!access.isConfirmed || (access.catalog.version === 0 && (this.#firstUser !== null || !this.#mayBeOpen)))
-      return false;
+    const needsUsers = this.#firstUser !== null || !this.#mayBeOpen || this.#isRemembered;
+    if (!access.isConfirmed || (access.catalog.version === 0 && needsUsers)) return false;
     const catalogShard = coordinator.status.shards()[0];
     return catalogShard?.voters.includes(coordinator.status.nodeName) === true;
   }
@@ -191,6 +202,8 @@ export class NodeAccess {
   #foundNoUsers(): void {
     this.#emptyLooks += 1;
     if (this.#firstUser !== null) return this.#enterFirstUser(this.#firstUser);
+    if (this.#areUsersLost && this.#emptyLooks === 1)
+      this.#environment.log.error(USERS_LOST, { next: USERS_LOST_ADVICE });
     if (!this.#mayBeOpen && this.#emptyLooks >= LOOKS_UNTIL_REFUSAL && this.refusal !== null) {
       this.#fail(this.refusal.message);
     }

@@ -2,7 +2,7 @@
  * A node without its ports: claims the data directory, opens its shards (in workers, or on this thread) and joins the
  * cluster. Shared by a server and a database inside a process. Part of the composition root; main thread.
  */
-import { lostDirectoryAdvice } from "../core/reports/damage-advice.ts";
+import { interruptedSalvageAdvice, lostDirectoryAdvice, SALVAGE_DIRECTORY } from "../core/reports/damage-advice.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { ClusterNode, type NodeHost } from "../cluster/cluster-node.ts";
 import { Identity } from "../cluster/members/identity.ts";
@@ -101,6 +101,10 @@ function lockedDirectory({ data }: NodeSettings, environment: Environment, maste
   disk.makeDirectory(data);
   const lock = caught(() => lockWithKey(data, environment, masterKey, createDataKey));
   if (lock instanceof EnvelopeError) throw withNextStep(lock, data, null);
+  if (disk.exists(`${data}/${SALVAGE_DIRECTORY}`)) {
+    lock.release();
+    throw new EnvelopeError("MISSING_FILE", interruptedSalvageAdvice(data));
+  }
   if (disk instanceof RealDisk) closeToOthers(data, log);
   return lock;
 }

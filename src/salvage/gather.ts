@@ -16,7 +16,7 @@ import { OldLog } from "./old-log.ts";
 import { OldQuarantine } from "./old-quarantine.ts";
 import { readable } from "./old-table.ts";
 import { chooseTables, type OldShard, OldVersions, type TableChoice } from "./old-tables.ts";
-import { Replay } from "./replay.ts";
+import { type BucketKey, keysWrittenAfter, Replay } from "./replay.ts";
 import { NewTables, REPLAY_MEMTABLE_BYTES, type ShardHome, type StoredVersion, WorkShard } from "./work-shard.ts";
 
 /** Marks lie apart from the versions, because the two are written at the same time. */
@@ -39,6 +39,8 @@ export interface GatheredShard {
   readonly isDamaged: boolean;
   /** Why the writes after `stamp` are lost; null if the log was applied to its end. */
   readonly loss: string | null;
+  /** The keys of those writes, as far as they are legible. It reads the old log, and can be iterated once. */
+  readonly omitted: Iterable<BucketKey>;
   /** The stamp of the last applied command, and the largest of all. */
   readonly stamp: Stamp;
   readonly maxStamp: Stamp;
@@ -62,9 +64,9 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const { maxStamp, lostPasts } = copyTables(old, choice, gaps, quarantine, work);
   using shard = new WorkShard(work, REPLAY_MEMTABLE_BYTES);
   const doubts = new Doubts(shard, gaps);
-  const replay = new Replay(doubts, quarantine.refused);
-  const commands = log.commands(choice.isExact ? choice.flushed!.index : null);
-  let loss = replay.run(commands, () => old.report.step(0)) ?? log.loss;
+  const replay = new Replay(doubts, quarantine);
+  const flushedIndex = choice.isExact ? choice.flushed!.index : null;
+  let loss = replay.run(log.commands(flushedIndex), () => old.report.step(0)) ?? log.loss;
   if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0))
     loss ??= `the end of the log in ${old.directory} is gone`;
   if (old.disk.exists(`${root.directory}/${LOG_LOSS_FILE}`)) loss ??= "the node had already lost a part of this log";
@@ -77,6 +79,7 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
     gaps,
     isDamaged,
     loss,
+    omitted: loss === null ? [] : keysWrittenAfter(stamp, log.legibleCommands(flushedIndex)),
     lostPasts: lostPasts.union(replay.doubtfulPasts),
     cutLedgers: replay.cutLedgers,
   };
@@ -110,6 +113,7 @@ function copyTables(
     const isNewest: boolean = last === null || last.bucket !== bucket || !equalBytes(last.key, key);
     // A table that a compaction has replaced has the same versions as its successor.
     if (!isNewest && !isAbove(stampOf(last!), stamp) && last!.origin === origin) continue;
+    if (isNewest) quarantine.noteNewest(versions);
     const value = caught(() => versions.wholeValue());
     const isLost = value instanceof EnvelopeError;
     const kind = versions.kind === VersionKind.pointer ? VersionKind.value : versions.kind;

@@ -37,6 +37,8 @@ import { ShardIndexes } from "../modules/search/shard/shard-indexes.ts";
 
 /** The keys that one step of the build of an index visits. */
 const INDEX_VISITS_MAX = 16_384;
+/** The report remembers so many keys of omitted writes, in order to name each only once. */
+const OMITTED_KEYS_MAX = 16_384;
 
 export class NewShard {
   readonly #from: Gathered;
@@ -105,11 +107,20 @@ export class NewShard {
   }
 
   #reportShard(): void {
-    const { loss, stamp } = this.#own;
+    const { loss, stamp, omitted } = this.#own;
     if (loss === null) return;
     const time = stampMs(stamp) === 0 ? null : new Date(stampMs(stamp)).toISOString();
     const state = time === null ? "the shard is empty" : `the shard has its state of ${time}`;
-    this.#from.report.add({ kind: "shard", shard: this.#number, time, what: `${loss}; ${state}` });
+    const what = `${loss}; all later writes are left out, even acknowledged ones, so ${state}`;
+    this.#from.report.add({ kind: "shard", shard: this.#number, time, what });
+    const named = new Set<string>();
+    for (const { bucket, key } of omitted) {
+      const name = `${bucket} ${byteString(key)}`;
+      if (named.has(name)) continue;
+      if (named.size === OMITTED_KEYS_MAX) named.clear();
+      named.add(name);
+      this.#say(bucket, { kind: "omitted", key: showKey(key), what: "a write after the loss in the log is left out" });
+    }
   }
 
   #reportBucket(id: number, doubts: Doubts): void {

@@ -70,25 +70,36 @@ export class OldLog {
    * that are not known to be committed count too, because one of them may be an acknowledged write.
    */
   *commands(after: number | null): Generator<CommandReader> {
-    const command = new CommandReader();
     let next = after === null ? this.firstIndex : after + 1;
-    for (const { path, offset, byteCount, first, last } of this.#pieces) {
+    for (const piece of this.#pieces) {
+      const { first, last } = piece;
       if (last < next) continue;
       if (first > next) {
-        this.loss = `the entries ${next} to ${first - 1} of the log are lost`;
+        this.loss = `the log lacks ${first - 1 === next ? `entry ${next}` : `the entries ${next} to ${first - 1}`}`;
         return;
       }
-      const bytes = withFile(this.#old.disk, path, (file) => readRange(file, offset, byteCount));
-      for (const entry of decoded(decodeEntries(bytes, path))) {
-        const index = entryIndex(entry);
-        if (index < next || index > last || entryKind(viewOf(entry)) !== EntryKind.commands) continue;
-        command.over(entry);
-        for (let at = ENTRY_HEADER_BYTES; at < entry.length; ) {
-          at = command.read(at, entry.length);
-          yield command;
-        }
-      }
+      yield* this.#commandsIn(piece, next);
       next = last + 1;
+    }
+  }
+
+  /** Like `commands`, but it continues after missing entries. */
+  *legibleCommands(after: number | null): Generator<CommandReader> {
+    const next = (after ?? 0) + 1;
+    for (const piece of this.#pieces) if (piece.last >= next) yield* this.#commandsIn(piece, next);
+  }
+
+  *#commandsIn({ path, offset, byteCount, last }: Piece, from: number): Generator<CommandReader> {
+    const command = new CommandReader();
+    const bytes = withFile(this.#old.disk, path, (file) => readRange(file, offset, byteCount));
+    for (const entry of decoded(decodeEntries(bytes, path))) {
+      const index = entryIndex(entry);
+      if (index < from || index > last || entryKind(viewOf(entry)) !== EntryKind.commands) continue;
+      command.over(entry);
+      for (let at = ENTRY_HEADER_BYTES; at < entry.length; ) {
+        at = command.read(at, entry.length);
+        yield command;
+      }
     }
   }
 

@@ -16,6 +16,7 @@ import { BlockCursor } from "../storage/table/block-cursor.ts";
 import { BlockPlace, mayBeginBody } from "../storage/table/block-format.ts";
 import { CHECKSUM_BYTES, mayBeginPacked } from "../storage/table/stored-block-format.ts";
 import { openStoredBlock } from "../storage/table/stored-block.ts";
+import type { BlockSpan } from "../storage/table/table.ts";
 import { readRange, readTableBlock, readTableFooter, readTableHeader } from "../storage/table/table-file.ts";
 import {
   anchorOf,
@@ -63,6 +64,17 @@ export class OldTable {
     if (this.header !== null) yield* this.#listedParts(this.header, onDamage);
     else if (this.footer !== null) yield* this.#searchedParts(this.footer, onDamage);
     else yield this.span;
+  }
+
+  /** The keys of these blocks. Null if none of the blocks is sound, so that `parts` has them all in a lost span. */
+  soundSpanOf({ first, end }: BlockSpan): Span | null {
+    const { header, span } = this;
+    if (header === null || end > header.blockCount) return span;
+    let block = first;
+    while (block < end && caught(() => this.#block(header, block)) instanceof EnvelopeError) block++;
+    if (block === end) return null;
+    const low = first === 0 ? span.low : anchorOf(header, first);
+    return { low, high: end === header.blockCount ? span.high : anchorOf(header, end) };
   }
 
   *#listedParts(header: TableHeader, onDamage: OnDamage): Generator<BlockPlace | Span> {

@@ -7,7 +7,7 @@
 import { byteString } from "../core/bytes/bytes.ts";
 import { COMPANIONS, companionId, isUserBucket } from "../core/companions.ts";
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../core/ids.ts";
-import { isAbove, stampMs, stampOf } from "../core/stamp.ts";
+import { isAbove, type Stamp, stampMs, stampOf } from "../core/stamp.ts";
 import { commandKeys, encodedKeys, plainCommands, rolesOf } from "../keys/command-keys.ts";
 import { indexesKey } from "../indexing/upkeep-format.ts";
 import { bytesIn, type Command, CommandReader, CommandType } from "../record/command-format.ts";
@@ -17,9 +17,9 @@ import { decodeLock, isCommitStep, isLock } from "../record/system/commit-format
 import { encodeSessionTtl, sessionKey } from "../record/system/session-format.ts";
 import { decodeTransaction, type EncodedOperation } from "../record/transaction-format.ts";
 import { isCollection } from "../record/version.ts";
-import { tableKeyOf } from "../storage/table/key-ranges.ts";
 import type { Doubts } from "./doubts.ts";
-import { isInSpan, type Span, spanOfBucket } from "./gaps.ts";
+import { spanOfBucket } from "./gaps.ts";
+import type { OldQuarantine } from "./old-quarantine.ts";
 import { LedgerRewrite, removeIncompleteCollections } from "./structures.ts";
 import { ShardIntegrity } from "../modules/integrity/shard.ts";
 
@@ -34,12 +34,7 @@ const TAKING_IDS: readonly number[] = [CommandType.createBucket, CommandType.ren
 /** Any time will do, because the version that reopens a session does not expire. */
 const SESSION_TTL_MS = 60_000;
 
-/** Keys of a quarantined table. From `sinceMs` on, the node has refused the commands that needed the table. */
-export interface Refused extends Span {
-  readonly sinceMs: number;
-}
-
-interface BucketKey {
+export interface BucketKey {
   readonly bucket: number;
   readonly key: Uint8Array;
 }
@@ -50,13 +45,13 @@ export class Replay {
   /** The buckets that have got a doubtful version. A later write leaves it in the key's history. */
   readonly doubtfulPasts = new Set<number>();
   readonly #doubts: Doubts;
-  readonly #refused: readonly Refused[];
+  readonly #quarantine: OldQuarantine;
   /** The buckets in which a unique index may judge a write otherwise than it did. */
   readonly #misjudging = new Set<number>();
 
-  constructor(doubts: Doubts, refused: readonly Refused[]) {
+  constructor(doubts: Doubts, quarantine: OldQuarantine) {
     this.#doubts = doubts;
-    this.#refused = refused;
+    this.#quarantine = quarantine;
     if (!doubts.any) return;
     const { store, applier } = doubts.shard;
     removeIncompleteCollections(doubts);
@@ -78,7 +73,7 @@ export class Replay {
       // A cut ledger takes further keys as a plain bucket does.
       for (const bucket of this.cutLedgers.keys())
         shard.applier.modules.partOf(ShardIntegrity).ledgers.buckets.delete(bucket);
-      if (!this.#doubts.any && this.#refused.length === 0) apply();
+      if (!this.#doubts.any && !this.#quarantine.refusesAny) apply();
       else if (isCommitStep(command.type)) {
         if (!this.#applyCommitStep(command, apply)) return "the lock of a transaction over shards is lost";
       } else if (command.bucket === SYSTEM_BUCKET) this.#applyToSystem(command, apply);
@@ -122,17 +117,20 @@ export class Replay {
     if (isCut && written.some((key) => shard.valueOf(bucket, key) !== null)) return;
     const { ledgers } = shard.applier.modules.partOf(ShardIntegrity);
     const ledgerSize = ledgers.buckets.has(bucket) ? ledgers.sizeOf(bucket) : null;
-    const isRefused = (key: Uint8Array): boolean =>
-      this.#refused.some((span) => timeMs >= span.sinceMs && isInSpan(span, tableKeyOf(bucket, key)));
+    const quarantine = this.#quarantine;
     const readsOwnKeys = !isBlind || ledgerSize !== null;
     const wasDoubtful =
       this.#hasUnknownRule(bucket) ||
-      (readsOwnKeys && used.some((key) => doubts.of(bucket, key) !== null || isRefused(key)));
+      ((readsOwnKeys || shard.store.settings.withUnique.has(bucket)) && quarantine.refusesCompanions(bucket, timeMs)) ||
+      (readsOwnKeys &&
+        used.some((key) => doubts.of(bucket, key) !== null || quarantine.refusesKey(bucket, key, timeMs)));
     if (once !== undefined) this.#reopenSession(once.session);
     const own = new Set(used.map((key) => byteString(key)));
     // Sessions and unique indexes read further keys.
     const others = this.#keysReadBy(apply).filter(
-      (read) => read.isDoubtful && !(read.bucket === bucket && own.has(byteString(read.key))),
+      (read) =>
+        (read.isDoubtful || quarantine.refusesKey(read.bucket, read.key, timeMs)) &&
+        !(read.bucket === bucket && own.has(byteString(read.key))),
     );
     if (!wasDoubtful && others.length === 0) return;
     for (const key of written) doubts.mark(bucket, key, "computed");
@@ -172,6 +170,15 @@ export class Replay {
     apply();
     store.onFind = null;
     return read;
+  }
+}
+
+/** The keys of users that the commands after the stamp may have written. A key may come more than once. */
+export function* keysWrittenAfter(stamp: Stamp, commands: Iterable<CommandReader>): Generator<BucketKey> {
+  for (const reader of commands) {
+    if (!isAbove(stampOf(reader), stamp) || SKIPPED.includes(reader.type) || isCommitStep(reader.type)) continue;
+    const command = reader.command();
+    if (isUserBucket(command.bucket)) for (const key of keysOf(command).written) yield { bucket: command.bucket, key };
   }
 }
 

@@ -19,6 +19,7 @@ export interface SalvageOptions {
  * - `transaction`: a transaction over shards may be incomplete.
  * - `ledger`: a ledger ends after its `soundRecords`.
  * - `shard`: a shard lacks the writes after `time`.
+ * - `omitted`: a key of one of those writes. Not all of them can be named.
  * - `bucket`, `catalog`, `users`, `index`: a definition is lost or doubtful.
  * - `note`: nothing is lost by this alone.
  */
@@ -30,6 +31,7 @@ export type SalvageKind =
   | "transaction"
   | "ledger"
   | "shard"
+  | "omitted"
   | "bucket"
   | "catalog"
   | "users"

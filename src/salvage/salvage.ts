@@ -15,6 +15,7 @@ import { resolve, sep } from "node:path";
 import { NO_FEATURES } from "../cluster/members/identity-format.ts";
 import { caught, EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { LOCAL_SHARD, shardDirectory } from "../core/ids.ts";
+import { interruptedSalvageAdvice, SALVAGE_DIRECTORY } from "../core/reports/damage-advice.ts";
 import type { Disk, DiskFile, OpenMode } from "../env/disk.ts";
 import { lockForReading } from "../env/disk/directory-lock.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
@@ -37,8 +38,6 @@ import { SystemRecords } from "./system-records.ts";
 import { salvageUsers } from "./users.ts";
 import type { ShardHome } from "./work-shard.ts";
 
-/** In the new directory, until the salvage has ended. */
-const WORK_DIRECTORY = "salvage.unfinished";
 const BLOCK_CACHE_BYTES = 8 * 1024 * 1024;
 const IGNORE = (): void => undefined;
 const OPTIONS: Record<keyof SalvageOptions, readonly string[]> = {
@@ -69,7 +68,7 @@ export function salvage(oldPath: string, newPath: string, options: SalvageOption
   let summary: SalvageSummary | null = null;
   undo.defer(() => summary === null && removeContent(disk, paths.to));
   const newDisk = withDataKey(disk, createDataKey(disk, paths.to, masterKey));
-  for (const name of [shardDirectory(0), WORK_DIRECTORY]) disk.makeDirectory(`${paths.to}/${name}`);
+  for (const name of [shardDirectory(0), SALVAGE_DIRECTORY]) disk.makeDirectory(`${paths.to}/${name}`);
   if (disk.exists(paths.report)) disk.remove(paths.report);
   const file = undo.adopt(disk.open(paths.report, "create"), (opened) => opened.close());
   undo.defer(() => summary === null && disk.remove(paths.report));
@@ -96,7 +95,7 @@ function rebuild(
     env,
     options: shardOptions({ settings: { ...settings, data }, identity, hasPeers: false }, shard),
   });
-  const work = `${directory}/${WORK_DIRECTORY}`;
+  const work = `${directory}/${SALVAGE_DIRECTORY}`;
   const features = old.identity?.features ?? NO_FEATURES;
   const provisional = { clusterId: randomHex(), features, shardCount: old.shardCount };
   const gather = (shard: number): GatheredShard => {
@@ -149,8 +148,7 @@ function checkedPaths(disk: Disk, oldPath: string, newPath: string, options: Sal
   const names = caught(() => disk.list(from));
   if (names instanceof EnvelopeError)
     throw invalidArgument(`${from} is no directory that can be read: ${names.message}`);
-  if (names.includes(WORK_DIRECTORY))
-    throw invalidArgument(`${from} is left from an interrupted salvage; remove it, and salvage the damaged directory`);
+  if (names.includes(SALVAGE_DIRECTORY)) throw invalidArgument(interruptedSalvageAdvice(from));
   if (!names.some((name) => /^shard-\d+$/.test(name)))
     throw invalidArgument(`${from} is not a data directory with shards`);
   const isWithin = (path: string, directory: string): boolean => `${path}${sep}`.startsWith(`${directory}${sep}`);

@@ -83,3 +83,22 @@ test.each([
   flipBit(filesOf(directory.path, ending).at(-1), offset);
   await expect(open(options)).rejects.toThrow(`envelopedb salvage ${directory.path} NEW`);
 });
+
+test("stale entries refuse no unique value, and the guide's new index has none", async () => {
+  using directory = temporaryDirectory();
+  const path = join(directory.path, "data");
+  const { options } = await written(path);
+  flipBit(filesOf(path, ".sst").at(-1), 15_000);
+  await using db = await open(options);
+  const bucket = db.bucket("0");
+  const lost: string[] = [];
+  for (const key of KEYS) await bucket.get(key).catch(() => lost.push(key));
+  for (const key of lost) await bucket.delete(key);
+  while (filesOf(path, ".quarantine").length > 0) await Bun.sleep(20);
+  await bucket.put("heir", user(lost[0]));
+  expect(await bucket.indexes.verify("byEmail")).toMatchObject({ ok: false, stale: lost.length });
+  await bucket.indexes.create("byEmail2", UNIQUE);
+  await bucket.indexes.drop("byEmail");
+  const counts = await bucket.find({}).countBy("email");
+  expect([...counts.values()]).toEqual(Array(KEYS.length - lost.length + 1).fill(1));
+});

@@ -68,7 +68,7 @@ const findingsOf = (now): string[] =>
   );
 
 test.each([
-  ["member", { report: null, problem: "timeout" }, /^members: n2 does not answer/],
+  ["member", { report: null, problem: "timeout" }, /^members: n2 does not answer.*If it runs.*refuse/],
   ["member", { report: null, problem: "timeout", state: "leaving" }, /^members: n2 is being removed.*cluster status$/],
   ["member", { clockAheadMs: -900 }, /^clock-skew: .* n2 is 900 ms behind.*NTP/],
   ["member", { report: null, problem: "outdated" }, /^versions: .*older release on n2/],

@@ -141,7 +141,8 @@ function unreported({ model, writtenMs }: Sample, found: Model, findings: Salvag
   const changed = new Set<string>();
   for (const key of new Set([...model.keys.keys(), ...found.keys.keys()])) {
     const [wanted, got] = [model.keys.get(key), found.keys.get(key)];
-    const named = findings.filter((finding) => finding.key === key).map(({ kind }) => kind);
+    // An omitted write explains nothing beyond the cut of its shard.
+    const named = findings.filter((one) => one.key === key && one.kind !== "omitted").map(({ kind }) => kind);
     const isCut = writtenMs.get(key)! >= cutMs;
     const isNamed = named.some((kind) => kind !== "transaction");
     if (got !== undefined && isNamed && !keepDoubtful) faults.push(`${key} is ${named}, and was kept`);

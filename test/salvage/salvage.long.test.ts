@@ -23,12 +23,9 @@ const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 /** Each value fills a block, so that damage hits only the chosen keys. */
 const padded = (text: string): string => text.padEnd(5000, ".");
 
-async function start(given: object) {
+async function start(given: object, log = pinoLog("error", {})) {
   const settings = { client: "127.0.0.1:0", http: "127.0.0.1:0", peer: "127.0.0.1:0", workers: 0, compactors: 0 };
-  const node = await startNode(
-    settingsFrom({ ...SMALL, ...settings, ...given }, "test", 1),
-    realEnvironment(pinoLog("error", {})),
-  );
+  const node = await startNode(settingsFrom({ ...SMALL, ...settings, ...given }, "test", 1), realEnvironment(log));
   return { address: node.clientAddress, [Symbol.asyncDispose]: () => node.stop() };
 }
 
@@ -105,6 +102,64 @@ test("a command that the node has refused for a quarantine is not executed unnot
   await using database = await open({ path: to, ...SMALL });
   const count = await database.bucket("0").get("count");
   expect(keysOfKind(report, "doubtful").includes("count") || count === (isRefused ? 1 : 2)).toBe(true);
+});
+
+test.each([
+  ["one block", ["lost"], ["lost"]],
+  ["two blocks, between which keys fail too", ["lost", "other"], ["lost", "middle"]],
+  ["a value file", ["lost"], ["lost", "middle"]],
+])("only commands that needed the damage make keys doubtful: %s", async (damage, hits, refused) => {
+  using paths = directories();
+  const { live, from, to } = paths;
+  const isTable = damage.includes("block");
+  const options = { ...SMALL, separateValueBytes: isTable ? 2 ** 20 : 2048, log: SILENT };
+  {
+    await using server = await serve({ path: live, ...options });
+    const members = server.database.bucket("1");
+    await members.indexes.create("byEmail", { fields: { email: "string" }, unique: true });
+    await members.put("ann", { email: "ann" });
+    await server.ask("MSET", "count", "1", "edge", "".padEnd(isTable ? 5000 : 1));
+    for (const key of ["lost", "middle", "other"]) await server.ask("SET", key, padded(`HIT ${key}`));
+    for (let i = 0; i < (isTable ? 0 : 4); i++) await server.ask("SET", "filler", "".padEnd(60_000));
+    await server.ask("RPUSH", "list", "a");
+    await server.ask("FLUSH");
+  }
+  for (const key of hits) flipAt(live, isTable ? ".sst" : ".evp", `HIT ${key}`);
+  {
+    await using server = await serve({ path: live, ...options });
+    for (const key of hits) expect(await server.ask("GET", key)).toStartWith("-IOERR");
+    await server.ask("FLUSH");
+    const members = server.database.bucket("1");
+    await members.put("bob", { email: "bob" });
+    await expect(members.put("ann", { email: "bob" })).rejects.toThrow("nothing was done");
+    expect([await server.ask("INCR", "count"), await server.ask("RPUSH", "list", "b")]).toEqual(["2", "2"]);
+    for (const key of refused) expect(await server.ask("APPEND", key, "!")).toStartWith("-IOERR");
+    cpSync(live, from, { recursive: true });
+  }
+  expect(keysOfKind((await salvage(from, to)).report, "doubtful")).toEqual(refused);
+  await using server = await serve({ path: to, ...options });
+  expect([await server.ask("GET", "count"), await server.ask("LLEN", "list")]).toEqual(["2", "2"]);
+  expect(await contents(server.database, "1")).toEqual(['ann={"email":"ann"}', 'bob={"email":"bob"}']);
+});
+
+test("a put that was refused because the holder of its unique value is lost is doubtful", async () => {
+  using paths = directories();
+  const { live, from, to } = paths;
+  {
+    await using server = await serve({ path: live });
+    const members = server.database.bucket("0");
+    await members.indexes.create("byEmail", { fields: { email: "string" }, unique: true });
+    for (const email of ["ann", "bob", "eve"]) await members.put(email, { email, note: padded(`HIT ${email}`) });
+    await server.ask("FLUSH");
+  }
+  flipAt(live, ".sst", "HIT bob");
+  await using server = await serve({ path: live, log: SILENT });
+  expect(await server.ask("GET", "bob")).toStartWith("-IOERR");
+  await server.ask("FLUSH");
+  expect(await server.ask("SET", "new", '{"email":"new"}')).toBe("OK");
+  expect(await server.ask("SET", "twin", '{"email":"bob"}')).toStartWith("-");
+  cpSync(live, from, { recursive: true });
+  expect(keysOfKind((await salvage(from, to)).report, "doubtful")).toEqual(["twin"]);
 });
 
 test.each([
@@ -225,9 +280,14 @@ test("a database that has lost its users and a bucket's record requires a login,
   const { findings } = await salvage(from, to);
   expect(findings).toMatchObject({ users: 2, bucket: 1 });
   {
-    await using node = await start({ data: to });
+    const advice: string[] = [];
+    await using node = await start({ data: to }, { ...SILENT, error: (_, { next }) => advice.push(next) });
     using client = await respClient(node.address);
     expect(plain(await client.command("GET", "key"))).toStartWith("-");
+    expect(plain(await client.command("AUTH", "root", PASSWORD))).toMatch(/^-TRYAGAIN .*--initial-user/);
+    const login = connect({ nodes: [node.address], user: "root", password: PASSWORD, timeoutMs: 500 });
+    await expect(login).rejects.toThrow("--initial-user");
+    expect(advice).toEqual([expect.stringContaining("--initial-user")]);
   }
   writeFileSync(`${to}.password`, PASSWORD);
   await using node = await start({ data: to, initialUser: "admin", initialPasswordFile: `${to}.password` });
@@ -344,7 +404,9 @@ test("an interrupted salvage leaves nothing that opens as a database", async () 
     throw new Error("stopped");
   };
   await expect(salvage(from, to, { onProgress })).rejects.toThrow("stopped");
-  await expect(open({ path: live })).rejects.toMatchObject({ code: "MISSING_FILE" });
+  const refusal = { code: "MISSING_FILE", message: expect.stringMatching(/interrupted salvage; remove it[^`]*$/) };
+  await expect(open({ path: live })).rejects.toMatchObject(refusal);
+  await expect(start({ data: live })).rejects.toMatchObject(refusal);
   await expect(salvage(live, `${to}2`)).rejects.toThrow("interrupted salvage");
   expect(await salvage(from, to)).toMatchObject({ isComplete: true, keyCount: 1 });
 });

@@ -16,3 +16,10 @@ export function lostDirectoryAdvice(directory: string, isAlone: boolean | null):
   if (isAlone === null) return `without a second copy, ${alone}; in a cluster, ${member}`;
   return isAlone ? alone : `${member}; if no other member has the data, ${alone}`;
 }
+
+/** The work directory of a salvage. It lies in the new data directory until the salvage has ended. */
+export const SALVAGE_DIRECTORY = "salvage.unfinished";
+
+export function interruptedSalvageAdvice(directory: string): string {
+  return `${directory} is left from an interrupted salvage; remove it, and salvage the damaged directory again`;
+}

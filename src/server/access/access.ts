@@ -36,8 +36,8 @@ export type LoginOutcome =
   | { readonly kind: "wrong" }
   /** Not checked: there were too many mistakes, or too many checks are waiting. */
   | { readonly kind: "wait"; readonly waitMs: number }
-  /** This node does not know the users yet. */
-  | { readonly kind: "unknown" };
+  /** This node does not know the users yet. `why` is set if waiting may not help. */
+  | { readonly kind: "unknown"; readonly why: string | null };
 
 export type PasswordOutcome =
   | { readonly kind: "right"; readonly user: UserRecord }
@@ -52,6 +52,8 @@ export interface AccessOptions {
   /** Whether users created by ACL SETUSER leave `default` open. Default: false. */
   readonly leavesDefaultOpen?: boolean;
   readonly checksMax: number;
+  /** Why the node cannot load the users; null if it knows no reason. */
+  readonly whyUnknown?: () => string | null;
 }
 
 /** The user name that announces a token in a login. */
@@ -69,6 +71,7 @@ export class Access {
   readonly #mayBeOpen: boolean;
   readonly #isLocal: boolean;
   readonly #leavesDefaultOpen: boolean;
+  readonly #whyUnknown: () => string | null;
   #isDefaultLeftOpen = false;
   readonly #throttle = new LoginThrottle();
   readonly #principals = new Map<string, Principal>();
@@ -83,7 +86,7 @@ export class Access {
     passwords: Passwords,
     audit: AuditLog | null,
     { clock, log }: Pick<Environment, "clock" | "log">,
-    { mayBeOpen, isLocal = false, leavesDefaultOpen = false, checksMax }: AccessOptions,
+    { mayBeOpen, isLocal = false, leavesDefaultOpen = false, checksMax, whyUnknown = () => null }: AccessOptions,
   ) {
     this.admin = admin;
     this.checks = new PasswordChecks(passwords, checksMax, log);
@@ -92,6 +95,7 @@ export class Access {
     this.#log = log;
     this.#mayBeOpen = mayBeOpen;
     this.#isLocal = isLocal;
+    this.#whyUnknown = whyUnknown;
     this.#leavesDefaultOpen = isLocal && leavesDefaultOpen;
     this.#usersChanged();
     admin.catalog.onChange(() => this.#usersChanged());
@@ -140,7 +144,7 @@ export class Access {
       this.#note(isToken ? TOKEN_USER : name, host, outcome);
       done(outcome);
     };
-    if (this.content.version === 0) finish({ kind: "unknown" });
+    if (this.content.version === 0) finish({ kind: "unknown", why: this.#whyUnknown() });
     else if (isToken) this.#byToken(password, finish);
     else {
       this.verify(name, password, host, (outcome) => {
@@ -290,6 +294,11 @@ export function hostOf(address: string): string {
 
 export function portOf(address: string): string {
   return address.slice(address.lastIndexOf(":") + 1);
+}
+
+/** Adds the reason of the outcome "unknown" to the message of a port. */
+export function withReason(message: string, why: string | null): string {
+  return why === null ? message : `${message}: ${why}`;
 }
 
 /** The message for a login that must wait. Each node counts the failures separately. */

@@ -5,7 +5,7 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Credentials, ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
-import { type LoginOutcome, TOKEN_USER, tooManyLogins } from "../access/access.ts";
+import { type LoginOutcome, TOKEN_USER, tooManyLogins, withReason } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
 import { ANYBODY, type Principal } from "../access/principal.ts";
 import { keyRights } from "../access/operation-rights.ts";
@@ -49,7 +49,7 @@ const LOGIN_NEEDED = failure(
   "this node needs a login: connect with a user and password, or a token",
 );
 const WRONG = failure("BAD_CREDENTIALS", "a wrong name, password or token, or one that is no longer good");
-const NOT_KNOWN_YET = failure("UNAVAILABLE", "who may come in is not known to this node yet");
+const NOT_KNOWN_YET = "who may come in is not known to this node yet";
 const FORBIDDEN = failure("FORBIDDEN", "this user has no right to do that");
 
 const KEY = new WholeRange();
@@ -132,7 +132,7 @@ function problemOf(outcome: LoginOutcome): ErrorReply | null {
     case "wrong":
       return WRONG;
     case "unknown":
-      return NOT_KNOWN_YET;
+      return failure("UNAVAILABLE", withReason(NOT_KNOWN_YET, outcome.why));
     default:
       return failure("RATE_LIMITED", tooManyLogins(outcome.waitMs));
   }

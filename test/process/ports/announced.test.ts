@@ -1,6 +1,6 @@
 /** The addresses that real nodes give to clients: the announced ones, and none from a node that is refused. */
 import { expect, onTestFinished, test } from "bun:test";
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { Cluster, Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
@@ -44,7 +44,8 @@ test("every answer has the announced hosts and ports", async () => {
 });
 
 test("what clients hold moves with the leader, and they pass a node with an emptied directory", async () => {
-  const { cluster, ports } = await startCluster(() => []);
+  const flags: string[] = [];
+  const { cluster, ports } = await startCluster(() => flags);
   const former = await cluster.leader();
   const next = (former + 1) % 3;
   using blocked = new RespPeer(ports[former]);
@@ -70,4 +71,10 @@ test("what clients hold moves with the leader, and they pass a node with an empt
   await expect(connect({ nodes: nodes.slice(0, 1) })).rejects.toThrow("the cluster refuses this node");
   await using db = await connect({ nodes });
   expect((await db.status()).node).not.toBe(`n${former + 1}`);
+
+  await cluster.kill(former);
+  writeFileSync(`${cluster.dataOf(former)}.password`, "root-secret");
+  flags.push("--initial-user", "root", "--initial-password-file", `${cluster.dataOf(former)}.password`);
+  await cluster.restart(former);
+  await until(async () => /^TRYAGAIN .* refuses it/.test(await ask(ports[former], "AUTH root root-secret")));
 });

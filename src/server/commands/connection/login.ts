@@ -12,7 +12,7 @@
 import { awaited, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
-import { type LoginOutcome, tooManyLogins } from "../../access/access.ts";
+import { type LoginOutcome, tooManyLogins, withReason } from "../../access/access.ts";
 import { NO_LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { command, type CommandEntry } from "../../command/command-table.ts";
@@ -64,7 +64,7 @@ function* logIn(client: ConnectedClient, user: string, password: Uint8Array): Wa
 
 function problemOf(outcome: LoginOutcome): string | null {
   if (outcome.kind === "in") return null;
-  if (outcome.kind === "unknown") return NOT_KNOWN_YET;
+  if (outcome.kind === "unknown") return withReason(NOT_KNOWN_YET, outcome.why);
   if (outcome.kind === "wrong") return WRONG_PASSWORD;
   return errorReply("RATE_LIMITED", tooManyLogins(outcome.waitMs));
 }

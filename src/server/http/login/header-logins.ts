@@ -5,7 +5,14 @@
  */
 import { unreachable } from "../../../core/assert.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import { type Access, type Identity, type LoginOutcome, TOKEN_USER, tooManyLogins } from "../../access/access.ts";
+import {
+  type Access,
+  type Identity,
+  type LoginOutcome,
+  TOKEN_USER,
+  tooManyLogins,
+  withReason,
+} from "../../access/access.ts";
 import type { ExchangeOwner } from "../exchange.ts";
 import { HttpError } from "../http-reply.ts";
 
@@ -71,7 +78,7 @@ export async function logIn(
     case "wrong":
       throw wrongLogin();
     case "unknown":
-      throw new HttpError(503, "UNAVAILABLE", "this node does not know the users yet");
+      throw new HttpError(503, "UNAVAILABLE", withReason("this node does not know the users yet", outcome.why));
     case "wait": {
       const headers = { "retry-after": String(Math.ceil(outcome.waitMs / 1_000)) };
       throw new HttpError(429, "RATE_LIMITED", tooManyLogins(outcome.waitMs), { headers });
