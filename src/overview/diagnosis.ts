@@ -7,7 +7,7 @@ import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "./latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
 import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
-import { recoverySteps, START_OR_RECOVER, START_SILENT } from "./recovery-steps.ts";
+import { IF_REFUSED, recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
 import { type RingView, ringOf } from "./ring-view.ts";
 import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare, wasStarved } from "./starvation.ts";
@@ -104,7 +104,10 @@ function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding
         `${name} is being removed, and does not answer.`,
         "The removal ends without it. To see the progress: envelopedb cluster status",
       );
-    else yield silent(`${START_SILENT} If it is gone for good: envelopedb cluster remove ${name}`);
+    else
+      yield silent(
+        `Start it, or check the network. ${IF_REFUSED} If it is gone for good: envelopedb cluster remove ${name}`,
+      );
   }
   for (const { name, peers } of nodes) {
     const lost = peers.filter((peer) => !peer.connected && nodes.some((node) => node.name === peer.name));

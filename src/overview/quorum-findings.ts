@@ -3,7 +3,7 @@ import type { NodeQuorumFigures } from "../core/reports/node-figures.ts";
 import { hintTotals, UNCONFIRMED_RISK } from "../core/reports/quorum-report.ts";
 import { showBytes, showCount, showMs } from "../core/text/quantities.ts";
 import { error, type Finding, warning } from "./finding.ts";
-import { EXPORT_COMMAND, START_OR_RECOVER, START_SILENT } from "./recovery-steps.ts";
+import { EXPORT_COMMAND, IF_REFUSED, START_OR_RECOVER } from "./recovery-steps.ts";
 import type { RingView } from "./ring-view.ts";
 import { type Figures, figuresOf } from "./shard-rows.ts";
 
@@ -14,7 +14,7 @@ const ALARMING_SKEW_MS = 45 * 60_000;
 const SWEEP_DELAY_MS_MAX = 86_400_000;
 
 export function startOrRemove(name: string): string {
-  return `${START_SILENT} If it is gone for good: envelopedb cluster remove ${name} --force ${name}`;
+  return `Start it. ${IF_REFUSED} If it is gone for good: envelopedb cluster remove ${name} --force ${name}`;
 }
 
 export function* quorumFindings(figures: Figures, ring: RingView, lacksLeader = false): Iterable<Finding> {

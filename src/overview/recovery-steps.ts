@@ -16,12 +16,11 @@ const RECOVER_STEPS: readonly string[] = [
 
 const LOAD_STEP = "Load each quorum bucket: envelopedb import BUCKET.jsonl --bucket BUCKET --verify";
 
-/** The first advice for a member that does not answer. */
-export const START_SILENT =
-  "Start it, or check the network. If it runs, read its log: the others refuse a member whose directory was emptied.";
+/** A member that does not answer may be running. */
+export const IF_REFUSED = "If it runs, read its log: the others refuse a member whose directory was emptied.";
 
 /** The advice for an absent member while a shard has no leader. */
-export const START_OR_RECOVER: string = `${START_SILENT} Removing it cannot bring back a majority: if it is gone for good, follow the steps for the shards without a leader.`;
+export const START_OR_RECOVER: string = `Start it, or check the network. ${IF_REFUSED} Removing it cannot bring back a majority: if it is gone for good, follow the steps for the shards without a leader.`;
 
 export function recoverySteps(hasQuorumBuckets: boolean): string[] {
   const steps = hasQuorumBuckets ? [...SAVE_STEPS, ...RECOVER_STEPS, LOAD_STEP] : RECOVER_STEPS;
