@@ -310,10 +310,11 @@ interface SalvageOptions {
  * - `transaction`: a transaction over shards may be incomplete.
  * - `ledger`: a ledger ends after its `soundRecords`.
  * - `shard`: a shard lacks the writes after `time`.
+ * - `omitted`: a key of one of those writes. Not all of them can be named.
  * - `bucket`, `catalog`, `users`, `index`: a definition is lost or doubtful.
  * - `note`: nothing is lost by this alone.
  */
-type SalvageKind = "bucket" | "catalog" | "collection" | "doubtful" | "index" | "ledger" | "lost" | "note" | "range" | "shard" | "transaction" | "users";
+type SalvageKind = "bucket" | "catalog" | "collection" | "doubtful" | "index" | "ledger" | "lost" | "note" | "omitted" | "range" | "shard" | "transaction" | "users";
 /** A line of the report. Keys are text; other bytes are written as `\xff`. */
 interface SalvageFinding {
     readonly kind: SalvageKind;
