@@ -207,13 +207,18 @@ test("a full cache of scripts takes from the user who has the most", () => {
 });
 
 test("a small script runs while those of another user hold all memory", async () => {
-  const { user } = await house({}, { scriptMemoryBytes: 1024 * 1024 });
+  const { user } = await house({}, { scriptMemoryBytes: 1024 * 1024, scriptTimeMs: 60_000 });
   const [ann, nobody] = [await user("ann", "ROLES reader"), await user("nobody")];
   const holding = (bytes: number, rounds: number) =>
     `local\ts=string.rep('x',${bytes})for\ti=1,${rounds}\tdo\tend\treturn#s`;
   const answers = [];
-  for (let i = 0; i < 8; i++) answers.push((await nobody.again()).ask(`EVAL ${holding(800_000 + i, 1e12)} 0`));
-  expect(await Promise.race(answers)).toStartWith("BUSY");
-  expect(await ann.ask(`EVAL ${holding(500_000, 500_000)} 0`)).toBe("500000");
-  await nobody.ask("SCRIPT KILL");
+  for (let i = 0; i < 8; i++) {
+    const peer = await nobody.again();
+    peer.ask(`EVAL ${holding(950_000 + i, 1e12)} 0`).then((answer) => answers.push(answer));
+  }
+  expect(await ann.ask(`EVAL ${holding(900_000, 3e6)} 0`)).toBe("900000");
+  expect(answers).toEqual([]);
+  // The scripts that wait for memory begin one after the other.
+  await until(async () => (await nobody.ask("SCRIPT KILL")) !== "" && answers.length === 8);
+  for (const answer of answers) expect(answer).toContain("SCRIPT KILL");
 });
