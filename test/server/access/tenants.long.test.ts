@@ -216,6 +216,8 @@ test("a small script runs while those of another user hold all memory", async ()
     const peer = await nobody.again();
     peer.ask(`EVAL ${holding(950_000 + i, 1e12)} 0`).then((answer) => answers.push(answer));
   }
+  // Slow scripts take turns, so the others have taken their memory when this one ends.
+  await ann.ask(`EVAL ${holding(1, 3e6)} 0`);
   expect(await ann.ask(`EVAL ${holding(900_000, 3e6)} 0`)).toBe("900000");
   expect(answers).toEqual([]);
   // The scripts that wait for memory begin one after the other.

@@ -43,7 +43,8 @@ afterEach(async () => {
 });
 
 test("a crowd waits unread behind writes that get no answer, while a quiet client is served", async () => {
-  const { arrivals, underway, memory } = await start(300);
+  const { intake, memory } = await start(300);
+  const { arrivals, underway } = intake;
   server.coordinator.holding = true;
   for (const client of clients) client.send(command("SET", "key", LONG));
   await until(() => arrivals.waitingCount > 200 && underway.waitingCount > 0);
@@ -54,11 +55,11 @@ test("a crowd waits unread behind writes that get no answer, while a quiet clien
 });
 
 test("a client that waits for room is not closed for its half request", async () => {
-  const { arrivals } = await start(4, { frameIdleMs: 300 });
+  const { arrivals, underway } = (await start(4, { frameIdleMs: 300 })).intake;
   server.coordinator.holding = true;
   const request = command("SET", "key", Buffer.alloc(1100 * KIB));
   for (const client of clients) client.send(request);
-  await until(() => arrivals.waitingCount > 0 && server.clientPort.intake.underway.waitingCount > 0);
+  await until(() => arrivals.waitingCount > 0 && underway.waitingCount > 0);
   await Bun.sleep(700);
   answerAll();
   await Promise.all(clients.map((client) => client.until("+OK\r\n")));
