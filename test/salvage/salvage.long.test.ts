@@ -175,7 +175,7 @@ test.each([
   const options = { ...SMALL, memtableBytes: 4 << 20, segmentBytes: 1 << 20, separateValueBytes: 256, log: SILENT };
   {
     await using server = await serve({ path: live, ...options });
-    // The records of the shard get a table of their own. The node writes that of its members again after a while.
+    // The records of the shard get a table of their own. The node writes those of its members soon after its start.
     const newestTable = () =>
       readFileSync(
         join(
@@ -188,7 +188,7 @@ test.each([
       await Promise.all(["HIT", ...keys].map((key) => server.ask("SET", key.toLowerCase(), value(key))));
       for (let i = 0; i < (isTable ? 0 : 20); i++) await server.ask("SET", "filler", "".padEnd(60_000));
       await server.ask("FLUSH");
-    } while (isTable && newestTable().includes("members"));
+    } while (isTable && newestTable().includes("member"));
     await Bun.sleep(2);
     await Promise.all(["hit", ...keys].map((key) => server.ask("APPEND", key, "!")));
     cpSync(live, from, { recursive: true });
