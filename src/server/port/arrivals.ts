@@ -25,8 +25,9 @@ const SLOW_MS = 250;
 /** Each change of the overdrawer leaves half a request. So beyond this multiple of the room, a turn lasts longer. */
 const OVERRUN_FACTOR = 2;
 const SLOW_MS_WHEN_OVERRUN = 3000;
-/** The port is crowded when the room is exceeded by this share of it, and until nobody has waited for this time. */
+/** The port becomes crowded when requests exceed the room by this share of its capacity. */
 const CROWDED_SHARE = 1 / 2;
+/** The port stays crowded until no connection has waited for room during this time. */
 const CROWDED_MS = 1000;
 /** In a crowd, so many connections with short requests are still read at once. */
 const TRUSTED_MAX = 32;
