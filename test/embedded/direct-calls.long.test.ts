@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { z } from "zod";
 import { BucketUsage } from "../../src/cluster/writes/bucket-usage.ts";
 import { Router } from "../../src/cluster/router.ts";
+import { SYSTEM_BUCKET } from "../../src/core/ids.ts";
 import { Log } from "../../src/log/log.ts";
 import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
-import { errorResult } from "../../src/record/result.ts";
+import { errorResult, type Result } from "../../src/record/result.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 
 const { open, text } = edb;
@@ -17,6 +18,17 @@ const MEMORY = { ...SMALL, path: ":memory:" };
 
 function entries(count: number, value: string): [string, string][] {
   return Array.from({ length: count }, (_, i) => [`k${i}`, value]);
+}
+
+/** Refuses the next writes of clients. The node's own writes come at any time, so they pass and are not counted. */
+function refuseWrites(...next: Result[]) {
+  const refusals = { next, writeCount: 0, [Symbol.dispose]: () => spy.mockRestore() };
+  const spy = spyOn(BucketUsage.prototype, "refusal").mockImplementation(({ bucket }) => {
+    if (bucket === SYSTEM_BUCKET) return null;
+    refusals.writeCount += 1;
+    return next.shift() ?? null;
+  });
+  return refusals;
 }
 
 async function expectReadsToFail(
@@ -185,17 +197,15 @@ test("putMany reads its input in parts, and stops at an error or a signal", asyn
 test("putMany repeats entries that the node refused for now, and the last value of a key stays", async () => {
   await using db = await open(MEMORY);
   const busy = errorResult("OVERLOADED", "not now");
-  using refusals = spyOn(BucketUsage.prototype, "refusal").mockReturnValueOnce(busy).mockReturnValueOnce(busy);
+  using refusals = refuseWrites(busy, busy);
   await db.bucket("0").putMany([...entries(2, "first"), ["k0", "last"]]);
-  expect(refusals).toHaveBeenCalledTimes(4);
+  expect(refusals.writeCount).toBe(4);
   expect(await db.bucket("0").getMany(["k0", "k1"])).toEqual(["last", "first"]);
 });
 
 test("a batch of plain puts repeats the steps that were refused for now, and reports each of the others", async () => {
   await using db = await open(MEMORY);
-  using refusals = spyOn(BucketUsage.prototype, "refusal");
-  refusals.mockReturnValueOnce(errorResult("OVERLOADED", "not now"));
-  refusals.mockReturnValueOnce(errorResult("QUOTA_EXCEEDED", "never"));
+  using _ = refuseWrites(errorResult("OVERLOADED", "not now"), errorResult("QUOTA_EXCEEDED", "never"));
   const bucket = db.bucket("0");
   const results = await bucket.batch().put("a", 1).put("b", 2).put("c", 3).put("d", "x".repeat(3000)).commit();
   const outcomes = results.map((result) => (result.kind === "failed" ? result.error.code : result.version));
@@ -209,12 +219,12 @@ test("a batch of plain puts repeats the steps that were refused for now, and rep
 test("a write is repeated after a temporary refusal, but not after a final or unknown one", async () => {
   await using db = await open(MEMORY);
   const bucket = db.bucket("0");
-  using refusals = spyOn(BucketUsage.prototype, "refusal");
+  using refusals = refuseWrites();
   for (const code of ["QUOTA_EXCEEDED", "UNKNOWN_OUTCOME"] as const) {
-    refusals.mockReturnValueOnce(errorResult(code, "refused"));
+    refusals.next.push(errorResult(code, "refused"));
     await expect(bucket.increment("k")).rejects.toMatchObject({ code });
   }
-  refusals.mockReturnValueOnce(errorResult("OVERLOADED", "not now"));
+  refusals.next.push(errorResult("OVERLOADED", "not now"));
   expect(await bucket.increment("k")).toBe(1);
 });
 
