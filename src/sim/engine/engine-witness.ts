@@ -300,7 +300,11 @@ export class EngineWitness {
       : [];
     this.#results.delete(index);
     if (found.join("\n") === expected.join("\n")) return;
-    if (this.mayReadsFail() && countsAbsentKeys(found.join(), expected.join())) return;
+    const isExcused = (outcome: string, i: number): boolean => {
+      const command = this.log.sent[index - 1]?.commands[Number.parseInt(outcome, 10)];
+      return outcome === found[i] || countsAbsentKeys(command, found[i]!, outcome);
+    };
+    if (this.mayReadsFail() && found.length === expected.length && expected.every(isExcused)) return;
     this.#complain(`entry ${index} came to [${found.join(", ")}] instead of [${expected.join(", ")}]`);
   }
 

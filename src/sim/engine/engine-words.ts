@@ -4,8 +4,9 @@ import { decodeCensus, decodeMemberRecord } from "../../record/system/member-for
 import { decode } from "@msgpack/msgpack";
 import type { CommandResult, ShardBoot } from "../../bridge/shard-protocol.ts";
 import { viewOf } from "../../core/bytes/bytes.ts";
+import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { type EngineEntry, textOf } from "./engine-command.ts";
+import { type EngineCommand, type EngineEntry, textOf } from "./engine-command.ts";
 
 /** The terms of a log from an index on, as runs. */
 export function termRunsOf(state: readonly EngineEntry[], firstIndex: number): string {
@@ -69,8 +70,9 @@ function configurationsOf(state: readonly EngineEntry[]): string[] {
   return state.flatMap(({ index, configuration }) => (configuration === null ? [] : [`${index} ${configuration}`]));
 }
 
-/** Whether two results differ only by a 1 in place of a 0. A delete counts a key that damage makes unreadable. */
-export function countsAbsentKeys(found: string, expected: string): boolean {
+/** Whether a command that deletes has only a 1 in place of a 0. It counts a key that damage makes unreadable. */
+export function countsAbsentKeys(command: EngineCommand | undefined, found: string, expected: string): boolean {
+  if (command?.type !== CommandType.delete && command?.type !== CommandType.transaction) return false;
   const [parts, expectedParts] = [found.split(/(integer \d+)/), expected.split(/(integer \d+)/)];
   const isSame = (part: string, i: number): boolean =>
     part === expectedParts[i] || (part === "integer 1" && expectedParts[i] === "integer 0");
