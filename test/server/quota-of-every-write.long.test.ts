@@ -184,3 +184,9 @@ test.each(["single", "spread"])(
     expect(await peer.ask("smembers s2")).toContain("moves");
   },
 );
+
+test.each(["single", "spread"])("SMOVE works between the sets of a %s bucket without free bytes", async (placement) => {
+  await stock(100, placement, [...each(8, (i) => `sadd s${i} stays`), "sadd s0 moves"]);
+  expect(await peer.ask("set a 1")).toStartWith("QUOTA");
+  for (let i = 0; i < 8; i++) expect(await peer.ask(`smove s${i} s${(i + 1) % 8} moves`)).toBe("1");
+});
