@@ -1,7 +1,7 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
-import { type Level, NO_PARTITIONS, termsProblem } from "../core/levels.ts";
+import { type Level, NO_PARTITIONS, levelProblem } from "../core/levels.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { BinaryReply } from "../wire/binary-reply-format.ts";
 import type { ScanRequest } from "../wire/binary-request-format.ts";
@@ -200,7 +200,7 @@ export async function ask<Type extends BinaryReply["type"]>(
 }
 
 function checked<Options extends ScanOptions>(options: Options): Options {
-  const problem = termsProblem(options);
+  const problem = levelProblem(options);
   if (problem !== null) throw new InvalidArgumentError(problem);
   return options;
 }

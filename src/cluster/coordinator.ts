@@ -15,7 +15,7 @@ import type { Interest } from "../record/notice-format.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import type { Transaction, Words } from "../record/transaction-format.ts";
 import type { Features } from "./api/features.ts";
-import type { BucketRef, Ordering, QuorumTerms, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
+import type { BucketRef, Ordering, QuorumOptions, ReadMode, ShardPage, ShardScan, Waiter } from "./api/request.ts";
 import type { Write, WriteOptions } from "./api/write.ts";
 import type { BackupAdmin } from "./catalog/backup-admin.ts";
 import type { Publication } from "./changes/changes-frame-format.ts";
@@ -158,9 +158,9 @@ export interface Buckets {
   /** Changes the given settings of a bucket. Throws NO_BUCKET. */
   alter(name: string, changes: Profile): Waiting;
   /** Drops a bucket. Throws NO_BUCKET. */
-  drop(name: string, terms?: Retirement): Waiting;
+  drop(name: string, retirement?: Retirement): Waiting;
   /** Empties a bucket (FLUSHDB), and returns once no node sees its old keys. */
-  renew(name: string, terms?: Retirement): Waiting;
+  renew(name: string, retirement?: Retirement): Waiting;
 }
 
 /** The nodes of the cluster, and the placement of replicas and leaders on them. */
@@ -221,7 +221,7 @@ export interface Clients {
    */
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void;
   /** Applies to the operations that the connection submits from now on. */
-  setQuorumTerms(ordering: Ordering, terms: QuorumTerms): void;
+  setQuorumOptions(ordering: Ordering, terms: QuorumOptions): void;
   /** The operations of a connection that wait for its own earlier transactions across shards. */
   queuedCount(ordering: Ordering): number;
   /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */

@@ -9,7 +9,7 @@ import { errorAmong, OK } from "../record/result.ts";
 import { encodeSessionTtl, MODIFIER_DATED } from "../record/system/session-format.ts";
 import { Feature } from "./api/features.ts";
 import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
-import { awaitedOk, type QuorumTerms, type ReadMode } from "./api/request.ts";
+import { awaitedOk, type QuorumOptions, type ReadMode } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -40,7 +40,7 @@ export class NodeClients implements Clients {
     ordering.staleMs = staleMs;
   }
 
-  setQuorumTerms(ordering: ConnectionOrdering, { readLevel, writeLevel, fixedStamp }: QuorumTerms): void {
+  setQuorumOptions(ordering: ConnectionOrdering, { readLevel, writeLevel, fixedStamp }: QuorumOptions): void {
     ordering.readLevel = readLevel;
     ordering.writeLevel = writeLevel;
     ordering.fixedStamp = fixedStamp;

@@ -8,7 +8,7 @@ import { awaited, awaitedAll, type Waiting } from "../core/waiting.ts";
 import { type Done, errorAmong, orThrow, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
-import { type ConnectionOrdering, withTerms } from "./api/operation.ts";
+import { type ConnectionOrdering, withQuorumOptions } from "./api/operation.ts";
 import { awaitedOk, type BucketRef, type Waiter } from "./api/request.ts";
 import { AccessAdmin } from "./catalog/access-admin.ts";
 import { BackupAdmin } from "./catalog/backup-admin.ts";
@@ -62,7 +62,9 @@ export class NodeCoordinator implements Coordinator {
     this.#node = node;
     const keyUse = new KeyUse(node.environment.clock, node.questions, (name) => node.catalog.ref(name).id);
     this.#router = new Router(node, keyUse, (operation, bucket) =>
-      withTerms(operation.ordering, operation.terms, () => this.inRing!.keys.takeOver(operation, bucket)),
+      withQuorumOptions(operation.ordering, operation.quorumOptions, () =>
+        this.inRing!.keys.takeOver(operation, bucket),
+      ),
     );
     const { dispatcher, commits } = this.#router;
     this.dispatcher = dispatcher;
@@ -130,10 +132,10 @@ function bucketsOf(
       early.feature === Feature.moments ? NOT_UPGRADED.message : `${early.name} needs a newer build on every member`;
     throw new EnvelopeError("UNAVAILABLE", message);
   };
-  // Older builds would ignore the terms. Until all are upgraded, only the caller's check protects a bucket.
-  const agreed = (terms: Retirement = {}): Retirement => {
-    if (features.isAgreed(Feature.integrity)) return terms;
-    return features.isAgreed(Feature.tenantShares) ? { ...terms, isForced: false } : {};
+  // Older builds would ignore these options. Until all are upgraded, only the caller's check protects a bucket.
+  const agreed = (retirement: Retirement = {}): Retirement => {
+    if (features.isAgreed(Feature.integrity)) return retirement;
+    return features.isAgreed(Feature.tenantShares) ? { ...retirement, isForced: false } : {};
   };
   // Every node serves a quorum bucket by its own copy of the ring, so a change is spread before it is answered. Only
   // emptying it and a confirmed drop fail without all confirmations; released programs expect the others to succeed.
@@ -182,13 +184,13 @@ function bucketsOf(
       checkAgreed(changes);
       yield* change(name, (done) => buckets.alter(name, changes, done));
     },
-    drop: (name, terms) =>
-      change(name, (done) => buckets.drop(name, done, agreed(terms)), {
+    drop: (name, retirement) =>
+      change(name, (done) => buckets.drop(name, done, agreed(retirement)), {
         discardsKeys: true,
-        needsAll: terms?.isConfirmed === true,
+        needsAll: retirement?.isConfirmed === true,
       }),
-    renew: (name, terms) =>
-      change(name, (done) => buckets.renew(name, done, agreed(terms)), { discardsKeys: true, needsAll: true }),
+    renew: (name, retirement) =>
+      change(name, (done) => buckets.renew(name, done, agreed(retirement)), { discardsKeys: true, needsAll: true }),
   };
 }
 

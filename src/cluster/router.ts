@@ -46,9 +46,14 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { FastOrigin } from "./routing/round-request.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
-import { ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering, termsOf, withTerms } from "./api/operation.ts";
+import {
+  ALL_NEEDS_QUORUM_BUCKET,
+  type ConnectionOrdering,
+  quorumOptionsOf,
+  withQuorumOptions,
+} from "./api/operation.ts";
 import { expiryBy, transactionBy, waiterBy } from "./routing/own-times.ts";
-import type { KeyRead, ReadTerms } from "./reads/read-batch.ts";
+import type { KeyRead, ReplicaReadOptions } from "./reads/read-batch.ts";
 import {
   areTogether,
   bulkBytes,
@@ -81,7 +86,7 @@ export class Router implements Keys {
   readonly #node: RoutingParts;
   /** Reused for every read on the fast path. */
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
-  readonly #terms: ReadTerms = {
+  readonly #readOptions: ReplicaReadOptions = {
     minIndex: 0,
     asker: NO_NODE,
     proof: "round",
@@ -202,14 +207,14 @@ export class Router implements Keys {
       const mayBeStale = ordering.readMode === "stale" && read.isStamped !== true;
       return mayBeStale && lane.followerReads.readStale(read, ordering, waiter, tag);
     }
-    const terms = this.#terms;
-    terms.minIndex = ordering.ownWriteIndex(shard, admission.term);
-    terms.asker = self;
-    terms.proof = ordering.proof;
-    terms.grant = ordering.grant;
-    terms.sequence = origin.sequence;
-    terms.source = ordering.id;
-    return lane.readAtOnce(admission, read, terms, origin);
+    const options = this.#readOptions;
+    options.minIndex = ordering.ownWriteIndex(shard, admission.term);
+    options.asker = self;
+    options.proof = ordering.proof;
+    options.grant = ordering.grant;
+    options.sequence = origin.sequence;
+    options.source = ordering.id;
+    return lane.readAtOnce(admission, read, options, origin);
   }
 
   transact(
@@ -235,8 +240,8 @@ export class Router implements Keys {
     if (options?.notes !== undefined) return waiter.resolve(tag, NOT_ONE_COMMAND);
     const owned = ownedTransaction(transaction);
     const ownedKeys = transactionKeys(owned);
-    const terms = termsOf(ordering);
-    const start = (done: () => void): void => withTerms(ordering, terms, () => begin(done));
+    const quorumOptions = quorumOptionsOf(ordering);
+    const start = (done: () => void): void => withQuorumOptions(ordering, quorumOptions, () => begin(done));
     const isKnown = (one: TransactionOperation): boolean =>
       one.kind === "read" ||
       valueOrigin(one.type) !== "computed" ||
@@ -452,9 +457,9 @@ export class Router implements Keys {
   }
 
   #writeLater(ordering: ConnectionOrdering, bucket: BucketRef, write: Write, waiter: Waiter, tag: number): void {
-    const terms = termsOf(ordering);
+    const quorumOptions = quorumOptionsOf(ordering);
     const start = (done: () => void): void => {
-      withTerms(ordering, terms, () => this.write(ordering, bucket, write, waiter, tag));
+      withQuorumOptions(ordering, quorumOptions, () => this.write(ordering, bucket, write, waiter, tag));
       done();
     };
     inKeyOrder(ordering, [copyOf(write.key)], start, true);

@@ -36,7 +36,7 @@ export function unknownLevel(text: string): string {
 }
 
 /** Why a request's level or partition is invalid, or null. Either may be left out. */
-export function termsProblem({
+export function levelProblem({
   level,
   partition,
 }: {

@@ -34,7 +34,7 @@ export interface Field {
   readonly separator?: string | undefined;
 }
 
-export interface VectorTerms {
+export interface VectorOptions {
   readonly dimensions: number;
   readonly metric: (typeof METRICS)[number];
   readonly algorithm: (typeof ALGORITHMS)[number];
@@ -47,7 +47,7 @@ export interface VectorTerms {
 export interface IndexField extends Field {
   /** The name in queries. */
   readonly name: string;
-  readonly vector?: VectorTerms;
+  readonly vector?: VectorOptions;
 }
 
 export interface IndexDefinition {
@@ -67,7 +67,7 @@ export interface IndexDefinition {
 }
 
 /** A field as replies show it. `parseDefinition` accepts a list of them. */
-export interface ShownField extends Partial<VectorTerms> {
+export interface ShownField extends Partial<VectorOptions> {
   readonly name: string;
   readonly path: string;
   readonly type: string;
@@ -240,13 +240,13 @@ function parseField(given: unknown, on: IndexDefinition["on"]): IndexField {
     type,
     ...(!flagOf(options, "caseSensitive", true) && { folds: true }),
     ...(separator !== undefined && { separator }),
-    ...(type === "vector" && { vector: vectorTerms(options) }),
+    ...(type === "vector" && { vector: vectorOptions(options) }),
   };
 }
 
 const VECTOR_OPTIONS = ["dimensions", "metric", "algorithm", "m", "efConstruction", "efSearch"];
 
-function vectorTerms(options: Given): VectorTerms {
+function vectorOptions(options: Given): VectorOptions {
   const { metric = "cosine", algorithm = "hnsw" } = options;
   return {
     dimensions: countOf(options, "dimensions", [1, DIMENSIONS_MAX]),

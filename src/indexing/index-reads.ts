@@ -1,7 +1,7 @@
 /** The questions that a node asks a shard about the indexes of a bucket, and their answers. Any thread. */
 import type { AuditAnswer, AuditStep } from "./audit.ts";
 import type { IndexDefinition } from "./definition.ts";
-import type { GraphAnswer, GraphStep, NearestTerms, WalkAnswer, WalkStep } from "./nearest-step.ts";
+import type { GraphAnswer, GraphStep, NearestRequest, WalkAnswer, WalkStep } from "./nearest-step.ts";
 import type { QueryAnswer, QueryStep } from "./query-step.ts";
 import type { TypeSample } from "./type-sample.ts";
 import type { IndexState, ShardIndex, UpkeepStep } from "./upkeep-format.ts";
@@ -9,8 +9,8 @@ import type { IndexState, ShardIndex, UpkeepStep } from "./upkeep-format.ts";
 export type IndexQuery =
   | { readonly kind: "query"; readonly step: QueryStep }
   | { readonly kind: "audit"; readonly number: number; readonly step: AuditStep }
-  | { readonly kind: "graph"; readonly terms: NearestTerms; readonly step: GraphStep }
-  | { readonly kind: "walk"; readonly terms: NearestTerms; readonly step: WalkStep }
+  | { readonly kind: "graph"; readonly terms: NearestRequest; readonly step: GraphStep }
+  | { readonly kind: "walk"; readonly terms: NearestRequest; readonly step: WalkStep }
   | { readonly kind: "progress" }
   /** Needs Feature.groups. */
   | { readonly kind: "types"; readonly definition: IndexDefinition; readonly visitsMax: number }

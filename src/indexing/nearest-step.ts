@@ -3,7 +3,7 @@ import type { Filter } from "./filter.ts";
 import type { HitFields } from "./hash-document.ts";
 import type { Range } from "./rows.ts";
 
-export interface NearestTerms {
+export interface NearestRequest {
   /** The number of the index, and the head of the vector's part. */
   readonly number: number;
   readonly head: string;

@@ -27,7 +27,7 @@ import {
 import { type Part, partsOf, strayMark, tagOf } from "./entry-format.ts";
 import { type Filter, hasSearch, type OrderField, type Within } from "./filter.ts";
 import type { HitFields } from "./hash-document.ts";
-import type { PageTerms } from "./query-run.ts";
+import type { PageRequest } from "./query-run.ts";
 import type { Grouping, Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
 import { type Marks, marksOf } from "./search-words.ts";
@@ -51,7 +51,7 @@ export interface IndexPlan {
   readonly index: IndexDefinition | null;
 }
 
-export interface Query extends PageTerms {
+export interface Query extends PageRequest {
   /** There is at least one. */
   readonly plans: readonly IndexPlan[];
   /** One of the later plans. */
@@ -87,7 +87,7 @@ interface Restrictions {
 }
 
 /** The parts of a query that all its plans share. */
-interface Terms {
+interface QueryShape {
   readonly filter: Filter;
   readonly order: OrderField | null;
   readonly isReverse: boolean;
@@ -129,15 +129,15 @@ export function planQuery(
   const sorting = countBy !== undefined && options["orderBy"] === undefined ? { orderBy: countBy } : options;
   const grouped = countBy === undefined ? null : fieldNamed(named, countBy);
   const order = orderOf(named, sorting, filter, isReverse);
-  const terms = { filter, order, isReverse, prefixes, hashFields, grouped };
+  const shape = { filter, order, isReverse, prefixes, hashFields, grouped };
   const mayScan = flagOf(options, "scan");
-  const scored = plansOn(indexes, terms, mayScan);
+  const scored = plansOn(indexes, shape, mayScan);
   const mayRace = name === undefined && scored.some(({ walksWords }) => walksWords);
   // An index that only gives the order soon fills a page if the search has many matches.
   if (mayRace && order !== null && !mayScan)
-    scored.push(...plansOn(indexes, terms, true).filter(({ isRestricted }) => !isRestricted));
-  const scans: readonly IndexPlan[] = mayScan ? [{ plan: scanPlan(terms), index: null }] : [];
-  if (scored.length + scans.length === 0) throw noPlan(indexes, terms);
+    scored.push(...plansOn(indexes, shape, true).filter(({ isRestricted }) => !isRestricted));
+  const scans: readonly IndexPlan[] = mayScan ? [{ plan: scanPlan(shape), index: null }] : [];
+  if (scored.length + scans.length === 0) throw noPlan(indexes, shape);
   const limit = countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT);
   const keysOnly = flagOf(options, "keysOnly");
   const cursor = after === undefined || after === null ? null : cursorText(after);
@@ -145,7 +145,7 @@ export function planQuery(
   const fitting = scored.filter(fits);
   const plans = mayScan ? [...fitting, ...scans.filter(fits)] : fitting;
   if (plans.length === 0) throw invalidArgument(NO_CURSOR);
-  const rival = mayRace ? rivalAmong(fitting, terms) : undefined;
+  const rival = mayRace ? rivalAmong(fitting, shape) : undefined;
   return { plans, rival, after: cursor?.slice(SIGNATURE_LENGTH) ?? null, limit, keysOnly };
 }
 
@@ -154,12 +154,12 @@ function cursorText(after: unknown): string {
 }
 
 /** The best plan comes first. */
-function plansOn(indexes: readonly IndexDefinition[], terms: Terms, mayScan: boolean): ScoredPlan[] {
+function plansOn(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan: boolean): ScoredPlan[] {
   const scored: ScoredPlan[] = [];
   for (const index of indexes) {
-    if (!terms.prefixes.every((prefix) => covers(index.prefixes, prefix))) continue;
+    if (!shape.prefixes.every((prefix) => covers(index.prefixes, prefix))) continue;
     for (const part of partsOf(index)) {
-      const planned = planOn(part, terms, mayScan);
+      const planned = planOn(part, shape, mayScan);
       if (planned !== null) scored.push(planned);
     }
   }
@@ -170,7 +170,7 @@ function plansOn(indexes: readonly IndexDefinition[], terms: Terms, mayScan: boo
  * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. An index
  * without strays may leave out other values when it sorts, and the winner must not decide the result.
  */
-function rivalAmong(plans: readonly ScoredPlan[], { order, grouped }: Terms): ScoredPlan | undefined {
+function rivalAmong(plans: readonly ScoredPlan[], { order, grouped }: QueryShape): ScoredPlan | undefined {
   const [best] = plans;
   const isComplete = ({ index }: ScoredPlan): boolean => order === null || index!.listsStrays === true;
   if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best)) return undefined;
@@ -235,10 +235,10 @@ function conditionOn(field: Field, filter: Filter): Within | undefined {
 }
 
 /** Null if the part is of no use. A higher score means fewer entries to visit. */
-function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): ScoredPlan | null {
-  const { filter, order, isReverse, prefixes, hashFields } = terms;
+function planOn({ index, head, fields }: Part, shape: QueryShape, mayScan: boolean): ScoredPlan | null {
+  const { filter, order, isReverse, prefixes, hashFields } = shape;
   if (order === null && conditionOn(fields[0]!, filter) === undefined) return null;
-  const walk = restrictions(fields, terms, index.listsStrays === true, mayScan);
+  const walk = restrictions(fields, shape, index.listsStrays === true, mayScan);
   const conditionCount = conjunctsOf(filter).length;
   if (walk.walked[0]!.intervals === null) return null;
   // An index that only gives the order would be walked as a whole to test the conditions.
@@ -254,7 +254,7 @@ function planOn({ index, head, fields }: Part, terms: Terms, mayScan: boolean): 
   // The range of the only condition needs no marks.
   const marks = conditionCount === 1 && usedCount === 1 ? undefined : marksFor(fields, filter);
   // An older index does not tell that a document has further values of another type.
-  const grouping = groupingOf(terms, isExact && index.listsStrays ? fields : [], isInOrder);
+  const grouping = groupingOf(shape, isExact && index.listsStrays ? fields : [], isInOrder);
   const { number } = index;
   // biome-ignore format: a list
   const plan = { number, head, ranges, walked, sorted, isReverse, filter, isExact, prefixes, hashFields, marks, merge, grouping };
@@ -302,7 +302,11 @@ function marksFor(fields: readonly Field[], filter: Filter): Marks | undefined {
 }
 
 /** `proving` are the fields of entries that prove a match. An order by another field may still leave the match out. */
-function groupingOf({ grouped, order }: Terms, proving: readonly Field[], isInOrder: boolean): Grouping | undefined {
+function groupingOf(
+  { grouped, order }: QueryShape,
+  proving: readonly Field[],
+  isInOrder: boolean,
+): Grouping | undefined {
   if (grouped === null) return undefined;
   const isCounted = isInOrder || isSameField(order!.field, grouped);
   return { field: grouped, at: isCounted ? proving.findIndex((field) => isSameField(field, grouped)) : -1 };
@@ -321,7 +325,7 @@ function withStrays(plan: Plan, at: number): Plan {
 /** Restricts the leading fields to points, and at most one more to ranges. */
 function restrictions(
   fields: readonly Field[],
-  { filter, order }: Terms,
+  { filter, order }: QueryShape,
   listsStrays: boolean,
   mayScan: boolean,
 ): Restrictions {
@@ -353,9 +357,9 @@ function restrictions(
   return walk;
 }
 
-function scanPlan(terms: Terms): Plan {
-  const { filter, order, isReverse, prefixes, hashFields } = terms;
-  const grouping = groupingOf(terms, [], false);
+function scanPlan(shape: QueryShape): Plan {
+  const { filter, order, isReverse, prefixes, hashFields } = shape;
+  const grouping = groupingOf(shape, [], false);
   const walk = { number: 0, head: "", ranges: prefixes.map(rangeOfPrefix), walked: [], isExact: false };
   return { ...walk, sorted: order === null ? null : [order], isReverse, filter, prefixes, hashFields, grouping };
 }
@@ -371,10 +375,10 @@ function signatureOf({ walked, sorted, isReverse }: Plan): string {
   return (hash >>> 0).toString(16).padStart(SIGNATURE_LENGTH, "0");
 }
 
-function noPlan(indexes: readonly IndexDefinition[], terms: Terms): EnvelopeError {
-  const partial = indexes.find((index) => partsOf(index).some((part) => planOn(part, terms, false) !== null));
-  const restricted = conjunctsOf(terms.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
-  const first = restricted[0] ?? terms.order?.field;
+function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): EnvelopeError {
+  const partial = indexes.find((index) => partsOf(index).some((part) => planOn(part, shape, false) !== null));
+  const restricted = conjunctsOf(shape.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
+  const first = restricted[0] ?? shape.order?.field;
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
   let why = "no index begins with a field that the query restricts to values or a range";
   const special = indexes.find(({ fields }) =>
@@ -392,7 +396,7 @@ function noPlan(indexes: readonly IndexDefinition[], terms: Terms): EnvelopeErro
     why = `no index begins with ${pathText(first.path)} as a field of the type words`;
   if (partial !== undefined)
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
-  else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, terms.filter) !== undefined)
+  else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, shape.filter) !== undefined)
     why = `the index ${quoted(other.index.name)} has ${pathText(first!.path)} as a ${other.fields[0]!.type}, and the query has another type`;
   return new EnvelopeError("NO_INDEX", `${why}. With the option scan the query reads all keys instead`);
 }

@@ -12,7 +12,7 @@ import { type Range, rangeOfPrefix } from "./rows.ts";
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
 export const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface PageTerms {
+export interface PageRequest {
   /** The position of the last hit of the page before. */
   readonly after: string | null;
   /** With 0 the query only counts. */
@@ -43,7 +43,7 @@ interface Source {
 export function* runQuery(
   plan: Plan,
   shards: readonly number[],
-  { after, limit, keysOnly }: PageTerms,
+  { after, limit, keysOnly }: PageRequest,
 ): Generator<readonly ShardStep[], Page, readonly QueryAnswer[]> {
   let sources: readonly Source[] = shards.map((shard) => ({ shard, plan, from: null }));
   let hits: readonly Hit[] = [];

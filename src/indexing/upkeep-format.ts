@@ -105,10 +105,10 @@ export function liveIndexes({ indexes }: ShardIndexes): readonly ShardIndex[] {
 }
 
 export function taskOf(record: ShardIndexes): Task | null {
-  const terms = { isReverse: false, from: record.from && byteString(record.from) };
+  const common = { isReverse: false, from: record.from && byteString(record.from) };
   const index = record.indexes.find(({ state }) => state === "building" || state === "checking");
   if (index !== undefined)
-    return { index, walk: { space: "values", ranges: index.definition.prefixes.map(rangeOfPrefix), ...terms } };
+    return { index, walk: { space: "values", ranges: index.definition.prefixes.map(rangeOfPrefix), ...common } };
   if (!record.hasGarbage) return null;
   const numbers = liveIndexes(record).map(({ definition }) => definition.number);
   const gapAfter = (number: number, at: number): Range => ({
@@ -116,7 +116,7 @@ export function taskOf(record: ShardIndexes): Task | null {
     high: at < numbers.length ? headOf(numbers[at]!) : "",
   });
   const ranges = [0, ...numbers].map(gapAfter).filter(({ low, high }) => low !== high);
-  return { index: null, walk: { space: "entries", ranges, ...terms } };
+  return { index: null, walk: { space: "entries", ranges, ...common } };
 }
 
 /** The record after the catalog's definitions have arrived. It is the same object if they are not new. */

@@ -24,7 +24,7 @@ export interface Surroundings {
   clockMs?(): number;
 }
 
-export interface LoadedTerms {
+export interface LoadOptions {
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly surroundings: Surroundings;
@@ -65,33 +65,33 @@ export class LoadedKeys implements KeyState {
   stampHigh = 0;
   stampLow = 0;
   readonly #bucket: string;
-  readonly #terms: LoadedTerms;
+  readonly #options: LoadOptions;
 
-  constructor(bucket: string, terms: LoadedTerms) {
-    this.nowMs = terms.nowMs;
-    this.valueBytesMax = terms.valueBytesMax;
+  constructor(bucket: string, options: LoadOptions) {
+    this.nowMs = options.nowMs;
+    this.valueBytesMax = options.valueBytesMax;
     this.#bucket = bucket;
-    this.#terms = terms;
+    this.#options = options;
   }
 
   get clockMs(): number | undefined {
-    return this.#terms.surroundings.clockMs?.();
+    return this.#options.surroundings.clockMs?.();
   }
 
   get allowsFieldExpiry(): boolean {
-    return this.#terms.surroundings.allowsFieldExpiry();
+    return this.#options.surroundings.allowsFieldExpiry();
   }
 
   get allowsBulk(): boolean {
-    return this.#terms.surroundings.allowsBulk();
+    return this.#options.surroundings.allowsBulk();
   }
 
   isLedger(): boolean {
-    return this.#terms.isLedger(this.#bucket);
+    return this.#options.isLedger(this.#bucket);
   }
 
   onlyStrings(): OnlyStrings | null {
-    return this.#terms.surroundings.onlyStrings(this.#bucket);
+    return this.#options.surroundings.onlyStrings(this.#bucket);
   }
 
   isPresentAt(key: Uint8Array): boolean {
@@ -113,17 +113,17 @@ export class LoadedKeys implements KeyState {
 
   page(key: string, id: string, number: number): Uint8Array | null {
     const page =
-      this.#terms.surroundings.peekPage?.(this.#bucket, key, id, number) ?? this.pages.get(id + u40Text(number));
+      this.#options.surroundings.peekPage?.(this.#bucket, key, id, number) ?? this.pages.get(id + u40Text(number));
     if (page === undefined) throw new MissingPage(this.#bucket, key, id, number);
     return page;
   }
 
   areTogether(key: Uint8Array, other: Uint8Array): boolean {
-    return this.#terms.surroundings.areTogether(this.#bucket, key, other);
+    return this.#options.surroundings.areTogether(this.#bucket, key, other);
   }
 
   seed(): readonly [number, number] {
-    const { random } = this.#terms.surroundings;
+    const { random } = this.#options.surroundings;
     return [random.u32(), random.u32()];
   }
 

@@ -25,7 +25,7 @@ import { isCollectionWrite } from "./collections/writes.ts";
 import { type Condition, transactionIn, type TransactionOperation } from "../record/transaction-format.ts";
 import { Evaluation } from "./evaluation.ts";
 import { RESULT_VALUES_MAX, refused, TOO_LARGE } from "./key-context.ts";
-import { LoadedKeys, type LoadedTerms, MissingPage, type Surroundings } from "./loaded-keys.ts";
+import { LoadedKeys, type LoadOptions, MissingPage, type Surroundings } from "./loaded-keys.ts";
 import { type PendingVersion, patchOf } from "./transaction-context.ts";
 
 /** Each miss of one operation guesses so many times more pages than the one before. */
@@ -61,7 +61,7 @@ interface Space {
 export class Workspace {
   readonly nowMs: number;
   readonly #valueBytesMax: number;
-  readonly #terms: LoadedTerms;
+  readonly #options: LoadOptions;
   /** The bytes of the pages that were read. */
   pageBytes = 0;
   #aheadCount = 0;
@@ -74,7 +74,7 @@ export class Workspace {
   /** Keys expire by `nowMs`. `isLedger` is asked only about a bucket from which a key was loaded. */
   constructor(nowMs: number, valueBytesMax: number, isLedger: (bucket: string) => boolean, surroundings = NOWHERE) {
     this.nowMs = nowMs;
-    this.#terms = { nowMs, valueBytesMax, isLedger, surroundings };
+    this.#options = { nowMs, valueBytesMax, isLedger, surroundings };
     this.#valueBytesMax = valueBytesMax;
   }
 
@@ -258,7 +258,7 @@ export class Workspace {
     if (this.#last?.bucket === bucket) return this.#last;
     let found = this.#buckets.get(bucket);
     if (found === undefined) {
-      const loaded = new LoadedKeys(bucket, this.#terms);
+      const loaded = new LoadedKeys(bucket, this.#options);
       found = { bucket, loaded, evaluation: new Evaluation(loaded) };
       this.#buckets.set(bucket, found);
       this.#spaces.push(found);

@@ -4,7 +4,7 @@
  */
 import { encode } from "@msgpack/msgpack";
 import { isCopiedToShards } from "../cluster/catalog/catalog.ts";
-import { encodeTerms } from "../cluster/catalog/settings-spread.ts";
+import { encodeDescription } from "../cluster/catalog/settings-spread.ts";
 import type { NodeIdentity } from "../cluster/members/identity-format.ts";
 import { byteString, bytesOfString, EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole, u32 } from "../core/bytes/message-fields.ts";
@@ -60,7 +60,7 @@ export class SystemRecords {
     if (limits !== null) this.set(LIMITS_KEY, limits);
     for (const [id, { name, entry }] of buckets.live) {
       if (!isCopiedToShards(entry.profile)) continue;
-      const chosen = decodeWhole(SET_BUCKET, encodeTerms(buckets.catalog.termsOf(name, entry)))!;
+      const chosen = decodeWhole(SET_BUCKET, encodeDescription(buckets.catalog.descriptionOf(name, entry)))!;
       const { indexes = [], ...more } = chosen.more;
       const { value, doubt } = recordIn(shard, settingsKey(id));
       const old = doubt === null ? settingsIn(settingsKey(id), value) : null;

@@ -60,9 +60,9 @@ import {
   shapeInWeather,
   shapeOf,
   syncDelayOf,
-  type Terms,
-  termsOf,
-  termsOfHousehold,
+  type ScenarioOptions,
+  optionsOf,
+  optionsOfHousehold,
   wireOf,
   workloadOf,
 } from "./faults/scenario.ts";
@@ -124,7 +124,7 @@ class ClusterSim {
   readonly #growth: GrowthClients | null = null;
   readonly #moveHunt: MoveHunt | null;
   readonly #scenario: Scenario;
-  readonly #terms: Terms;
+  readonly #options: ScenarioOptions;
   readonly #shape: SimClusterShape;
   readonly #troubledMs: number;
   readonly #violations: string[] = [];
@@ -141,14 +141,14 @@ class ClusterSim {
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
     const cast = castOf(seed, weather, scenario);
-    const usualTerms = termsOf(weather, scenario);
-    const { terms, stretch } =
+    const usualOptions = optionsOf(weather, scenario);
+    const { options, stretch } =
       weather === "times"
-        ? drawTimes(random, usualTerms)
-        : { terms: cast.hasHousehold ? termsOfHousehold(usualTerms, seed) : usualTerms, stretch: 1 };
-    this.#terms = terms;
-    this.#troubledMs = Math.min(terms.troubledMs, shortening.troubledMsMax);
-    const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, terms);
+        ? drawTimes(random, usualOptions)
+        : { options: cast.hasHousehold ? optionsOfHousehold(usualOptions, seed) : usualOptions, stretch: 1 };
+    this.#options = options;
+    this.#troubledMs = Math.min(options.troubledMs, shortening.troubledMsMax);
+    const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, options);
     this.#shape = {
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
@@ -171,7 +171,7 @@ class ClusterSim {
     this.#masters = new MasterWatch(this.#nodes, this.#shape.electionMs);
     this.#promise = new FailoverPromise(this.#nodes, world);
     for (const node of this.#nodes) node.start();
-    const usedCount = terms.usedNodeCount;
+    const usedCount = options.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
     this.#clients = this.#newClients(weather, cast, usedNodes, shortening.clientsMax);
     this.#tasks = new Tasks(this.#scheduler, this.#nodes, cast.isCrowded);
@@ -208,7 +208,7 @@ class ClusterSim {
 
   #newNemesis(stage: Stage): Nemesis {
     const scenario = this.#scenario;
-    const nemesis = new Nemesis(this.#seed, stage, scenario, this.#terms, (name) => {
+    const nemesis = new Nemesis(this.#seed, stage, scenario, this.#options, (name) => {
       const node = new SimNode(name, stage);
       this.#nodes.push(node);
       return node;
@@ -230,7 +230,7 @@ class ClusterSim {
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();
     return Array.from({ length: Math.min(countMax, clientCountOf(random, weather)) }, (_, i) => {
-      const options = clientOf(random, scenario, this.#terms);
+      const options = clientOf(random, scenario, this.#options);
       const workload = new Workload(`c${i}`, random, keys, ofWorkload);
       return new SimClient(`c${i}`, world, workload, options);
     });

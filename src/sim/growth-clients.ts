@@ -39,7 +39,7 @@ const PAGE_BYTES = 64;
 const ORDER_MS_MAX = 1500;
 const POLL_MS = 40;
 
-interface GrowthTerms {
+interface GrowthClientOptions {
   readonly finalShardCount: number;
   /** Whether the last order also widens the buckets. Some clients rely on their places. */
   readonly widens: boolean;
@@ -58,12 +58,12 @@ export class GrowthClients {
   #checkedCount = 0;
 
   /** `ordered` is called in the process that has just logged new shards. */
-  constructor(tasks: Tasks, nodes: readonly SimNode[], terms: GrowthTerms, ordered: () => void) {
+  constructor(tasks: Tasks, nodes: readonly SimNode[], options: GrowthClientOptions, ordered: () => void) {
     this.#tasks = tasks;
     this.#nodes = nodes;
-    this.#finalCount = terms.finalShardCount;
-    this.#widens = terms.widens;
-    tasks.start("growth", [this.#operate(ordered), this.#use(), ...(terms.widens ? [indexUniquely(tasks)] : [])]);
+    this.#finalCount = options.finalShardCount;
+    this.#widens = options.widens;
+    tasks.start("growth", [this.#operate(ordered), this.#use(), ...(options.widens ? [indexUniquely(tasks)] : [])]);
   }
 
   /** Call this after every event. */

@@ -114,10 +114,10 @@ function briskPace(random: Random): Pace {
 }
 
 /** Null after an error. */
-export function* takeMoment(terms: Parameters<Moments["take"]>[0]): Task<Moment | null> {
+export function* takeMoment(options: Parameters<Moments["take"]>[0]): Task<Moment | null> {
   const taken: Moment[] = [];
   yield ({ moments }, waiter) =>
-    outcomeOfWork(moments.take(terms), (moment) => {
+    outcomeOfWork(moments.take(options), (moment) => {
       if ("kind" in moment) waiter.judge?.(moment);
       else taken.push(moment);
       waiter.resolve(0, OK);

@@ -15,7 +15,7 @@ import { encodeWhole } from "../../src/core/bytes/message-fields.ts";
 import { open } from "../../src/embedded.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
 import { ScriptLane } from "../../src/modules/scripts/ports/lane.ts";
-import { termsOf } from "../../src/modules/scripts/ports/remote-lane.ts";
+import { scriptSettingsOf } from "../../src/modules/scripts/ports/remote-lane.ts";
 import { SCRIPT_CALL } from "../../src/modules/scripts/ports/script-call-format.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
@@ -286,7 +286,7 @@ test("the scripts of a follower run only in the shard to which it has sent them"
   await ask("EVAL", source, "0");
   const body = encodeWhole(SCRIPT_CALL, {
     bucket: "b",
-    terms: termsOf(added.mock.contexts[0].scheduler.host),
+    scriptSettings: scriptSettingsOf(added.mock.contexts[0].scheduler.host),
     scripts: [{ sha: await ask("SCRIPT", "LOAD", source), source: null }],
     users: [null],
     jobs: [{ script: 0, user: 0, isReadOnly: false, isResp3: false, keys: [], args: [] }],

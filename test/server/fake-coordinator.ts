@@ -150,7 +150,7 @@ export class FakeCoordinator implements Coordinator {
     return { grant } as Ordering;
   }
 
-  setQuorumTerms(): void {}
+  setQuorumOptions(): void {}
 
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void {
     this.readModes.set(ordering, mode);

@@ -22,7 +22,7 @@ export class GrowthCalls implements Growth {
 
   async plan(shardCount: number, options: PlanOptions = {}): Promise<GrowthPlan> {
     checkOptions("growth.plan", options);
-    return this.#document({ type: "planGrowth", ...growthTerms(shardCount, options) }, options);
+    return this.#document({ type: "planGrowth", ...growthFields(shardCount, options) }, options);
   }
 
   async status(options: CallOptions = {}): Promise<GrowthProgress> {
@@ -36,14 +36,14 @@ export class GrowthCalls implements Growth {
 
   async grow(shardCount: number, options: GrowOptions): Promise<void> {
     checkOptions("grow", options);
-    const request = { type: "startGrowth", ...growthTerms(shardCount, options) } as const;
+    const request = { type: "startGrowth", ...growthFields(shardCount, options) } as const;
     await this.#complete(request, `the growth to ${shardCount} shards`, options);
   }
 
   async move(name: string, to: Destination, options: GrowOptions): Promise<void> {
     checkOptions("grow", options);
-    const terms = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
-    await this.#complete({ type: "moveBucket", ...terms }, `the move of '${name}'`, options);
+    const common = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
+    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, options);
   }
 
   async cancelMove(name: string, options: CallOptions): Promise<boolean> {
@@ -92,7 +92,7 @@ export class GrowthCalls implements Growth {
   }
 }
 
-function growthTerms(shardCount: number, { forgetPast }: PlanOptions) {
+function growthFields(shardCount: number, { forgetPast }: PlanOptions) {
   if (!Number.isSafeInteger(shardCount) || shardCount < 1)
     throw new InvalidArgumentError("the number of shards is a whole number from 1");
   return { shardCount, forgetPast: forgetPast === true };

@@ -11,7 +11,7 @@ import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-form
 import type { Receipt } from "../../record/receipt-format.ts";
 import { errorResult } from "../../record/result.ts";
 import type { KeyOrder } from "./key-order.ts";
-import type { BucketRef, Ordering, Proof, QuorumTerms, ReadMode, Waiter } from "./request.ts";
+import type { BucketRef, Ordering, Proof, QuorumOptions, ReadMode, Waiter } from "./request.ts";
 import { Write } from "./write.ts";
 
 /** A request to the main thread of a shard's leader (leader-calls.ts). */
@@ -54,8 +54,8 @@ export interface Operation {
   /** A read's consistency, and the permitted age of its value in the mode `stale`. */
   readonly readMode: ReadMode;
   readonly staleMs: number;
-  /** The terms of the connection when the operation arrived. */
-  readonly terms: QuorumTerms;
+  /** The quorum options of the connection when the operation arrived. */
+  readonly quorumOptions: QuorumOptions;
   readonly waiter: Waiter;
   readonly tag: number;
   /**
@@ -75,7 +75,7 @@ export class ConnectionOrdering implements Ordering {
   declare readonly __ordering: never;
   readonly #shardCount: number;
   #indexes = NO_FLOATS;
-  #terms = NO_FLOATS;
+  #quorumOptions = NO_FLOATS;
   #underway = NO_COUNTS;
   #followerReads = NO_COUNTS;
   /** The connection is closed, so its waiting operations are dropped. */
@@ -84,7 +84,7 @@ export class ConnectionOrdering implements Ordering {
   readMode: ReadMode = "linearizable";
   proof: Proof = "round";
   staleMs = 0;
-  /** See `QuorumTerms`. */
+  /** See `QuorumOptions`. */
   readLevel: Level | null = null;
   writeLevel: Level | null = null;
   fixedStamp: Stamp | null = null;
@@ -115,15 +115,15 @@ export class ConnectionOrdering implements Ordering {
   wrote(shard: number, index: number, term: number): void {
     if (shard >= this.#indexes.length) {
       this.#indexes = this.#widened(Float64Array, this.#indexes, shard);
-      this.#terms = this.#widened(Float64Array, this.#terms, shard);
+      this.#quorumOptions = this.#widened(Float64Array, this.#quorumOptions, shard);
     }
     this.#indexes[shard] = index;
-    this.#terms[shard] = term;
+    this.#quorumOptions[shard] = term;
   }
 
   /** The index of the connection's latest write in this term, or 0. An index of an older term means nothing here. */
   ownWriteIndex(shard: number, term: number): number {
-    return shard < this.#terms.length && this.#terms[shard] === term ? this.#indexes[shard]! : 0;
+    return shard < this.#quorumOptions.length && this.#quorumOptions[shard] === term ? this.#indexes[shard]! : 0;
   }
 
   /** Counts unanswered writes that may have to be sent to a leader. */
@@ -162,19 +162,24 @@ export class ConnectionOrdering implements Ordering {
 /** Whether a user has a right on a key now. */
 export type KeyRight = (bucket: string, key: Uint8Array) => boolean;
 
-const NO_TERMS: QuorumTerms = { readLevel: null, writeLevel: null, fixedStamp: null };
+const NO_QUORUM_OPTIONS: QuorumOptions = { readLevel: null, writeLevel: null, fixedStamp: null };
 
-/** A copy for an operation that has to wait, because the connection's next request may have other terms. */
-export function termsOf(ordering: QuorumTerms | null): QuorumTerms {
-  if (ordering === null || (ordering.readLevel ?? ordering.writeLevel ?? ordering.fixedStamp) === null) return NO_TERMS;
+/** A copy for an operation that has to wait, because the connection's next request may have other quorum options. */
+export function quorumOptionsOf(ordering: QuorumOptions | null): QuorumOptions {
+  if (ordering === null || (ordering.readLevel ?? ordering.writeLevel ?? ordering.fixedStamp) === null)
+    return NO_QUORUM_OPTIONS;
   return { readLevel: ordering.readLevel, writeLevel: ordering.writeLevel, fixedStamp: ordering.fixedStamp };
 }
 
-/** Submits an operation that has waited, under the terms with which it arrived. */
-export function withTerms(ordering: ConnectionOrdering | null, terms: QuorumTerms, submit: () => void): void {
+/** Submits an operation that has waited, under the quorum options with which it arrived. */
+export function withQuorumOptions(
+  ordering: ConnectionOrdering | null,
+  quorumOptions: QuorumOptions,
+  submit: () => void,
+): void {
   if (ordering === null) return submit();
-  const present = termsOf(ordering);
-  Object.assign(ordering, terms);
+  const present = quorumOptionsOf(ordering);
+  Object.assign(ordering, quorumOptions);
   submit();
   Object.assign(ordering, present);
 }

@@ -127,7 +127,7 @@ export interface Ordering {
 export type ReadMode = "linearizable" | "lease" | "follower" | "stale";
 
 /** How a connection's next operations on quorum buckets are executed. */
-export interface QuorumTerms {
+export interface QuorumOptions {
   /** Null stands for the bucket's setting. */
   readonly readLevel: Level | null;
   readonly writeLevel: Level | null;

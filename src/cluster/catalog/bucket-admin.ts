@@ -158,13 +158,13 @@ export class BucketAdmin {
     });
   }
 
-  drop(name: string, done: Done, terms: Retirement = {}): void {
-    this.#retire(CommandType.dropBucket, name, done, terms);
+  drop(name: string, done: Done, retirement: Retirement = {}): void {
+    this.#retire(CommandType.dropBucket, name, done, retirement);
   }
 
   /** Calls that arrive while the bucket is being emptied share the next run, unless they have a condition. */
-  renew(name: string, done: Done, terms: Retirement = {}): void {
-    if (terms.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, terms);
+  renew(name: string, done: Done, retirement: Retirement = {}): void {
+    if (retirement.ifId !== undefined) return this.#retire(CommandType.renewBucket, name, done, retirement);
     joinRun(this.#renewals, name, done, (ended) => this.#retire(CommandType.renewBucket, name, ended));
   }
 
@@ -232,8 +232,8 @@ export class BucketAdmin {
     for (const id of this.#catalog.pendingFences()) if (!this.#fencing.has(id)) this.#fence(id, () => undefined);
   }
 
-  #retire(type: CommandType, name: string, done: Done, terms: Retirement = {}): void {
-    this.#access.command(CATALOG_SHARD, type, utf8(name), encodeRetirement(terms), (result) => {
+  #retire(type: CommandType, name: string, done: Done, retirement: Retirement = {}): void {
+    this.#access.command(CATALOG_SHARD, type, utf8(name), encodeRetirement(retirement), (result) => {
       if (result.kind !== "integer") return done(result);
       const id = Number(result.value);
       if (type === CommandType.dropBucket) this.#catalog.forget(name, id);

@@ -27,7 +27,7 @@ import type { BucketQuota, BucketRef } from "../api/request.ts";
 type MutableRef = { -readonly [Field in keyof BucketRef]: BucketRef[Field] };
 
 /** What the shards are told of a bucket. */
-export type BucketTerms = Pick<
+export type BucketDescription = Pick<
   BucketRef,
   "id" | "revision" | "settings" | "name" | "shard" | "indexes" | "schema" | "movedAt"
 >;
@@ -70,7 +70,7 @@ export class Catalog {
   readonly #pendingOf = new Map<string, Set<number>>();
 
   /** New ledgers that clients must not write yet, by name. Their refs have the id 0. */
-  readonly #hidden = new Map<string, BucketTerms>();
+  readonly #hidden = new Map<string, BucketDescription>();
 
   /** Only a node with a replica of shard 0 follows this record. */
   moves: Moves = decodeMoves(null);
@@ -121,7 +121,7 @@ export class Catalog {
     return [...this.#live.values()].filter(({ hasShardSettings }) => hasShardSettings);
   }
 
-  get hidden(): ReadonlyMap<string, BucketTerms> {
+  get hidden(): ReadonlyMap<string, BucketDescription> {
     return this.#hidden;
   }
 
@@ -188,11 +188,11 @@ export class Catalog {
     this.#hidden.delete(name);
     if (entry.profile.isHidden !== true) return this.#set(name, entry);
     this.forget(name, known?.id ?? 0);
-    this.#hidden.set(name, this.termsOf(name, entry));
+    this.#hidden.set(name, this.descriptionOf(name, entry));
   }
 
   /** What the shards are told of an entry that clients cannot use yet. */
-  termsOf(name: string, entry: BucketEntry): BucketTerms {
+  descriptionOf(name: string, entry: BucketEntry): BucketDescription {
     const { id, revision, profile } = entry;
     const { indexes = [], schema = null, movedAt } = profile;
     const { shard } = this.placeOf(name, entry);

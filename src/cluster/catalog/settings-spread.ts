@@ -8,7 +8,7 @@ import { encodeSetBucket, settingsKey } from "../../record/system/bucket-setting
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
-import type { BucketTerms } from "./catalog.ts";
+import type { BucketDescription } from "./catalog.ts";
 
 interface ShardCommands {
   readonly shardCount: number;
@@ -84,7 +84,7 @@ export class SettingsSpread {
    */
   confirmUnique(bucket: BucketRef, done: Done): void {
     const { id, shard } = bucket;
-    const value = encodeTerms(bucket);
+    const value = encodeDescription(bucket);
     const send = (mayRepeat: boolean): void =>
       this.#shards.command(shard!, CommandType.setBucket, settingsKey(id), value, (result) => {
         if (result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && mayRepeat) return send(false);
@@ -102,9 +102,9 @@ export class SettingsSpread {
     else this.send(bucket, done);
   }
 
-  send(bucket: BucketTerms, done: Done): void {
+  send(bucket: BucketDescription, done: Done): void {
     const { id } = bucket;
-    const value = encodeTerms(bucket);
+    const value = encodeDescription(bucket);
     gather<Result>(
       this.#shards.shardCount,
       (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),
@@ -114,7 +114,7 @@ export class SettingsSpread {
 }
 
 /** The value of the command setBucket. */
-export function encodeTerms({
+export function encodeDescription({
   id,
   revision,
   settings,
@@ -123,7 +123,7 @@ export function encodeTerms({
   indexes,
   schema,
   movedAt,
-}: BucketTerms): Uint8Array {
+}: BucketDescription): Uint8Array {
   const more = { ledger: { name, shard }, indexes, movedAt };
   return encodeSetBucket(id, revision, settings, { ...more, ...(schema && { schema }) });
 }

@@ -91,7 +91,7 @@ export type Ending =
       readonly hasNewEpoch?: boolean;
     };
 
-export interface AttemptTerms {
+export interface AttemptOptions {
   readonly node: RoutingParts;
   readonly dispatcher: Shards;
   /** Null for a merged commit, which belongs to no connection. */
@@ -125,7 +125,7 @@ export class Attempt {
   readonly partBytesMax: number;
   /** False if a request may still arrive or a lock may be left. Then the stream must not be used again. */
   isClean = true;
-  readonly #terms: AttemptTerms;
+  readonly #options: AttemptOptions;
   readonly #once: Once | undefined;
   readonly #parts: Part[] = [];
   /** Parts that may have a lock. */
@@ -140,23 +140,23 @@ export class Attempt {
   #readBytes = 0;
   #pageBytes = 0;
 
-  constructor(terms: AttemptTerms) {
-    this.#terms = terms;
-    this.node = terms.node;
-    this.dispatcher = terms.dispatcher;
-    this.isUnlogged = terms.isUnlogged;
-    this.valueBytesMax = terms.node.commonValueBytesMax;
+  constructor(options: AttemptOptions) {
+    this.#options = options;
+    this.node = options.node;
+    this.dispatcher = options.dispatcher;
+    this.isUnlogged = options.isUnlogged;
+    this.valueBytesMax = options.node.commonValueBytesMax;
     this.partBytesMax = Math.max(PART_BYTES_MIN, this.valueBytesMax);
-    this.#once = terms.isUnlogged ? undefined : terms.once;
+    this.#once = options.isUnlogged ? undefined : options.once;
   }
 
   /** By bucket and key: the growth that the lock must announce, because an earlier attempt announced too little. */
-  get growths(): AttemptTerms["growths"] {
-    return this.#terms.growths;
+  get growths(): AttemptOptions["growths"] {
+    return this.#options.growths;
   }
 
   get isAbandoned(): boolean {
-    return this.#terms.ordering?.hasEnded === true;
+    return this.#options.ordering?.hasEnded === true;
   }
 
   /** The cluster's time by which the locked keys expire. */
@@ -176,7 +176,7 @@ export class Attempt {
     if (this.#parts.length === 0) this.#setHome(parts[0]!);
     for (const part of parts) part.number = this.#parts.push(part) - 1;
     if (!this.fits(parts)) return done(TOO_LARGE);
-    const isPatient = this.#terms.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
+    const isPatient = this.#options.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
     if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
     for (const round of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
       const results = yield* askShards(
@@ -203,7 +203,7 @@ export class Attempt {
   }
 
   get #hasRoom(): boolean {
-    return this.#terms.allowance?.covers(this.#readBytes + this.#pageBytes) ?? true;
+    return this.#options.allowance?.covers(this.#readBytes + this.#pageBytes) ?? true;
   }
 
   /** Whether these parts and the decision fit into any memtable. A command that does not would stop its shard. */
@@ -220,7 +220,7 @@ export class Attempt {
     for (const part of parts.filter(({ writes }) => writes.length > 0)) {
       const work = stepCommand(
         CommandType.stagePart,
-        this.#terms.id.stream,
+        this.#options.id.stream,
         part.number,
         encodeLock(this.#lockOf(part)),
       );
@@ -237,9 +237,9 @@ export class Attempt {
   }
 
   *decide(result: Result, ofMove: Result | null = null): Waiting<Ending> {
-    const { stream, sequence } = this.#terms.id;
+    const { stream, sequence } = this.#options.id;
     // The check judges only the final state, so merged transactions could swap unique values.
-    if (this.#uniqueShards.size > 0 && this.#terms.ordering === null) return done(OUTLIVED);
+    if (this.#uniqueShards.size > 0 && this.#options.ordering === null) return done(OUTLIVED);
     for (const shard of this.#uniqueShards) {
       const refusal = yield* this.#checkUnique(shard);
       if (refusal !== null) return refusal;
@@ -285,14 +285,14 @@ export class Attempt {
   close(): readonly ShardWork[] {
     if (this.#finishes !== null) return this.#finishes;
     return this.#locked.splice(0).map((part) => {
-      if (!this.isUnlogged) return abortOf(part.shard, this.#terms.id, part.number);
+      if (!this.isUnlogged) return abortOf(part.shard, this.#options.id, part.number);
       const body = encodeLock(this.#lockOf({ ...part, keys: [] }));
       return { shard: part.shard, work: { kind: "call", type: CallType.release, body } };
     });
   }
 
   *#checkUnique(shard: number): Waiting<Ending | null> {
-    const { stream, sequence } = this.#terms.id;
+    const { stream, sequence } = this.#options.id;
     const parts = this.#parts.filter((part) => part.shard === shard);
     const refusal = yield* this.stage(parts);
     if (refusal !== null) return refusal;
@@ -304,13 +304,13 @@ export class Attempt {
 
   #setHome({ shard, keys: [first] }: Part): void {
     this.#home = shard;
-    this.#epoch = this.#terms.epochs[shard] ?? 0;
+    this.#epoch = this.#options.epochs[shard] ?? 0;
     // A client's retry must wait for its first request, to find that one's outcome.
     if (this.#once !== undefined && first !== undefined) first.isExclusive = true;
   }
 
   #lockRequest(part: Part): ShardWork {
-    const { id, ordering } = this.#terms;
+    const { id, ordering } = this.#options;
     const { shard, number, packed } = part;
     const lock = this.#lockOf(part);
     const body = encodeLock(lock, packed?.keys);
@@ -321,7 +321,7 @@ export class Attempt {
   }
 
   #lockOf({ number: part, keys, ranges, waitPolicy, writes: staged, move }: Part): Lock {
-    const { stream, sequence } = this.#terms.id;
+    const { stream, sequence } = this.#options.id;
     const leaseMs = this.#leaseMs;
     return { sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged, move };
   }
@@ -343,7 +343,7 @@ export class Attempt {
     if (answer.stamp.high === 0 && answer.stamp.low === 0) this.#observePresent();
     if (part.number !== 0 || this.isUnlogged || answer.epoch === this.#epoch) return null;
     // Another part may have been aborted before the home's lock arrived.
-    this.#terms.epochs[this.#home] = answer.epoch;
+    this.#options.epochs[this.#home] = answer.epoch;
     return NEW_EPOCH;
   }
 

@@ -49,7 +49,7 @@ interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "
   readonly isAhead?: boolean;
 }
 
-interface TaskTerms {
+interface TaskOptions {
   readonly ordering: ConnectionOrdering | null;
   readonly allowance: ReadAllowance | null;
   readonly writeLevel: Level | null;
@@ -196,7 +196,7 @@ export class Commits {
     return result;
   }
 
-  *#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }: TaskTerms, task: Task): Waiting<Result> {
+  *#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }: TaskOptions, task: Task): Waiting<Result> {
     const node = this.#node;
     let deadlineMs = node.time.monotonicMs() + timeoutMs;
     let { isUnlogged } = task;

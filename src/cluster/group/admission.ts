@@ -42,7 +42,7 @@ import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts"
 import type { GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "../api/operation.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
-import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
+import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
 import { WATCHED_CHANGED, WatchedKeys } from "../writes/watched-keys.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 import type { CollectingLeader } from "./page-collector.ts";
@@ -185,29 +185,29 @@ export class Admission implements UsageGroup, CollectingLeader {
   }
 
   /**
-   * Reads one key in the next turn, or at `executeReads`. `terms.minIndex` is the index of the connection's last write.
-   * Returns the error if the read is refused.
+   * Reads one key in the next turn, or at `executeReads`. `options.minIndex` is the index of the connection's last
+   * write. Returns the error if the read is refused.
    */
-  get(read: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
+  get(read: KeyRead, options: ReplicaReadOptions, waiter: Waiter, tag: number): Result | null {
     const refusal = this.#refusal(read.bucket, null);
     if (refusal !== null) return refusal;
-    const isLocal = terms.asker === this.#group.self;
-    if (terms.minIndex > this.#group.appliedIndex)
-      terms.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(terms.minIndex));
+    const isLocal = options.asker === this.#group.self;
+    if (options.minIndex > this.#group.appliedIndex)
+      options.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(options.minIndex));
     // This node's own clients call `executeReads` after plain reads, so those need no turn.
-    if (this.#core.reader.get(read, terms, waiter, tag) && isLocal && read.isStamped !== true) this.#events.touched();
+    if (this.#core.reader.get(read, options, waiter, tag) && isLocal && read.isStamped !== true) this.#events.touched();
     else this.#events.wake();
     return null;
   }
 
   /** As `get`, for any read that owns its bytes. */
-  read(work: Exclude<Work, Write>, terms: ReadTerms, waiter: Waiter, tag: number): Result | null {
+  read(work: Exclude<Work, Write>, options: ReplicaReadOptions, waiter: Waiter, tag: number): Result | null {
     if (work.kind === "read" && (work.read.type === "get" || (work.read.type === "stamped" && !work.read.isWatched))) {
       const { type, bucket, key, metadataOnly } = work.read;
       const query = work.read.type === "get" ? work.read.query : undefined;
       return this.get(
         { bucket, key: rangeOf(key), metadataOnly, isStamped: type === "stamped", query },
-        terms,
+        options,
         waiter,
         tag,
       );
@@ -216,14 +216,14 @@ export class Admission implements UsageGroup, CollectingLeader {
     const refusal = isPast ? null : this.#refusal(bucketOf(work), null);
     if (refusal !== null) return refusal;
     const { reader, proposer } = this.#core;
-    const minIndex = proposer.awaitedIndex(terms.minIndex);
+    const minIndex = proposer.awaitedIndex(options.minIndex);
     if (work.kind === "call") this.#events.called(this.#group.shard, work, (result) => waiter.resolve(tag, result));
-    else if (work.kind === "index") reader.readIndex({ ...terms, minIndex }, waiter, tag);
+    else if (work.kind === "index") reader.readIndex({ ...options, minIndex }, waiter, tag);
     else if (work.read.type === "stamped") {
       const watcher = this.#watch(work.read.bucket, work.read.key, waiter);
       // Writes proposed before a watch do not end it, so it has to see them all.
-      reader.read(work.read, { ...terms, minIndex: this.#closedAt(proposer.openIndex) }, watcher, tag);
-    } else reader.read(work.read, { ...terms, minIndex: this.#closedAt(minIndex) }, waiter, tag);
+      reader.read(work.read, { ...options, minIndex: this.#closedAt(proposer.openIndex) }, watcher, tag);
+    } else reader.read(work.read, { ...options, minIndex: this.#closedAt(minIndex) }, waiter, tag);
     this.#events.wake();
     return null;
   }
@@ -234,18 +234,18 @@ export class Admission implements UsageGroup, CollectingLeader {
    */
   readReceipts(round: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
     const { reader, proposer } = this.#core;
-    const terms = this.#ownTerms(this.#closedAt(proposer.openIndex));
-    reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, round, numbers }, terms, waiter, tag);
+    const options = this.#ownReadOptions(this.#closedAt(proposer.openIndex));
+    reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, round, numbers }, options, waiter, tag);
     this.#events.wake();
   }
 
   readLatest(read: ReadRequest, waiter: Waiter): boolean {
     const { accepting, openIndex } = this.#group;
-    return accepting && this.read({ kind: "read", read }, this.#ownTerms(openIndex), waiter, 0) === null;
+    return accepting && this.read({ kind: "read", read }, this.#ownReadOptions(openIndex), waiter, 0) === null;
   }
 
   /** The leader's own reads never wait for memory, because writes and failovers wait for them. */
-  #ownTerms(minIndex: number): ReadTerms {
+  #ownReadOptions(minIndex: number): ReplicaReadOptions {
     return { minIndex, asker: this.#group.self, proof: "round", grant: UNCHARGED };
   }
 
@@ -282,7 +282,7 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Answers with an integer once a majority has confirmed that this node led at the call, or else with an error. */
   confirm(answer: Done): void {
-    this.read({ kind: "index" }, this.#ownTerms(0), waiterOf(answer), 0);
+    this.read({ kind: "index" }, this.#ownReadOptions(0), waiterOf(answer), 0);
   }
 
   /** Whether a transaction could be applied between two reads that are made now. */

@@ -29,7 +29,7 @@ import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
 import { GroupState } from "./group-state.ts";
 import { raftEntry } from "../peers/raft-message-format.ts";
-import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
+import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
 import type { Aim } from "../members/reconciler.ts";
 import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
 import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
@@ -81,9 +81,9 @@ export class ShardGroup extends GroupState {
     if (this.core?.reader.executeGathered() === false) this.#events.wake();
   }
 
-  /** Reads one key from this replica, in any role, once `terms.minIndex` is applied. */
-  getApplied(read: KeyRead, terms: Omit<ReadTerms, "asker" | "proof">, waiter: Waiter, tag: number): void {
-    const { minIndex, grant, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = terms;
+  /** Reads one key from this replica, in any role, once `options.minIndex` is applied. */
+  getApplied(read: KeyRead, options: Omit<ReplicaReadOptions, "asker" | "proof">, waiter: Waiter, tag: number): void {
+    const { minIndex, grant, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = options;
     assert(this.core !== null, "only a whole replica is read");
     if (
       this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", grant, sequence, limitMs }, waiter, tag)

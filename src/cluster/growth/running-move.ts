@@ -23,7 +23,7 @@ import { CallType } from "../api/operation.ts";
 import { awaitedOk, awaitedValue } from "../api/request.ts";
 import { catalogValue } from "../catalog/bucket-admin.ts";
 import { encodeFence } from "../catalog/fence-set.ts";
-import { encodeTerms } from "../catalog/settings-spread.ts";
+import { encodeDescription } from "../catalog/settings-spread.ts";
 import type { Moments } from "../moments/moments.ts";
 import { exceedsShare } from "../writes/bucket-usage.ts";
 import type { MoveLock } from "./move-lock.ts";
@@ -278,7 +278,7 @@ export class RunningMove {
     const { bucket, newId, from, to } = this.#move;
     const entry = decodeBucketEntry(bucket, yield* catalogValue(dispatcher, bucketKey(bucket)));
     if (entry?.id !== newId || entry.profile.isArriving !== true) throw SUPERSEDED;
-    const settings = encodeTerms(node.catalog.termsOf(bucket, entry));
+    const settings = encodeDescription(node.catalog.descriptionOf(bucket, entry));
     yield* runAll([
       ...shardsOf(from).map((shard) => this.#ensureFence(shard)),
       ...shardsOf(to).map((shard) => this.#targets.send(shard, { kind: "open", bucket: newId, settings })),

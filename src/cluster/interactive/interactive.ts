@@ -13,7 +13,7 @@ export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReve
   readonly limit: number;
 };
 
-export interface TransactionTerms {
+export interface TransactionOptions {
   readonly timeoutMs: number;
   /** The user whose share of moments the transaction uses; empty without a login. */
   readonly owner: string;
@@ -55,7 +55,7 @@ export interface InteractiveTransaction {
   /** As `rollBack`, after its earlier calls. */
   fail(why: string): void;
   /** Rolls it back. The next attempt has the same age, and after a conflict it first locks the keys of this one. */
-  repeated(terms: TransactionTerms): InteractiveTransaction;
+  repeated(options: TransactionOptions): InteractiveTransaction;
 }
 
 /** A key that is locked or awaited. */
@@ -81,7 +81,7 @@ export interface KeyHold {
 }
 
 export interface Interactive {
-  begin(terms: TransactionTerms): InteractiveTransaction;
+  begin(options: TransactionOptions): InteractiveTransaction;
   /** Other writes of the keys wait for at most `delayMs`. */
   hold(locks: readonly { bucket: string; key: Uint8Array; isExclusive: boolean }[], delayMs: number): KeyHold;
   /** Integer 1 if the commit with this session and sequence has happened. 0 if it has not, and then it never will. */

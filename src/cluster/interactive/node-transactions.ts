@@ -12,7 +12,7 @@ import { Feature } from "../api/features.ts";
 import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 import type { Host } from "./host.ts";
-import type { Interactive, InteractiveTransaction, KeyHold, ListedLock, TransactionTerms } from "./interactive.ts";
+import type { Interactive, InteractiveTransaction, KeyHold, ListedLock, TransactionOptions } from "./interactive.ts";
 import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { ShardLocks } from "./shard-locks.ts";
@@ -47,8 +47,8 @@ export class NodeTransactions implements Interactive {
     });
   }
 
-  begin(terms: TransactionTerms): InteractiveTransaction {
-    return new OpenTransaction(this.#host, terms, {
+  begin(options: TransactionOptions): InteractiveTransaction {
+    return new OpenTransaction(this.#host, options, {
       owner: this.#newOwner(),
       conflictCount: 0,
       locks: [],

@@ -16,7 +16,7 @@ import { type Ordering, resultOf } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
-import type { InteractiveTransaction, PageQuery, TransactionTerms } from "./interactive.ts";
+import type { InteractiveTransaction, PageQuery, TransactionOptions } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
@@ -55,7 +55,7 @@ interface Call {
 
 export class OpenTransaction implements InteractiveTransaction {
   readonly #host: Host;
-  readonly #terms: TransactionTerms;
+  readonly #options: TransactionOptions;
   /**
    * The transaction has its own ordering, so it never queues behind a write of its connection that waits for its locks.
    */
@@ -77,17 +77,17 @@ export class OpenTransaction implements InteractiveTransaction {
   /** The answer to all further calls. */
   #ending: Result | null = null;
 
-  constructor(host: Host, terms: TransactionTerms, lineage: Lineage) {
+  constructor(host: Host, options: TransactionOptions, lineage: Lineage) {
     const { time } = host.node;
     this.#host = host;
-    this.#terms = terms;
+    this.#options = options;
     this.#lineage = lineage;
     this.#ordering = host.coordinator.clients.newOrdering(host.coordinator.memory.open("request"));
-    this.#reads = new ReadSet(host, this.#ordering, terms);
+    this.#reads = new ReadSet(host, this.#ordering, options);
     this.#locks = new LockSet(host, lineage.owner);
     this.#draft = new Draft(host, this.#ordering.grant);
-    this.#timer = time.after(terms.timeoutMs, () => this.#expire());
-    this.#deadlineMs = time.monotonicMs() + terms.timeoutMs;
+    this.#timer = time.after(options.timeoutMs, () => this.#expire());
+    this.#deadlineMs = time.monotonicMs() + options.timeoutMs;
   }
 
   get heldBytes(): number {
@@ -143,16 +143,16 @@ export class OpenTransaction implements InteractiveTransaction {
   rightsChanged(): void {
     if (this.#ending !== null || this.#isCommitSent) return;
     const locks = [...this.#locks.wanted.values(), ...this.#inherited];
-    if (!locks.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) this.#fail(rightLost());
+    if (!locks.every(({ bucket, key }) => this.#options.mayLock(bucket, key))) this.#fail(rightLost());
   }
 
   fail(why: string): void {
     this.execute("", [], 0, () => this.rollBack(why));
   }
 
-  repeated(terms: TransactionTerms): InteractiveTransaction {
+  repeated(options: TransactionOptions): InteractiveTransaction {
     this.rollBack("was begun again");
-    return new OpenTransaction(this.#host, terms, this.#lineage);
+    return new OpenTransaction(this.#host, options, this.#lineage);
   }
 
   // ── the calls ──
@@ -162,7 +162,7 @@ export class OpenTransaction implements InteractiveTransaction {
     const { locks, conflictCount, needsMoment } = this.#lineage;
     if (conflictCount === 0) return OK;
     this.#locks.delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** conflictCount);
-    this.#inherited = locks.filter(({ bucket, key }) => this.#terms.mayLock(bucket, key));
+    this.#inherited = locks.filter(({ bucket, key }) => this.#options.mayLock(bucket, key));
     yield* this.#locks.take(this.#inherited, false);
     if (needsMoment) yield* this.#reads.view();
     return OK;
@@ -190,7 +190,7 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#lock(locks: readonly WantedLock[]): Waiting<Result> {
     // The call may have waited behind others since its rights were checked.
-    if (!locks.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
+    if (!locks.every(({ bucket, key }) => this.#options.mayLock(bucket, key))) throw rightLost();
     for (const lock of locks) this.#locks.want(lock);
     this.#locks.delayMs = DELAY_MS_MAX;
     yield* this.#locks.take(locks, false);
@@ -202,7 +202,7 @@ export class OpenTransaction implements InteractiveTransaction {
     const { overlay, keepsPagesTogether } = this.#openDraft();
     orThrow(overlay.refusal);
     const writes = overlay.plainWrites();
-    if (!writes.every(({ bucket, key }) => this.#terms.mayLock(bucket, key))) throw rightLost();
+    if (!writes.every(({ bucket, key }) => this.#options.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
     if (writes.length > 0) {
       const transaction = {
@@ -225,7 +225,7 @@ export class OpenTransaction implements InteractiveTransaction {
           .keysOf(bucket)
           .transact(this.#ordering, bucket, transaction, waiter, tag, { once, isVersioned: false }),
       );
-      orThrow(shownToWriter(result, () => writes.every((one) => this.#terms.mayRead?.(one.bucket, one.key))));
+      orThrow(shownToWriter(result, () => writes.every((one) => this.#options.mayRead?.(one.bucket, one.key))));
     }
     this.#timer.cancel();
     this.#end(COMMITTED);
@@ -315,8 +315,8 @@ export class OpenTransaction implements InteractiveTransaction {
   }
 
   #expire(): void {
-    this.rollBack(`ran out of time after ${this.#terms.timeoutMs} ms`);
-    this.#terms.expired?.();
+    this.rollBack(`ran out of time after ${this.#options.timeoutMs} ms`);
+    this.#options.expired?.();
   }
 
   #end(ending: Result): void {

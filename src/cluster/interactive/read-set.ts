@@ -16,7 +16,7 @@ import type { Condition, RangeCondition } from "../../record/transaction-format.
 import { type Ordering, resultOf, type Waiter } from "../api/request.ts";
 import type { Moment, PastView } from "../moments/moments.ts";
 import { askAll, type Host, KEY_COST_BYTES } from "./host.ts";
-import type { TransactionTerms } from "./interactive.ts";
+import type { TransactionOptions } from "./interactive.ts";
 
 const CHECKED_KEYS_MAX = 16;
 /** If the keys of the first read change this often while they are read, it takes a moment. */
@@ -41,7 +41,7 @@ export class ReadSet {
   #isPartial = false;
   #isClosed = false;
 
-  constructor(host: Host, ordering: Ordering, { timeoutMs, owner }: TransactionTerms) {
+  constructor(host: Host, ordering: Ordering, { timeoutMs, owner }: TransactionOptions) {
     this.#host = host;
     this.#ordering = ordering;
     this.#deadlineMs = host.node.time.monotonicMs() + timeoutMs;

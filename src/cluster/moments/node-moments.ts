@@ -20,7 +20,7 @@ import { waiterBy } from "../routing/own-times.ts";
 import type { Moment, Moments, NamedBucket, PastGuard, PastView, TakeOptions, VersionsPage, When } from "./moments.ts";
 import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
-import { onPage, RoutedView, type ViewTerms } from "./routed-view.ts";
+import { onPage, RoutedView, type ViewOptions } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
 import { LeaderRounds } from "./leader-rounds.ts";
 
@@ -172,7 +172,7 @@ export class NodeMoments implements Moments {
   }
 
   at(stamp: Stamp, owner = ""): PastView {
-    return new RoutedView(this.#terms(stamp, true, owner));
+    return new RoutedView(this.#options(stamp, true, owner));
   }
 
   catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
@@ -180,11 +180,11 @@ export class NodeMoments implements Moments {
   }
 
   history(when: When): PastView {
-    return new RoutedView(this.#terms(this.#stampAt(when), false));
+    return new RoutedView(this.#options(this.#stampAt(when), false));
   }
 
   differences(from: When, to: When): PastView {
-    return new RoutedView({ ...this.#terms(this.#stampAt(to), false), since: this.#stampAt(from) });
+    return new RoutedView({ ...this.#options(this.#stampAt(to), false), since: this.#stampAt(from) });
   }
 
   versions({ name }: NamedBucket, key: Uint8Array, page: VersionsPage, waiter: Waiter, tag: number): void {
@@ -193,9 +193,9 @@ export class NodeMoments implements Moments {
     this.#routes.read(name, key, { kind: "versions", key, ...page, bytesMax: PAGE_BYTES_MAX }, taken);
   }
 
-  #terms(stamp: Stamp, isPinned: boolean, owner = ""): ViewTerms {
+  #options(stamp: Stamp, isPinned: boolean, owner = ""): ViewOptions {
     const { time } = this.#node;
-    const read: ViewTerms["read"] = (name, target, query, done, grant) =>
+    const read: ViewOptions["read"] = (name, target, query, done, grant) =>
       this.#routes.read(name, target, query, done, { owner, grant });
     return { shardCount: this.#dispatcher.shardCount, stamp, isPinned, since: null, aheadMs: time.aheadMs, read };
   }

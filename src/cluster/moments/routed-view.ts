@@ -16,7 +16,7 @@ import type { Target } from "./past-routes.ts";
 const NO_PAGE = errorResult("PROTOCOL", "a shard has answered a read of the past with something else");
 const BACKWARDS = errorResult("INVALID_ARGUMENT", "the first moment is after the second one");
 
-export interface ViewTerms {
+export interface ViewOptions {
   readonly shardCount: number;
   readonly stamp: Stamp;
   readonly isPinned: boolean;
@@ -29,26 +29,26 @@ export interface ViewTerms {
 
 export class RoutedView implements PastView {
   readonly shardCount: number;
-  readonly #terms: ViewTerms;
+  readonly #options: ViewOptions;
 
-  constructor(terms: ViewTerms) {
-    this.shardCount = terms.shardCount;
-    this.#terms = terms;
+  constructor(options: ViewOptions) {
+    this.shardCount = options.shardCount;
+    this.#options = options;
   }
 
   get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number, grant?: Grant): void {
-    const { stamp, isPinned, aheadMs, read } = this.#terms;
+    const { stamp, isPinned, aheadMs, read } = this.#options;
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
     read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, done, grant);
   }
 
   call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, grant?: Grant): void {
-    const { stamp, isPinned, read } = this.#terms;
+    const { stamp, isPinned, read } = this.#options;
     read(name, key, { kind: "call", stamp, isPinned, key, call }, done, grant);
   }
 
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
-    const { stamp, isPinned, since, aheadMs, read } = this.#terms;
+    const { stamp, isPinned, since, aheadMs, read } = this.#options;
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
     if (since !== null && isAbove(since, stamp)) return done(BACKWARDS);
     const taken = onPage(done, ({ entries, next }) => {
@@ -61,7 +61,7 @@ export class RoutedView implements PastView {
   }
 
   count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: Waiter, tag: number): void {
-    const { stamp, isPinned, read } = this.#terms;
+    const { stamp, isPinned, read } = this.#options;
     let total = 0;
     const step = (shard: number, ended: Done, from = lower): void => {
       const taken = onPage(ended, ({ count, next }) => {

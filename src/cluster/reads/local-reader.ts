@@ -34,7 +34,7 @@ import type { CommitDelay } from "../link/commit-delay.ts";
 import { LEADER_LOST, PendingReads, type ReadGate, SHORT_VALUE_BYTES } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
 import { DeferredReads } from "./deferred-reads.ts";
-import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReadTerms } from "./read-batch.ts";
+import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReplicaReadOptions } from "./read-batch.ts";
 import { HeadReads, versionOfRow } from "./head-reads.ts";
 import { ReadOrder } from "./read-order.ts";
 import { pageBytesOf, type ReadAccount, Reservation } from "./reservation.ts";
@@ -47,7 +47,7 @@ type Asked = ReadAccount & Pick<GatheredRead, "minIndex" | "source" | "waiter" |
 type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions" | "onProposed">;
 type ReadersCommits = Pick<CommitDelay, "sentIndex" | "expect" | "expectOnFollowers">;
 
-/** Reads that memory could not answer, and their common terms. */
+/** Reads that memory could not answer, and their common options. */
 interface Misses {
   readonly gets: ShardGets;
   readonly requestId: number;
@@ -127,8 +127,8 @@ export class LocalReader {
   }
 
   /** Reads one key, at the latest in the next `executeGathered`. Returns true if the read needs no round. */
-  get(key: KeyRead, terms: ReadTerms, waiter: Waiter, tag: number): boolean {
-    const read = this.#gathered.add(key, terms, waiter, tag);
+  get(key: KeyRead, options: ReplicaReadOptions, waiter: Waiter, tag: number): boolean {
+    const read = this.#gathered.add(key, options, waiter, tag);
     if (read.proof !== "index") {
       read.minIndex = this.#minIndex(read.minIndex);
       // Nothing newer than this index can have been acknowledged when the read arrived.
@@ -157,8 +157,8 @@ export class LocalReader {
   }
 
   /** Executes any other kind of read. The request owns its bytes. */
-  read(request: ReadRequest, terms: ReadTerms, waiter: Waiter, tag: number): void {
-    const { minIndex, asker, proof, grant, source = 0, sequence = 0 } = terms;
+  read(request: ReadRequest, options: ReplicaReadOptions, waiter: Waiter, tag: number): void {
+    const { minIndex, asker, proof, grant, source = 0, sequence = 0 } = options;
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
     const { extensions } = this.#proposer;
@@ -172,7 +172,7 @@ export class LocalReader {
    * Answers with the leader's read index, which is at least `minIndex`. A replica that has applied it shows every
    * acknowledged write and the pending extensions.
    */
-  readIndex({ minIndex, asker }: ReadTerms, waiter: Waiter, tag: number): void {
+  readIndex({ minIndex, asker }: ReplicaReadOptions, waiter: Waiter, tag: number): void {
     const proposer = this.#proposer;
     proposer.readingMs(this.#clock.wallMs());
     const index = Math.max(this.#minIndex(minIndex), proposer.awaitedIndex(proposer.extensions.lastIndex));

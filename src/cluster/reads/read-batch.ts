@@ -26,7 +26,7 @@ export interface KeyRead {
 }
 
 /** The state that a read must see, and how that is proven. */
-export interface ReadTerms {
+export interface ReplicaReadOptions {
   /** The read sees this entry. At a leader it also sees all committed ones. */
   minIndex: number;
   /** The voter that has forwarded the read to this leader, or this node. */
@@ -42,7 +42,7 @@ export interface ReadTerms {
   limitMs?: number;
 }
 
-export class GatheredRead implements KeyRead, ReadTerms {
+export class GatheredRead implements KeyRead, ReplicaReadOptions {
   bucket = 0;
   readonly key = { bytes: EMPTY_BYTES as Uint8Array, start: 0, end: 0 };
   metadataOnly = false;
@@ -70,7 +70,7 @@ export class ReadBatch {
   /** Takes a copy of the read. A key that does not fit gets its own array and fills the batch. */
   add(
     { bucket, key, metadataOnly, isStamped = false, query }: KeyRead,
-    terms: ReadTerms,
+    options: ReplicaReadOptions,
     waiter: Waiter,
     tag: number,
   ): GatheredRead {
@@ -86,13 +86,13 @@ export class ReadBatch {
     read.metadataOnly = metadataOnly;
     read.isStamped = isStamped;
     read.query = query;
-    read.minIndex = terms.minIndex;
-    read.asker = terms.asker;
-    read.proof = terms.proof;
-    read.grant = terms.grant;
-    read.sequence = terms.sequence ?? 0;
-    read.source = terms.source ?? 0;
-    read.limitMs = terms.limitMs ?? Number.POSITIVE_INFINITY;
+    read.minIndex = options.minIndex;
+    read.asker = options.asker;
+    read.proof = options.proof;
+    read.grant = options.grant;
+    read.sequence = options.sequence ?? 0;
+    read.source = options.source ?? 0;
+    read.limitMs = options.limitMs ?? Number.POSITIVE_INFINITY;
     read.waiter = waiter;
     read.tag = tag;
     this.hashes[this.count++] = murmur3(own.bytes, own.start, own.end, bucket);

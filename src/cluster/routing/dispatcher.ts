@@ -21,7 +21,7 @@ import {
   isAbandoned,
   keyOf,
   type Operation,
-  termsOf,
+  quorumOptionsOf,
   withBucket,
   type Work,
 } from "../api/operation.ts";
@@ -116,7 +116,7 @@ export class Dispatcher implements SystemAccess {
       afterOwnWrite: ordering === null || ordering.hasUnderway(shard),
       readMode: ordering?.readMode ?? "linearizable",
       staleMs: ordering?.staleMs ?? 0,
-      terms: termsOf(ordering),
+      quorumOptions: quorumOptionsOf(ordering),
       waiter,
       tag,
       deadlineMs: this.#node.time.monotonicMs() + this.#node.settings.requestTimeoutMs,
@@ -214,7 +214,7 @@ export class Dispatcher implements SystemAccess {
       return;
     }
     if (bucket !== null && isQuorum(bucket.settings)) return this.#detours.toRing(operation, bucket);
-    if (bucket !== null && isWrite && operation.terms.writeLevel === "all")
+    if (bucket !== null && isWrite && operation.quorumOptions.writeLevel === "all")
       return operation.waiter.resolve(operation.tag, ALL_NEEDS_QUORUM_BUCKET);
     this.lookUps.begun(operation);
     this.#node.lanes[shard]!.submit(operation);

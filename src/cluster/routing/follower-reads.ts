@@ -33,7 +33,7 @@ import {
   isAbandoned,
   keyOf,
   type Operation,
-  termsOf,
+  quorumOptionsOf,
 } from "../api/operation.ts";
 import type { KeyRead } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -230,7 +230,7 @@ export class FollowerReads {
       afterOwnWrite: false,
       readMode: "linearizable",
       staleMs: 0,
-      terms: termsOf(null),
+      quorumOptions: quorumOptionsOf(null),
       waiter: { resolve: (_, result) => this.#answered(batch, result) },
       tag: 0,
       deadlineMs: batch.madeMs + this.#timeoutMs,

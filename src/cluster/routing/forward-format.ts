@@ -113,7 +113,7 @@ export function encodeGrant(requestId: number, byteCount: number, into: ByteWrit
 }
 
 /** The fields of an operation that depend on the features of the cluster; 0 or false leaves one out. */
-export interface ForwardTerms {
+export interface ForwardOptions {
   readonly connection?: number;
   readonly isAfterRead?: boolean;
   readonly grantBytes?: number;
@@ -123,7 +123,7 @@ export function encodeForwarded(
   requestId: number,
   { work, afterOwnWrite, readMode }: Pick<Operation, "work" | "afterOwnWrite" | "readMode">,
   into: ByteWriter,
-  { connection = 0, isAfterRead = false, grantBytes = 0 }: ForwardTerms = {},
+  { connection = 0, isAfterRead = false, grantBytes = 0 }: ForwardOptions = {},
 ): void {
   into.u32(requestId);
   into.u8(kindOf(work, readMode) | (connection === 0 ? 0 : WITH_CONNECTION) | (grantBytes === 0 ? 0 : WITH_GRANT));

@@ -35,7 +35,7 @@ import { Refusals } from "./refusals.ts";
 import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
 import { ABANDONED, bucketOf, type LeaderCall } from "../api/operation.ts";
-import type { ReadTerms } from "../reads/read-batch.ts";
+import type { ReplicaReadOptions } from "../reads/read-batch.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 
 const KEEP_BYTES_MAX = 1024 * 1024;
@@ -299,7 +299,7 @@ export class ForwardServer {
         ? this.#write(admission, taken, work)
         : admission.read(
             work.kind === "call" ? this.#withSender(taken, work) : work,
-            this.#termsOf(taken),
+            this.#readOptionsOf(taken),
             work.kind === "read" ? this.#readWaiter : this.#waiter,
             requestId,
           );
@@ -363,7 +363,7 @@ export class ForwardServer {
     this.#lastWriteIndex = index;
   }
 
-  #termsOf(taken: WaitingOperation): ReadTerms {
+  #readOptionsOf(taken: WaitingOperation): ReplicaReadOptions {
     const { isDependent, proof, connection } = taken.operation;
     // A peer that knows the leader only from gossip cannot confirm it.
     const asker = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;

@@ -550,8 +550,8 @@ export class Forwarder implements OwnResults {
         const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;
         const sent = tellsVersions ? operation : withoutVersion(operation);
         const grantBytes = this.#reads.offer(request.number, operation);
-        const terms = { connection, isAfterRead: request.isAfterRead, grantBytes: hasGrants ? grantBytes : 0 };
-        encodeForwarded(request.number, sent, writer, terms);
+        const options = { connection, isAfterRead: request.isAfterRead, grantBytes: hasGrants ? grantBytes : 0 };
+        encodeForwarded(request.number, sent, writer, options);
       }
     });
     if (taken) return next;

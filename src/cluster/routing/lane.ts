@@ -13,7 +13,7 @@ import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.
 import { type FastOrigin, Request } from "./round-request.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
-import type { KeyRead, ReadTerms } from "../reads/read-batch.ts";
+import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
 import { HeavyWrites } from "../writes/heavy-writes.ts";
 import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
 import { PROOF_OF } from "../reads/pending-reads.ts";
@@ -160,14 +160,14 @@ export class Lane {
   }
 
   /** As `writeAtOnce`, for a read of one key. Returns false if the read is refused. */
-  readAtOnce(admission: Admission, read: KeyRead, terms: ReadTerms, origin: FastOrigin): boolean {
+  readAtOnce(admission: Admission, read: KeyRead, options: ReplicaReadOptions, origin: FastOrigin): boolean {
     const { group, forwarder } = this;
-    if (group.isAlone) return admission.get(read, terms, origin.waiter, origin.tag) === null;
+    if (group.isAlone) return admission.get(read, options, origin.waiter, origin.tag) === null;
     const request = Request.onFastPath(forwarder, false, origin);
     request.rememberRead(read);
     forwarder.addOwn(request, origin.ordering, admission.term, 0);
-    terms.proof = request.proofInOrder(terms.proof);
-    if (admission.get(read, terms, request, 0) === null) return true;
+    options.proof = request.proofInOrder(options.proof);
+    if (admission.get(read, options, request, 0) === null) return true;
     forwarder.retract(request);
     return false;
   }

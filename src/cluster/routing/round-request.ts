@@ -10,7 +10,7 @@ import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, CommandReader } from "../../record/command-format.ts";
 import type { Note } from "../../record/receipt-format.ts";
 import type { Result } from "../../record/result.ts";
-import { type ConnectionOrdering, type Operation, termsOf, type Work } from "../api/operation.ts";
+import { type ConnectionOrdering, type Operation, quorumOptionsOf, type Work } from "../api/operation.ts";
 import type { BucketRef, Proof, Waiter } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { KeyRead } from "../reads/read-batch.ts";
@@ -191,9 +191,14 @@ export class Request implements Waiter {
     const bucket = this.#bucket!;
     const { ordering } = this.chain!;
     const place = { shard, layout: 0, bucket, ordering, grant: ordering.grant };
-    const terms = { afterOwnWrite: true, readMode: "linearizable", staleMs: 0, terms: termsOf(null) } as const;
+    const options = {
+      afterOwnWrite: true,
+      readMode: "linearizable",
+      staleMs: 0,
+      quorumOptions: quorumOptionsOf(null),
+    } as const;
     const work = this.isWrite ? this.#writeWork() : this.#readWork();
-    return { sequence, work, ...place, ...terms, waiter: this.waiter!, tag, deadlineMs };
+    return { sequence, work, ...place, ...options, waiter: this.waiter!, tag, deadlineMs };
   }
 
   #writeWork(): Work {

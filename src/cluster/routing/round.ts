@@ -10,7 +10,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
 import type { Chain, Request } from "./round-request.ts";
 
-export interface RoundTerms {
+export interface RoundIdentity {
   readonly number: number;
   /** Its name in receipts; 0 if some member lacks Feature.receipts. */
   readonly id: number;
@@ -19,7 +19,7 @@ export interface RoundTerms {
   readonly isOwn: boolean;
 }
 
-export class Round implements RoundTerms {
+export class Round implements RoundIdentity {
   readonly number: number;
   readonly id: number;
   readonly leader: NodeId;
@@ -34,7 +34,7 @@ export class Round implements RoundTerms {
   /** The requests of a pipeline come together, so most need no look-up. */
   #lastChain: Chain | null = null;
 
-  constructor({ number, id, leader, term, isOwn }: RoundTerms) {
+  constructor({ number, id, leader, term, isOwn }: RoundIdentity) {
     this.number = number;
     this.id = id;
     this.leader = leader;

@@ -22,7 +22,7 @@ import type { Coordinator } from "../coordinator.ts";
 import type { BlockingForm } from "./blocking-forms.ts";
 import { fieldOf, isEmpty, itemsOf, WaiterCalls, runWithout } from "./waiter-calls.ts";
 import type { Ticket, TicketHolder, WaitTickets } from "./wait-tickets.ts";
-import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitTerms } from "./waits.ts";
+import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitRequest } from "./waits.ts";
 
 const COMMAND_KEYS_MAX = 1024;
 /** The awaited keys of all clients of a node. */
@@ -73,7 +73,7 @@ export class BlockedCall implements TicketHolder, WaitingCall {
   #stoppedWith: Result | null = null;
   #isOver = false;
 
-  constructor(host: CallHost, { ordering, bucket, args }: WaitTerms, form: BlockingForm) {
+  constructor(host: CallHost, { ordering, bucket, args }: WaitRequest, form: BlockingForm) {
     this.bucket = bucket;
     this.#host = host;
     this.#form = form;

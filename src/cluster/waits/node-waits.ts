@@ -17,7 +17,7 @@ import { BLOCKING_FORMS } from "./blocking-forms.ts";
 import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
 import { WaitQueues } from "./wait-queues.ts";
 import { WaitTickets } from "./wait-tickets.ts";
-import type { NoticeTerms, Waits, WaitTerms } from "./waits.ts";
+import type { NoticeRequest, Waits, WaitRequest } from "./waits.ts";
 import type { Frames, Subsystem } from "../subsystem.ts";
 
 /** A session is renewed once in an election timeout, and ends after this many without a sign of life. */
@@ -56,19 +56,19 @@ export class NodeWaits implements Waits, Subsystem {
     return this.#host.blockedCount;
   }
 
-  prepare(terms: WaitTerms): BlockedCall | null {
-    if (!this.#mayWait(terms)) return null;
-    const form = BLOCKING_FORMS.get(terms.args[0]!)?.(terms.args) ?? null;
-    return form === null ? null : new BlockedCall(this.#host, terms, form);
+  prepare(request: WaitRequest): BlockedCall | null {
+    if (!this.#mayWait(request)) return null;
+    const form = BLOCKING_FORMS.get(request.args[0]!)?.(request.args) ?? null;
+    return form === null ? null : new BlockedCall(this.#host, request, form);
   }
 
-  prepareNotice({ ordering, bucket, key, kind, group, timeoutMs }: NoticeTerms): BlockedCall | null {
-    const terms = { ordering, bucket, args: [key] };
+  prepareNotice({ ordering, bucket, key, kind, group, timeoutMs }: NoticeRequest): BlockedCall | null {
+    const request = { ordering, bucket, args: [key] };
     const form = { kind, timeoutMs, first: 0, count: 1, group, alone: null };
-    return this.#mayWait(terms) ? new BlockedCall(this.#host, terms, form) : null;
+    return this.#mayWait(request) ? new BlockedCall(this.#host, request, form) : null;
   }
 
-  #mayWait({ bucket }: WaitTerms): boolean {
+  #mayWait({ bucket }: WaitRequest): boolean {
     return supports(bucket.settings, "collections") && this.#node.features.isAgreed(Feature.collections);
   }
 

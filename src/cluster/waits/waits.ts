@@ -16,12 +16,12 @@ export interface Waits {
    * Returns a call that the caller starts. Null if the command never waits, or cannot wait in this bucket: then the
    * caller runs it as an ordinary command, which also reports the reason.
    */
-  prepare(terms: WaitTerms): WaitingCall | null;
+  prepare(request: WaitRequest): WaitingCall | null;
   /** Like `prepare`, for a call that takes nothing. It ends with FOUND, and its client then sends an ordinary pop. */
-  prepareNotice(terms: NoticeTerms): WaitingCall | null;
+  prepareNotice(request: NoticeRequest): WaitingCall | null;
 }
 
-export interface NoticeTerms extends Omit<WaitTerms, "args"> {
+export interface NoticeRequest extends Omit<WaitRequest, "args"> {
   /** The key and the group have one character for each byte. */
   readonly key: string;
   readonly kind: CollectionKind;
@@ -37,7 +37,7 @@ export interface WaitingCall {
   stop(result: Result): void;
 }
 
-export interface WaitTerms {
+export interface WaitRequest {
   /** The first attempt keeps the order of this connection. The caller submits nothing more until the call has ended. */
   readonly ordering: Ordering;
   readonly bucket: BucketRef;

@@ -1,5 +1,5 @@
 /**
- * The value of the commands dropBucket and renewBucket. It is empty if there are no terms.
+ * The value of the commands dropBucket and renewBucket. It is empty if there are no options.
  *
  *   u8 1: the next bucket of the name gets the quota | u32 the id that the bucket must have, 0: any
  *   (u8 1: a ledger is dropped too; Feature.integrity)
@@ -30,7 +30,7 @@ export function encodeRetirement({ keepsQuota = false, ifId = 0, isForced = fals
   return keepsQuota || ifId !== 0 || isForced ? encodeWhole(RETIREMENT, { keepsQuota, ifId, isForced }) : EMPTY_BYTES;
 }
 
-/** Other bytes count as no terms, as in builds that do not read the value. */
+/** Other bytes count as no options, as in builds that do not read the value. */
 export function decodeRetirement(bytes: Uint8Array): Required<Omit<Retirement, "isConfirmed">> {
   const {
     keepsQuota = false,

@@ -76,9 +76,9 @@ export function* alterBucket(actor: Actor, name: string, given: GivenSettings): 
 }
 
 /** With `ifId` the outcome is CONFLICT unless the bucket has this id. */
-export function dropBucket(actor: Actor, name: string, terms: Omit<Retirement, "keepsQuota"> = {}): Waiting {
+export function dropBucket(actor: Actor, name: string, retirement: Omit<Retirement, "keepsQuota"> = {}): Waiting {
   return onBucket(actor, name, bucketAct("bucket|drop", name), () =>
-    actor.coordinator.buckets.drop(name, { keepsQuota: !isOperator(actor.principal), ...terms }),
+    actor.coordinator.buckets.drop(name, { keepsQuota: !isOperator(actor.principal), ...retirement }),
   );
 }
 

@@ -2,7 +2,7 @@
  * The scans of one client of the binary protocol. Each is an unanswered request until its last page has been sent, and
  * holds a page of every shard. Main thread only.
  */
-import { parseLevel, termsProblem } from "../../core/levels.ts";
+import { parseLevel, levelProblem } from "../../core/levels.ts";
 import { SCANS_OF_CONNECTION_MAX } from "../../wire/binary-format.ts";
 import type { RequestOf, ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { onlyInRing } from "../scan/key-walk.ts";
@@ -45,7 +45,7 @@ export class ClientScans {
   start(id: number, request: ScanRequest | ScanAtRequest, deadlineMs: number, isCount = false): void {
     const problem = bucketNameProblem(request.bucket);
     if (problem !== null) return this.#session.sink.reply(id, problem);
-    const invalid = request.type === "scan" ? termsProblem(request) : null;
+    const invalid = request.type === "scan" ? levelProblem(request) : null;
     if (invalid !== null) return this.#session.sink.reply(id, failure("INVALID_ARGUMENT", invalid));
     if (this.#count >= SCANS_OF_CONNECTION_MAX) return this.#session.sink.reply(id, TOO_MANY);
     const pending = this.#session.pending.beginOther(id, deadlineMs, false);

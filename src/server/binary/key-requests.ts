@@ -6,7 +6,7 @@ import { Feature } from "../../cluster/api/features.ts";
 import type { BucketRef, Ordering, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { Write, type WriteOptions } from "../../cluster/api/write.ts";
-import { parseLevel, termsProblem } from "../../core/levels.ts";
+import { parseLevel, levelProblem } from "../../core/levels.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { stampOfNumber } from "../../core/stamp.ts";
 import { isCall } from "../../record/collections/call-format.ts";
@@ -127,7 +127,7 @@ export class KeyRequests implements Waiter {
     const form = formOf(operation);
     const { tag } = this.#pending.begin(id, deadlineMs, "operation", [form]);
     if (form.bringsValue) this.#pending.openReadCount += 1;
-    this.#chooseTerms(request.level);
+    this.#chooseQuorumOptions(request.level);
     if (isWrite(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, form, this, tag);
@@ -138,13 +138,13 @@ export class KeyRequests implements Waiter {
   /** A write without a request, for a caller in this process that has checked bucket and operation. */
   writeChecked(bucket: BucketRef, operation: WriteOperation, tellsVersion: boolean, waiter: Waiter, tag: number): void {
     this.#bucket = bucket;
-    this.#chooseTerms(undefined);
+    this.#chooseQuorumOptions(undefined);
     this.#write(operation, { once: null, tellsVersion }, waiter, tag);
   }
 
   /** Finds the bucket of a request. A name other than the last one is checked first. */
   #problem({ bucket: name, mode, staleMs, level }: OperationRequest | BatchRequest): BinaryReply | null {
-    const unknown = level === undefined || level === this.#level ? null : termsProblem({ level });
+    const unknown = level === undefined || level === this.#level ? null : levelProblem({ level });
     if (unknown !== null) return failure("INVALID_ARGUMENT", unknown);
     if (mode === "stale" && staleMs > STALE_MS_MAX) {
       return failure("INVALID_ARGUMENT", `staleMs is ${staleMs}; the limit is ${STALE_MS_MAX}`);
@@ -163,13 +163,13 @@ export class KeyRequests implements Waiter {
   }
 
   /** The level has been checked. */
-  #chooseTerms(text: string | undefined, stamp?: bigint): void {
+  #chooseQuorumOptions(text: string | undefined, stamp?: bigint): void {
     if (text === this.#level && stamp === this.#stamp) return;
     this.#level = text;
     this.#stamp = stamp;
     const level = text === undefined ? null : parseLevel(text);
     const fixedStamp = stamp === undefined ? null : stampOfNumber(stamp);
-    this.#coordinator.clients.setQuorumTerms(this.ordering, { readLevel: level, writeLevel: level, fixedStamp });
+    this.#coordinator.clients.setQuorumOptions(this.ordering, { readLevel: level, writeLevel: level, fixedStamp });
   }
 
   #read(bucket: BucketRef, operation: KeyOperation, { query }: ReplyForm, waiter: Waiter, tag: number): void {
@@ -229,14 +229,14 @@ export class KeyRequests implements Waiter {
     const pending = this.#pending.begin(id, deadlineMs, "batch", operations.map(formOf));
     if (isAtomic) {
       for (const { bringsValue } of pending.forms) if (bringsValue) this.#pending.openReadCount += 1;
-      this.#chooseTerms(level);
+      this.#chooseQuorumOptions(level);
       return this.#transact(operations, request, this, pending.tag);
     }
     const bucket = this.#bucket;
     this.#chooseMode(mode, staleMs);
     this.#runBatch(pending, operations, (place, waiter) => {
       const operation = operations[place]!;
-      this.#chooseTerms(level, stamp === undefined ? undefined : stamp + BigInt(place));
+      this.#chooseQuorumOptions(level, stamp === undefined ? undefined : stamp + BigInt(place));
       if (isWrite(operation)) this.#write(operation, request, waiter, place);
       else this.#read(bucket, operation, pending.forms[place]!, waiter, place);
     });

@@ -3,7 +3,7 @@
  * has checked rights and deadlines. A transaction that has failed stays until its time is over, so that it can be
  * repeated. Main thread only.
  */
-import type { InteractiveTransaction, TransactionTerms } from "../../cluster/interactive/interactive.ts";
+import type { InteractiveTransaction, TransactionOptions } from "../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -102,14 +102,15 @@ export class TransactionRequests {
   }
 
   #begin({ transaction: number, timeoutMs }: RequestOf<"begin">): InteractiveTransaction {
-    const terms: TransactionTerms = {
+    const options: TransactionOptions = {
       timeoutMs,
       owner: this.#session.guard.sessionOwner,
       mayLock: (bucket, key) => this.#session.guard.mayLock(bucket, key),
       mayRead: (bucket, key) => this.#session.guard.principal.mayRead(bucket, key),
       expired: () => this.#open.delete(number),
     };
-    const transaction = this.#open.get(number)?.repeated(terms) ?? this.#session.coordinator.interactive.begin(terms);
+    const transaction =
+      this.#open.get(number)?.repeated(options) ?? this.#session.coordinator.interactive.begin(options);
     this.#open.set(number, transaction);
     return transaction;
   }

@@ -8,7 +8,7 @@
  * Main thread only, except for implementations of CommandClient elsewhere.
  */
 import type { Bulk } from "../../cluster/commit/job.ts";
-import type { BucketRef, QuorumTerms, Waiter } from "../../cluster/api/request.ts";
+import type { BucketRef, QuorumOptions, Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
@@ -242,9 +242,9 @@ export type ReportingClient = CommandClient &
   Pick<ConnectedClient, "port" | "coordinator" | "login" | "share" | "session" | "isClusterClient"> &
   Partial<Pick<ConnectedClient, "localHost">>;
 
-export function setLevels({ coordinator, session }: ConnectedClient, levels: QuorumTerms): void {
+export function setLevels({ coordinator, session }: ConnectedClient, levels: QuorumOptions): void {
   session.levels = levels;
-  coordinator.clients.setQuorumTerms(session.ordering, levels);
+  coordinator.clients.setQuorumOptions(session.ordering, levels);
 }
 
 /** The port for clients, and the node behind it, as commands see them. */

@@ -1,5 +1,5 @@
 /** The choices of a connection. */
-import type { BucketRef, Ordering, QuorumTerms, ReadMode } from "../../cluster/api/request.ts";
+import type { BucketRef, Ordering, QuorumOptions, ReadMode } from "../../cluster/api/request.ts";
 import type { RespVersion } from "../../wire/resp-writer.ts";
 
 /** The consistency of reads; `staleMs` applies only to the mode `stale`. */
@@ -12,7 +12,7 @@ export interface Session {
   bucket: BucketRef;
   read: ReadChoice;
   /** READ LEVEL and WRITE LEVEL. */
-  levels: QuorumTerms;
+  levels: QuorumOptions;
   ordering: Ordering;
   version: RespVersion;
   name: string;
@@ -23,5 +23,5 @@ export interface Session {
 }
 
 export const LINEARIZABLE: ReadChoice = { mode: "linearizable", staleMs: 0 };
-export const BUCKET_LEVELS: QuorumTerms = { readLevel: null, writeLevel: null, fixedStamp: null };
+export const BUCKET_LEVELS: QuorumOptions = { readLevel: null, writeLevel: null, fixedStamp: null };
 export const FIRST_BUCKET = "0";

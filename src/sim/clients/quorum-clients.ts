@@ -134,7 +134,7 @@ export class QuorumClients {
       const now = firstStampAt(node.wallMs());
       fixedStamp ??= { high: now.high, low: now.low + (call.beganAt & 0xffff) };
       if (Math.abs(node.wallMs() - stampMs(fixedStamp)) >= COPY_AGE_MS_MAX) return waiter.resolve(tag, OK);
-      node.clients.setQuorumTerms(ordering, { readLevel: level, writeLevel: level, fixedStamp });
+      node.clients.setQuorumOptions(ordering, { readLevel: level, writeLevel: level, fixedStamp });
       const answered = waiterOf((result) => {
         // After an error the outcome stays unknown, because the copy may still be stored.
         if (result.kind !== "error" && !isCopy) {
@@ -168,7 +168,7 @@ export class QuorumClients {
   #pipeline(bucket: SimBucket, level: Level, count: number): Request {
     const { violations } = this.#tasks;
     return (node, waiter, tag, ordering) => {
-      node.clients.setQuorumTerms(ordering, { readLevel: level, writeLevel: level, fixedStamp: null });
+      node.clients.setQuorumOptions(ordering, { readLevel: level, writeLevel: level, fixedStamp: null });
       const requests = Array.from({ length: count }, () => {
         const [history, kind] = this.#nextRequest(bucket);
         const call = this.#newCall(kind, level);

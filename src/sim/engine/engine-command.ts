@@ -66,7 +66,7 @@ export interface EngineEntry {
 /** A command without a stamp. */
 export type CommandDraft = Omit<EngineCommand, "atMs" | "stamp">;
 
-type Terms = Partial<Pick<CommandDraft, "modifiers" | "expiryMs">>;
+type DraftOptions = Partial<Pick<CommandDraft, "modifiers" | "expiryMs">>;
 
 const ORIGIN = 1;
 /** Names that are created, dropped and renewed; numbered ones cannot be dropped. */
@@ -221,7 +221,7 @@ function keyAt(number: number): string {
   return `\xff${String.fromCharCode(number * 5)}${number % 2 === 0 ? "" : "\x00"}`;
 }
 
-export function draft(type: CommandType, bucket: number, key: string, value = "", more?: Terms): CommandDraft {
+export function draft(type: CommandType, bucket: number, key: string, value = "", more?: DraftOptions): CommandDraft {
   return { type, modifiers: 0, bucket, key, value, expiryMs: 0, ...more };
 }
 

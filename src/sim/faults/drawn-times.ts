@@ -6,7 +6,7 @@
 import type { Random } from "../../core/random.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { WireOptions } from "../world/sim-network.ts";
-import type { Terms } from "./scenario.ts";
+import type { ScenarioOptions } from "./scenario.ts";
 
 /** The ranges of the settings. */
 const HEARTBEAT_MS: Range = { min: 1, max: 60_000 };
@@ -21,18 +21,18 @@ const SLOWNESS_MAX = 150;
 const TROUBLED_SHARE = 0.6;
 
 export interface DrawnTimes {
-  readonly terms: Terms;
+  readonly options: ScenarioOptions;
   /** The ratio of the drawn election timeout to that of the scenario. */
   readonly stretch: number;
 }
 
-export function drawTimes(random: Random, usual: Terms): DrawnTimes {
+export function drawTimes(random: Random, usual: ScenarioOptions): DrawnTimes {
   const electionMs = Math.round(anyMagnitude(random, ELECTION_MS));
   const wantedMs = Math.floor(electionMs / anyMagnitude(random, HEARTBEATS));
   const heartbeatMs = Math.min(HEARTBEAT_MS.max, Math.max(HEARTBEAT_MS.min, wantedMs));
   const stretch = electionMs / usual.timings.electionMs;
   const requestTimeoutMs = Math.min(REQUEST_TIMEOUT_MS_MAX, Math.round(usual.timings.requestTimeoutMs * stretch));
-  const terms = {
+  const options = {
     ...usual,
     thinkMsMax: usual.thinkMsMax * stretch,
     giveUpMs: usual.giveUpMs * stretch,
@@ -40,7 +40,7 @@ export function drawTimes(random: Random, usual: Terms): DrawnTimes {
     betweenMs: stretched(usual.betweenMs, stretch),
     timings: { heartbeatMs, electionMs, requestTimeoutMs },
   };
-  return { terms, stretch };
+  return { options, stretch };
 }
 
 export function stretchedWire(wire: WireOptions, stretch: number): WireOptions {

@@ -13,7 +13,7 @@ import { Failovers } from "./failovers.ts";
 import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
-import { isStruck, type Scenario, type Terms } from "./scenario.ts";
+import { isStruck, type Scenario, type ScenarioOptions } from "./scenario.ts";
 import type { SimNode } from "../sim-node.ts";
 import { Turnover } from "./turnover.ts";
 import { QUORUM_BUCKETS } from "../clients/quorum-clients.ts";
@@ -64,7 +64,7 @@ export class Nemesis {
   /** Draws the consequences of faults, and the time between them. */
   readonly #random: Random;
   readonly #scenario: Scenario;
-  readonly #terms: Terms;
+  readonly #options: ScenarioOptions;
   readonly #turnover: Turnover;
   readonly #failovers: Failovers;
   #spoiled: SimNode | null = null;
@@ -73,11 +73,17 @@ export class Nemesis {
   /** True when there are no more faults. */
   isOver = false;
 
-  constructor(seed: number, stage: Stage, scenario: Scenario, terms: Terms, recruit: (name: string) => SimNode) {
+  constructor(
+    seed: number,
+    stage: Stage,
+    scenario: Scenario,
+    options: ScenarioOptions,
+    recruit: (name: string) => SimNode,
+  ) {
     this.#stage = stage;
     this.#random = chanceOf(seed, 0);
     this.#scenario = scenario;
-    this.#terms = terms;
+    this.#options = options;
     this.calendar = new Calendar(stage);
     this.#turnover = new Turnover(stage, (name) => {
       const node = this.#watched(recruit(name));
@@ -90,7 +96,7 @@ export class Nemesis {
       restartAfter: (node, downMs) => this.#restartAfter(node, downMs),
     });
     for (const node of stage.nodes) this.#watched(node);
-    if (isStruck(scenario)) this.#strikeLater(terms.calmMs);
+    if (isStruck(scenario)) this.#strikeLater(options.calmMs);
   }
 
   /**
@@ -167,7 +173,7 @@ export class Nemesis {
   }
 
   #strikeLater(calmMs = 0): void {
-    this.#stage.scheduler.schedule(calmMs + drawn(this.#random, this.#terms.betweenMs), null, () => {
+    this.#stage.scheduler.schedule(calmMs + drawn(this.#random, this.#options.betweenMs), null, () => {
       if (this.isOver) return;
       const misfortune = this.#stage.misfortunes.next();
       if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);

@@ -185,7 +185,7 @@ export function scenarioOf(weather: Weather, random: Random): Scenario {
   return weather as Scenario;
 }
 
-export type Terms = Readonly<typeof ORDINARY>;
+export type ScenarioOptions = Readonly<typeof ORDINARY>;
 
 /** So many clients make a simulated second expensive. Most of them have their buckets before the first fault. */
 const SHORT_AND_DENSE = {
@@ -197,7 +197,7 @@ const SHORT_AND_DENSE = {
   timings: { heartbeatMs: 30, electionMs: 90, requestTimeoutMs: 600 },
 };
 
-export function termsOf(weather: Weather, scenario: Scenario): Terms {
+export function optionsOf(weather: Weather, scenario: Scenario): ScenarioOptions {
   return { ...SCENARIOS[scenario], ...(weather === "everything" && SHORT_AND_DENSE) };
 }
 
@@ -205,9 +205,9 @@ export function termsOf(weather: Weather, scenario: Scenario): Terms {
  * The steps of a household's moves bring faults of their own (move-hunt.ts), and with all the others few moves would
  * end. More of these runs have one node, because only a single voter may leave a write unsynced.
  */
-export function termsOfHousehold(terms: Terms, seed: number): Terms {
-  const nodeCounts = seed % 4 === 2 && terms.nodeCounts.includes(1) ? [1] : terms.nodeCounts;
-  return { ...terms, nodeCounts, troubledMs: 3000, betweenMs: { min: 300, max: 2500 } };
+export function optionsOfHousehold(options: ScenarioOptions, seed: number): ScenarioOptions {
+  const nodeCounts = seed % 4 === 2 && options.nodeCounts.includes(1) ? [1] : options.nodeCounts;
+  return { ...options, nodeCounts, troubledMs: 3000, betweenMs: { min: 300, max: 2500 } };
 }
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
@@ -250,16 +250,16 @@ export function shapeOf(
   random: Random,
   scenario: Scenario,
   hasQuorumBuckets: boolean,
-  terms: Terms = SCENARIOS[scenario],
+  options: ScenarioOptions = SCENARIOS[scenario],
 ): SimClusterShape {
-  const counts = terms.nodeCounts;
+  const counts = options.nodeCounts;
   const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
     shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
     replicationFactor: isPlaced(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
-    ...terms.timings,
+    ...options.timings,
     ...(hasQuorumBuckets ? quorumShapeOf(random) : {}),
   };
 }
@@ -371,13 +371,17 @@ export function workloadOf(random: Random, scenario: Scenario, shardCount: numbe
   };
 }
 
-export function clientOf(random: Random, scenario: Scenario, terms: Terms = SCENARIOS[scenario]): ClientOptions {
+export function clientOf(
+  random: Random,
+  scenario: Scenario,
+  options: ScenarioOptions = SCENARIOS[scenario],
+): ClientOptions {
   const isCrowded = scenario === "renewals";
   const isPipelining = isCrowded || scenario === "failover" || random.chance(0.4);
   return {
     depthMax: isPipelining ? random.between(2, 8) : 1,
-    thinkMs: { min: 0, max: terms.thinkMsMax * (isPipelining ? 2 : 1) },
-    giveUpMs: terms.giveUpMs,
+    thinkMs: { min: 0, max: options.thinkMsMax * (isPipelining ? 2 : 1) },
+    giveUpMs: options.giveUpMs,
     leaderChance: isHunted(scenario) ? 0.8 : scenario === "leases" ? 0.5 : 0.2,
     leaseChance: scenario === "leases" ? 0.4 : 0,
     sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,

@@ -26,7 +26,7 @@ export class QuorumCluster extends SimulatedCluster {
     return this.call(name, (coordinator, done) => {
       const ref = coordinator.buckets.ref("carts");
       const ordering = coordinator.clients.newOrdering();
-      coordinator.clients.setQuorumTerms(ordering, { readLevel: level, writeLevel: level, fixedStamp });
+      coordinator.clients.setQuorumOptions(ordering, { readLevel: level, writeLevel: level, fixedStamp });
       const results = [];
       let count = 0;
       const resolve = (place, result) => {

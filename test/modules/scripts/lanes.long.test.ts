@@ -9,7 +9,7 @@ import { Random } from "../../../src/core/random.ts";
 import { open, text } from "../../../src/embedded.ts";
 import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
 import { guestJobs } from "../../../src/modules/scripts/ports/guests.ts";
-import { termsOf } from "../../../src/modules/scripts/ports/remote-lane.ts";
+import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-lane.ts";
 import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-format.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
@@ -121,7 +121,12 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
   const job = { script: 0, user: 1, isReadOnly: false, isResp3: true, keys: ["k\xff"], args: ["", "a"] };
   const grants = [{ bucket: "*", prefix: Uint8Array.of(1), rights: 3 }];
   const whole = encodeWhole(SCRIPT_CALL, {
-    ...{ bucket: "b", terms: termsOf(host), scripts: [{ sha: "", source: "return 1" }], jobs: [job, job] },
+    ...{
+      bucket: "b",
+      scriptSettings: scriptSettingsOf(host),
+      scripts: [{ sha: "", source: "return 1" }],
+      jobs: [job, job],
+    },
     users: [null, { name: "ann", grants, limits: grants }],
   });
   const cache = new ScriptCache(new Topics());
@@ -149,7 +154,13 @@ test.each([false, true])("guests that wait long are returned at once, unless the
   const host = { settings: {}, coordinator, clock: { after } };
   const sent = { script: 0, user: 0, isReadOnly: false, isResp3: false, keys: [], args: [] };
   const scripts = [{ sha: "", source: "return 1" }];
-  const body = encodeWhole(SCRIPT_CALL, { bucket: "b", terms: termsOf(host), scripts, jobs: [sent], users: [null] });
+  const body = encodeWhole(SCRIPT_CALL, {
+    bucket: "b",
+    scriptSettings: scriptSettingsOf(host),
+    scripts,
+    jobs: [sent],
+    users: [null],
+  });
   const answers = [];
   const call = {
     body,

@@ -139,8 +139,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/group/admission.ts",
-        text: "terms.minIndex = this.#closedAt(",
-        replacement: "terms.minIndex = (",
+        text: "options.minIndex = this.#closedAt(",
+        replacement: "options.minIndex = (",
       },
     ],
     seedCount: 100,

@@ -24,8 +24,8 @@ export const PLANTED_FAILOVER_BUGS = {
   "a script outlives its round": bug(500, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
   "the receipts of a round are read before its last entries": bug(100, [
     "cluster/group/admission",
-    "this.#ownTerms(this.#closedAt(proposer.openIndex))",
-    "this.#ownTerms(0)",
+    "this.#ownReadOptions(this.#closedAt(proposer.openIndex))",
+    "this.#ownReadOptions(0)",
   ]),
   "a write without a receipt never ran, even after a restart or a snapshot": bug(100, [
     RECEIPTS,

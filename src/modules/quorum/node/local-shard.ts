@@ -19,7 +19,7 @@ import { type EntriesResult, type ErrorResult, errorResult, type Result } from "
 import { resultOf, type Waiter, waiterOf } from "../../../cluster/api/request.ts";
 import { NO_BYTES, Write } from "../../../cluster/api/write.ts";
 import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
-import type { ReadTerms } from "../../../cluster/reads/read-batch.ts";
+import type { ReplicaReadOptions } from "../../../cluster/reads/read-batch.ts";
 
 /** Buckets of the local shard that only this node uses. The catalog gives out no id from 17 to 63. */
 export const LocalBucket = { hints: 17, purgeMarks: 18 } as const;
@@ -83,7 +83,7 @@ export class LocalShard {
   get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, { query, grant }: GetOptions = {}): void {
     const admission = this.group?.admission ?? null;
     const read = { bucket, key: rangeOf(key), metadataOnly: false, query };
-    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#terms(0, grant), waiter, tag);
+    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#options(0, grant), waiter, tag);
     if (refusal !== null) waiter.resolve(tag, refusal);
   }
 
@@ -110,7 +110,7 @@ export class LocalShard {
       collectIfDue();
       done(result as EntriesResult | ErrorResult);
     });
-    const refusal = admission.read({ kind: "read", read }, this.#terms(this.group!.openIndex), waiter, 0);
+    const refusal = admission.read({ kind: "read", read }, this.#options(this.group!.openIndex), waiter, 0);
     if (refusal !== null) waiter.resolve(0, refusal);
   }
 
@@ -136,7 +136,7 @@ export class LocalShard {
   }
 
   /** The coordinator of a scan holds its grant, and a sweep reads one page at a time. */
-  #terms(minIndex: number, grant: ReadGrant = UNCHARGED): ReadTerms {
+  #options(minIndex: number, grant: ReadGrant = UNCHARGED): ReplicaReadOptions {
     return { minIndex, asker: this.group!.self, proof: "round", grant };
   }
 }

@@ -13,7 +13,7 @@ import { RESULT } from "../../../record/result-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
 import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../../../server/command/scripting.ts";
 import { ABANDONED, type LaneOwner } from "./lane.ts";
-import { termsOf } from "./remote-lane.ts";
+import { scriptSettingsOf } from "./remote-lane.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 
@@ -28,7 +28,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
   if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
-  if (sent.terms !== termsOf(host)) return refused(call, NIL);
+  if (sent.scriptSettings !== scriptSettingsOf(host)) return refused(call, NIL);
   const ref = host.coordinator.buckets.ref(sent.bucket);
   const mayRun = (): boolean => call.isCurrent() && ref.shard === call.shard;
   const guests = sent.users.map((user) => new Guest(mayRun, principalOf(user), REPLY_BYTES_MAX / sent.jobs.length));

@@ -36,7 +36,7 @@ export function isPortable({ steps, bucket, byteCount }: Job): boolean {
 }
 
 /** The settings that decide the outcome of a script, and the clock that it sees. */
-export function termsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
+export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
   const { keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes } = settings;
   const limits = [keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes, maxMemoryBytes];
   return [...limits, coordinator.partOf(ScriptRoutes).aheadMs].join(" ");
@@ -71,7 +71,7 @@ export class RemoteLane extends ScriptLane {
     });
     const body = encodeWhole(SCRIPT_CALL, {
       bucket: bucket.name,
-      terms: termsOf(host),
+      scriptSettings: scriptSettingsOf(host),
       scripts: scripts.values.map((script) => introduced(script, leader)),
       users: users.values.map(userOf),
       jobs: sent,

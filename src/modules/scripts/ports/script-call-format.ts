@@ -31,7 +31,7 @@ const GRANTS = list(record({ bucket: words, prefix: blob, rights: u32 }), 12);
 export const SCRIPT_CALL = record({
   bucket: words,
   /** The settings that decide the outcome of a script. A leader with other settings executes nothing. */
-  terms: words,
+  scriptSettings: words,
   /** The source is left out if the leader got it before. */
   scripts: list(record({ sha: characters, source: nullable(characters) }), 5),
   /** Null is the user of an open node. `limits` are those of the token with which the user has logged in. */

@@ -24,7 +24,7 @@ import {
 } from "../../../indexing/definition.ts";
 import { type Part, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
-import { compareHits, type NearestTerms, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
+import { compareHits, type NearestRequest, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
 import { LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
 import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
@@ -49,7 +49,7 @@ export interface Nearest {
 
 interface Search {
   readonly index: IndexDefinition;
-  readonly terms: NearestTerms;
+  readonly terms: NearestRequest;
   readonly efSearch: number;
   /** The possible walks, the best first. The last one reads the vectors themselves. */
   readonly walks: readonly Pick<WalkStep, "number" | "ranges">[];
@@ -110,7 +110,7 @@ function* searchShard({ index, terms, efSearch, walks }: Search): Asking<readonl
 
 function* walkShard(
   index: IndexDefinition,
-  terms: NearestTerms,
+  terms: NearestRequest,
   walks: Search["walks"],
 ): Asking<NearHit[] | EnvelopeError> {
   let hits: NearHit[] = [];

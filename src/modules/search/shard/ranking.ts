@@ -10,7 +10,7 @@ import { matches } from "../../../indexing/filter.ts";
 import { queriedDocumentAt, hitValue } from "../../../indexing/hash-document.ts";
 import {
   compareHits,
-  type NearestTerms,
+  type NearestRequest,
   type NearHit,
   type WalkAnswer,
   type WalkStep,
@@ -24,12 +24,12 @@ export class Ranking {
   /** The nearest first. */
   readonly hits: NearHit[] = [];
   readonly vector: Uint8Array;
-  readonly #terms: NearestTerms;
+  readonly #terms: NearestRequest;
   readonly #field: IndexField;
   #distanceMax = Number.POSITIVE_INFINITY;
   #hitBytes = 0;
 
-  constructor(terms: NearestTerms, field: IndexField) {
+  constructor(terms: NearestRequest, field: IndexField) {
     this.#terms = terms;
     this.#field = field;
     this.vector = Uint8Array.fromBase64(terms.vector);

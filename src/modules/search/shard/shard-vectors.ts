@@ -12,7 +12,7 @@ import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { stampMilliseconds } from "../../../core/stamp.ts";
 import { HEAD_BYTES, partsOf } from "../../../indexing/entry-format.ts";
 import type { IndexAnswers, NearestQuery } from "../../../indexing/index-reads.ts";
-import type { GraphStep, NearestTerms } from "../../../indexing/nearest-step.ts";
+import type { GraphStep, NearestRequest } from "../../../indexing/nearest-step.ts";
 import { Budget } from "../../../indexing/rows.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
 import { graphFileName, isGraphFile } from "../../../storage/shard-directories.ts";
@@ -264,7 +264,7 @@ export class ShardVectors implements ShardService {
 function* candidates(
   graph: ShardGraph,
   vector: Uint8Array,
-  { candidateCount, efSearch, testsPrefixes, prefixes }: NearestTerms & GraphStep,
+  { candidateCount, efSearch, testsPrefixes, prefixes }: NearestRequest & GraphStep,
   wake: () => void,
 ): Generator<void, NearKeys | null> {
   let found: NearKeys | null = null;

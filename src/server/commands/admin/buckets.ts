@@ -250,9 +250,9 @@ function reportText(report: KeyUseReport): string {
 
 function drop(client: ConnectedClient, request: RequestArguments): void {
   const words = request.texts(3).map((word) => word.toLowerCase());
-  const terms = { isForced: words.includes("force"), isConfirmed: words.includes("confirmed") };
-  if (words.length > Number(terms.isForced) + Number(terms.isConfirmed)) client.replyError(SYNTAX);
-  else onNamed((actor, name) => dropBucket(actor, name, terms))(client, request);
+  const retirement = { isForced: words.includes("force"), isConfirmed: words.includes("confirmed") };
+  if (words.length > Number(retirement.isForced) + Number(retirement.isConfirmed)) client.replyError(SYNTAX);
+  else onNamed((actor, name) => dropBucket(actor, name, retirement))(client, request);
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {

@@ -5,7 +5,7 @@
  *   BEGIN [TIMEOUT <ms>] [RETRY]     COMMIT     ROLLBACK
  *   LOCK SHARED|EXCLUSIVE <key> …    RANGE <prefix> [AFTER <key>] [LIMIT <count>] [REV]     LOCKS
  */
-import type { ListedLock, PageQuery, TransactionTerms } from "../../../cluster/interactive/interactive.ts";
+import type { ListedLock, PageQuery, TransactionOptions } from "../../../cluster/interactive/interactive.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -50,16 +50,16 @@ function begin(client: ConnectedClient, request: RequestArguments): void {
   if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX)
     return client.replyError(`ERR the timeout is 1 to ${TRANSACTION_MS_MAX} milliseconds`);
   if (transactions.open !== null && !isRetry) return client.replyError("ERR BEGIN calls can not be nested");
-  const terms = termsOf(client, timeoutMs);
+  const options = transactionOptionsOf(client, timeoutMs);
   const transaction =
-    (isRetry ? transactions.last?.repeated(terms) : undefined) ?? client.coordinator.interactive.begin(terms);
+    (isRetry ? transactions.last?.repeated(options) : undefined) ?? client.coordinator.interactive.begin(options);
   transactions.open = transaction;
   transactions.last = transaction;
   const done = replyWhenDone(client);
   transaction.start((result) => done(errorOf(result)));
 }
 
-export function termsOf({ login }: ConnectedClient, timeoutMs: number): TransactionTerms {
+export function transactionOptionsOf({ login }: ConnectedClient, timeoutMs: number): TransactionOptions {
   const mayLock = (bucket: string, key: Uint8Array) => login.principal.may(keyRights("lock"), bucket, rangeOf(key));
   return {
     timeoutMs,

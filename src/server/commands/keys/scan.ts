@@ -3,7 +3,7 @@ import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, inOneLayout, layoutOf, resultOf } from "../../../cluster/api/request.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import { invalidArgument } from "../../../core/errors.ts";
-import { type Level, termsProblem } from "../../../core/levels.ts";
+import { type Level, levelProblem } from "../../../core/levels.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { cursorIn } from "../../../keys/collections/sampling.ts";
 import { orThrow, type PageResult, type Result } from "../../../record/result.ts";
@@ -101,7 +101,7 @@ export function scanOptions(request: RequestArguments): ScanOptions | string {
     else if (word === "type") options.type = request.word(i + 1);
     else if (word === "partition") {
       options.partition = Number(request.integer(i + 1) ?? -1);
-      const problem = termsProblem(options);
+      const problem = levelProblem(options);
       if (problem !== null) return `ERR ${problem}`;
     } else if (word === "count") {
       const count = request.integer(i + 1);

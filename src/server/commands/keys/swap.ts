@@ -19,7 +19,7 @@ import { NO_SUCH_DATABASE } from "../../command/texts.ts";
 import { type Waiting, awaited } from "../../../core/waiting.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { selectedName } from "../../access/bucket-name.ts";
-import { termsOf } from "./interactive.ts";
+import { transactionOptionsOf } from "./interactive.ts";
 
 /** Each key is written in both buckets, and a transaction writes 10,000. */
 const KEYS_MAX = 5_000;
@@ -52,8 +52,8 @@ function* swap(client: ConnectedClient, numbers: readonly string[]): Waiting {
     const refusal = kindRefusal(coordinator.buckets.ref(name).settings, "transactions", "SWAPDB");
     if (refusal !== null) throw invalidArgument(refusal);
   }
-  const terms = termsOf(client, TIMEOUT_MS);
-  let transaction = client.coordinator.interactive.begin(terms);
+  const options = transactionOptionsOf(client, TIMEOUT_MS);
+  let transaction = client.coordinator.interactive.begin(options);
   for (let attemptCount = 1; ; attemptCount++) {
     const result = yield* attempt(transaction, buckets, client.limits.valueBytesMax);
     const isContended = result.kind === "error" && (result.code === "CONFLICT" || result.code === "DEADLOCK");
@@ -62,7 +62,7 @@ function* swap(client: ConnectedClient, numbers: readonly string[]): Waiting {
       orThrow(result);
       return;
     }
-    transaction = transaction.repeated(terms);
+    transaction = transaction.repeated(options);
   }
 }
 

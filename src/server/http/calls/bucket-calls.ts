@@ -84,8 +84,8 @@ export function dropBucket(
   ifId?: number,
 ): Promise<void> {
   const shownAs = { ...dropRequest(bucket, options), deadlineMs: 0 };
-  const terms = { ifId, isForced: options.force, isConfirmed: options.confirmed };
-  return caller.adminWith({ shownAs, start: (actor) => admin.dropBucket(actor, bucket, terms) });
+  const retirement = { ifId, isForced: options.force, isConfirmed: options.confirmed };
+  return caller.adminWith({ shownAs, start: (actor) => admin.dropBucket(actor, bucket, retirement) });
 }
 
 export function emptyBucket(caller: Caller, bucket: string, ifId?: number): Promise<void> {
