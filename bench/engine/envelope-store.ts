@@ -156,7 +156,7 @@ export class EnvelopeStore implements BenchStore {
   get(key: Uint8Array): Uint8Array | null {
     this.#found = null;
     const read = { type: "get", bucket: BENCH_BUCKET, key, metadataOnly: false } as const;
-    this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, grantBytes: 2 ** 31, read });
+    this.#shard.handle({ type: "read", requestId: 1, minIndex: this.#lastIndex, reservationBytes: 2 ** 31, read });
     this.#shard.takeAndWrite();
     const found = this.#found as Uint8Array | null;
     noteWork(key.length + (found?.length ?? 0));

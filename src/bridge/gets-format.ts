@@ -1,7 +1,7 @@
 /**
  * The bytes of the request `gets` and its replies `values`: many reads of single keys without an object for each.
  *
- *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · u32 grant · blob key
+ *   keys     for each:  u32 hash · u32 bucket · u8 metadata only · u8 stamped · u32 reservation · blob key
  *   values   u32 number of the first key, then for each:  u8 1 · u64 expiry · blob value,  or  u8 0 · any result,
  *            or  u8 2: the same answer as the one before,  or  u8 3 · u64 expiry: the value is the reply's `tail`,
  *            or  u8 4: the read is deferred
@@ -32,21 +32,21 @@ export class WantedKey {
   bucket = 0;
   metadataOnly = false;
   isStamped = false;
-  grantBytes = 0;
+  reservationBytes = 0;
   start = 0;
   end = 0;
 
   static encode(
     hash: number,
     { bucket, metadataOnly, isStamped, key }: KeyQuery,
-    grantBytes: number,
+    reservationBytes: number,
     into: ByteWriter,
   ): void {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);
     into.u8(isStamped ? 1 : 0);
-    into.u32(grantBytes);
+    into.u32(reservationBytes);
     encodeRange(key.bytes, key.start, key.end, into);
   }
 
@@ -55,7 +55,7 @@ export class WantedKey {
     this.bucket = from.u32();
     this.metadataOnly = from.flag();
     this.isStamped = from.flag();
-    this.grantBytes = from.u32();
+    this.reservationBytes = from.u32();
     this.start = from.skip(from.u32());
     this.end = from.offset;
     return this;

@@ -75,7 +75,7 @@ export function encodeRequest(
       into.u64(request.requestId);
       into.u64(request.minIndex);
       into.u64(request.nowMs ?? 0);
-      into.u32(request.grantBytes);
+      into.u32(request.reservationBytes);
       encodeRead(request.read, into);
       break;
     default:
@@ -101,7 +101,7 @@ export function decodeRequest(from: ByteReader): ShardRequest {
       return { type: "saveHardState", term: term(from.u64()), vote: nodeId(from.u16()) };
     case REQUEST.read: {
       const [requestId, minIndex, nowMs] = [from.u64(), logIndex(from.u64()), from.u64()];
-      return { type: "read", requestId, minIndex, nowMs, grantBytes: from.u32(), read: decodeRead(from) };
+      return { type: "read", requestId, minIndex, nowMs, reservationBytes: from.u32(), read: decodeRead(from) };
     }
     default: {
       const request = RARE_REQUESTS.readVariant(code, from);

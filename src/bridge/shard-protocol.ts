@@ -45,14 +45,14 @@ export type ShardRequest =
   /**
    * Answered by `readResult` once the shard has applied `minIndex`, and before it applies anything that is sent later.
    * Keys expire by `nowMs`, the cluster's time; without it by the clock of the shard's thread. A read whose
-   * result exceeds `grantBytes` is answered by `readDeferred`.
+   * result exceeds `reservationBytes` is answered by `readDeferred`.
    */
   | {
       readonly type: "read";
       readonly requestId: number;
       readonly minIndex: LogIndex;
       readonly nowMs?: number;
-      readonly grantBytes: number;
+      readonly reservationBytes: number;
       readonly read: ReadRequest;
     }
   | ValueOf<typeof RARE_REQUESTS>;

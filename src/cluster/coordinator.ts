@@ -8,7 +8,7 @@ import type { KeyRight } from "./api/operation.ts";
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
 import type { Level } from "../core/levels.ts";
-import type { Grant, MemoryPool } from "../core/memory-pool.ts";
+import type { MemoryAccount, MemoryPool } from "../core/memory-pool.ts";
 import type { Profile } from "../record/system/catalog-format.ts";
 import type { ByteRange } from "../record/command-format.ts";
 import type { Interest } from "../record/notice-format.ts";
@@ -211,10 +211,10 @@ export interface Status {
 /** The order, sessions and back-pressure of client connections. */
 export interface Clients {
   /**
-   * Its reads are charged to `grant`, which by default counts a result until it is delivered. An error describes a
+   * Its reads are charged to `account`, which by default counts a result until it is delivered. An error describes a
    * stored value only if `mayRead` permits its key.
    */
-  newOrdering(grant?: Grant, mayRead?: KeyRight): Ordering;
+  newOrdering(account?: MemoryAccount, mayRead?: KeyRight): Ordering;
   /**
    * Sets how this connection's reads of single keys are answered; linearizable at first. `staleMs` is the age that a
    * value may have in the mode `stale`.

@@ -1,7 +1,7 @@
 /** The order, sessions and back-pressure of a real node's client connections. Main thread only. */
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { SESSION_BUCKET } from "../core/ids.ts";
-import type { Grant } from "../core/memory-pool.ts";
+import type { MemoryAccount } from "../core/memory-pool.ts";
 import { ownedSession } from "../core/sessions.ts";
 import type { Waiting } from "../core/waiting.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
@@ -29,9 +29,9 @@ export class NodeClients implements Clients {
     this.#dispatcher = dispatcher;
   }
 
-  newOrdering(grant: Grant = this.#node.memory.open("passing"), mayRead?: KeyRight): ConnectionOrdering {
+  newOrdering(account: MemoryAccount = this.#node.memory.open("passing"), mayRead?: KeyRight): ConnectionOrdering {
     this.#lastOrdering = (this.#lastOrdering % 0xffff_ffff) + 1;
-    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering, grant, mayRead);
+    return new ConnectionOrdering(this.#node.lanes.length, this.#lastOrdering, account, mayRead);
   }
 
   setReadMode(ordering: ConnectionOrdering, mode: ReadMode, staleMs: number): void {

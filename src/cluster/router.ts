@@ -90,7 +90,7 @@ export class Router implements Keys {
     minIndex: 0,
     asker: NO_NODE,
     proof: "round",
-    grant: UNCHARGED,
+    account: UNCHARGED,
     sequence: 0,
     source: 0,
   };
@@ -211,7 +211,7 @@ export class Router implements Keys {
     options.minIndex = ordering.ownWriteIndex(shard, admission.term);
     options.asker = self;
     options.proof = ordering.proof;
-    options.grant = ordering.grant;
+    options.account = ordering.account;
     options.sequence = origin.sequence;
     options.source = ordering.id;
     return lane.readAtOnce(admission, read, options, origin);
@@ -312,7 +312,7 @@ export class Router implements Keys {
     const lanes = this.#calmLanes(ordering, bucket, operations.length, keyAt);
     if (lanes === null) return false;
     const done = (results: readonly Result[]): void => waiter.resolve(tag, { kind: "results", results });
-    const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, done, ordering.grant);
+    const reads = new ReadResults(operations.length, BULK_READ_BYTES_MAX, done, ordering.account);
     const isMetadata = (place: number): boolean =>
       (operations[place] as { metadataOnly?: boolean }).metadataOnly === true;
     this.#readJointly({ ordering, bucket, waiter: reads }, operations.length, keyAt, isMetadata);
@@ -409,15 +409,15 @@ export class Router implements Keys {
     this.#askKey(read, { bucket, ordering, waiter, tag });
   }
 
-  page(bucket: BucketRef, shard: number, { grant, ...page }: ShardPage, waiter: Waiter, tag: number): void {
+  page(bucket: BucketRef, shard: number, { account, ...page }: ShardPage, waiter: Waiter, tag: number): void {
     const read = { type: "page", bucket: bucket.id, bytesMax: PAGE_BYTES_MAX, ...page } as const;
-    this.#ask(read, shard, { bucket, ordering: null, grant, waiter, tag });
+    this.#ask(read, shard, { bucket, ordering: null, account, waiter, tag });
   }
 
-  scan(bucket: BucketRef, shard: number, { grant, ...scan }: ShardScan, waiter: Waiter, tag: number): void {
+  scan(bucket: BucketRef, shard: number, { account, ...scan }: ShardScan, waiter: Waiter, tag: number): void {
     if (!liesIn(bucket, shard)) return waiter.resolve(tag, NO_ENTRIES);
     const read = { type: "scan", bucket: bucket.id, asOf: null, ...scan } as const;
-    this.#ask(read, shard, { bucket, ordering: null, grant, waiter, tag });
+    this.#ask(read, shard, { bucket, ordering: null, account, waiter, tag });
   }
 
   sample(bucket: BucketRef, shard: number, waiter: Waiter, tag: number): void {

@@ -1,14 +1,14 @@
 /**
- * The memory of a node for the results of reads, from the store to the socket. Each reader has a *grant*, its account
+ * The memory of a node for the results of reads, from the store to the socket. Each reader has an *account*
  * in the pool. A read reserves bytes there before its result is copied, and waits while there is no room.
  *
  *   reserved ──result──▶ output ──socket──▶ free       Reserved bytes and output are *moving*: they end by themselves.
  *                 └────▶ kept ──last read──▶ output    Kept bytes end only if their request gets further room.
  *
- *   - Waiting grants are served in turn, and each has at most a window of moving bytes.
- *   - A request of several reads has a grant of its own, which shares the window of its connection.
- *   - An eighth of the pool is a reserve for grants that hold little.
- *   - If waiting would free no room, one grant may overdraw the pool until its request is answered. So a request
+ *   - Waiting accounts are served in turn, and each has at most a window of moving bytes.
+ *   - A request of several reads has an account of its own, which shares the window of its connection.
+ *   - An eighth of the pool is a reserve for accounts that hold little.
+ *   - If waiting would free no room, one account may overdraw the pool until its request is answered. So a request
  *     larger than the pool runs alone, and requests that each keep a part cannot block each other.
  *
  * docs/internals/memory-pool.md follows a read through it. Main thread only.
@@ -17,12 +17,12 @@ import { awaited, type Waiting } from "./waiting.ts";
 
 /** A result of this size needs no reservation, because it takes about as much memory as its request. */
 const FREE_BYTES = 1024;
-/** A grant that holds at most this may use the reserve. */
+/** An account that holds at most this may use the reserve. */
 const SMALL_BYTES = 64 * 1024;
 /** FREE_BYTES and SMALL_BYTES shrink with a pool below this size, which only the simulator has. */
 const FULL_SCALE_BYTES = 1024 * 1024;
 const RESERVE_SHARE = 1 / 8;
-/** The moving bytes of one grant, beyond which its reads wait. */
+/** The moving bytes of one account, beyond which its reads wait. */
 const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
 const WINDOW_SHARE = 1 / 4;
 /** A result is copied several times on its way. Results pass one at a time, so only the last needs room for that. */
@@ -35,12 +35,12 @@ const BEGIN_BYTES_MAX = 1024 * 1024;
 /** The margin of an offer over the size of recent results. */
 const OFFER_FACTOR = 1.25;
 const EXPECTED_BYTES_AT_FIRST = 128 * 1024;
-/** A grant that makes no use of its overdraft for this time may be waiting for another one, and loses it. */
+/** An account that makes no use of its overdraft for this time may be waiting for another one, and loses it. */
 const STALL_MS = 1000;
 const WATCH_MS = 250;
 
-/** What the store's side of a read needs of a grant. */
-export interface ReadGrant {
+/** What the store's side of a read needs of an account. */
+export interface ReadAccount {
   /** A result up to this size needs no reservation. */
   readonly freeBytes: number;
   /**
@@ -52,7 +52,7 @@ export interface ReadGrant {
   take(byteCount: number): boolean;
   /**
    * Calls `done` with true when the bytes are reserved, or with false if the reader has gone. The
-   * reads of a grant are served in the order of `sequence`.
+   * reads of an account are served in the order of `sequence`.
    */
   wait(byteCount: number, sequence: number, done: (isReserved: boolean) => void): void;
   /** Ends a reservation, directly before a result of `resultBytes` is delivered. */
@@ -61,11 +61,11 @@ export interface ReadGrant {
   release(reservedBytes: number): void;
 }
 
-/** A grant in which a result can also wait for others. */
-export type KeepingGrant = ReadGrant & Pick<Grant, "keep" | "waitedUntilMs">;
+/** An account in which a result can also wait for others. */
+export type KeepingAccount = ReadAccount & Pick<MemoryAccount, "keep" | "waitedUntilMs">;
 
-/** For reads that must never wait: the node's own records, and reads whose memory another grant covers. */
-export const UNCHARGED: KeepingGrant = {
+/** For reads that must never wait: the node's own records, and reads whose memory another account covers. */
+export const UNCHARGED: KeepingAccount = {
   freeBytes: 2 ** 31,
   offer: () => 0,
   take: () => true,
@@ -79,12 +79,12 @@ export const UNCHARGED: KeepingGrant = {
 /**
  * What becomes of a delivered result.
  *
- *   passing     It is not counted any more: its receiver drops it, or counts it in another grant.
+ *   passing     It is not counted any more: its receiver drops it, or counts it in another account.
  *   request     It is kept until `close`.
  *   connection  It is output until the next `settle`.
  *   peer        The same. Its reads wait only for its window, because two full nodes would wait for each other.
  */
-export type GrantKind = "passing" | "request" | "connection" | "peer";
+export type AccountKind = "passing" | "request" | "connection" | "peer";
 
 interface PoolClock {
   monotonicMs(): number;
@@ -98,19 +98,19 @@ interface WaitingRead {
   readonly done: (isReserved: boolean) => void;
 }
 
-export class Grant implements ReadGrant {
+export class MemoryAccount implements ReadAccount {
   /** The bytes for which its reads wait. */
   waitingBytes = 0;
   /** Its owner may ask for a window below that of the pool. */
   windowBytesMax = WINDOW_BYTES_MAX;
-  /** Asks the owner of a connection's grant for a `settle`, because a result may become no reply at once. */
+  /** Asks the owner of a connection's account for a `settle`, because a result may become no reply at once. */
   onDelivered: (() => void) | null = null;
-  readonly kind: GrantKind;
+  readonly kind: AccountKind;
   readonly #pool: MemoryPool;
   /** The connection of a request. */
-  readonly #parent: Grant | null;
+  readonly #parent: MemoryAccount | null;
   /** The open requests of a connection, the oldest first, and the bytes that they hold. */
-  #requests: Set<Grant> | null = null;
+  #requests: Set<MemoryAccount> | null = null;
   #requestBytes = 0;
   /** The size of recent results; -1 before the first. */
   #recentBytes = -1;
@@ -123,15 +123,15 @@ export class Grant implements ReadGrant {
   #waiting: WaitingRead[] | null = null;
   #servedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(pool: MemoryPool, kind: GrantKind, parent: Grant | null = null) {
+  constructor(pool: MemoryPool, kind: AccountKind, parent: MemoryAccount | null = null) {
     this.#pool = pool;
     this.#parent = parent;
     this.kind = kind;
   }
 
-  /** The grant for one request of this connection. The caller closes it. */
-  openRequest(): Grant {
-    const request = new Grant(this.#pool, "request", this);
+  /** The account for one request of this connection. The caller closes it. */
+  openRequest(): MemoryAccount {
+    const request = new MemoryAccount(this.#pool, "request", this);
     this.#requests ??= new Set();
     this.#requests.add(request);
     return request;
@@ -275,7 +275,7 @@ export class Grant implements ReadGrant {
 
   // ── for the pool ──
 
-  /** The size of the first waiting read; 0 if there is none, or if it waits for the grant's own window. */
+  /** The size of the first waiting read; 0 if there is none, or if it waits for the account's own window. */
   get dueBytes(): number {
     // The first waiting read may be the one behind which the others are queued.
     const isFirst = this.#parent === null && this.#reservedBytes === 0 && this.#outputBytes < this.#windowBytes;
@@ -321,8 +321,8 @@ export class Grant implements ReadGrant {
 }
 
 export class MemoryPool {
-  /** The bytes that all grants hold. */
-  grantedBytes = 0;
+  /** The bytes that all accounts hold. */
+  heldBytes = 0;
   /** The reads that wait for room, and all that have waited. */
   waitingCount = 0;
   waitCount = 0;
@@ -338,14 +338,14 @@ export class MemoryPool {
   readonly #clock: PoolClock;
   #capacityBytes = 0;
   #movingBytes = 0;
-  /** The bytes of the grants that hold little. */
+  /** The bytes of the accounts that hold little. */
   #reserveUsedBytes = 0;
-  /** The grants with waiting reads, the next one first. */
-  readonly #queue = new Set<Grant>();
-  /** A grant waits for the pool, and not only for its own window. Others must not pass it. */
+  /** The accounts with waiting reads, the next one first. */
+  readonly #queue = new Set<MemoryAccount>();
+  /** An account waits for the pool, and not only for its own window. Others must not pass it. */
   #isShort = false;
   #isReserveShort = false;
-  #overdrawer: Grant | null = null;
+  #overdrawer: MemoryAccount | null = null;
   /** When the overdrawer was last active, and when the queue last advanced. */
   #overdrawnMs = 0;
   #servedMs = 0;
@@ -363,7 +363,7 @@ export class MemoryPool {
 
   /** Whether only small requests find room. */
   get isFull(): boolean {
-    return this.#isShort || this.grantedBytes > this.#commonBytes;
+    return this.#isShort || this.heldBytes > this.#commonBytes;
   }
 
   /** Whether so many bytes are moving that waiting for them makes room. The others may stay for any time. */
@@ -376,7 +376,7 @@ export class MemoryPool {
    * may be waiting for such a write themselves.
    */
   get isOverdrawn(): boolean {
-    return this.grantedBytes > this.#capacityBytes && this.isDraining;
+    return this.heldBytes > this.#capacityBytes && this.isDraining;
   }
 
   resize(capacityBytes: number): void {
@@ -387,52 +387,54 @@ export class MemoryPool {
     if (this.#queue.size > 0) this.serveSoon();
   }
 
-  open(kind: GrantKind): Grant {
-    return new Grant(this, kind);
+  open(kind: AccountKind): MemoryAccount {
+    return new MemoryAccount(this, kind);
   }
 
-  /** Puts the grants that have begun to wait last at the front. */
+  /** Puts the accounts that have begun to wait last at the front. */
   reverseQueue(): void {
-    const grants = [...this.#queue].reverse();
+    const accounts = [...this.#queue].reverse();
     this.#queue.clear();
-    for (const grant of grants) this.#queue.add(grant);
+    for (const account of accounts) this.#queue.add(account);
   }
 
-  // ── for grants ──
+  // ── for accounts ──
 
-  get overdrawer(): Grant | null {
+  get overdrawer(): MemoryAccount | null {
     return this.#overdrawer;
   }
 
-  mayOffer(grant: Grant, byteCount: number): boolean {
-    if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;
-    return !this.#isShort && this.grantedBytes + byteCount <= this.#capacityBytes * OFFERS_SHARE;
+  mayOffer(account: MemoryAccount, byteCount: number): boolean {
+    if (account.kind === "peer" || this.#fitsReserve(account, byteCount)) return true;
+    return !this.#isShort && this.heldBytes + byteCount <= this.#capacityBytes * OFFERS_SHARE;
   }
 
-  admits(grant: Grant, byteCount: number): boolean {
-    if (grant.kind === "peer" || this.#fitsReserve(grant, byteCount)) return true;
-    return !this.#isShort && this.grantedBytes + TRANSIT_COPIES * byteCount <= this.#commonBytes;
+  admits(account: MemoryAccount, byteCount: number): boolean {
+    if (account.kind === "peer" || this.#fitsReserve(account, byteCount)) return true;
+    return !this.#isShort && this.heldBytes + TRANSIT_COPIES * byteCount <= this.#commonBytes;
   }
 
-  enqueue(grant: Grant): void {
+  enqueue(account: MemoryAccount): void {
     if (this.#queue.size === 0) this.#servedMs = this.#clock.monotonicMs();
-    this.#queue.add(grant);
+    this.#queue.add(account);
     this.waitingCount += 1;
     this.waitCount += 1;
     this.serveSoon();
     this.#watchLater();
   }
 
-  /** `before` is the number of bytes that the grant held until now. `movingChange` is the change of its moving ones. */
-  changed(grant: Grant, before: number, movingChange: number): void {
-    const after = grant.heldBytes;
-    this.grantedBytes += after - before;
+  /**
+   * `before` is the number of bytes that the account held until now. `movingChange` is the change of its moving ones.
+   */
+  changed(account: MemoryAccount, before: number, movingChange: number): void {
+    const after = account.heldBytes;
+    this.heldBytes += after - before;
     this.#movingBytes += movingChange;
     this.#reserveUsedBytes += (after <= this.smallBytes ? after : 0) - (before <= this.smallBytes ? before : 0);
-    if (this.grantedBytes > this.#commonBytes) this.#watchLater();
-    if (grant === this.#overdrawer) this.#overdrawnMs = this.#clock.monotonicMs();
+    if (this.heldBytes > this.#commonBytes) this.#watchLater();
+    if (account === this.#overdrawer) this.#overdrawnMs = this.#clock.monotonicMs();
     if (this.#queue.size === 0 || (movingChange >= 0 && after >= before)) return;
-    if (before > this.smallBytes || this.#isReserveShort || grant.isWaiting || grant.kind === "request")
+    if (before > this.smallBytes || this.#isReserveShort || account.isWaiting || account.kind === "request")
       this.serveSoon();
   }
 
@@ -446,8 +448,8 @@ export class MemoryPool {
     return this.#capacityBytes * (1 - RESERVE_SHARE);
   }
 
-  #fitsReserve(grant: Grant, byteCount: number): boolean {
-    const isSmall = grant.heldBytes + byteCount <= this.smallBytes;
+  #fitsReserve(account: MemoryAccount, byteCount: number): boolean {
+    const isSmall = account.heldBytes + byteCount <= this.smallBytes;
     return isSmall && this.#reserveUsedBytes + byteCount <= this.#capacityBytes * RESERVE_SHARE;
   }
 
@@ -459,40 +461,40 @@ export class MemoryPool {
     const overdrawer = this.#overdrawer;
     if (overdrawer !== null && (!overdrawer.isInsideRequest || nowMs - this.#overdrawnMs > STALL_MS))
       this.#overdrawer = null;
-    for (const grant of [...this.#queue]) {
+    for (const account of [...this.#queue]) {
       const { waitingCount } = this;
-      while (grant.isWaiting && (grant.isClosed || this.#isDue(grant, nowMs))) {
+      while (account.isWaiting && (account.isClosed || this.#isDue(account, nowMs))) {
         this.waitingCount -= 1;
-        grant.serveFirst(nowMs);
+        account.serveFirst(nowMs);
       }
-      if (this.waitingCount === waitingCount && grant.isWaiting) continue;
-      this.#queue.delete(grant);
-      if (grant.isWaiting) this.#queue.add(grant);
+      if (this.waitingCount === waitingCount && account.isWaiting) continue;
+      this.#queue.delete(account);
+      if (account.isWaiting) this.#queue.add(account);
     }
   }
 
-  /** Whether the first waiting read of the grant is served now. If it lacks room, later grants wait behind it. */
-  #isDue(grant: Grant, nowMs: number): boolean {
-    const byteCount = grant.dueBytes;
+  /** Whether the first waiting read of the account is served now. If it lacks room, later accounts wait behind it. */
+  #isDue(account: MemoryAccount, nowMs: number): boolean {
+    const byteCount = account.dueBytes;
     if (byteCount === 0) return false;
-    if (this.admits(grant, byteCount)) {
+    if (this.admits(account, byteCount)) {
       if (!this.#isShort) this.#servedMs = nowMs;
       return true;
     }
-    if (this.#overdrawer === null && !this.#isShort && this.#isStill(nowMs)) this.#overdrawer = grant;
-    if (this.#overdrawer === grant && !grant.isReading) {
+    if (this.#overdrawer === null && !this.#isShort && this.#isStill(nowMs)) this.#overdrawer = account;
+    if (this.#overdrawer === account && !account.isReading) {
       this.#servedMs = nowMs;
       return true;
     }
     this.#isShort = true;
-    this.#isReserveShort ||= grant.heldBytes + byteCount <= this.smallBytes;
+    this.#isReserveShort ||= account.heldBytes + byteCount <= this.smallBytes;
     return false;
   }
 
   /** Whether waiting makes no room: little is moving, or it moves too slowly. */
   #isStill(nowMs: number): boolean {
     if (!this.isDraining) return true;
-    return nowMs - this.#servedMs > STALL_MS && this.grantedBytes <= this.#capacityBytes;
+    return nowMs - this.#servedMs > STALL_MS && this.heldBytes <= this.#capacityBytes;
   }
 
   #watchLater(): void {

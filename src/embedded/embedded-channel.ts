@@ -11,7 +11,7 @@
 import type { Channel, ChannelEvents, ReplySink } from "../client/transport/channel.ts";
 import { assert } from "../core/assert.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { Grant } from "../core/memory-pool.ts";
+import type { MemoryAccount } from "../core/memory-pool.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realQueueMicrotask } from "../env/unfaked-timer.ts";
 import { type BinaryServices, BinarySession } from "../server/binary/binary-session.ts";
@@ -50,7 +50,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
   readonly #events: ChannelEvents;
   readonly session: BinarySession;
   /** A delivered result belongs to the program. */
-  readonly readGrant: Grant;
+  readonly readAccount: MemoryAccount;
   readonly #writes: OpenWrites;
   /** Requests in the session that have no (last) reply yet. */
   readonly #begun = new Map<number, OpenRequest>();
@@ -69,7 +69,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.#events = events;
     this.limits = services.limits;
     this.node = services.coordinator.status.nodeName;
-    this.readGrant = services.coordinator.memory.open("passing");
+    this.readAccount = services.coordinator.memory.open("passing");
     this.session = new BinarySession(services, this, OWN_PROCESS);
     this.#greet();
   }

@@ -32,7 +32,7 @@ export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort
   };
   const usedBytes = anonymousBytes() ?? rss;
   const runtime = Math.max(0, usedBytes - sumOf(Object.values(counted), (byteCount) => byteCount));
-  const { capacityBytes, grantedBytes, waitingCount } = node.memory;
+  const { capacityBytes, heldBytes, waitingCount } = node.memory;
   limitBytes ??= memoryLimit() ?? totalmem();
   return {
     memoryBytes: { ...counted, runtime },
@@ -41,7 +41,7 @@ export function ownMemory({ node, shards, settings }: NodeCore, port: ClientPort
       limitBytes,
       anonymousBytes: usedBytes,
       poolBytes: capacityBytes,
-      poolGrantedBytes: grantedBytes,
+      poolGrantedBytes: heldBytes,
       poolWaitingCount: waitingCount,
     },
   };

@@ -1,4 +1,4 @@
-/** The size of a result, as grants count it (core/memory-pool.ts). Any thread. */
+/** The size of a result, as accounts count it (core/memory-pool.ts). Any thread. */
 import { unreachable } from "../core/assert.ts";
 import { replyBytes } from "./collections/reply-format.ts";
 import { type Result, ValueInPlace } from "./result.ts";

@@ -15,7 +15,7 @@ import { copiedValue, VersionKind } from "../record/version.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
 
-/** A command that exceeds its grant asks for this much more, unless the collection is smaller. */
+/** A command that exceeds its reservation asks for this much more, unless the collection is smaller. */
 const PART_BYTES = 16 * 1024 * 1024;
 
 /** One set for the thread. */
@@ -52,7 +52,7 @@ export function pageReader(
   return { clockMs, valueBytesMax, keepsHead: false, find: (id, number) => findPage(store, bucket, id, number, asOf) };
 }
 
-/** The pages of the collection with this head, which count towards the grant of a read. */
+/** The pages of the collection with this head, which count towards the reservation of a read. */
 export function meteredPages(head: Found, pages: PageReader): PageReader {
   const wholeBytes = collectionBytes(head.valueBytes, head.valueStart);
   let readBytes = 0;

@@ -26,7 +26,7 @@ export type ModuleRead = ReadOf<"index" | "integrity">;
 
 /** The two ways in which a module answers a read. It uses one of them, once. */
 export interface Answering {
-  /** Computes the result now, within the read's grant. `answer` may throw CORRUPTION. */
+  /** Computes the result now, within the read's reservation. `answer` may throw CORRUPTION. */
   run(answer: () => Result): void;
   /** Passes a result that was computed otherwise, now or later. */
   finish(result: Result): void;

@@ -392,14 +392,14 @@ class ClusterSim {
     if (this.#violations.length === 0 && !isOver()) this.#violations.push("a replica still has a different value");
   }
 
-  /** A grant that is never given back would in the end make every long read wait. */
+  /** An account that is never given back would in the end make every long read wait. */
   #awaitEmptyPools(patienceMs: number): void {
     const holder = (): SimNode | undefined =>
-      this.#staying.find(({ coordinator }) => coordinator !== null && coordinator.memory.grantedBytes !== 0);
+      this.#staying.find(({ coordinator }) => coordinator !== null && coordinator.memory.heldBytes !== 0);
     this.#advance(patienceMs, () => holder() === undefined);
     const node = holder();
     if (node !== undefined)
-      this.#violations.push(`the pool of ${node.name} keeps ${node.coordinator!.memory.grantedBytes} bytes at rest`);
+      this.#violations.push(`the pool of ${node.name} keeps ${node.coordinator!.memory.heldBytes} bytes at rest`);
   }
 
   #awaitMaster(patienceMs: number): void {

@@ -74,7 +74,7 @@ export interface SimClusterShape {
   readonly logRetainBytes?: number;
   /** A small limit makes replicas evict receipts. */
   readonly receiptBytesMax?: number;
-  /** In a small pool, even reads of a few bytes wait for their grants. */
+  /** In a small pool, even reads of a few bytes wait for their accounts. */
   readonly poolBytes?: number;
   /** Whether leaders have a spare voter (raft/spare-voter.ts). */
   readonly sharesMachine?: boolean;

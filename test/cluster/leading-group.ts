@@ -157,9 +157,9 @@ export class LeadingGroup {
   lead(): void {
     const before = this.sent.length;
     while (!this.sent.slice(before).some(({ type }) => type === "preVote")) this.tick();
-    this.#grant("preVoteReply", this.group.term + 1);
+    this.#account("preVoteReply", this.group.term + 1);
     this.turn();
-    this.#grant("voteReply", this.group.term);
+    this.#account("voteReply", this.group.term);
     this.turn();
     this.acknowledge();
   }
@@ -237,7 +237,7 @@ export class LeadingGroup {
     this.#state.setCatchingUp(isCatchingUp);
   }
 
-  #grant(type: "preVoteReply" | "voteReply", inTerm: number): void {
+  #account(type: "preVoteReply" | "voteReply", inTerm: number): void {
     this.group.step({ type, from: nodeId(2) as NodeId, to: nodeId(1), term: term(inTerm), granted: true });
   }
 
@@ -315,5 +315,5 @@ export function routerOver(
 
 /** The way from a leader to a peer over this transport, with a pool that has room for everything. */
 export function linkOver(transport) {
-  return { transport, grant: new MemoryPool(2 ** 30, new StillClock()).open("peer"), wake: () => undefined };
+  return { transport, account: new MemoryPool(2 ** 30, new StillClock()).open("peer"), wake: () => undefined };
 }

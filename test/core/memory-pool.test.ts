@@ -1,6 +1,6 @@
-/** The pool bounds what its grants hold, and serves every reader in the end. */
+/** The pool bounds what its accounts hold, and serves every reader in the end. */
 import { expect, test } from "bun:test";
-import { type Grant, MemoryPool } from "../../src/core/memory-pool.ts";
+import { type MemoryAccount, MemoryPool } from "../../src/core/memory-pool.ts";
 import { Random } from "../../src/core/random.ts";
 import { scaled } from "../scale.ts";
 
@@ -23,14 +23,14 @@ function setUp() {
       const { atMs, run } = events.shift()!;
       nowMs = atMs;
       run();
-      peakBytes = Math.max(peakBytes, pool.grantedBytes);
+      peakBytes = Math.max(peakBytes, pool.heldBytes);
     }
     nowMs = endMs;
   };
   const served: string[] = [];
-  const wait = (name: string, byteCount: number, grant = pool.open("connection"), sequence = 0): Grant => {
-    grant.wait(byteCount, sequence, (isReserved) => served.push(isReserved ? name : `${name} dropped`));
-    return grant;
+  const wait = (name: string, byteCount: number, account = pool.open("connection"), sequence = 0): MemoryAccount => {
+    account.wait(byteCount, sequence, (isReserved) => served.push(isReserved ? name : `${name} dropped`));
+    return account;
   };
   return { pool, after, pass, served, wait, peak: () => peakBytes };
 }
@@ -47,7 +47,7 @@ test("a result counts until the socket has taken it, and later readers do not pa
   expect([served, pool.chargedBytes]).toEqual([["first"], 5 * MIB]);
   first.settle(0, 0);
   pass();
-  expect([served, pool.grantedBytes]).toEqual([["first", "second", "third"], 5.5 * MIB]);
+  expect([served, pool.heldBytes]).toEqual([["first", "second", "third"], 5.5 * MIB]);
 });
 
 test("a request larger than the pool runs alone, and small ones use the reserve meanwhile", () => {
@@ -62,24 +62,24 @@ test("a request larger than the pool runs alone, and small ones use the reserve 
 
 test("a connection gets its reads in their order, and no more than its window until it reads", () => {
   const { pool, pass, served, wait } = setUp();
-  const grant = pool.open("connection");
-  for (const sequence of [3, 1, 2]) wait(`${sequence}`, MIB, grant, sequence);
+  const account = pool.open("connection");
+  for (const sequence of [3, 1, 2]) wait(`${sequence}`, MIB, account, sequence);
   wait("other", MIB);
   pass();
-  for (let i = 0; i < 2; i++) grant.end(MIB, MIB);
+  for (let i = 0; i < 2; i++) account.end(MIB, MIB);
   pass(10_000);
   expect(served).toEqual(["1", "2", "other"]);
-  grant.close();
+  account.close();
   pass();
-  expect([served.at(-1), pool.grantedBytes, pool.waitingCount]).toEqual(["3 dropped", MIB, 0]);
+  expect([served.at(-1), pool.heldBytes, pool.waitingCount]).toEqual(["3 dropped", MIB, 0]);
 });
 
 test("replies that wait for an earlier read do not keep that read from its room", () => {
   const { pool, pass, served, wait } = setUp();
-  const grant = pool.open("connection");
-  grant.settle(0, 4 * MIB);
-  expect(grant.take(MIB)).toBe(false);
-  wait("first", MIB, grant);
+  const account = pool.open("connection");
+  account.settle(0, 4 * MIB);
+  expect(account.take(MIB)).toBe(false);
+  wait("first", MIB, account);
   pass();
   expect(served).toEqual(["first"]);
 });
@@ -125,7 +125,7 @@ test("requests that keep their parts all end, within about the capacity and the 
       after(random.between(0, 100), read);
     }
     pass(60_000);
-    expect({ seed, openCount, grantedBytes: pool.grantedBytes }).toEqual({ seed, openCount: 0, grantedBytes: 0 });
+    expect({ seed, openCount, heldBytes: pool.heldBytes }).toEqual({ seed, openCount: 0, heldBytes: 0 });
     expect({ seed, excessBytes: Math.max(0, peak() - (9 / 8) * CAPACITY - largestBytes) }).toEqual({
       seed,
       excessBytes: 0,

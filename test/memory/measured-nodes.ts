@@ -99,10 +99,10 @@ export class MeasuredNodes {
     const filler = pool.open("connection");
     if (beginsFull) filler.settle(2 * pool.capacityBytes, 0);
     // The pool's sum of charges leaves out what a transaction keeps, so the most that it has granted counts too.
-    let grantedBytes = 0;
+    let heldBytes = 0;
     using _ = spyOn(pool, "changed").mockImplementation((...change) => {
       MemoryPool.prototype.changed.apply(pool, change);
-      grantedBytes = Math.max(grantedBytes, pool.grantedBytes - filler.heldBytes);
+      heldBytes = Math.max(heldBytes, pool.heldBytes - filler.heldBytes);
     });
     const before = { allocatedBytes: allocatedBytes(), chargedBytes: this.#chargedBytes };
     let isAnswered = false;
@@ -114,7 +114,7 @@ export class MeasuredNodes {
     return {
       ...(await answer),
       allocatedBytes: allocatedBytes() - before.allocatedBytes,
-      chargedBytes: Math.max(grantedBytes, this.#chargedBytes - before.chargedBytes),
+      chargedBytes: Math.max(heldBytes, this.#chargedBytes - before.chargedBytes),
       earlyBytes,
     };
   }

@@ -146,8 +146,8 @@ export class FakeCoordinator implements Coordinator {
 
   readonly memory = new MemoryPool(512 * 1024 * 1024, new RealClock());
 
-  newOrdering(grant = this.memory.open("passing")): Ordering {
-    return { grant } as Ordering;
+  newOrdering(account = this.memory.open("passing")): Ordering {
+    return { account } as Ordering;
   }
 
   setQuorumOptions(): void {}

@@ -118,7 +118,7 @@ class RemoteShard {
 
   async get(key: string, requestId: number): Promise<string | null> {
     const read = { type: "get", bucket: BUCKET, key: utf8(key), metadataOnly: false } as const;
-    this.link.send({ type: "read", requestId, minIndex: logIndex(this.lastIndex), grantBytes: 2 ** 31, read });
+    this.link.send({ type: "read", requestId, minIndex: logIndex(this.lastIndex), reservationBytes: 2 ** 31, read });
     this.link.flush();
     const { result } = await this.until("readResult", (reply) => reply.requestId === requestId);
     return result.kind === "version" ? Buffer.from(result.value).toString() : null;

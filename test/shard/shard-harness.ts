@@ -311,7 +311,13 @@ export class ShardHarness implements Disposable {
   /** Queues a read; its answer is found by the id. */
   sendRead(read: ReadRequest, minIndex = 0): number {
     this.#requestId += 1;
-    this.send({ type: "read", requestId: this.#requestId, minIndex: minIndex as LogIndex, grantBytes: 2 ** 31, read });
+    this.send({
+      type: "read",
+      requestId: this.#requestId,
+      minIndex: minIndex as LogIndex,
+      reservationBytes: 2 ** 31,
+      read,
+    });
     return this.#requestId;
   }
 

@@ -8,7 +8,7 @@ import { type RetryingCaller, expected, plainCall } from "../transport/retrying-
 import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
 import type { Patience } from "../transport/patience.ts";
 import { errorFrom, impatienceError, lostError } from "../transport/retry-policy.ts";
-import type { Grant } from "../transport/sessions.ts";
+import type { SessionClaim } from "../transport/sessions.ts";
 import { type TransactionAttempt, nodeLost } from "./attempt.ts";
 
 /** Returns null if the attempt is committed. After an error nothing was done, unless its `retry` is "unknown". */
@@ -18,27 +18,27 @@ export async function commit(
   patience: Patience,
 ): Promise<EnvelopeError | null> {
   if (!caller.settings.exactlyOnce) return send(attempt, null, patience);
-  const grant = await caller.sessions.acquire(patience);
-  if (grant === null) return impatienceError(patience, false, null);
-  if (grant instanceof Error) return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
+  const claim = await caller.sessions.acquire(patience);
+  if (claim === null) return impatienceError(patience, false, null);
+  if (claim instanceof Error) return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
-    const error = await send(attempt, grant, patience);
+    const error = await send(attempt, claim, patience);
     if (error?.retry !== "unknown" || patience.over !== null) return error;
-    if (error.code !== "SESSION_GONE") return await settle(caller, grant, error, patience);
-    caller.sessions.gone(grant.session);
+    if (error.code !== "SESSION_GONE") return await settle(caller, claim, error, patience);
+    caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
-    caller.sessions.release(grant);
+    caller.sessions.release(claim);
   }
 }
 
 async function send(
   attempt: TransactionAttempt,
-  grant: Grant | null,
+  claim: SessionClaim | null,
   patience: Patience,
 ): Promise<EnvelopeError | null> {
   if (patience.over !== null) return impatienceError(patience, false, null);
-  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
+  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null }));
   if (outcome === null) return impatienceError(patience, true, null);
   if (outcome.kind === "lost") return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
   const reply = expected(outcome.reply, ["done", "error"]);
@@ -47,7 +47,7 @@ async function send(
 
 async function settle(
   caller: RetryingCaller,
-  { once, session }: Grant,
+  { once, session }: SessionClaim,
   doubt: EnvelopeError,
   patience: Patience,
 ): Promise<EnvelopeError | null> {

@@ -17,7 +17,7 @@ import { Nodes } from "./nodes.ts";
 import { Patience } from "./patience.ts";
 import { impatienceError, judge, lastError, type Outcome } from "./retry-policy.ts";
 import { Routes } from "./routes.ts";
-import { type Grant, Sessions } from "./sessions.ts";
+import { type SessionClaim, Sessions } from "./sessions.ts";
 import { refuseEndless, type Settings } from "../settings.ts";
 
 /** Limit for closing sessions at the end. The cluster closes the others later. */
@@ -190,22 +190,22 @@ export class RetryingCaller {
   /** Writes under a session. If the session is lost and the write was certainly not executed, uses a new one. */
   async #performOnce(call: Call, patience: Patience): Promise<BinaryReply> {
     for (;;) {
-      const granted = await this.sessions.acquire(patience);
-      if (granted === null) throw impatienceError(patience, false, null);
-      if (granted instanceof Error) throw granted;
+      const claim = await this.sessions.acquire(patience);
+      if (claim === null) throw impatienceError(patience, false, null);
+      if (claim instanceof Error) throw claim;
       try {
-        return await this.#attempts(call, granted, patience);
+        return await this.#attempts(call, claim, patience);
       } catch (cause) {
         if (!(cause instanceof SessionLost)) throw cause;
-        this.sessions.gone(granted.session);
+        this.sessions.gone(claim.session);
       } finally {
-        this.sessions.release(granted);
+        this.sessions.release(claim);
       }
     }
   }
 
-  async #attempts(call: Call, granted: Grant | null, patience: Patience): Promise<BinaryReply> {
-    const isRepeatable = call.kind === "read" || granted !== null;
+  async #attempts(call: Call, claim: SessionClaim | null, patience: Patience): Promise<BinaryReply> {
+    const isRepeatable = call.kind === "read" || claim !== null;
     let avoided: Channel | null = null;
     /** The error of an attempt that may have been executed. */
     let doubt: EnvelopeError | null = null;
@@ -215,7 +215,7 @@ export class RetryingCaller {
     for (let attempt = 0; ; attempt++) {
       const channel: Channel =
         this.nodes.channelTo(next ?? call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
-      let request = call.request(patience.remainingMs, granted?.once ?? null);
+      let request = call.request(patience.remainingMs, claim?.once ?? null);
       if (request.type === "operation" || request.type === "batch" || request.type === "count")
         request = this.leveledFor(channel, request, call.kind !== "read");
       const outcome = await exchange(channel, request, patience);
@@ -226,10 +226,10 @@ export class RetryingCaller {
       const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
       if (verdict.kind === "done") return verdict.reply;
       const { error } = verdict;
-      if (error.code === "SESSION_GONE" && granted !== null && doubt === null) throw new SessionLost();
+      if (error.code === "SESSION_GONE" && claim !== null && doubt === null) throw new SessionLost();
       if (verdict.kind === "failed") throw lastError(error, doubt);
       if (verdict.inDoubt && call.kind !== "read") doubt = error;
-      if (granted !== null && performance.now() > granted.session.endsAt) throw lastError(error, doubt);
+      if (claim !== null && performance.now() > claim.session.endsAt) throw lastError(error, doubt);
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);

@@ -19,10 +19,10 @@ export interface SessionCalls {
   close(session: number): Promise<void>;
 }
 
-type Waiter = (granted: Grant | EnvelopeError) => void;
+type Waiter = (claim: SessionClaim | EnvelopeError) => void;
 
 /** Permission to send one write any number of times until `endsAt` (monotonic). */
-export interface Grant {
+export interface SessionClaim {
   readonly session: OpenSession;
   readonly once: Once;
 }
@@ -53,11 +53,11 @@ export class Sessions {
   }
 
   /** Null after the timeout. An error if no session could be opened. */
-  async acquire(patience: Patience): Promise<Grant | EnvelopeError | null> {
-    const granted = this.#grant();
-    if (granted !== null) return granted;
+  async acquire(patience: Patience): Promise<SessionClaim | EnvelopeError | null> {
+    const claim = this.#claim();
+    if (claim !== null) return claim;
     let waiter: Waiter | null = null;
-    const outcome = await patience.until<Grant | EnvelopeError>((finish) => {
+    const outcome = await patience.until<SessionClaim | EnvelopeError>((finish) => {
       waiter = finish;
       this.#waiters.add(waiter);
       this.#openAnother();
@@ -67,7 +67,7 @@ export class Sessions {
   }
 
   /** The write has ended and will not be repeated. */
-  release({ session, once }: Grant): void {
+  release({ session, once }: SessionClaim): void {
     session.busy[once.sequence % SESSION_WINDOW] = 0;
     session.busyCount -= 1;
     if (this.#retired.has(session)) this.#closeIfDone(session);
@@ -91,7 +91,7 @@ export class Sessions {
     await Promise.all(sessions.map((session) => this.#calls.close(session.number)));
   }
 
-  #grant(): Grant | null {
+  #claim(): SessionClaim | null {
     this.#retireOld();
     for (const session of this.#sessions) {
       const sequence = session.nextSequence;
@@ -124,13 +124,13 @@ export class Sessions {
 
   #serve(): void {
     for (const waiter of this.#waiters) {
-      const granted = this.#grant();
-      if (granted === null) {
+      const claim = this.#claim();
+      if (claim === null) {
         this.#openAnother();
         return;
       }
       this.#waiters.delete(waiter);
-      waiter(granted);
+      waiter(claim);
     }
   }
 

@@ -89,7 +89,7 @@ export const Feature = {
   masterName: 47,
   /** Commands build and trim the trees of collections in bulk, and a trimmed sorted set may have stale entries. */
   bulkTrees: 48,
-  /** A forwarded read carries a grant of bytes, and the leader asks for more before it sends a longer result. */
+  /** A forwarded read carries a reservation of bytes, and the leader asks for more before it sends a longer result. */
   readGrants: 50,
   /** The placement of replicas is an entry of the catalog, and each new one is derived from it. */
   storedPlacement: 54,

@@ -5,7 +5,7 @@
 import { keyOfRead, type ReadRequest } from "../../bridge/read-request-format.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
-import type { Grant, KeepingGrant } from "../../core/memory-pool.ts";
+import type { MemoryAccount, KeepingAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
@@ -48,7 +48,7 @@ export interface Operation {
   readonly bucket: BucketRef | null;
   readonly ordering: ConnectionOrdering | null;
   /** The account for the result of a read. */
-  readonly grant: KeepingGrant;
+  readonly account: KeepingAccount;
   /** True for a read that must see a pending write of the same connection. */
   readonly afterOwnWrite: boolean;
   /** A read's consistency, and the permitted age of its value in the mode `stale`. */
@@ -102,10 +102,10 @@ export class ConnectionOrdering implements Ordering {
   readonly id: number;
 
   readonly mayRead: KeyRight;
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
 
-  constructor(shardCount: number, id: number, grant: Grant, mayRead: KeyRight = () => false) {
-    this.grant = grant;
+  constructor(shardCount: number, id: number, account: MemoryAccount, mayRead: KeyRight = () => false) {
+    this.account = account;
     this.mayRead = mayRead;
     this.id = id;
     this.#shardCount = shardCount;

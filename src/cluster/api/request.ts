@@ -4,7 +4,7 @@ import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import { awaited, catching, type Waiting } from "../../core/waiting.ts";
@@ -110,7 +110,7 @@ export function* awaitedOk(start: (done: Done) => void): Waiting {
 export interface Ordering {
   readonly __ordering: never;
   /** The account for the results of its reads. */
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
 }
 
 /**
@@ -146,9 +146,11 @@ export interface RingScan {
   readonly partition?: number | undefined;
 }
 
-/** A reader that keeps pages while it asks for more must read them all under one grant. Default: one for this page. */
+/**
+ * A reader that keeps pages while it asks for more must read them all under one account. Default: one for this page.
+ */
 interface Charged {
-  readonly grant?: Grant | undefined;
+  readonly account?: MemoryAccount | undefined;
 }
 
 /** One page of a scan of keys and values; see ScanRequest. */

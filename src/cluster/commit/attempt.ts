@@ -370,7 +370,7 @@ export class Attempt {
         isWatched: false,
       } as const;
       const [result = NIL] = yield* askShards(this.dispatcher, [
-        { shard, work: { kind: "read", read }, grant: UNCHARGED },
+        { shard, work: { kind: "read", read }, account: UNCHARGED },
       ]);
       found[position] = result;
       this.#observePresent();

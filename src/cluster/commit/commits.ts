@@ -190,7 +190,7 @@ export class Commits {
     writeLevel: Level | null,
     timeoutMs: number,
   ): Waiting<Result> {
-    const allowance = ordering && new ReadAllowance(ordering.grant);
+    const allowance = ordering && new ReadAllowance(ordering.account);
     const result = yield* this.#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }, task);
     allowance?.close();
     return result;

@@ -120,7 +120,7 @@ export function* evaluateJob(
     workspace.load(ref.name, key, versionIn(plan.parts[part]!.found[position]!, -aheadMs));
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
-  const reading = { node, dispatcher, grant: UNCHARGED, hasRead: (byteCount: number) => attempt.hasRead(byteCount) };
+  const reading = { node, dispatcher, account: UNCHARGED, hasRead: (byteCount: number) => attempt.hasRead(byteCount) };
   const evaluation = job.evaluate(workspace);
   let step = evaluation.next();
   while (step.done !== true) {

@@ -80,7 +80,7 @@ function hold({ group, body, answer }: ArrivedCall): void {
       : { type: "get", bucket, key, metadataOnly };
     const refusal = admission.read(
       { kind: "read", read },
-      { minIndex, asker, proof, grant: UNCHARGED },
+      { minIndex, asker, proof, account: UNCHARGED },
       waiter,
       position,
     );

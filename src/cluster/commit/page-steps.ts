@@ -4,7 +4,7 @@ import { pageSpaceOf } from "../../core/companions.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { MissingPage, type Surroundings } from "../../keys/loaded-keys.ts";
 import type { Workspace } from "../../keys/workspace.ts";
-import type { KeepingGrant } from "../../core/memory-pool.ts";
+import type { KeepingAccount } from "../../core/memory-pool.ts";
 import { errorResult, NIL, type Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { Feature } from "../api/features.ts";
@@ -60,7 +60,7 @@ export function pagesWork({ catalog, tokens }: Node, missing: MissingPage): Shar
 interface PageReading {
   readonly node: Node;
   readonly dispatcher: Shards;
-  readonly grant: KeepingGrant;
+  readonly account: KeepingAccount;
   /** Gets the bytes of the new pages in each answer, and returns false if there is no room for them. */
   readonly hasRead?: (byteCount: number) => boolean;
 }
@@ -72,7 +72,7 @@ export const NO_ROOM = errorResult(
 
 /** Like `Workspace.execute`, with the reads of missing pages. If one fails, the workspace has a `refusal`. */
 export function* executeWithPages(
-  { node, dispatcher, grant, hasRead }: PageReading,
+  { node, dispatcher, account, hasRead }: PageReading,
   workspace: Workspace,
   bucket: string,
   operation: TransactionOperation,
@@ -80,7 +80,7 @@ export function* executeWithPages(
   for (;;) {
     const outcome = workspace.attempt(bucket, operation);
     if (!(outcome instanceof MissingPage)) return outcome;
-    const [pages = NIL] = yield* askShards(dispatcher, [{ ...pagesWork(node, outcome), grant }]);
+    const [pages = NIL] = yield* askShards(dispatcher, [{ ...pagesWork(node, outcome), account }]);
     const before = workspace.pageBytes;
     const error = workspace.loadPages(outcome, pages);
     if (error !== null) return error;

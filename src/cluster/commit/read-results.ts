@@ -1,6 +1,6 @@
 /** Collects the results of several reads, whose tags are their positions, and copies their values. Main thread only. */
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
-import { type KeepingGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import { type KeepingAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import { copyOf } from "../../record/command-format.ts";
 import { errorResult, type Result, ValueInPlace } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -17,17 +17,19 @@ export class ReadResults implements Waiter {
   readonly #done: (results: readonly Result[]) => void;
   #missingCount: number;
   readonly #bytesMax: number;
-  readonly #grant: KeepingGrant;
+  readonly #account: KeepingAccount;
   #byteCount = 0;
 
-  /** A value that comes after `bytesMax` is replaced by TOO_MUCH_READ. `grant` keeps the values until all are there. */
+  /**
+   * A value that comes after `bytesMax` is replaced by TOO_MUCH_READ. `account` keeps the values until all are there.
+   */
   constructor(
     count: number,
     bytesMax: number,
     done: (results: readonly Result[]) => void,
-    grant: KeepingGrant = UNCHARGED,
+    account: KeepingAccount = UNCHARGED,
   ) {
-    this.#grant = grant;
+    this.#account = account;
     this.#results = new Array<Result>(count);
     this.#missingCount = count;
     this.#bytesMax = bytesMax;
@@ -40,11 +42,11 @@ export class ReadResults implements Waiter {
     this.#results[position] = owned;
     if (owned.kind === "version" || owned.kind === "stamped") {
       this.#byteCount += owned.value.length;
-      this.#grant.keep(owned.value.length);
+      this.#account.keep(owned.value.length);
     }
     this.#missingCount -= 1;
     if (this.#missingCount > 0) return;
-    this.#grant.keep(-this.#byteCount);
+    this.#account.keep(-this.#byteCount);
     this.#done(this.#results);
   }
 }

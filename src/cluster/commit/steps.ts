@@ -10,7 +10,7 @@ import {
   encodeReference,
   MODIFIER_AT_LOCKS,
 } from "../../record/system/commit-format.ts";
-import type { KeepingGrant } from "../../core/memory-pool.ts";
+import type { KeepingAccount } from "../../core/memory-pool.ts";
 import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
@@ -26,7 +26,7 @@ export interface ShardWork {
   readonly ordering?: ConnectionOrdering | null;
   /** If given, the dispatcher looks up the bucket's present id. */
   readonly bucket?: BucketRef;
-  readonly grant?: KeepingGrant;
+  readonly account?: KeepingAccount;
 }
 
 export type Shards = Pick<Dispatcher, "submit">;
@@ -42,8 +42,8 @@ export function askShards(dispatcher: Shards, round: readonly ShardWork[]): Wait
     if (round.length === 0) return done([]);
     const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, done);
     for (let tag = 0; tag < round.length; tag++) {
-      const { shard, work, ordering = null, bucket = null, grant } = round[tag]!;
-      dispatcher.submit(work, shard, { bucket, ordering, grant, waiter, tag });
+      const { shard, work, ordering = null, bucket = null, account } = round[tag]!;
+      dispatcher.submit(work, shard, { bucket, ordering, account, waiter, tag });
     }
   });
 }

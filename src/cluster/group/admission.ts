@@ -246,7 +246,7 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** The leader's own reads never wait for memory, because writes and failovers wait for them. */
   #ownReadOptions(minIndex: number): ReplicaReadOptions {
-    return { minIndex, asker: this.#group.self, proof: "round", grant: UNCHARGED };
+    return { minIndex, asker: this.#group.self, proof: "round", account: UNCHARGED };
   }
 
   proposeOwn(type: CommandType, value: Uint8Array, done: Done): boolean {

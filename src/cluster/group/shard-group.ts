@@ -83,10 +83,15 @@ export class ShardGroup extends GroupState {
 
   /** Reads one key from this replica, in any role, once `options.minIndex` is applied. */
   getApplied(read: KeyRead, options: Omit<ReplicaReadOptions, "asker" | "proof">, waiter: Waiter, tag: number): void {
-    const { minIndex, grant, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = options;
+    const { minIndex, account, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = options;
     assert(this.core !== null, "only a whole replica is read");
     if (
-      this.core.reader.get(read, { minIndex, asker: this.self, proof: "index", grant, sequence, limitMs }, waiter, tag)
+      this.core.reader.get(
+        read,
+        { minIndex, asker: this.self, proof: "index", account, sequence, limitMs },
+        waiter,
+        tag,
+      )
     )
       this.#events.touched();
     else this.#events.wake();
@@ -96,7 +101,7 @@ export class ShardGroup extends GroupState {
   readApplied(read: ReadRequest, minIndex: number, waiter: Waiter): void {
     if (this.core === null || this.hasFailed)
       return waiter.resolve(0, errorResult("UNAVAILABLE", "the shard is closed"));
-    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index", grant: UNCHARGED }, waiter, 0);
+    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index", account: UNCHARGED }, waiter, 0);
     this.#events.wake();
   }
 

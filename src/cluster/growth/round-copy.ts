@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole, type Field } from "../../core/bytes/message-fields.ts";
-import { type KeepingGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import { type KeepingAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
 import { bytesIn, CommandType } from "../../record/command-format.ts";
@@ -150,7 +150,7 @@ export class RoundCopy {
   }
 
   /** The read waits for the locks of the bucket, so it sees every commit with a stamp up to the pin. */
-  #read(grant: KeepingGrant | undefined): Waiting<MovedPage> {
+  #read(account: KeepingAccount | undefined): Waiting<MovedPage> {
     const { bucket, oldId, to, since, pin } = this.move;
     const { catalog, tokens, commonValueBytesMax } = this.#host.node;
     const bytesMax = catalog.ref(bucket).indexes.length > 0 ? INDEXED_BATCH_BYTES_MAX : BATCH_BYTES_MAX;
@@ -169,7 +169,7 @@ export class RoundCopy {
     const source = this.#sources[this.#part >> 1]!;
     return awaitedValue<MovedPage>((done) => {
       const waiter = waiterOf((result) => done(decoded(MOVED_PAGE, result)));
-      const origin = { bucket: null, ordering: null, grant, waiter, tag: 0 };
+      const origin = { bucket: null, ordering: null, account, waiter, tag: 0 };
       this.#host.dispatcher.submit({ kind: "read", read }, source, origin);
     });
   }

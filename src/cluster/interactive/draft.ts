@@ -1,6 +1,6 @@
 /** Runs the operations of one attempt of a transaction in its overlay, within its limits. Main thread only. */
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
@@ -21,14 +21,14 @@ const UNMET = errorResult("CONFLICT", "the condition does not hold; nothing was 
 
 export class Draft {
   readonly #host: Host;
-  readonly #grant: Grant;
+  readonly #account: MemoryAccount;
   readonly overlay: Overlay;
   readonly keepsPagesTogether: () => boolean;
   readonly #buckets = new Set<string>();
   #loadedBytes = 0;
 
-  constructor(host: Host, grant: Grant) {
-    this.#grant = grant;
+  constructor(host: Host, account: MemoryAccount) {
+    this.#account = account;
     this.#host = host;
     const surroundings = earlySurroundingsOf(host.node);
     this.keepsPagesTogether = surroundings.keepsPagesTogether;
@@ -106,13 +106,13 @@ export class Draft {
   *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Waiting<Result> {
     const { coordinator, node } = this.#host;
     if (operation.kind === "read")
-      return yield* executeWithPages({ ...this.#host, grant: this.#grant }, this.overlay, bucket, operation);
+      return yield* executeWithPages({ ...this.#host, account: this.#account }, this.overlay, bucket, operation);
     for (const key of keysOf(bucket, operation)) onWrite(key);
     const { expiryMs, key } = operation;
     const ref = coordinator.buckets.ref(bucket);
     const isPast = expiryMs !== 0 && expiryMs <= coordinator.keysOf(ref).timeOf(ref, rangeOf(key));
     const result = yield* executeWithPages(
-      { ...this.#host, grant: this.#grant },
+      { ...this.#host, account: this.#account },
       this.overlay,
       bucket,
       isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,

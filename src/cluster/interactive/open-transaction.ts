@@ -85,7 +85,7 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#ordering = host.coordinator.clients.newOrdering(host.coordinator.memory.open("request"));
     this.#reads = new ReadSet(host, this.#ordering, options);
     this.#locks = new LockSet(host, lineage.owner);
-    this.#draft = new Draft(host, this.#ordering.grant);
+    this.#draft = new Draft(host, this.#ordering.account);
     this.#timer = time.after(options.timeoutMs, () => this.#expire());
     this.#deadlineMs = time.monotonicMs() + options.timeoutMs;
   }
@@ -281,8 +281,8 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#queuedBytes -= byteCount;
     done(result);
     // What the transaction has loaded counts as memory of its connection from here on.
-    const { grant } = this.#ordering;
-    grant.keep(-grant.keptBytes);
+    const { account } = this.#ordering;
+    account.keep(-account.keptBytes);
     this.#isRunning = false;
     this.#pump();
   }
@@ -325,8 +325,8 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#draft = null;
     this.#reads.close();
     this.#locks.close();
-    // A commit that has been sent still needs its grant.
-    if (!this.#isCommitSent) this.#ordering.grant.close();
+    // A commit that has been sent still needs its account.
+    if (!this.#isCommitSent) this.#ordering.account.close();
   }
 }
 

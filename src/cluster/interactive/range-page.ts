@@ -39,7 +39,7 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
       yield* askShards(
         view,
         bucket,
-        { ...query, limit: passed.length === 0 ? limit : PAGE_ENTRIES_MAX, grant: reads.grant },
+        { ...query, limit: passed.length === 0 ? limit : PAGE_ENTRIES_MAX, account: reads.account },
         merge,
       );
       continue;
@@ -70,7 +70,7 @@ export function* rangePage(reads: ReadSet, bucket: BucketRef, query: PageQuery, 
 function askShards(
   view: PastView,
   bucket: BucketRef,
-  { limit, ...range }: PageQuery & Pick<ShardScan, "grant">,
+  { limit, ...range }: PageQuery & Pick<ShardScan, "account">,
   merge: PageMerge<ScanEntry>,
 ): Waiting {
   const { shardCount } = view;

@@ -7,7 +7,7 @@
  */
 import { compareBytes, equalBytes } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, conditionOn, nameOf } from "../../keys/overlay.ts";
 import { rangeOf } from "../../record/command-format.ts";
@@ -48,8 +48,8 @@ export class ReadSet {
     this.#owner = owner;
   }
 
-  get grant(): Grant {
-    return this.#ordering.grant;
+  get account(): MemoryAccount {
+    return this.#ordering.account;
   }
 
   /** Reads keys for the first time. Throws CONFLICT if an earlier read is outdated. */
@@ -129,7 +129,7 @@ export class ReadSet {
     const ask = (waiter: Waiter, i: number): void => {
       const { bucket, key } = keys[i]!;
       const ref = coordinator.buckets.ref(bucket);
-      if (view !== null) view.get(ref, key, metadataOnly, waiter, i, this.#ordering.grant);
+      if (view !== null) view.get(ref, key, metadataOnly, waiter, i, this.#ordering.account);
       else coordinator.keysOf(ref).readStamped(this.#ordering, ref, rangeOf(key), metadataOnly, waiter, i);
     };
     yield* askAll(keys.length, ask, (result, i) => {

@@ -4,7 +4,7 @@
  * Main thread only.
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { Done } from "../../record/result.ts";
@@ -46,9 +46,16 @@ export interface NamedBucket {
 export interface PastView {
   readonly shardCount: number;
   /** Result: stamped or nil. */
-  get(bucket: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number, grant?: Grant): void;
+  get(
+    bucket: NamedBucket,
+    key: Uint8Array,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+    account?: MemoryAccount,
+  ): void;
   /** Runs a reading command on a collection. Result: reply; for any other key as `get`. */
-  call(bucket: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, grant?: Grant): void;
+  call(bucket: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, account?: MemoryAccount): void;
   /** One page of one shard. Result: entries, with their stamps. */
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void;
   /** Result: integer, over all shards. */

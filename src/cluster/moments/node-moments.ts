@@ -195,8 +195,8 @@ export class NodeMoments implements Moments {
 
   #options(stamp: Stamp, isPinned: boolean, owner = ""): ViewOptions {
     const { time } = this.#node;
-    const read: ViewOptions["read"] = (name, target, query, done, grant) =>
-      this.#routes.read(name, target, query, done, { owner, grant });
+    const read: ViewOptions["read"] = (name, target, query, done, account) =>
+      this.#routes.read(name, target, query, done, { owner, account });
     return { shardCount: this.#dispatcher.shardCount, stamp, isPinned, since: null, aheadMs: time.aheadMs, read };
   }
 

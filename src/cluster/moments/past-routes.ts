@@ -14,7 +14,7 @@ import { bucketKey, decodeBucketEntry } from "../../record/system/catalog-format
 import { PAST_PAGE, type PastQuery } from "../../bridge/past-read-format.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { isAbove, laterStamp, type Stamp, stampMs, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Done, errorResult, OK, type Result } from "../../record/result.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
@@ -51,7 +51,7 @@ type Resolved = (place: PastBucket | Result) => void;
 interface PastReader {
   /** The user who reads, or empty if only the present rights count. */
   readonly owner?: string;
-  readonly grant?: Grant | undefined;
+  readonly account?: MemoryAccount | undefined;
 }
 
 /** A shard that was added after the bucket has neither its settings nor, perhaps, the pin. */
@@ -81,13 +81,13 @@ export class PastRoutes {
   }
 
   /** Reads a bucket by its name. */
-  read(name: string, target: Target, query: PastQuery, done: Done, { owner = "", grant }: PastReader = {}): void {
-    if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done, grant);
+  read(name: string, target: Target, query: PastQuery, done: Done, { owner = "", account }: PastReader = {}): void {
+    if (!("isPinned" in query && query.isPinned)) return this.#readHistory(name, target, query, done, account);
     const { stamp } = query;
     this.#resolve(name, stamp, (place) => {
       if ("kind" in place) return done(place);
       if (isOutside(place, target)) return done(NO_ROWS);
-      const send = (): void => this.#send(place.id, this.#shardOf(place, target), query, done, grant);
+      const send = (): void => this.#send(place.id, this.#shardOf(place, target), query, done, account);
       if (owner === "" || this.guard === null) return send();
       const key = "key" in query ? query.key : query.prefix;
       this.guard.check({ owner, stamp, name, id: place.id, key }, (verdict) =>
@@ -102,14 +102,14 @@ export class PastRoutes {
     else this.#send(SYSTEM_BUCKET, 0, { kind: "get", stamp, isPinned: true, key, metadataOnly: false }, done);
   }
 
-  #send(bucket: number, shard: number, query: PastQuery, done: Done, grant?: Grant): void {
+  #send(bucket: number, shard: number, query: PastQuery, done: Done, account?: MemoryAccount): void {
     if (!this.#node.features.isAgreed(Feature.moments)) return done(NOT_UPGRADED);
-    this.#submit(shard, { type: "past", bucket, query }, done, grant);
+    this.#submit(shard, { type: "past", bucket, query }, done, account);
   }
 
-  #submit(shard: number, read: ReadRequest, done: Done, grant = this.#node.memory.open("passing")): void {
+  #submit(shard: number, read: ReadRequest, done: Done, account = this.#node.memory.open("passing")): void {
     // With an ordering of its own, the read waits neither for open writes nor for other reads.
-    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0, grant);
+    const ordering = new ConnectionOrdering(this.#node.lanes.length, 0, account);
     // A deposed leader that has the pin gives the same answer.
     if (read.type === "past" && "isPinned" in read.query && read.query.isPinned) ordering.readMode = "lease";
     this.#dispatcher.submit({ kind: "read", read }, shard, { bucket: null, ordering, waiter: waiterOf(done), tag: 0 });
@@ -145,14 +145,14 @@ export class PastRoutes {
     });
   }
 
-  #readHistory(name: string, target: Target, query: PastQuery, done: Done, grant?: Grant): void {
+  #readHistory(name: string, target: Target, query: PastQuery, done: Done, account?: MemoryAccount): void {
     const bucket = this.#node.catalog.ref(name);
     const { id } = bucket;
     const lookUp = (otherwise: Result): void =>
       this.#dispatcher.buckets.lookUp(name, (found) => {
         if (found.kind === "error") done(found);
         else if (bucket.id === id) done(otherwise);
-        else this.#readHistory(name, target, query, done, grant);
+        else this.#readHistory(name, target, query, done, account);
       });
     if (id === 0) return lookUp(errorResult("NO_BUCKET", `no such bucket: ${name}`));
     if (!supports(bucket.settings, "past")) return done(NO_PAST);
@@ -168,10 +168,10 @@ export class PastRoutes {
       );
     const shard = this.#shardOf(bucket, target);
     if (query.kind === "versions" || this.#hasReached(shard, query.stamp))
-      return this.#send(id, shard, query, answered, grant);
+      return this.#send(id, shard, query, answered, account);
     this.#send(id, shard, { kind: "reach", stamp: query.stamp }, (reached) =>
       this.#pass(shard, query.stamp, reached, (passed) =>
-        passed.kind === "error" ? answered(passed) : this.#send(id, shard, query, answered, grant),
+        passed.kind === "error" ? answered(passed) : this.#send(id, shard, query, answered, account),
       ),
     );
   }

@@ -5,7 +5,7 @@
 import { PAST_PAGE, type PastPage, type PastQuery } from "../../bridge/past-read-format.ts";
 import { isAbove, type Stamp } from "../../core/stamp.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { gather } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, integerResult, OK } from "../../record/result.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
@@ -24,7 +24,7 @@ export interface ViewOptions {
   readonly since: Stamp | null;
   /** How far the cluster's time is ahead of this node's clock. */
   readonly aheadMs: number;
-  readonly read: (name: string, target: Target, query: PastQuery, done: Done, grant?: Grant) => void;
+  readonly read: (name: string, target: Target, query: PastQuery, done: Done, account?: MemoryAccount) => void;
 }
 
 export class RoutedView implements PastView {
@@ -36,15 +36,22 @@ export class RoutedView implements PastView {
     this.#options = options;
   }
 
-  get({ name }: NamedBucket, key: Uint8Array, metadataOnly: boolean, waiter: Waiter, tag: number, grant?: Grant): void {
+  get(
+    { name }: NamedBucket,
+    key: Uint8Array,
+    metadataOnly: boolean,
+    waiter: Waiter,
+    tag: number,
+    account?: MemoryAccount,
+  ): void {
     const { stamp, isPinned, aheadMs, read } = this.#options;
     const done: Done = (result) => waiterBy(waiter, -aheadMs).resolve(tag, result);
-    read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, done, grant);
+    read(name, key, { kind: "get", stamp, isPinned, key, metadataOnly }, done, account);
   }
 
-  call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, grant?: Grant): void {
+  call({ name }: NamedBucket, key: Uint8Array, call: Uint8Array, done: Done, account?: MemoryAccount): void {
     const { stamp, isPinned, read } = this.#options;
-    read(name, key, { kind: "call", stamp, isPinned, key, call }, done, grant);
+    read(name, key, { kind: "call", stamp, isPinned, key, call }, done, account);
   }
 
   scan(bucket: NamedBucket, shard: number, scan: ShardScan, waiter: Waiter, tag: number): void {
@@ -57,7 +64,7 @@ export class RoutedView implements PastView {
       const bound = { key: next.slice(), isInclusive: false };
       this.scan(bucket, shard, scan.isReverse ? { ...scan, upper: bound } : { ...scan, lower: bound }, waiter, tag);
     });
-    read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken, scan.grant);
+    read(bucket.name, shard, { ...scan, kind: "scan", stamp, isPinned, since }, taken, scan.account);
   }
 
   count({ name }: NamedBucket, { prefix, lower, upper }: PastRange, waiter: Waiter, tag: number): void {

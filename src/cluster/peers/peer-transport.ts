@@ -149,7 +149,7 @@ export class PeerTransport {
     return this.#node.features.isAgreed(Feature.twoPhaseCommit);
   }
 
-  get hasGrants(): boolean {
+  get hasReservations(): boolean {
     return this.#node.features.isAgreed(Feature.readGrants);
   }
 

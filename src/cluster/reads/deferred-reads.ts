@@ -1,7 +1,7 @@
 /**
- * Reads that the shard has deferred because their results exceed their grants (shard/reads/read-requests.ts). Each
- * waits for room, and is then resumed under the proof that it had. The wait has no deadline: under pressure a client
- * waits. Main thread only.
+ * Reads that the shard has deferred because their results exceed their reservations (shard/reads/read-requests.ts).
+ * Each waits for room, and is then resumed under the proof that it had. The wait has no deadline: under pressure a
+ * client waits. Main thread only.
  */
 import type { ShardLink, ShardReply } from "../../bridge/shard-protocol.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -45,9 +45,9 @@ export class DeferredReads {
     this.#waiting.set(ticket, read);
     waiter.release();
     if (gate?.state === "failed") return this.#fail(ticket, LEADER_LOST);
-    waiter.grant.wait(neededBytes, waiter.sequence, (isReserved) => {
+    waiter.account.wait(neededBytes, waiter.sequence, (isReserved) => {
       if (!isReserved) return this.#fail(ticket, ABANDONED);
-      if (!this.#waiting.delete(ticket)) return waiter.grant.release(neededBytes);
+      if (!this.#waiting.delete(ticket)) return waiter.account.release(neededBytes);
       waiter.reservedBytes = neededBytes;
       this.#resume(ticket, this.#reads.ask(waiter, tag, gate, false, this.#clock.monotonicMs(), 0), neededBytes);
     });
@@ -75,8 +75,8 @@ export class DeferredReads {
     read.waiter.resolve(read.tag, failure);
   }
 
-  #resume(ticket: number, requestId: number, grantBytes: number): void {
-    this.#link.send({ type: "resumeRead", ticket, requestId, grantBytes });
+  #resume(ticket: number, requestId: number, reservationBytes: number): void {
+    this.#link.send({ type: "resumeRead", ticket, requestId, reservationBytes });
     this.#wake();
   }
 }

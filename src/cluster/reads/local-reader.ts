@@ -6,8 +6,8 @@
  *
  * A client's read of a key that no unapplied entry changes does not wait for the shard to apply (unapplied-keys.ts).
  *
- * No result is copied without room in the read's grant. A read for which memory has a longer result goes to the shard,
- * which defers it (deferred-reads.ts).
+ * No result is copied without room in the read's account. A read for which memory has a longer result goes to the
+ * shard, which defers it (deferred-reads.ts).
  *
  * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at
  * the clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like
@@ -37,13 +37,13 @@ import { DeferredReads } from "./deferred-reads.ts";
 import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReplicaReadOptions } from "./read-batch.ts";
 import { HeadReads, versionOfRow } from "./head-reads.ts";
 import { ReadOrder } from "./read-order.ts";
-import { pageBytesOf, type ReadAccount, Reservation } from "./reservation.ts";
+import { pageBytesOf, type ChargedRead, Reservation } from "./reservation.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
 import { UnappliedKeys } from "./unapplied-keys.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 
-type Asked = ReadAccount & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
+type Asked = ChargedRead & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
 type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions" | "onProposed">;
 type ReadersCommits = Pick<CommitDelay, "sentIndex" | "expect" | "expectOnFollowers">;
 
@@ -158,13 +158,13 @@ export class LocalReader {
 
   /** Executes any other kind of read. The request owns its bytes. */
   read(request: ReadRequest, options: ReplicaReadOptions, waiter: Waiter, tag: number): void {
-    const { minIndex, asker, proof, grant, source = 0, sequence = 0 } = options;
+    const { minIndex, asker, proof, account, source = 0, sequence = 0 } = options;
     const onLease = this.#isOnLease(proof);
     const gate = onLease ? null : this.#gateFor(proof, asker);
     const { extensions } = this.#proposer;
     extensions.forgetApplied();
     const limitMs = extensions.limitMs(minIndex);
-    const asked = { minIndex: this.#minIndex(minIndex), limitMs, source, grant, sequence, waiter, tag };
+    const asked = { minIndex: this.#minIndex(minIndex), limitMs, source, account, sequence, waiter, tag };
     this.#ask(request, asked, gate, onLease);
   }
 
@@ -285,7 +285,7 @@ export class LocalReader {
     return raft.role === "leader" && minIndex <= raft.commitIndex && this.#unapplied.mayBePassed(bucket, hash);
   }
 
-  /** Whether the grant has room for the result of a read from memory. */
+  /** Whether the account has room for the result of a read from memory. */
   #reserves(
     read: GatheredRead,
     result: Result | undefined,
@@ -294,8 +294,8 @@ export class LocalReader {
   ): boolean {
     const valueBytes = found === null ? (row?.valueBytes ?? 0) : found.valueEnd - found.valueStart;
     const byteCount = result !== undefined ? resultBytes(result) : read.metadataOnly ? 0 : valueBytes;
-    if (byteCount <= read.grant.freeBytes) return true;
-    if (!read.grant.take(byteCount)) return false;
+    if (byteCount <= read.account.freeBytes) return true;
+    if (!read.account.take(byteCount)) return false;
     read.waiter = new Reservation(read, byteCount, read.waiter);
     return true;
   }
@@ -337,10 +337,10 @@ export class LocalReader {
       this.#misses = { gets, requestId, minIndex, limitMs, nowMs: this.#shardTimeMs(limitMs), gate, onLease };
     }
     this.#noteSent(read, this.#misses.requestId);
-    const { grant, waiter } = read;
-    const offeredBytes = read.metadataOnly ? 0 : grant.offer(0);
+    const { account, waiter } = read;
+    const offeredBytes = read.metadataOnly ? 0 : account.offer(0);
     this.#misses.gets.add(offeredBytes === 0 ? waiter : new Reservation(read, offeredBytes, waiter), read.tag, read);
-    WantedKey.encode(hash, read, Math.max(offeredBytes, grant.freeBytes), this.#missedKeys);
+    WantedKey.encode(hash, read, Math.max(offeredBytes, account.freeBytes), this.#missedKeys);
   }
 
   #sendMisses(): void {
@@ -425,11 +425,11 @@ export class LocalReader {
 
   #ask(read: ReadRequest, asked: Asked, gate: ReadGate | null, onLease: boolean): void {
     this.#sendMisses();
-    const waiter = new Reservation(asked, asked.grant.offer(pageBytesOf(read)), asked.waiter);
+    const waiter = new Reservation(asked, asked.account.offer(pageBytesOf(read)), asked.waiter);
     const minIndex = logIndex(asked.minIndex);
     const requestId = this.#reads.ask(waiter, asked.tag, gate, onLease, this.#clock.monotonicMs(), minIndex);
     this.#noteSent(asked, requestId);
     const nowMs = this.#shardTimeMs(asked.limitMs);
-    this.#port.link.send({ type: "read", requestId, minIndex, nowMs, grantBytes: waiter.grantBytes, read });
+    this.#port.link.send({ type: "read", requestId, minIndex, nowMs, reservationBytes: waiter.reservationBytes, read });
   }
 }

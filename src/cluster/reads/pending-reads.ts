@@ -66,7 +66,7 @@ interface PendingRead {
   readonly minIndex: number;
 }
 
-/** A read that has left the shard's queue, and waits for a larger grant. */
+/** A read that has left the shard's queue, and waits for a larger reservation. */
 export interface DeferredRead {
   readonly waiter: Reservation;
   readonly tag: number;

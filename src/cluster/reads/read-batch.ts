@@ -6,7 +6,7 @@
 import { GETS_MAX } from "../../bridge/gets-format.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import { type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import type { Proof, Waiter } from "../api/request.ts";
@@ -33,8 +33,8 @@ export interface ReplicaReadOptions {
   asker: NodeId;
   proof: Proof;
   /** The result is copied only after this has room for it. */
-  grant: ReadGrant;
-  /** The place of the read among those of its grant. */
+  account: ReadAccount;
+  /** The place of the read among those of its account. */
   sequence?: number;
   /** The connection, whose reads keep their order (read-order.ts). 0 stands for none. */
   source?: number;
@@ -51,7 +51,7 @@ export class GatheredRead implements KeyRead, ReplicaReadOptions {
   minIndex = 0;
   asker = NO_NODE;
   proof: Proof = "round";
-  grant: ReadGrant = UNCHARGED;
+  account: ReadAccount = UNCHARGED;
   sequence = 0;
   source = 0;
   limitMs = Number.POSITIVE_INFINITY;
@@ -89,7 +89,7 @@ export class ReadBatch {
     read.minIndex = options.minIndex;
     read.asker = options.asker;
     read.proof = options.proof;
-    read.grant = options.grant;
+    read.account = options.account;
     read.sequence = options.sequence ?? 0;
     read.source = options.source ?? 0;
     read.limitMs = options.limitMs ?? Number.POSITIVE_INFINITY;
@@ -105,7 +105,7 @@ export class ReadBatch {
     for (let i = 0; i < this.count; i++) {
       const read = this.reads[i]!;
       read.waiter = NO_WAITER;
-      read.grant = UNCHARGED;
+      read.account = UNCHARGED;
       read.key.bytes = EMPTY_BYTES;
     }
     this.count = 0;

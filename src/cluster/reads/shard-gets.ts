@@ -4,25 +4,25 @@
  */
 import { decodeAnswer, type ValuesResult } from "../../bridge/gets-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
-import type { ReadGrant } from "../../core/memory-pool.ts";
+import type { ReadAccount } from "../../core/memory-pool.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
 import { hasValue, type LongResults } from "./long-results.ts";
-import { type ReadAccount, Reservation } from "./reservation.ts";
+import { type ChargedRead, Reservation } from "./reservation.ts";
 
 export class ShardGets implements Waiter {
   /** Reads without an answer. */
   count = 0;
   readonly #waiters: (Waiter | null)[] = [];
   readonly #tags: number[] = [];
-  readonly #grants: ReadGrant[] = [];
+  readonly #accounts: ReadAccount[] = [];
   readonly #sequences: number[] = [];
 
   /** Only a read with reserved bytes needs a `Reservation` as its waiter. */
-  add(waiter: Waiter, tag: number, { grant, sequence }: ReadAccount): void {
+  add(waiter: Waiter, tag: number, { account, sequence }: ChargedRead): void {
     this.#waiters.push(waiter);
     this.#tags.push(tag);
-    this.#grants.push(grant);
+    this.#accounts.push(account);
     this.#sequences.push(sequence);
     this.count += 1;
   }
@@ -33,9 +33,9 @@ export class ShardGets implements Waiter {
     if (!waiter) return null;
     this.#waiters[i] = null;
     this.count -= 1;
-    const account = { grant: this.#grants[i]!, sequence: this.#sequences[i]! };
+    const read = { account: this.#accounts[i]!, sequence: this.#sequences[i]! };
     return {
-      waiter: waiter instanceof Reservation ? waiter : new Reservation(account, 0, waiter),
+      waiter: waiter instanceof Reservation ? waiter : new Reservation(read, 0, waiter),
       tag: this.#tags[i]!,
     };
   }

@@ -5,7 +5,7 @@
  */
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
-import { type KeepingGrant, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
+import { type KeepingAccount, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import { shardsOf, type TokenTable } from "../../core/token-table.ts";
 import { gather } from "../../core/waiting.ts";
@@ -38,9 +38,9 @@ export const PAGE_BYTES_MAX = 256 * 1024;
 export const REPLACED = errorResult("UNAVAILABLE", "the bucket now lies in other shards; it is safe to retry");
 const NO_KEYS: Result = { kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null };
 
-/** The client's side of an operation. A read without a grant or an ordering gets a grant of its own. */
+/** The client's side of an operation. A read without an account or an ordering gets an account of its own. */
 export type Origin = Pick<Operation, "bucket" | "ordering" | "waiter" | "tag"> & {
-  readonly grant?: KeepingGrant | undefined;
+  readonly account?: KeepingAccount | undefined;
 };
 
 /** The parts of a node that routing needs. */
@@ -104,7 +104,7 @@ export class Dispatcher implements SystemAccess {
     };
   }
 
-  submit(work: Work, shard: number, { bucket, ordering, grant, waiter, tag }: Origin): void {
+  submit(work: Work, shard: number, { bucket, ordering, account, waiter, tag }: Origin): void {
     this.#dispatch({
       sequence: ++this.lastSequence,
       shard,
@@ -112,7 +112,7 @@ export class Dispatcher implements SystemAccess {
       work,
       bucket,
       ordering,
-      grant: this.#grantFor(work, grant ?? ordering?.grant),
+      account: this.#accountFor(work, account ?? ordering?.account),
       afterOwnWrite: ordering === null || ordering.hasUnderway(shard),
       readMode: ordering?.readMode ?? "linearizable",
       staleMs: ordering?.staleMs ?? 0,
@@ -124,7 +124,7 @@ export class Dispatcher implements SystemAccess {
   }
 
   /** Reads of the catalog never wait for memory, because logins and writes wait for them. */
-  #grantFor(work: Work, given: KeepingGrant | undefined): KeepingGrant {
+  #accountFor(work: Work, given: KeepingAccount | undefined): KeepingAccount {
     if (work.kind !== "read") return given ?? UNCHARGED;
     return work.read.bucket === SYSTEM_BUCKET ? UNCHARGED : (given ?? this.#node.memory.open("passing"));
   }
@@ -184,7 +184,7 @@ export class Dispatcher implements SystemAccess {
     const fenced = result.kind === "error" && result.code === "FENCED";
     const { time } = this.#node;
     if ((fenced || this.lookUps.any) && operation.work.kind === "read")
-      this.#heldUpMs = Math.max(this.#heldUpMs, Math.min(time.monotonicMs(), operation.grant.waitedUntilMs));
+      this.#heldUpMs = Math.max(this.#heldUpMs, Math.min(time.monotonicMs(), operation.account.waitedUntilMs));
     const mayGoOn = fenced && !isAbandoned(operation) && time.monotonicMs() < this.afterLookUp(operation.deadlineMs);
     if (mayGoOn && operation.bucket !== null) {
       this.lookUps.add(operation, operation.bucket, bucketOf(operation.work));

@@ -150,11 +150,11 @@ export class FollowerReads {
   }
 
   /** Reads one key at once if the known state is at most `staleMs` old; otherwise returns false. */
-  readStale(read: KeyRead, { staleMs, grant }: ConnectionOrdering, waiter: Waiter, tag: number): boolean {
+  readStale(read: KeyRead, { staleMs, account }: ConnectionOrdering, waiter: Waiter, tag: number): boolean {
     if (!this.#group.isWhole || this.#group.isFenced(read.bucket) || !this.#isFresh(staleMs)) return false;
     if (this.#group.isLocked(read.bucket, read.key)) return false;
     this.staleCount += 1;
-    this.#group.getApplied(read, { minIndex: this.#freshIndex, grant }, waiter, tag);
+    this.#group.getApplied(read, { minIndex: this.#freshIndex, account }, waiter, tag);
     return true;
   }
 
@@ -226,7 +226,7 @@ export class FollowerReads {
       work: { kind: "index" },
       bucket: null,
       ordering: null,
-      grant: UNCHARGED,
+      account: UNCHARGED,
       afterOwnWrite: false,
       readMode: "linearizable",
       staleMs: 0,
@@ -260,7 +260,7 @@ export class FollowerReads {
   }
 
   #read(operation: Operation, index: number, limitMs: number): void {
-    const { work, grant, sequence } = operation;
+    const { work, account, sequence } = operation;
     assert(work.kind === "read" && work.read.type === "get", "single keys are read here");
     const { bucket, key, metadataOnly, query } = work.read;
     if (isAbandoned(operation)) return this.#answer(operation, ABANDONED);
@@ -272,7 +272,7 @@ export class FollowerReads {
     const minIndex = Math.max(index, this.#group.commitIndex);
     this.#group.getApplied(
       { bucket, key: rangeOf(key), metadataOnly, query },
-      { minIndex, grant, sequence, limitMs },
+      { minIndex, account, sequence, limitMs },
       { resolve },
       0,
     );

@@ -14,16 +14,16 @@
  *                   5  write with the result `written` (Feature.versionsOfWrites): as 1
  *                   6  leader call (Feature.twoPhaseCommit): u8 type, blob body
  *                   7  close the round (`forwardRound`): u32 count, u32 request ids; the result has their receipts
- *                   8  grant (Feature.readGrants) for the deferred read with this id: u32 bytes; 0 drops the read
+ *                   8  reservation (Feature.readGrants) for the deferred read with this id: u32 bytes; 0 drops the read
  *                 The flag says that the connection has an unanswered write before this read, or in `forwardRound` an
  *                 unanswered read before this write. With Feature.twoPhaseCommit, 128 may be added to any kind. Then
  *                 the u32 id of the client's connection follows the flag. With Feature.readGrants, 64 is added to a
- *                 read, and its u32 grant comes next.
+ *                 read, and its u32 reservation comes next.
  *   forwardReply  u32 session it answers, then for each operation: u32 request id, u8 outcome:
  *                   1  the result follows
  *                   2  returned: it was not executed
  *                   3  lost (`forwardRound`): the receiver was deposed, and does not know whether it was executed
- *                   4  needs, for a read with a grant: u32 bytes. The read is deferred, and its result comes later.
+ *                   4  needs, for a read with a reservation: u32 bytes. The read is deferred, and its result comes later.
  *
  * A receiver that returns an operation returns all later ones of the same round (round.ts).
  */
@@ -49,8 +49,8 @@ const KIND_INDEX = 4;
 const KIND_VERSIONED_WRITE = 5;
 const KIND_CALL = 6;
 const KIND_CLOSING = 7;
-const KIND_GRANT = 8;
-const WITH_GRANT = 64;
+const KIND_RESERVATION = 8;
+const WITH_RESERVATION = 64;
 const WITH_CONNECTION = 128;
 const OUTCOME_RESULT = 1;
 const OUTCOME_RETURNED = 2;
@@ -105,9 +105,9 @@ export function encodeClosing(requestId: number, asked: readonly number[], into:
   REQUEST_IDS.write(asked, into);
 }
 
-export function encodeGrant(requestId: number, byteCount: number, into: ByteWriter): void {
+export function encodeReservation(requestId: number, byteCount: number, into: ByteWriter): void {
   into.u32(requestId);
-  into.u8(KIND_GRANT);
+  into.u8(KIND_RESERVATION);
   into.u8(0);
   into.u32(byteCount);
 }
@@ -116,20 +116,22 @@ export function encodeGrant(requestId: number, byteCount: number, into: ByteWrit
 export interface ForwardOptions {
   readonly connection?: number;
   readonly isAfterRead?: boolean;
-  readonly grantBytes?: number;
+  readonly reservationBytes?: number;
 }
 
 export function encodeForwarded(
   requestId: number,
   { work, afterOwnWrite, readMode }: Pick<Operation, "work" | "afterOwnWrite" | "readMode">,
   into: ByteWriter,
-  { connection = 0, isAfterRead = false, grantBytes = 0 }: ForwardOptions = {},
+  { connection = 0, isAfterRead = false, reservationBytes = 0 }: ForwardOptions = {},
 ): void {
   into.u32(requestId);
-  into.u8(kindOf(work, readMode) | (connection === 0 ? 0 : WITH_CONNECTION) | (grantBytes === 0 ? 0 : WITH_GRANT));
+  into.u8(
+    kindOf(work, readMode) | (connection === 0 ? 0 : WITH_CONNECTION) | (reservationBytes === 0 ? 0 : WITH_RESERVATION),
+  );
   into.u8((work.kind === "write" ? isAfterRead : afterOwnWrite) ? 1 : 0);
   if (connection !== 0) into.u32(connection);
-  if (grantBytes !== 0) into.u32(grantBytes);
+  if (reservationBytes !== 0) into.u32(reservationBytes);
   if (work.kind === "write") writeCommandBlob(work, into);
   else if (work.kind === "read") encodeRead(work.read, into);
   else if (work.kind === "call") {
@@ -154,12 +156,12 @@ export interface Forwarded {
   /** The id of the client's connection; 0 if the peer has not sent one. */
   readonly connection: number;
   /** The longest result of a read for which the peer has room; 0 if it has not sent one. */
-  readonly grantBytes: number;
+  readonly reservationBytes: number;
 }
 
-export interface ForwardedGrant {
+export interface ForwardedReservation {
   readonly requestId: number;
-  readonly grantedBytes: number;
+  readonly reservationBytes: number;
 }
 
 export interface Closing {
@@ -169,17 +171,20 @@ export interface Closing {
 }
 
 /** Decodes one operation. A read owns its bytes; a write points into the frame. Throws PROTOCOL if it is invalid. */
-export function decodeForwarded(reader: ByteReader, command: CommandReader): Forwarded | Closing | ForwardedGrant {
+export function decodeForwarded(
+  reader: ByteReader,
+  command: CommandReader,
+): Forwarded | Closing | ForwardedReservation {
   const requestId = reader.u32();
   const code = reader.u8();
-  const kind = code & ~(WITH_CONNECTION | WITH_GRANT);
+  const kind = code & ~(WITH_CONNECTION | WITH_RESERVATION);
   const isDependent = reader.flag();
   const connection = (code & WITH_CONNECTION) === 0 ? 0 : reader.u32();
-  const grantBytes = (code & WITH_GRANT) === 0 ? 0 : reader.u32();
-  if (kind === KIND_GRANT) return { requestId, grantedBytes: reader.u32() };
+  const reservationBytes = (code & WITH_RESERVATION) === 0 ? 0 : reader.u32();
+  if (kind === KIND_RESERVATION) return { requestId, reservationBytes: reader.u32() };
   if (kind === KIND_CLOSING) return decodeClosing(requestId, reader);
   const proof = kind === KIND_LEASE_READ ? "lease" : "round";
-  return { requestId, work: decodeWork(kind, reader, command), isDependent, proof, connection, grantBytes };
+  return { requestId, work: decodeWork(kind, reader, command), isDependent, proof, connection, reservationBytes };
 }
 
 function decodeClosing(requestId: number, reader: ByteReader): Closing {
@@ -226,7 +231,7 @@ export function encodeNeeds(requestId: number, byteCount: number, into: ByteWrit
   into.u32(byteCount);
 }
 
-/** A number is the grant that a deferred read needs. */
+/** A number is the reservation that a deferred read needs. */
 export function decodeForwardOutcome(reader: ByteReader): { requestId: number; result: Result | Unanswered | number } {
   const requestId = reader.u32();
   const outcome = reader.u8();

@@ -11,7 +11,7 @@
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { NO_NODE, type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
-import { type Grant, type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import { type MemoryAccount, type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import { CommandReader } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
@@ -29,7 +29,7 @@ import {
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
-import { ServedGrant, ServedReads } from "./forwarded-grants.ts";
+import { ServedAccount, ServedReads } from "./forwarded-accounts.ts";
 import { type Receipt, roundId } from "../../record/receipt-format.ts";
 import { Refusals } from "./refusals.ts";
 import type { Write } from "../api/write.ts";
@@ -63,7 +63,7 @@ interface WaitingOperation {
 export interface PeerLink {
   readonly transport: ForwardTransport;
   /** The results that are on their way to the peer, from all shards. */
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   readonly wake: () => void;
 }
 
@@ -107,13 +107,13 @@ export class ForwardServer {
   /** In order of arrival. The peer limits their memory (server/port/underway.ts). */
   #waiting: WaitingOperation[] = [];
   readonly #reads: ServedReads;
-  /** The peer has sent a read with a grant. */
-  #hasGrants = false;
+  /** The peer has sent a read with a reservation. */
+  #hasReservations = false;
   #repeatedMs = 0;
 
   /** `session` identifies the asking process. Its answers are useless to any other process. */
-  constructor(group: ServedGroup, peer: NodeId, session: number, { transport, grant, wake }: PeerLink) {
-    this.#reads = new ServedReads(grant, (requestId, byteCount) => this.#tellNeeds(requestId, byteCount));
+  constructor(group: ServedGroup, peer: NodeId, session: number, { transport, account, wake }: PeerLink) {
+    this.#reads = new ServedReads(account, (requestId, byteCount) => this.#tellNeeds(requestId, byteCount));
     this.#group = group;
     this.peer = peer;
     this.session = session;
@@ -132,9 +132,9 @@ export class ForwardServer {
         // A peer begins a round only after it has given up the reads of the last one.
         if (head.round !== this.#head?.round) this.#reads.clear();
         this.#head = head;
-        this.#hasGrants ||= operation.grantBytes > 0;
+        this.#hasReservations ||= operation.reservationBytes > 0;
         this.#take({ head, operation, sinceMs: null });
-      } else if ("grantedBytes" in operation) this.#reads.granted(operation.requestId, operation.grantedBytes);
+      } else if ("reservationBytes" in operation) this.#reads.granted(operation.requestId, operation.reservationBytes);
       else if (hasReceipts) {
         this.#close(head.round);
         this.#closing = { head, closing: operation };
@@ -369,13 +369,13 @@ export class ForwardServer {
     const asker = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;
     // Unnamed connections of a peer count as one.
     const source = sourceAt(this.peer, connection);
-    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, grant: this.#grantOf(taken), source };
+    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, account: this.#accountOf(taken), source };
   }
 
-  #grantOf({ head, operation: { requestId, work, grantBytes } }: WaitingOperation): ReadGrant {
+  #accountOf({ head, operation: { requestId, work, reservationBytes } }: WaitingOperation): ReadAccount {
     if (bucketOf(work) === SYSTEM_BUCKET) return UNCHARGED;
     const isAwaited = (): boolean => head.round > this.#closedRound && head.round === this.#head?.round;
-    return new ServedGrant(this.#reads, requestId, grantBytes || UNCHARGED.freeBytes, isAwaited);
+    return new ServedAccount(this.#reads, requestId, reservationBytes || UNCHARGED.freeBytes, isAwaited);
   }
 
   #ownWriteIndex(afterOwnWrite: boolean): number {
@@ -392,7 +392,7 @@ export class ForwardServer {
 
   #tellNeeds(requestId: number, byteCount: number): void {
     // An older peer gets no notice, so its reads wait here only until it gives them up.
-    if (this.#hasGrants) encodeNeeds(requestId, byteCount, this.#outcomes);
+    if (this.#hasReservations) encodeNeeds(requestId, byteCount, this.#outcomes);
     this.#wake();
   }
 }

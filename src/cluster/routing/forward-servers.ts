@@ -3,7 +3,7 @@
  * passes replies and lost peers to the forwarders of the lanes. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
+import type { MemoryAccount, MemoryPool } from "../../core/memory-pool.ts";
 import { type Frame, FrameType } from "../../wire/peer-frame-format.ts";
 import { ForwardServer } from "./forward-server.ts";
 import type { Lane } from "./lane.ts";
@@ -35,7 +35,7 @@ export class ForwardServers implements Subsystem {
   };
   readonly #node: ForwardingParts;
   /** The results on their way to each peer. */
-  readonly #grants = new Map<NodeId, Grant>();
+  readonly #accounts = new Map<NodeId, MemoryAccount>();
   readonly #servers = new Map<string, ForwardServer>();
   /** Number of received frames with operations. */
   frameCount = 0;
@@ -55,8 +55,8 @@ export class ForwardServers implements Subsystem {
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
       server?.lose();
-      const grant = this.#grants.getOrInsertComputed(from, () => memory.open("peer"));
-      server = new ForwardServer(lane.group, from, session, { transport, grant, wake: turns.wakeForPeers });
+      const account = this.#accounts.getOrInsertComputed(from, () => memory.open("peer"));
+      server = new ForwardServer(lane.group, from, session, { transport, account, wake: turns.wakeForPeers });
       this.#servers.set(key, server);
     }
     server.onForward(body, type === FrameType.forwardRound);
@@ -74,16 +74,16 @@ export class ForwardServers implements Subsystem {
 
   flush(): void {
     for (const server of this.#servers.values()) server.flush();
-    for (const [peer, grant] of this.#grants) if (grant.outputBytes > 0) this.#settle(peer, grant);
+    for (const [peer, account] of this.#accounts) if (account.outputBytes > 0) this.#settle(peer, account);
   }
 
   /** The link does not tell results from Raft's messages, so results count until it has no more than their bytes. */
-  #settle(peer: NodeId, grant: Grant): void {
+  #settle(peer: NodeId, account: MemoryAccount): void {
     // Late answers for a peer that may never return have a limit of their own.
-    if (!this.#node.transport.connected(peer)) return grant.settle(0, 0);
+    if (!this.#node.transport.connected(peer)) return account.settle(0, 0);
     let unsentBytes = this.#node.transport.backlogBytes(peer);
     for (const server of this.#servers.values()) if (server.peer === peer) unsentBytes += server.unsentBytes;
-    grant.settle(Math.min(grant.outputBytes, unsentBytes), 0);
+    account.settle(Math.min(account.outputBytes, unsentBytes), 0);
   }
 
   /** Drops operations that have waited for longer than a request may take. */

@@ -29,12 +29,12 @@ import {
   encodeClosing,
   encodeForwarded,
   encodeFrameHead,
-  encodeGrant,
+  encodeReservation,
   type FrameHead,
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
-import { AskedReads } from "./forwarded-grants.ts";
+import { AskedReads } from "./forwarded-accounts.ts";
 import { Round } from "./round.ts";
 import { type OwnResults, Request } from "./round-request.ts";
 import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
@@ -42,7 +42,7 @@ import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk,
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
   PeerTransport,
-  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts" | "hasGrants"
+  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts" | "hasReservations"
 >;
 
 /** With more bytes of operations that wait for the leader of one shard, clients are paused. */
@@ -112,7 +112,7 @@ export class Forwarder implements OwnResults {
   #round: Round;
   /** The unanswered requests of a round at a peer, by their numbers. */
   readonly #sent = new Map<number, Request>();
-  readonly #reads = new AskedReads((number, byteCount) => this.#sendGrant(number, byteCount));
+  readonly #reads = new AskedReads((number, byteCount) => this.#sendReservation(number, byteCount));
   #question: Question | null = null;
   #lastNumber = 0;
   #roundBeganMs = 0;
@@ -233,11 +233,11 @@ export class Forwarder implements OwnResults {
     this.#reads.needs(request.number, request.operation!, byteCount);
   }
 
-  #sendGrant(number: number, byteCount: number): void {
+  #sendReservation(number: number, byteCount: number): void {
     const { shard, transport } = this.#host;
     transport.frame(this.#round.leader, this.#frameType, shard, (writer) => {
       encodeFrameHead(this.#frameHead(), writer);
-      encodeGrant(number, byteCount, writer);
+      encodeReservation(number, byteCount, writer);
     });
     this.#host.wake();
   }
@@ -313,9 +313,9 @@ export class Forwarder implements OwnResults {
     this.#setDeadlines(nowMs + requestTimeoutMs);
     for (const request of round.unanswered()) {
       // The wait for memory does not count against the time of a read.
-      const grant = request.operation?.grant ?? request.chain!.ordering.grant;
+      const account = request.operation?.account ?? request.chain!.ordering.account;
       const timed = request.operation ?? request;
-      const fromMs = Math.min(nowMs, grant.waitedUntilMs);
+      const fromMs = Math.min(nowMs, account.waitedUntilMs);
       if (!request.isWrite) timed.deadlineMs = Math.max(timed.deadlineMs, fromMs + requestTimeoutMs);
       if (request.operation !== null) continue;
       request.operation = request.toOperation(this.#host.shard);
@@ -535,7 +535,7 @@ export class Forwarder implements OwnResults {
   /** Sends operations from `first` on in one frame of bounded size; returns the first that is not in it. */
   #sendFrame(operations: readonly Operation[], first: number): number {
     const { shard, transport } = this.#host;
-    const { tellsVersions, namesConnections, hasGrants } = transport;
+    const { tellsVersions, namesConnections, hasReservations } = transport;
     const round = this.#round;
     const sinceIndex = this.#host.committedIndex();
     let next = first;
@@ -549,8 +549,12 @@ export class Forwarder implements OwnResults {
         this.#sent.set(request.number, request);
         const connection = namesConnections ? (operation.ordering?.id ?? 0) : 0;
         const sent = tellsVersions ? operation : withoutVersion(operation);
-        const grantBytes = this.#reads.offer(request.number, operation);
-        const options = { connection, isAfterRead: request.isAfterRead, grantBytes: hasGrants ? grantBytes : 0 };
+        const reservationBytes = this.#reads.offer(request.number, operation);
+        const options = {
+          connection,
+          isAfterRead: request.isAfterRead,
+          reservationBytes: hasReservations ? reservationBytes : 0,
+        };
         encodeForwarded(request.number, sent, writer, options);
       }
     });

@@ -190,7 +190,7 @@ export class Request implements Waiter {
     const { sequence, tag, deadlineMs } = this;
     const bucket = this.#bucket!;
     const { ordering } = this.chain!;
-    const place = { shard, layout: 0, bucket, ordering, grant: ordering.grant };
+    const place = { shard, layout: 0, bucket, ordering, account: ordering.account };
     const options = {
       afterOwnWrite: true,
       readMode: "linearizable",

@@ -7,7 +7,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { MissingPage } from "../../keys/loaded-keys.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { type Done, NIL, OK, type Result, type StampedResult } from "../../record/result.ts";
@@ -112,12 +112,12 @@ export class ScriptRoutes implements Subsystem {
   }
 
   /** The bytes of the result are valid only during the call. */
-  readPages(missing: MissingPage, grant: Grant, done: Done): void {
+  readPages(missing: MissingPage, account: MemoryAccount, done: Done): void {
     const { shard, work } = pagesWork(this.#node, missing);
     this.#host.dispatcher.submit(work, shard, {
       bucket: null,
       ordering: null,
-      grant,
+      account,
       waiter: waiterOf(done),
       tag: 0,
     });

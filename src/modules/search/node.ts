@@ -5,7 +5,7 @@
 import { encode } from "@msgpack/msgpack";
 import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
 import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
@@ -86,14 +86,14 @@ export class NodeIndexes implements Subsystem {
     bucket: BucketRef,
     shard: number,
     query: Query,
-    grant: Grant,
+    account: MemoryAccount,
   ): Waiting<IndexAnswer<Query>> {
     if (!this.#node.features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
     this.#readCount += 1;
     const read = { type: "index", bucket: bucket.id, query } as const;
     const answer = yield* resultOf(
       (waiter, tag) =>
-        this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, grant, waiter, tag }),
+        this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, account, waiter, tag }),
       decodeIndexAnswer<Query>,
     );
     return orThrow<IndexAnswer<Query>>(answer);

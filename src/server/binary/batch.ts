@@ -6,7 +6,7 @@
  * a turn of its own, and reads end once the values are too large. Main thread only.
  */
 import type { Waiter } from "../../cluster/api/request.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import { NIL, type Result } from "../../record/result.ts";
 import type { OperationReply } from "../../wire/binary-messages.ts";
@@ -81,14 +81,14 @@ export class BatchRun implements Waiter {
   readonly #replies: OperationReply[];
   readonly #budget: ReplyBudget;
   readonly #reads: OpenReads;
-  readonly #grant: Grant;
+  readonly #account: MemoryAccount;
   readonly #readBytesMax: number;
   #readBytes = 0;
   #next = 0;
   #waitingCount = 0;
 
-  constructor(work: BatchWork, clock: Clock, reads: OpenReads, grant: Grant, replyBytesMax: number) {
-    this.#grant = grant;
+  constructor(work: BatchWork, clock: Clock, reads: OpenReads, account: MemoryAccount, replyBytesMax: number) {
+    this.#account = account;
     this.#work = work;
     this.#clock = clock;
     this.#replies = new Array(work.forms.length);
@@ -134,7 +134,7 @@ export class BatchRun implements Waiter {
     }
     const before = this.#budget.valueBytes;
     if (!this.isDropped) this.#replies[place] = this.#replyOf(form, result);
-    if (this.#budget.valueBytes > before) this.#grant.keep(this.#budget.valueBytes - before);
+    if (this.#budget.valueBytes > before) this.#account.keep(this.#budget.valueBytes - before);
     this.#countDown();
   }
 
@@ -149,7 +149,7 @@ export class BatchRun implements Waiter {
     this.#waitingCount -= 1;
     if (this.#waitingCount > 0) return;
     if (this.hasUnsubmitted) return this.#clock.soon(() => this.submitPortion());
-    this.#grant.keep(-this.#budget.valueBytes);
+    this.#account.keep(-this.#budget.valueBytes);
     this.#work.done(this.#replies);
   }
 }

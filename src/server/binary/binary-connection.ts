@@ -10,7 +10,7 @@
  */
 import { crc32Range } from "../../core/bytes/crc32.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Connection, SendOutcome } from "../../env/network.ts";
 import {
   BINARY_MAGIC,
@@ -164,8 +164,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     return this.session.openReadCount;
   }
 
-  get readGrant(): Grant {
-    return this.grant;
+  get readAccount(): MemoryAccount {
+    return this.account;
   }
 
   get pace(): Pace {
@@ -212,7 +212,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   protected inputEnded(): void {
-    this.session.scans.endGrants();
+    this.session.scans.endAccounts();
   }
 
   protected answerAsUnknown(): void {

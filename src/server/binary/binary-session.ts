@@ -135,8 +135,8 @@ export class BinarySession {
   handle(id: number, request: BinaryRequest, receivedMs: number): void {
     this.lastRequest = request.type === "operation" ? request.operation.type : request.type;
     if (request.type === "credit") {
-      this.watches.grant(request.target, request.credits);
-      return this.scans.grant(request.target, request.credits);
+      this.watches.account(request.target, request.credits);
+      return this.scans.account(request.target, request.credits);
     }
     if (request.type === "cancel") return this.#pending.cancel(request.target);
     if (request.type === "trace") return;

@@ -63,7 +63,7 @@ export class ClientScans {
         if (isLast) {
           const count = { type: "integer", value: BigInt(total) } as const;
           this.#session.pending.answerEarly(pending, isCount ? count : { type: "page", entries, isLast });
-        } else if (isCount) this.#session.clock.soon(() => stream.grant(1));
+        } else if (isCount) this.#session.clock.soon(() => stream.account(1));
         else this.#session.sink.reply(id, { type: "page", entries, isLast });
       },
       failed: ({ code, message }) =>
@@ -87,8 +87,8 @@ export class ClientScans {
     stream.resume();
   }
 
-  grant(target: number, credits: number): void {
-    this.#streams.get(target)?.grant(credits);
+  account(target: number, credits: number): void {
+    this.#streams.get(target)?.account(credits);
   }
 
   /** The client takes replies again. */
@@ -98,8 +98,8 @@ export class ClientScans {
   }
 
   /** No more credits will come; each scan uses those that it has. */
-  endGrants(): void {
-    for (const stream of [...this.#streams.values()]) stream.endGrants();
+  endAccounts(): void {
+    for (const stream of [...this.#streams.values()]) stream.endAccounts();
   }
 
   /** Ends all scans. Another connection may continue them. */

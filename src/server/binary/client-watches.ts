@@ -70,7 +70,7 @@ export class ClientWatches {
     };
   }
 
-  grant(target: number, credits: number): void {
+  account(target: number, credits: number): void {
     const watch = this.#watches.get(target);
     if (watch === undefined) return;
     watch.credits += credits;
@@ -106,11 +106,11 @@ export class ClientWatches {
   #waitForRoom(byteCount: number): void {
     if (this.#lacksRoom) return;
     this.#lacksRoom = true;
-    const { readGrant } = this.#session.sink;
-    readGrant.wait(byteCount, 0, (isReserved) => {
+    const { readAccount } = this.#session.sink;
+    readAccount.wait(byteCount, 0, (isReserved) => {
       this.#lacksRoom = false;
       if (!isReserved) return;
-      readGrant.release(byteCount);
+      readAccount.release(byteCount);
       this.resume();
     });
   }

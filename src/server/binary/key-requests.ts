@@ -92,7 +92,7 @@ export class KeyRequests implements Waiter {
     this.#sink = sink;
     this.#guard = guard;
     this.#bucket = coordinator.buckets.ref(FIRST_BUCKET);
-    this.ordering = coordinator.clients.newOrdering(sink.readGrant, (bucket, key) =>
+    this.ordering = coordinator.clients.newOrdering(sink.readAccount, (bucket, key) =>
       guard.principal.mayRead(bucket, key),
     );
   }
@@ -131,7 +131,7 @@ export class KeyRequests implements Waiter {
     if (isWrite(operation)) return this.#write(operation, request, this, tag);
     this.#chooseMode(mode, staleMs);
     this.#read(this.#bucket, operation, form, this, tag);
-    if (this.#pending.openReadCount * this.#sink.readGrant.expectedBytes > GATHERED_BYTES_MAX)
+    if (this.#pending.openReadCount * this.#sink.readAccount.expectedBytes > GATHERED_BYTES_MAX)
       this.#coordinator.clients.executeReads();
   }
 
@@ -254,11 +254,17 @@ export class KeyRequests implements Waiter {
       const { key, type } = operations[place]!;
       const call = pending.forms[place]!.query?.encoded;
       if (!isCall(call))
-        view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place, this.#sink.readGrant);
+        view.get({ name }, new Uint8Array(key), type === "metadata", waiter, place, this.#sink.readAccount);
       else if (!this.#coordinator.status.features.isAgreed(Feature.collections))
         waiter.resolve(place, NOT_UPGRADED_FOR_COMMAND);
       else
-        view.call({ name }, new Uint8Array(key), call, (result) => waiter.resolve(place, result), this.#sink.readGrant);
+        view.call(
+          { name },
+          new Uint8Array(key),
+          call,
+          (result) => waiter.resolve(place, result),
+          this.#sink.readAccount,
+        );
     });
   }
 
@@ -269,7 +275,7 @@ export class KeyRequests implements Waiter {
       submit,
       done: (results) => this.#pending.finish(pending, { type: "results", results }),
     };
-    const run = new BatchRun(work, this.#clock, this.#pending, this.#sink.readGrant, this.#replyBytesMax);
+    const run = new BatchRun(work, this.#clock, this.#pending, this.#sink.readAccount, this.#replyBytesMax);
     this.#batch = run;
     pending.stop = () => {
       run.isDropped = true;

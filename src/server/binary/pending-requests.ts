@@ -6,7 +6,7 @@
  * One timer serves all deadlines of the client. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.ts";
 import { type ReplyForm, failure, readRetry } from "./replies.ts";
@@ -82,7 +82,7 @@ export class PendingRequests {
   /** A read that `openReadCount` counts has brought so many bytes. */
   readAnswered(byteCount: number): void {
     this.openReadCount -= 1;
-    this.#sink.readGrant.note(byteCount);
+    this.#sink.readAccount.note(byteCount);
   }
 
   find(id: number): PendingRequest | null {
@@ -219,7 +219,7 @@ function weightOf({ forms }: PendingRequest): number {
 /** The receiver of a session's replies: a connection, or the program in which the database runs. */
 export interface ReplySink {
   /** The account for the results of the session's reads. */
-  readonly readGrant: Grant;
+  readonly readAccount: MemoryAccount;
   reply(id: number, reply: BinaryReply): void;
   /** The agreed compression of bodies, or null. It applies to replies after the welcome. */
   agreed(compression: CompressionName | null): void;

@@ -15,7 +15,7 @@ import type { EntriesResult, Result, ScanEntry, ErrorResult } from "../../record
 import type { ScanReplyEntry } from "../../wire/binary-messages.ts";
 import type { ScanAtRequest, ScanRequest } from "../../wire/binary-request-format.ts";
 import { withKeyType } from "../../core/key-types.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 
 const PAGE_ENTRIES = 512;
 const PAGE_ENTRIES_MAX = 10_000;
@@ -47,7 +47,7 @@ export class ScanStream implements Waiter {
   readonly #scan: ScanRequest | ScanAtRequest;
   readonly #events: ScanEvents;
   readonly #pageEntries: number;
-  readonly #grant: Grant;
+  readonly #account: MemoryAccount;
   #merge: PageMerge<ScanReplyEntry>;
   /** The value of `#presentLayout` for which the merge was made. */
   #layout: string;
@@ -66,9 +66,9 @@ export class ScanStream implements Waiter {
     bucket: BucketRef,
     scan: ScanRequest | ScanAtRequest,
     events: ScanEvents,
-    grant: Grant,
+    account: MemoryAccount,
   ) {
-    this.#grant = grant;
+    this.#account = account;
     this.#source = source;
     this.#merge = new PageMerge(source.shardCount, scan);
     this.#bucket = bucket;
@@ -85,13 +85,13 @@ export class ScanStream implements Waiter {
     return this.#merge.byteCount + this.#pageBytes;
   }
 
-  grant(credits: number): void {
+  account(credits: number): void {
     this.#credits += credits;
     this.#pump();
   }
 
   /** No more credits will come. */
-  endGrants(): void {
+  endAccounts(): void {
     this.#hasAllCredits = true;
     this.#pump();
   }
@@ -104,7 +104,7 @@ export class ScanStream implements Waiter {
   stop(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#grant.close();
+    this.#account.close();
     this.#merge = new PageMerge(0, this.#scan);
     this.#page = [];
     this.#pageBytes = 0;
@@ -139,7 +139,7 @@ export class ScanStream implements Waiter {
       if (this.#isPageFull || this.#isOver) this.#send();
     }
     this.#pumping = false;
-    if (this.#askedCount === 0) this.#grant.keep(this.heldBytes - this.#grant.keptBytes);
+    if (this.#askedCount === 0) this.#account.keep(this.heldBytes - this.#account.keptBytes);
     if (this.#hasAllCredits && this.#credits === 0 && !this.#ended) this.#events.starved();
   }
 
@@ -156,12 +156,12 @@ export class ScanStream implements Waiter {
 
   #ask(): void {
     if (this.#layout !== this.#presentLayout) this.#restartMerge();
-    this.#grant.keep(this.heldBytes - this.#grant.keptBytes);
+    this.#account.keep(this.heldBytes - this.#account.keptBytes);
     const { prefix, isReverse, keysOnly } = this.#scan;
     const limits = {
       entriesMax: Math.min(this.#pageEntries, this.#left),
       bytesMax: SHARD_PAGE_BYTES,
-      grant: this.#grant,
+      account: this.#account,
     };
     for (const { shard, bounds } of this.#merge.wanted()) {
       this.#askedCount += 1;

@@ -12,7 +12,7 @@ import type { BucketRef, QuorumOptions, Waiter } from "../../cluster/api/request
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Write } from "../../cluster/api/write.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Query } from "../../keys/query.ts";
@@ -219,7 +219,7 @@ export interface ConnectedClient
   readonly isClusterClient: boolean;
   readonly transactions: TransactionState;
   readonly share: ConnectionShare;
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   readonly port: CommandPort;
   readonly isGone: boolean;
   subscriptions: Subscriptions | null;

@@ -15,7 +15,7 @@
  */
 import { discountWork, LONG_WRITE_SHARE } from "../../core/bytes/allocation.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler, SendOutcome } from "../../env/network.ts";
 import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts";
 import { type Arrival, type Sender, SHORT_BYTES } from "../port/arrivals.ts";
@@ -64,7 +64,7 @@ export abstract class PortConnection
   /** Times replies that the client does not read while it sends nothing either. */
   readonly outputWatch: FrameWatch;
   /** Its account in the node's pool. */
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   /** Its requests that have no answer. */
   readonly underway: UnderwayAccount;
   readonly #arrival: Arrival;
@@ -93,8 +93,8 @@ export abstract class PortConnection
     this.id = id;
     this.port = port;
     this.connection = connection;
-    this.grant = port.memory.pool.open("connection");
-    this.grant.onDelivered = () => this.touch();
+    this.account = port.memory.pool.open("connection");
+    this.account.onDelivered = () => this.touch();
     this.remoteAddress = connection.remoteAddress;
     this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();
@@ -261,13 +261,13 @@ export abstract class PortConnection
   }
 
   settle(): void {
-    this.grant.windowBytesMax = outputWorthBytesMax(this.port.settings);
-    this.grant.settle(this.outputBytes, this.queuedBytes);
+    this.account.windowBytesMax = outputWorthBytesMax(this.port.settings);
+    this.account.settle(this.outputBytes, this.queuedBytes);
   }
 
   isStillSince(sinceMs: number): boolean {
     const isStill = (): boolean => this.#isSocketFull && this.outputWatch.sinceMs <= sinceMs && !this.isGone;
-    const heldBytes = Math.max(this.grant.heldBytes, this.replies.unsentBytes);
+    const heldBytes = Math.max(this.account.heldBytes, this.replies.unsentBytes);
     if (!isStill() || heldBytes <= this.port.memory.pool.smallBytes) return false;
     // A socket reports room only when much of its buffer is free, so a slow reader shows only in a write.
     this.onDrain();
@@ -449,11 +449,11 @@ export abstract class PortConnection
 
   /** Whether the replies that are due exceed what may wait for a slow reader. */
   #isAhead(): boolean {
-    const { port, grant, replies } = this;
+    const { port, account, replies } = this;
     const { pool } = port.memory;
     const { unsentBytes } = replies;
     if (unsentBytes > pool.smallBytes && pool.isFull) return true;
-    const dueBytes = unsentBytes + Math.max(replies.openReadCount * grant.expectedBytes, grant.waitingBytes);
+    const dueBytes = unsentBytes + Math.max(replies.openReadCount * account.expectedBytes, account.waitingBytes);
     // Requests that wait may take more memory than their replies would.
     return dueBytes > port.outputPauseBytes && dueBytes > outputBytesBeside(this.keptBytes, port.settings);
   }

@@ -6,7 +6,7 @@
 import { STATUS_CODES } from "node:http";
 import type { ServerHttp2Session } from "node:http2";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
@@ -39,7 +39,7 @@ export interface ConnectionHome extends ExchangeCommons {
 export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryHolder, ParserEvents {
   readonly port: ConnectionPort;
   readonly remoteAddress: string;
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   countedBytes = 0;
   isFinishing = false;
   readonly room: BodyRoom;
@@ -60,7 +60,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   constructor(home: ConnectionHome, connection: Connection) {
     this.#home = home;
     this.port = home.port;
-    this.grant = home.port.memory.pool.open("connection");
+    this.account = home.port.memory.pool.open("connection");
     this.remoteAddress = connection.remoteAddress;
     this.#sinceMs = home.port.clock.monotonicMs();
     this.#stream = new ConnectionStream(connection, home.port.clock);
@@ -86,7 +86,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
       if (isSending) outputBytes += replyBytes;
       else queuedBytes += replyBytes;
     }
-    this.grant.settle(outputBytes, queuedBytes);
+    this.account.settle(outputBytes, queuedBytes);
   }
 
   isStillSince(sinceMs: number): boolean {

@@ -12,7 +12,7 @@
  */
 import { releaseLater } from "../../core/bytes/allocation.ts";
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Grant, MemoryPool } from "../../core/memory-pool.ts";
+import type { MemoryAccount, MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 
 /** A longer reply is counted at once, and not at the end of the turn. */
@@ -25,8 +25,8 @@ export interface MemoryHolder {
   readonly requestBytes: number;
   /** Those bytes at the last count. */
   countedBytes: number;
-  readonly grant: Grant;
-  /** Tells its grant the memory of its replies. */
+  readonly account: MemoryAccount;
+  /** Tells its account the memory of its replies. */
   settle(): void;
   /** Whether replies have waited for the client since this time, on the monotonic clock. */
   isStillSince(sinceMs: number): boolean;
@@ -42,7 +42,7 @@ export class ClientMemory {
   /** Connections of the HTTP port. */
   readonly others = new Set<MemoryHolder>();
   /** The replies that several connections share. */
-  readonly #shared: Grant;
+  readonly #shared: MemoryAccount;
   /** The requests of all holders at their last counts. */
   #requestBytes = 0;
   readonly #holders: () => Iterable<MemoryHolder>;
@@ -64,7 +64,7 @@ export class ClientMemory {
 
   /** The memory of requests and replies. */
   get bytes(): number {
-    return this.#requestBytes + this.pool.grantedBytes;
+    return this.#requestBytes + this.pool.heldBytes;
   }
 
   /** Call it whenever the memory of a holder has changed and its work is done. */
@@ -89,7 +89,7 @@ export class ClientMemory {
   forget(holder: MemoryHolder): void {
     this.#requestBytes -= holder.countedBytes;
     holder.countedBytes = 0;
-    holder.grant.close();
+    holder.account.close();
   }
 
   #relieve(): void {
@@ -110,7 +110,7 @@ export class ClientMemory {
 
   #close(holder: MemoryHolder, reason: string): void {
     this.cutOffCount += 1;
-    releaseLater(holder.countedBytes + holder.grant.heldBytes, this.#clock);
+    releaseLater(holder.countedBytes + holder.account.heldBytes, this.#clock);
     holder.abort(reason, "TOO_LARGE");
   }
 }

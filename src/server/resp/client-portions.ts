@@ -15,7 +15,7 @@ const KEPT_STEP_BYTES = 16 * 1024;
 export class ClientPortions implements Portions {
   readonly areWhole: boolean;
   readonly #client: ConnectedClient;
-  /** The bytes of the values so far, and those of them that the connection's grant counts. */
+  /** The bytes of the values so far, and those of them that the connection's account counts. */
   #valueBytes = 0;
   #keptBytes = 0;
 
@@ -76,7 +76,7 @@ export class ClientPortions implements Portions {
     this.#client.share.found(byteCount);
     this.#valueBytes += byteCount;
     if (this.#valueBytes - this.#keptBytes < KEPT_STEP_BYTES) return;
-    this.#client.grant.keep(this.#valueBytes - this.#keptBytes);
+    this.#client.account.keep(this.#valueBytes - this.#keptBytes);
     this.#keptBytes = this.#valueBytes;
   }
 
@@ -85,7 +85,7 @@ export class ClientPortions implements Portions {
   }
 
   end(): void {
-    if (this.#keptBytes > 0) this.#client.grant.keep(-this.#keptBytes);
+    if (this.#keptBytes > 0) this.#client.account.keep(-this.#keptBytes);
   }
 
   later(next: () => number): void {

@@ -68,7 +68,7 @@ export class ClientTransactions implements TransactionState {
 
   /** The memory of running transactions, plus the expected size of their reads. */
   get expectedBytes(): number {
-    return this.#runBytes + this.#readCount * this.#client.grant.expectedBytes;
+    return this.#runBytes + this.#readCount * this.#client.account.expectedBytes;
   }
 
   /**

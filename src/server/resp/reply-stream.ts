@@ -8,7 +8,7 @@
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Connection, SendOutcome } from "../../env/network.ts";
 import type { Result } from "../../record/result.ts";
 import type { BufferPool } from "../../wire/buffer-pool.ts";
@@ -61,7 +61,7 @@ export class ReplyStream {
   messages: MessageQueue | null = null;
   /** Open slots whose answers may be as large as a value. */
   openReadCount = 0;
-  readonly #grant: Grant;
+  readonly #account: MemoryAccount;
   /** Where `begin` put the reply that `end` completes. */
   #replying: "output" | "slot" | "nowhere" = "nowhere";
   #begunAt = 0;
@@ -69,8 +69,12 @@ export class ReplyStream {
   #listener: ((error: string | null) => void) | null = null;
   #listenedTag = NO_SLOT;
 
-  constructor({ output: { pool, scratch }, coordinator, traffic }: ReplyPort, grant: Grant, firstTag: number) {
-    this.#grant = grant;
+  constructor(
+    { output: { pool, scratch }, coordinator, traffic }: ReplyPort,
+    account: MemoryAccount,
+    firstTag: number,
+  ) {
+    this.#account = account;
     this.#slots = new SlotRing(firstTag);
     this.#output = new RespWriter(pool);
     this.#scratch = scratch;
@@ -259,7 +263,7 @@ export class ReplyStream {
 
   #readAnswered(byteCount: number): void {
     this.openReadCount -= 1;
-    this.#grant.note(byteCount);
+    this.#account.note(byteCount);
   }
 
   /** Counts the reply, which lies in the writer from `start` on, if it is an error. */

@@ -80,7 +80,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       bucket: port.coordinator.buckets.ref(FIRST_BUCKET),
       read: LINEARIZABLE,
       levels: BUCKET_LEVELS,
-      ordering: port.coordinator.clients.newOrdering(this.grant, (bucket, key) =>
+      ordering: port.coordinator.clients.newOrdering(this.account, (bucket, key) =>
         this.login.principal.mayRead(bucket, key),
       ),
       version: 2,
@@ -93,7 +93,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   #newReplies(firstTag: number): ReplyStream {
-    return new ReplyStream(this.port, this.grant, firstTag);
+    return new ReplyStream(this.port, this.account, firstTag);
   }
 
   // ── for the connection ──
@@ -381,7 +381,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const tag = this.#open(shape | SHAPE_LOOK_UP, isValue);
     if (isValue) this.share.willRead();
     this.readFor(request, keyIndex, !isValue, this, tag);
-    if (this.replies.openReadCount * this.grant.expectedBytes > GATHERED_BYTES_MAX)
+    if (this.replies.openReadCount * this.account.expectedBytes > GATHERED_BYTES_MAX)
       this.coordinator.clients.executeReads();
   }
 
@@ -391,7 +391,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     // A transaction answers a command on a collection without telling whether the key exists.
     const isLookUp = !this.transactions.isInside || !isCall(query.encoded);
     this.readFor(request, keyIndex, false, new ValueReply(this, query, isLookUp), tag, query.encoded);
-    if (this.replies.openReadCount * this.grant.expectedBytes > GATHERED_BYTES_MAX)
+    if (this.replies.openReadCount * this.account.expectedBytes > GATHERED_BYTES_MAX)
       this.coordinator.clients.executeReads();
   }
 

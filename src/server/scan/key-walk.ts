@@ -7,7 +7,7 @@ import { Feature } from "../../cluster/api/features.ts";
 import { type BucketRef, layoutOf, resultOf, type ShardPage, type Waiter } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type Level, NO_PARTITIONS } from "../../core/levels.ts";
-import type { Grant } from "../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { addKeyCounts, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
 import { errorResult, type ErrorResult, orThrow, type PageResult, type Result } from "../../record/result.ts";
@@ -30,7 +30,7 @@ export interface KeyWalk {
   /** The tenant to charge; null: none. */
   readonly pace: Pace | null;
   /** For a caller that keeps the keys. */
-  readonly grant?: Grant;
+  readonly account?: MemoryAccount;
   /** For a quorum bucket. Default: its level for reads. */
   readonly level?: Level | undefined;
   readonly partition?: number | undefined;
@@ -50,7 +50,7 @@ export function* walkShards(
   shards: readonly number[],
   onPage: (page: PageResult) => boolean,
 ): Waiting<boolean> {
-  const { coordinator, bucket, pattern, mode, only, pace, level, partition, grant } = walk;
+  const { coordinator, bucket, pattern, mode, only, pace, level, partition, account } = walk;
   const layout = layoutOf(bucket);
   let after: Uint8Array | null = null;
   for (let place = 0; place < shards.length; place += after === null ? 1 : 0) {
@@ -64,7 +64,7 @@ export function* walkShards(
       only,
       level,
       partition,
-      grant,
+      account,
     };
     const ask = (waiter: Waiter, tag: number): void =>
       coordinator

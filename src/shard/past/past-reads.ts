@@ -34,7 +34,7 @@ import { keyExpiryOf } from "../../record/collections/field-expiry-format.ts";
 const STEP_COST = 4096;
 /** Comparing so many bytes of values costs as much as a move. */
 const MOVE_BYTES = 256;
-/** A shorter value is copied for a comparison without a grant. */
+/** A shorter value is copied for a comparison without a reservation. */
 const COMPARED_BYTES_FREE = 4096;
 /** Estimate of an encoded entry besides its key and value. */
 const ENTRY_BYTES = 32;

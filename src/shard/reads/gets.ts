@@ -33,7 +33,7 @@ const WARM_KEY_MS = 0.01;
 /** The receiver of the answers to one request. */
 export interface GetsAnswers {
   send(part: Uint8Array, tail: Uint8Array, isLast: boolean): void;
-  /** The key at this place needs a larger grant. */
+  /** The key at this place needs a larger reservation. */
   defer(place: number, wanted: WantedKey, neededBytes: number): void;
 }
 
@@ -82,7 +82,7 @@ export class Gets {
         typeof outcome !== "number" && i < count - 1 && isSame(keys, this.#wanted[i]!, this.#wanted[i + 1]!);
         i++
       ) {
-        if (this.#wanted[i + 1]!.grantBytes < this.#answerBytes) break;
+        if (this.#wanted[i + 1]!.reservationBytes < this.#answerBytes) break;
         encodeSameAnswer(this.#writer);
       }
       answers.send(this.#writer.written(), tail ?? EMPTY_BYTES, i === count - 1);
@@ -111,9 +111,9 @@ export class Gets {
     }
   }
 
-  /** Returns the tail of the reply, if this answer has one, or the bytes that it needs beyond its grant. */
+  /** Returns the tail of the reply, if this answer has one, or the bytes that it needs beyond its reservation. */
   #encode(store: VersionStore, keys: Uint8Array, i: number, nowMs: number): Uint8Array | number | null {
-    const { bucket, start, end, hash, metadataOnly, isStamped, grantBytes } = this.#wanted[i]!;
+    const { bucket, start, end, hash, metadataOnly, isStamped, reservationBytes } = this.#wanted[i]!;
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
@@ -121,7 +121,8 @@ export class Gets {
     if (found === null || !isVisible(found.kind, found.expiryMs, nowMs)) answer = NIL;
     else if (isCollection(found.kind))
       answer = metadataOnly || isStamped ? describe(found, metadataOnly, isStamped) : WRONG_TYPE;
-    else if (!metadataOnly && found.valueEnd - found.valueStart > grantBytes) return found.valueEnd - found.valueStart;
+    else if (!metadataOnly && found.valueEnd - found.valueStart > reservationBytes)
+      return found.valueEnd - found.valueStart;
     else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
       answer = stampedResult(found, value);
@@ -133,7 +134,7 @@ export class Gets {
       return encodeValue(found, this.#writer);
     }
     this.#answerBytes = resultBytes(answer);
-    if (this.#answerBytes > grantBytes) return this.#answerBytes;
+    if (this.#answerBytes > reservationBytes) return this.#answerBytes;
     encodeOtherAnswer(answer, this.#writer);
     return null;
   }

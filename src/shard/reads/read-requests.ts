@@ -2,16 +2,17 @@
  * Schedules and answers main's reads. A read waits until its index is applied, and is answered before the next entry,
  * so that it sees no later write. Reads that need several steps take turns in the background.
  *
- * Every result passes `#finish`, which sends none beyond its grant. Such a read is *deferred*: main learns the size
- * that it needs, and resumes it with a larger grant. A read of one key then sees the state in which it arrived, so it
- * keeps its place in the order of its connection. Other reads have no such place, and see the present. Shard thread.
+ * Every result passes `#finish`, which sends none beyond its reservation. Such a read is *deferred*: main learns the
+ * size that it needs, and resumes it with a larger reservation. A read of one key then sees the state in which it
+ * arrived, so it keeps its place in the order of its connection. Other reads have no such place, and see the present.
+ * Shard thread.
  */
 import type { WantedKey } from "../../bridge/gets-format.ts";
 import { outlivesFence, type ReadOf, type ReadRequest } from "../../bridge/read-request-format.ts";
 import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { owningBucket } from "../../core/companions.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { BeyondGrant, metered } from "../../core/read-meter.ts";
+import { BeyondReservation, metered } from "../../core/read-meter.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { errorResult, type Result } from "../../record/result.ts";
@@ -25,14 +26,14 @@ import { encodeAnswer } from "../../bridge/integrity-read-format.ts";
 
 type Read = Extract<ShardRequest, { type: "read" | "gets" }>;
 
-/** A resumed read with a larger grant runs in a background step, so that new requests pass it. */
+/** A resumed read with a larger reservation runs in a background step, so that new requests pass it. */
 const AT_ONCE_BYTES_MAX = 256 * 1024;
 const DROPPED = errorResult("FENCED", "the bucket was emptied, dropped or moved during the read");
 const NO_MODULE = errorResult("INVALID_ARGUMENT", "this node was built without the module of the read");
 
 interface Task {
   requestId: number;
-  grantBytes: number;
+  reservationBytes: number;
   readonly read: ReadRequest;
   readonly nowMs: number;
   /** Set once a read of one key has been deferred. */
@@ -82,13 +83,13 @@ export class ReadRequests {
     for (const read of waiting.splice(0, count)) this.#answer(read);
   }
 
-  resume({ ticket, requestId, grantBytes }: Extract<ShardRequest, { type: "resumeRead" }>): void {
+  resume({ ticket, requestId, reservationBytes }: Extract<ShardRequest, { type: "resumeRead" }>): void {
     const task = this.#deferred.get(ticket)!;
     this.#deferred.delete(ticket);
     task.requestId = requestId;
-    task.grantBytes = grantBytes;
-    if (grantBytes === 0) task.state?.release();
-    else if (grantBytes <= AT_ONCE_BYTES_MAX) this.#repeat(task);
+    task.reservationBytes = reservationBytes;
+    if (reservationBytes === 0) task.state?.release();
+    else if (reservationBytes <= AT_ONCE_BYTES_MAX) this.#repeat(task);
     else this.#walks.push({ task, walk: null });
   }
 
@@ -106,13 +107,20 @@ export class ReadRequests {
     const { requestId } = request;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
     if (request.type === "read")
-      return this.#begin({ requestId, grantBytes: request.grantBytes, read: request.read, nowMs, state: null }, nowMs);
+      return this.#begin(
+        { requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null },
+        nowMs,
+      );
     const { keys } = request;
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
       send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
       defer: (place, wanted, neededBytes) =>
-        this.#defer({ requestId, grantBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place),
+        this.#defer(
+          { requestId, reservationBytes: 0, read: readOf(wanted, keys), nowMs, state: null },
+          neededBytes,
+          place,
+        ),
     });
   }
 
@@ -140,13 +148,13 @@ export class ReadRequests {
   }
 
   #run(task: Task, read: () => Result | Walk): void {
-    let outcome: Result | Walk | BeyondGrant;
+    let outcome: Result | Walk | BeyondReservation;
     try {
-      outcome = metered(task.grantBytes, read);
+      outcome = metered(task.reservationBytes, read);
     } catch (cause) {
       outcome = this.#failure(cause);
     }
-    if (outcome instanceof BeyondGrant) this.#defer(task, outcome.neededBytes);
+    if (outcome instanceof BeyondReservation) this.#defer(task, outcome.neededBytes);
     else if ("step" in outcome) this.#walks.push({ task, walk: outcome });
     else this.#finish(task, outcome);
   }
@@ -154,7 +162,7 @@ export class ReadRequests {
   #finish(task: Task, result: Result): void {
     const byteCount = resultBytes(result);
     // A read that is repeated in the present may find a longer result, so it asks for twice as much.
-    if (byteCount > task.grantBytes) return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
+    if (byteCount > task.reservationBytes) return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
     task.state?.release();
     this.#reply({ type: "readResult", requestId: task.requestId, result });
   }

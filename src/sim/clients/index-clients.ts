@@ -306,7 +306,7 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | ErrorR
 /** Calls a function of modules/search/ports/ as a port does. */
 export function call<Value>(bucket: string, work: (asker: Asker) => Waiting<Value>): Task<Value | ErrorResult> {
   return asked((node) =>
-    work({ actor: actorAt(node), bucket, grant: node.memory.open("passing"), isAbandoned: () => false }),
+    work({ actor: actorAt(node), bucket, account: node.memory.open("passing"), isAbandoned: () => false }),
   );
 }
 

@@ -370,7 +370,7 @@ export class EngineReplica {
           requestId: 0,
           minIndex: logIndex(0),
           nowMs,
-          grantBytes: UNCHARGED.freeBytes,
+          reservationBytes: UNCHARGED.freeBytes,
           read,
         } as const;
         reads.push({ requestId: this.#send(request), read });

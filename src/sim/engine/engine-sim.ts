@@ -173,7 +173,7 @@ export class EngineSim {
       requestId,
       minIndex: minIndex as LogIndex,
       nowMs: this.host.wallMs,
-      grantBytes: UNCHARGED.freeBytes,
+      reservationBytes: UNCHARGED.freeBytes,
       read,
     });
   }

@@ -26,7 +26,7 @@ function lead(options = {}) {
   };
   const read = (key, terms = {}) => {
     const results = [];
-    const all = { minIndex: 0, asker: nodeId(2), proof: "round", grant: UNCHARGED, source: 7, ...terms };
+    const all = { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED, source: 7, ...terms };
     group.admission.get(keyRead(text(key)), all, { resolve: (_, result) => results.push(result) }, 0);
     leading.turn();
     return results;

@@ -22,7 +22,7 @@ function shown(result) {
 /** One connection to a node, whose client does not read until `resume`. */
 class Connection {
   readonly results = [];
-  readonly grant;
+  readonly account;
   #count = 0;
   readonly #cluster;
   readonly #name;
@@ -32,20 +32,20 @@ class Connection {
     const { memory, clients } = cluster.nodes[name].coordinator;
     this.#cluster = cluster;
     this.#name = name;
-    this.grant = memory.open("connection");
-    this.#ordering = clients.newOrdering(this.grant);
+    this.account = memory.open("connection");
+    this.#ordering = clients.newOrdering(this.account);
     clients.setReadMode(this.#ordering, mode, 0);
   }
 
   stopReading(): void {
-    this.grant.settle(32 * 1024 * 1024, 0);
+    this.account.settle(32 * 1024 * 1024, 0);
   }
 
   /** Reads all replies, and returns them. */
   resume() {
-    this.#cluster.call(this.#name, (_, done) => done(this.grant.settle(0, 0) ?? true));
+    this.#cluster.call(this.#name, (_, done) => done(this.account.settle(0, 0) ?? true));
     this.#cluster.until(() => Object.keys(this.results).length === this.#count);
-    this.grant.settle(0, 0);
+    this.account.settle(0, 0);
     this.#count = 0;
     return this.results.splice(0);
   }
@@ -98,7 +98,7 @@ function started(nodeCount: number, settings = { placement: "single" }) {
   const expectEmptyPools = (): void => {
     cluster.settle(500);
     for (const { coordinator } of cluster.running)
-      expect([coordinator.memory.grantedBytes, coordinator.memory.waitingCount]).toEqual([0, 0]);
+      expect([coordinator.memory.heldBytes, coordinator.memory.waitingCount]).toEqual([0, 0]);
   };
   return { cluster, leader, follower, expectEmptyPools };
 }
@@ -135,7 +135,7 @@ describe.each([
     connection.stopReading();
     connection.send("get k");
     cluster.settle(100);
-    connection.grant.close();
+    connection.account.close();
     expectEmptyPools();
     expect(connection.results).toEqual([expect.stringContaining("the client has gone")]);
     expect(cluster.nodes[names.leader].coordinator.status.figures().pending_requests).toBe(0);
@@ -186,7 +186,7 @@ test("a quorum write that waits for a read of its connection keeps no room from 
   client.send("get b");
   cluster.settle(500);
   expect(client.results).toEqual([]);
-  expect(cluster.nodes[follower].coordinator.memory.grantedBytes).toBe(client.grant.heldBytes);
+  expect(cluster.nodes[follower].coordinator.memory.heldBytes).toBe(client.account.heldBytes);
   expect(client.resume()).toEqual(["integer", OLD]);
   expectEmptyPools();
 });

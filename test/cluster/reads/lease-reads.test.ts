@@ -114,12 +114,17 @@ test("an index is told at once to who makes a majority with the leader, and to o
   const { group } = leading;
   group.admission.read(
     { kind: "index" },
-    { minIndex: 0, asker: nodeId(2), proof: "round", grant: UNCHARGED },
+    { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED },
     waiter,
     1,
   );
   expect(waiter.said).toEqual(["1:integer"]);
-  group.admission.read({ kind: "index" }, { minIndex: 0, asker: NO_NODE, proof: "round", grant: UNCHARGED }, waiter, 2);
+  group.admission.read(
+    { kind: "index" },
+    { minIndex: 0, asker: NO_NODE, proof: "round", account: UNCHARGED },
+    waiter,
+    2,
+  );
   leading.turn();
   expect(waiter.said).toEqual(["1:integer"]);
   leading.confirm(leading.round);
@@ -210,7 +215,7 @@ function onLease() {
     leading.wakeCount = 0;
     leading.group.admission.get(
       keyRead(range("k")),
-      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode], grant: UNCHARGED },
+      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode], account: UNCHARGED },
       waiter,
       tag,
     );

@@ -122,7 +122,7 @@ function write(waiter: Waiter, ordering: ConnectionOrdering | null = null, deadl
     shard: 0,
     work,
     bucket: null,
-    grant: UNCHARGED,
+    account: UNCHARGED,
     ordering,
     afterOwnWrite: false,
     readMode: ordering?.readMode ?? "linearizable",
@@ -138,7 +138,7 @@ function read(waiter: Waiter): Operation {
   const get = { type: "get", bucket: 1, key: utf8("k"), metadataOnly: false } as const;
   const work = { kind: "read", read: get } as const;
   const rest = { shard: 0, bucket: null, ordering: null, afterOwnWrite: true, staleMs: 0, deadlineMs: 1e9 };
-  return { sequence: number, work, waiter, tag: number, readMode: "linearizable", grant: UNCHARGED, ...rest };
+  return { sequence: number, work, waiter, tag: number, readMode: "linearizable", account: UNCHARGED, ...rest };
 }
 
 function setUp(group = new FakeGroup()) {

@@ -102,7 +102,7 @@ class Asker {
         ...operation,
         afterOwnWrite: true,
         readMode: "linearizable",
-        grant: UNCHARGED,
+        account: UNCHARGED,
         tag,
         deadlineMs: 5000,
       });
@@ -176,12 +176,12 @@ test.each([
   const asker = new Asker();
   const { forwarder } = asker;
   const pool = new MemoryPool(2 ** 26, { monotonicMs: () => asker.nowMs, soon: (run) => run(), after: () => null });
-  const grant = pool.open("connection");
-  const read = { work: workOf("read"), bucket: null, ordering: null, readMode: "linearizable", grant, tag: "read" };
+  const account = pool.open("connection");
+  const read = { work: workOf("read"), bucket: null, ordering: null, readMode: "linearizable", account, tag: "read" };
   const request = Request.of(forwarder, false, { ...read, sequence: 1, deadlineMs: 5000 });
   forwarder.addOwn(request, null, 1, 0);
   asker.nowMs = 9000;
-  if (waits) grant.wait(2 ** 20, 1, () => undefined);
+  if (waits) account.wait(2 ** 20, 1, () => undefined);
   asker.leader = { node: 3, term: 2, isSelf: false };
   forwarder.ownResult(request, LEADER_LOST);
   forwarder.expire(asker.nowMs);

@@ -11,7 +11,7 @@ test("connections are inspected once a turn beyond the limit, and never below it
   const holder = {
     requestBytes: 100,
     countedBytes: 0,
-    grant: pool.open("connection"),
+    account: pool.open("connection"),
     settle() {},
     abort: () => memory.forget(holder),
   };

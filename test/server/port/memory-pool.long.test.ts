@@ -103,7 +103,7 @@ test("a watch gets a long change while bytes that do not move fill the pool", as
   await db.buckets.create("watched", { changes: "1h" });
   const watcher = db.bucket("watched").watch("key");
   await watcher.ready;
-  // It stands for scans whose clients grant no credits.
+  // It stands for scans whose clients account no credits.
   const idle = opens.mock.contexts[0].open("request");
   idle.keep(POOL_BYTES);
   try {

@@ -176,9 +176,9 @@ test("the HTTP port does not count a stop of the node against its connections", 
 test("a full pool does not take a stop of the node for a client that has stopped reading", () => {
   const clock = new SlowClock(0, 1);
   const pool = new MemoryPool(100, clock);
-  const holder = { countedBytes: 0, grant: pool.open("connection"), isStillSince: (ms) => ms >= 1, abort() {} };
+  const holder = { countedBytes: 0, account: pool.open("connection"), isStillSince: (ms) => ms >= 1, abort() {} };
   const memory = new ClientMemory(100, pool, () => [holder] as never, clock);
-  holder.grant.settle(1_000_000, 0);
+  holder.account.settle(1_000_000, 0);
   clock.resumeAfter(600_000);
   expect(memory.cutOffCount).toBe(0);
   clock.resumeAfter(1_000);

@@ -28,7 +28,7 @@ function together(harness, reads, minIndex = 0) {
   const gets = new ShardGets();
   const keys = new ByteWriter();
   for (const [i, { type, bucket, key, metadataOnly }] of reads.entries()) {
-    gets.add({ resolve: (tag, result) => (answers[tag] = said(result)) }, i, { grant: UNCHARGED, sequence: i });
+    gets.add({ resolve: (tag, result) => (answers[tag] = said(result)) }, i, { account: UNCHARGED, sequence: i });
     WantedKey.encode(
       murmur3(key, 0, key.length, bucket),
       { bucket, metadataOnly, isStamped: type === "stamped", key: rangeOf(key) },

@@ -157,7 +157,7 @@ test("a read of the past copies no long value before it has a grant for it", () 
   for (const query of [versions, { ...range, lower, since: null }, { ...range, since }]) {
     using copy = spyOn(Uint8Array.prototype, "slice");
     const read = { type: "past", bucket: BUCKET, query };
-    shard.send({ type: "read", requestId: 999, minIndex: 0, grantBytes: 1, read });
+    shard.send({ type: "read", requestId: 999, minIndex: 0, reservationBytes: 1, read });
     shard.shard.turn();
     expect(copy.mock.contexts.filter(({ length }) => length >= 10_000)).toHaveLength(0);
     expect(page(shard, query).entries[0].value).toHaveLength(10_000);

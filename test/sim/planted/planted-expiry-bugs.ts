@@ -27,7 +27,7 @@ export const PLANTED_EXPIRY_BUGS = {
   ),
   "a follower judges expiry when the leader's answer arrives": bug(
     "cluster/routing/follower-reads",
-    "{ minIndex, grant, sequence, limitMs }",
-    "{ minIndex, grant, sequence }",
+    "{ minIndex, account, sequence, limitMs }",
+    "{ minIndex, account, sequence }",
   ),
 };

@@ -1,6 +1,6 @@
 /** The requests of the binary protocol for heads, proofs and ledgers. Main thread only. */
 import { EnvelopeError } from "../../../core/errors.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { awaited, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
 import { INTEGRITY_REQUESTS, type IntegrityRequest } from "../../../wire/binary-request-format.ts";
@@ -37,7 +37,7 @@ export const INTEGRITY_HANDLERS = handlersFor(INTEGRITY_REQUESTS, (session, id, 
   const answering = answerIntegrity(coordinator, question);
   const hasValues = question.type === "ledgerRecords" || question.type === "prove";
   pending.afterWrites(() =>
-    runCatching(hasValues ? withinGrant(sink.readGrant, answering) : answering, (outcome) => {
+    runCatching(hasValues ? withinAccount(sink.readAccount, answering) : answering, (outcome) => {
       pending.readAnswered(bytesIn(outcome));
       done(outcome);
     }),
@@ -51,12 +51,13 @@ function problemOf(request: IntegrityRequest, { limits }: SessionParts): BinaryR
 }
 
 /** Begins the work when the connection has room for its answer. */
-function* withinGrant(grant: Grant, answering: Waiting<BinaryReply>): Waiting<BinaryReply | EnvelopeError> {
-  const byteCount = Math.max(ANSWER_BYTES_MIN, grant.expectedBytes);
+function* withinAccount(account: MemoryAccount, answering: Waiting<BinaryReply>): Waiting<BinaryReply | EnvelopeError> {
+  const byteCount = Math.max(ANSWER_BYTES_MIN, account.expectedBytes);
   const isReserved =
-    grant.take(byteCount) || (yield* awaited<boolean>((done) => grant.wait(byteCount, Number.POSITIVE_INFINITY, done)));
+    account.take(byteCount) ||
+    (yield* awaited<boolean>((done) => account.wait(byteCount, Number.POSITIVE_INFINITY, done)));
   if (!isReserved) return new EnvelopeError("UNAVAILABLE", "the connection has ended");
   const outcome = yield* catching(answering);
-  grant.end(byteCount, bytesIn(outcome));
+  account.end(byteCount, bytesIn(outcome));
   return outcome;
 }

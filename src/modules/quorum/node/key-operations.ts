@@ -42,16 +42,16 @@ import type { BucketRef, Waiter } from "../../../cluster/api/request.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
-import { type Ask, AskKind, encodeGrant } from "./replica-frame-format.ts";
+import { type Ask, AskKind, encodeReservation } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
-import { CROWDED, ValueGrants } from "./value-grants.ts";
+import { CROWDED, ValueAccounts } from "./value-accounts.ts";
 
 const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, quorum: 2, all: 3 };
 /** A stamp that no clock has made lies a random step above its floor, so that concurrent writes rarely get the same. */
 const STAMP_STEP_MAX = 0x1_0000;
 const LOST = errorResult("CONFLICT", "the key has a version with a later stamp, which stays");
 
-/** The header of a version does not count towards the grant of its value. */
+/** The header of a version does not count towards the reservation of its value. */
 const HEADER_ROOM_BYTES = 32;
 
 /** The client's side of an operation. The operation keeps `key`. */
@@ -77,19 +77,19 @@ class GetPoll extends Poll {
   /** The length of a version that a replica or this node had no room for. Unless it is 0, the winner is not known. */
   putOffBytes = 0;
   #isFirst = true;
-  readonly #grants: ValueGrants;
+  readonly #accounts: ValueAccounts;
   readonly #ended: Ended<GetPoll>;
 
-  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, grants: ValueGrants, ended: Ended<GetPoll>) {
+  constructor(context: OperationRunner, quorum: Quorum, ask: Ask, accounts: ValueAccounts, ended: Ended<GetPoll>) {
     super(context, quorum, ask);
-    this.#grants = grants;
+    this.#accounts = accounts;
     this.#ended = ended;
   }
 
   protected answered(result: Result, isLast: boolean): void {
     const version = result.kind === "version" ? result.value : EMPTY_BYTES;
     // An older replica sends a version of any length.
-    const hasRoom = isLast || this.#grants.takeForRead(version.length - HEADER_ROOM_BYTES);
+    const hasRoom = isLast || this.#accounts.takeForRead(version.length - HEADER_ROOM_BYTES);
     if (result.kind === "integer") this.putOffBytes = Math.max(this.putOffBytes, Number(result.value));
     else if (!hasRoom) this.putOffBytes = Math.max(this.putOffBytes, version.length);
     if (this.putOffBytes > 0) return;
@@ -190,7 +190,7 @@ abstract class KeyOperation extends Operation {
   #mayBeStored = false;
   /** The owners that have reported a rival. */
   #rivalOwners: Set<NodeId> | null = null;
-  #grants: ValueGrants | null = null;
+  #accounts: ValueAccounts | null = null;
   readonly #ordering: ConnectionOrdering;
 
   constructor(context: OperationRunner, { ordering, ref, key, waiter, tag }: KeyRequest) {
@@ -201,23 +201,23 @@ abstract class KeyOperation extends Operation {
     this.writeLevel = ordering.writeLevel ?? ref.settings.writeLevel;
   }
 
-  #grantsAt(level: Level): ValueGrants {
-    this.#grants ??= new ValueGrants(this, this.#ordering.grant, this.context.grantOf(level));
-    return this.#grants;
+  #accountsAt(level: Level): ValueAccounts {
+    this.#accounts ??= new ValueAccounts(this, this.#ordering.account, this.context.accountOf(level));
+    return this.#accounts;
   }
 
   /** `done` gets the winner, which is valid during the call, or null if the key has no value. */
   protected read(bucket: RingBucket, quorum: Quorum, done: (version: Uint8Array | null) => void): void {
     const { context } = this;
-    const grants = this.#grantsAt(quorum.level);
-    const ask = this.#ask(AskKind.get, bucket, encodeGrant(grants.offer() + HEADER_ROOM_BYTES));
+    const accounts = this.#accountsAt(quorum.level);
+    const ask = this.#ask(AskKind.get, bucket, encodeReservation(accounts.offer() + HEADER_ROOM_BYTES));
     const deliver = (version: Uint8Array | null): void => {
-      grants.delivered(version?.length ?? 0);
+      accounts.delivered(version?.length ?? 0);
       done(version);
     };
-    new GetPoll(context, quorum, ask, grants, ({ winner, ownersDiffer, putOffBytes }, failure) => {
+    new GetPoll(context, quorum, ask, accounts, ({ winner, ownersDiffer, putOffBytes }, failure) => {
       if (failure !== null) return this.fail(failure);
-      if (putOffBytes > 0 && !grants.takeForRead(putOffBytes)) return grants.waitToRead(putOffBytes);
+      if (putOffBytes > 0 && !accounts.takeForRead(putOffBytes)) return accounts.waitToRead(putOffBytes);
       if (putOffBytes > 0) return this.isLate ? this.fail(CROWDED) : this.start();
       const live = winner.length > 0 && isLiveAt(this.timeFor(winner), winner) ? winner : null;
       // Every owner had a tombstone with a purge time, and some may have forgotten it by now.
@@ -258,12 +258,12 @@ abstract class KeyOperation extends Operation {
   protected merge(bucket: RingBucket, version: Uint8Array, done: (poll: MergePoll) => void): void {
     if (this.#ordering.ownReadCount > 0) {
       // The reads may be waiting for the room that this operation has.
-      this.#grants?.release();
+      this.#accounts?.release();
       this.#ordering.heldWrites ??= [];
       return void this.#ordering.heldWrites.push(() => this.start());
     }
-    const grants = version.length > this.#ordering.grant.freeBytes ? this.#grantsAt(this.writeLevel) : null;
-    if (grants?.takeForWrite(version.length) === false) return grants.waitToWrite(version.length);
+    const accounts = version.length > this.#ordering.account.freeBytes ? this.#accountsAt(this.writeLevel) : null;
+    if (accounts?.takeForWrite(version.length) === false) return accounts.waitToWrite(version.length);
     const quorum = bucket.commonQuorum(this.key, this.writeLevel);
     this.#lastMerge = new MergePoll(
       this.context,
@@ -295,7 +295,7 @@ abstract class KeyOperation extends Operation {
 
   /** The connection's next read at ONE asks this node first, so it waits until this node has the write. */
   protected override release(): void {
-    this.#grants?.end(this.hasFailed);
+    this.#accounts?.end(this.hasFailed);
     if (this.#lastMerge?.awaitOwnAnswer(() => super.release()) !== true) super.release();
   }
 

@@ -10,7 +10,7 @@ import type { ScanRequest } from "../../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { slabCopy } from "../../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../../core/durability.ts";
-import { type ReadGrant, UNCHARGED } from "../../../core/memory-pool.ts";
+import { type ReadAccount, UNCHARGED } from "../../../core/memory-pool.ts";
 import { awaited, runAll, type Waiting } from "../../../core/waiting.ts";
 import type { Clock } from "../../../env/clock.ts";
 import type { Environment } from "../../../env/environment.ts";
@@ -46,7 +46,7 @@ const WHOLE_BUCKET = { prefix: EMPTY_BYTES, lower: null, upper: null, isReverse:
 
 interface GetOptions {
   readonly query?: Uint8Array;
-  readonly grant?: ReadGrant | undefined;
+  readonly account?: ReadAccount | undefined;
 }
 
 export class LocalShard {
@@ -80,10 +80,10 @@ export class LocalShard {
   }
 
   /** The read sees every write that has been answered. Result: version or nil. */
-  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, { query, grant }: GetOptions = {}): void {
+  get(bucket: number, key: Uint8Array, waiter: Waiter, tag: number, { query, account }: GetOptions = {}): void {
     const admission = this.group?.admission ?? null;
     const read = { bucket, key: rangeOf(key), metadataOnly: false, query };
-    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#options(0, grant), waiter, tag);
+    const refusal = admission === null ? NOT_OPEN : admission.get(read, this.#options(0, account), waiter, tag);
     if (refusal !== null) waiter.resolve(tag, refusal);
   }
 
@@ -135,9 +135,9 @@ export class LocalShard {
     return ownMs + Math.max(0, (this.group?.admission?.readingMs() ?? 0) - this.#clock.wallMs());
   }
 
-  /** The coordinator of a scan holds its grant, and a sweep reads one page at a time. */
-  #options(minIndex: number, grant: ReadGrant = UNCHARGED): ReplicaReadOptions {
-    return { minIndex, asker: this.group!.self, proof: "round", grant };
+  /** The coordinator of a scan holds its account, and a sweep reads one page at a time. */
+  #options(minIndex: number, account: ReadAccount = UNCHARGED): ReplicaReadOptions {
+    return { minIndex, asker: this.group!.self, proof: "round", account };
   }
 }
 

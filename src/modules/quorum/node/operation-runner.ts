@@ -18,7 +18,7 @@ import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 import type { RingBucket } from "../../../cluster/members/ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
-import type { LevelGrant } from "./value-grants.ts";
+import type { LevelAccount } from "./value-accounts.ts";
 import { isQuorum } from "../../../core/bucket-kinds.ts";
 
 /** A read asks the remaining owners when it has waited between one and two of these intervals. */
@@ -116,7 +116,7 @@ export class OperationRunner implements PollContext {
   /** The last operation of each queue. */
   readonly #last = new Map<number, Operation>();
   readonly #ready: Operation[] = [];
-  readonly #grants = new Map<Level, LevelGrant>();
+  readonly #accounts = new Map<Level, LevelAccount>();
   #parked: Operation[] = [];
   /** The reads that began in this interval, and those of the interval before. */
   #young: Poll[] = [];
@@ -146,10 +146,12 @@ export class OperationRunner implements PollContext {
     return this.parts.node.members.nameOf(node) ?? `node ${node}`;
   }
 
-  /** Each level has its own grant, so that requests that wait for a silent owner do not hold up weaker levels. */
-  grantOf(level: Level): LevelGrant {
-    const known = this.#grants.get(level);
-    return known ?? this.#grants.getOrInsert(level, { grant: this.parts.node.memory.open("peer"), hasFailed: false });
+  /** Each level has its own account, so that requests that wait for a silent owner do not hold up weaker levels. */
+  accountOf(level: Level): LevelAccount {
+    const known = this.#accounts.get(level);
+    return (
+      known ?? this.#accounts.getOrInsert(level, { account: this.parts.node.memory.open("peer"), hasFailed: false })
+    );
   }
 
   run(operation: Operation): void {

@@ -30,7 +30,15 @@ export class OwnRead implements Waiter {
       return context.runInOrder(new KeyRead(context, request), ordering.id, key);
     ordering.ownReadCount += 1;
     const kind = request.metadataOnly ? AskKind.summary : AskKind.get;
-    const ask = { kind, epoch: ring!.epoch, bucket: ref.id, madeMs: 0, key, body: EMPTY_BYTES, grant: ordering.grant };
+    const ask = {
+      kind,
+      epoch: ring!.epoch,
+      bucket: ref.id,
+      madeMs: 0,
+      key,
+      body: EMPTY_BYTES,
+      account: ordering.account,
+    };
     links.ask(node.identity.nodeId, ask, new OwnRead(context, request), 0);
   }
 

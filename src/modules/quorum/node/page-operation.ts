@@ -6,7 +6,7 @@
 import type { KeyBound } from "../../../bridge/shard-protocol.ts";
 import { compareBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { encodeWhole } from "../../../core/bytes/message-fields.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { resultBytes } from "../../../record/result-bytes.ts";
 import type { Level } from "../../../core/levels.ts";
 import { expiryIn, isLiveAt, isVersion, valueIn } from "../../../record/quorum-version-format.ts";
@@ -17,7 +17,7 @@ import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { type Ask, AskKind, type ReplicaScan, SCAN } from "./replica-frame-format.ts";
 import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
-import { ValueGrants } from "./value-grants.ts";
+import { ValueAccounts } from "./value-accounts.ts";
 
 /** After a page without a visible key, the next one examines at least this many keys. */
 const SEARCH_PAGE = { entriesMax: 512, bytesMax: 128 * 1024 } as const;
@@ -30,7 +30,7 @@ export interface LiveEntry extends ScanEntry {
 export interface PageQuery {
   readonly scan: ReplicaScan;
   readonly level: Level;
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   /**
    * Makes the result from the visible keys. `lastKey` is the last key that was examined, or null at the end of the
    * range. If the function returns null, the scan continues behind that key.
@@ -42,7 +42,7 @@ class ScanPoll extends Poll {
   /** The size of all pages. Those that have found no room are dropped. */
   byteCount = 0;
   hasRoom = true;
-  readonly #grants: ValueGrants;
+  readonly #accounts: ValueAccounts;
   readonly #pages: EntriesResult[] = [];
   readonly #ended: (pages: readonly EntriesResult[], failure: ErrorResult | null) => void;
 
@@ -50,18 +50,18 @@ class ScanPoll extends Poll {
     context: OperationRunner,
     quorum: Quorum,
     ask: Ask,
-    grants: ValueGrants,
+    accounts: ValueAccounts,
     ended: (pages: readonly EntriesResult[], failure: ErrorResult | null) => void,
   ) {
     super(context, quorum, ask);
-    this.#grants = grants;
+    this.#accounts = accounts;
     this.#ended = ended;
   }
 
   protected answered(result: Result): void {
     if (result.kind !== "entries") return;
     this.byteCount += resultBytes(result);
-    this.hasRoom &&= this.#grants.takeForRead(this.byteCount);
+    this.hasRoom &&= this.#accounts.takeForRead(this.byteCount);
     if (this.hasRoom) this.#pages.push(ownedPage(result));
   }
 
@@ -72,19 +72,19 @@ class ScanPoll extends Poll {
 
 export class PageOperation extends Operation {
   readonly #query: PageQuery;
-  readonly #grants: ValueGrants;
+  readonly #accounts: ValueAccounts;
   #scan: ReplicaScan;
 
   /** The query must own its bytes. */
   constructor(context: OperationRunner, ref: BucketRef, query: PageQuery, waiter: Waiter, tag: number) {
     super(context, ref, waiter, tag);
     this.#query = query;
-    this.#grants = new ValueGrants(this, query.grant, context.grantOf(query.level));
+    this.#accounts = new ValueAccounts(this, query.account, context.accountOf(query.level));
     this.#scan = query.scan;
   }
 
   protected override release(): void {
-    this.#grants.end(this.hasFailed);
+    this.#accounts.end(this.hasFailed);
     super.release();
   }
 
@@ -100,19 +100,19 @@ export class PageOperation extends Operation {
       key: EMPTY_BYTES,
       body: encodeWhole(SCAN, scan),
     };
-    const grants = this.#grants;
+    const accounts = this.#accounts;
     const poll = new ScanPoll(
       context,
       owners.quorum(scan.partition, this.#query.level),
       ask,
-      grants,
+      accounts,
       (pages, failure) => {
         if (failure !== null) return this.fail(failure);
-        if (!poll.hasRoom) return grants.waitToRead(poll.byteCount);
+        if (!poll.hasRoom) return accounts.waitToRead(poll.byteCount);
         const { entries, lastKey } = merged(pages, this.#query.scan, context.expiryTimeMs());
         const result = this.#query.resultOf(entries, lastKey);
         if (result !== null) {
-          grants.delivered(resultBytes(result));
+          accounts.delivered(resultBytes(result));
           return this.finish(result);
         }
         const behind: KeyBound = { key: lastKey!, isInclusive: false };

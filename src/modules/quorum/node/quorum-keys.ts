@@ -157,7 +157,7 @@ export class QuorumKeys {
     };
     this.#scan(
       ref,
-      { ...firstKeys(examineMax), ...range, level, partition: page.partition, grant: page.grant },
+      { ...firstKeys(examineMax), ...range, level, partition: page.partition, account: page.account },
       resultOf,
       waiter,
       tag,
@@ -215,9 +215,9 @@ export class QuorumKeys {
 
   #scan(ref: BucketRef, given: ShardScan, resultOf: PageQuery["resultOf"], waiter: Waiter, tag: number): void {
     const { level = ref.settings.readLevel, partition = ALL_PARTITIONS } = given;
-    const grant = given.grant ?? this.#operations.parts.node.memory.open("passing");
+    const account = given.account ?? this.#operations.parts.node.memory.open("passing");
     const scan = decodeWhole(SCAN, encodeWhole(SCAN, { ...given, partition }))!;
-    this.#operations.run(new PageOperation(this.#operations, ref, { scan, level, grant, resultOf }, waiter, tag));
+    this.#operations.run(new PageOperation(this.#operations, ref, { scan, level, account, resultOf }, waiter, tag));
   }
 
   *#bulk(ordering: ConnectionOrdering, ref: BucketRef, bulk: Bulk, portionKeys: number, done: Done): Waiting {

@@ -7,8 +7,8 @@
  *
  *   kind       body                answer
  *   1 merge    a version           that of the command `merge`
- *   2 get      u32 grant, or none  version, whose value is the stored version; or nil; or integer, the length of a
- *                                  version that exceeds the grant, or that the link has no room for now
+ *   2 get      u32 reservation, or none  version, whose value is the stored version; or nil; or integer, the length of a
+ *                                  version that exceeds the reservation, or that the link has no room for now
  *   3 scan     SCAN                entries, whose values are stored versions. With `keysOnly` they are headers, and
  *                                  `expiryMs` is the length of the user's value. A page that is cut ends with the
  *                                  last key that was examined, which has an empty value if it is not wanted.
@@ -24,7 +24,7 @@ import type { ByteWriter } from "../../../core/bytes/byte-writer.ts";
 import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../../core/bytes/message-fields.ts";
 import { readU32 } from "../../../core/bytes/bytes.ts";
 import { slabBytes } from "../../../core/bytes/slab-bytes.ts";
-import type { ReadGrant } from "../../../core/memory-pool.ts";
+import type { ReadAccount } from "../../../core/memory-pool.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { headerBytesOf } from "../../../record/quorum-version-format.ts";
 import type { ScanEntry } from "../../../record/result.ts";
@@ -41,18 +41,18 @@ export interface Ask {
   readonly key: Uint8Array;
   readonly body: Uint8Array;
   /** For a `get` that this node's replica answers straight to its reader. It is never encoded. */
-  readonly grant?: ReadGrant;
+  readonly account?: ReadAccount;
 }
 
 /** The body of a `get`. Older replicas ignore it. */
-export function encodeGrant(grantBytes: number): Uint8Array {
+export function encodeReservation(reservationBytes: number): Uint8Array {
   const body = slabBytes(4);
-  for (let place = 0; place < 4; place++) body[place] = grantBytes >>> (8 * place);
+  for (let place = 0; place < 4; place++) body[place] = reservationBytes >>> (8 * place);
   return body;
 }
 
 /** Null if the coordinator has sent none. */
-export function grantIn(body: Uint8Array): number | null {
+export function reservationIn(body: Uint8Array): number | null {
   return body.length === 4 ? readU32(body, 0) : null;
 }
 

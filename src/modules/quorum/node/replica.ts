@@ -30,12 +30,12 @@ import {
   HASHES,
   SCAN,
   digestOf,
-  grantIn,
+  reservationIn,
   SWEEP_PAGE,
   versionHash,
 } from "./replica-frame-format.ts";
 import { ALL_PARTITIONS, type Ring, type RingBucket } from "../../../cluster/members/ring.ts";
-import { AskedGrant } from "./value-grants.ts";
+import { AskedAccount } from "./value-accounts.ts";
 
 /** The sender gets this node's ring before this answer, if that ring is the newer one. */
 const OTHER_EPOCH = errorResult("FENCED", "it has another epoch of the ring");
@@ -101,11 +101,11 @@ export class Replica {
     }
   }
 
-  #get({ id }: RingBucket, { key, body, grant }: Ask, waiter: Waiter, tag: number): void {
-    const grantBytes = grantIn(body);
-    if (grantBytes === null) return this.#local.get(id, key, waiter, tag, { grant });
-    const asked = new AskedGrant(grantBytes, waiter);
-    this.#local.get(id, key, asked, tag, { grant: asked });
+  #get({ id }: RingBucket, { key, body, account }: Ask, waiter: Waiter, tag: number): void {
+    const reservationBytes = reservationIn(body);
+    if (reservationBytes === null) return this.#local.get(id, key, waiter, tag, { account });
+    const asked = new AskedAccount(reservationBytes, waiter);
+    this.#local.get(id, key, asked, tag, { account: asked });
   }
 
   #merge({ layout }: Ring, bucket: RingBucket, { key, body, madeMs }: Ask, waiter: Waiter, tag: number): void {

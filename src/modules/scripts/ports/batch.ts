@@ -5,7 +5,7 @@
  */
 import type { Ordering } from "../../../cluster/api/request.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
 import { type BucketKey, isBlind, keysOf } from "../../../keys/overlay.ts";
@@ -58,7 +58,7 @@ export class Batch implements Stage {
   isClosed = false;
   /** Whether it continues although the scripts together have too much memory. */
   mayOverdraw = false;
-  readonly #grant: Grant;
+  readonly #account: MemoryAccount;
   /** A batch that holds locks does not wait for memory. */
   readonly #isLocked: boolean;
   readonly #onSlow: () => void;
@@ -72,7 +72,7 @@ export class Batch implements Stage {
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
     this.scheduler = scheduler;
     this.view = new KeyView(scheduler, ordering, haste);
-    this.#grant = ordering.grant;
+    this.#account = ordering.account;
     this.#isLocked = haste === "none";
     this.#onSlow = onSlow;
   }
@@ -96,9 +96,9 @@ export class Batch implements Stage {
     const { view, scheduler } = this;
     for (const job of jobs) {
       const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
-      if (replyBytes > 0 && !this.#grant.tryKeep(replyBytes)) {
+      if (replyBytes > 0 && !this.#account.tryKeep(replyBytes)) {
         if (this.results.length > 0) break;
-        yield* this.#grant.keepInTurn(replyBytes);
+        yield* this.#account.keepInTurn(replyBytes);
       }
       const results: Result[] = [];
       for (const step of job.steps) {

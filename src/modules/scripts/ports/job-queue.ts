@@ -17,7 +17,7 @@ import { type Ordering, type Waiter, waiterOf } from "../../../cluster/api/reque
 import type { KeyHold } from "../../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { type Wait, type Waiting, awaited } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
 import type { BucketKey } from "../../../keys/overlay.ts";
@@ -73,8 +73,8 @@ type Notes = readonly Note[] | undefined;
 
 export class JobQueue extends ScriptLane {
   /** Keeps the values and pages that the present batch has fetched. */
-  readonly #grant: Grant = this.scheduler.host.coordinator.memory.open("request");
-  readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering(this.#grant);
+  readonly #account: MemoryAccount = this.scheduler.host.coordinator.memory.open("request");
+  readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering(this.#account);
   #batchSize = BATCH_JOBS_MAX;
   /** The number of conflicts of the first job. */
   #conflictCount = 0;
@@ -97,7 +97,7 @@ export class JobQueue extends ScriptLane {
   override *run(): Waiting {
     yield* super.run();
     this.#ahead = null;
-    this.#grant.close();
+    this.#account.close();
   }
 
   protected override get hasBatch(): boolean {
@@ -130,8 +130,8 @@ export class JobQueue extends ScriptLane {
 
   /** Only the batch that has run ahead still has its values. */
   #dropFetched(): void {
-    const { keptBytes } = this.#grant;
-    if (keptBytes > 0) this.#grant.keep(Math.min(0, (this.#ahead?.batch.view.byteCount ?? 0) - keptBytes));
+    const { keptBytes } = this.#account;
+    if (keptBytes > 0) this.#account.keep(Math.min(0, (this.#ahead?.batch.view.byteCount ?? 0) - keptBytes));
   }
 
   *#runBatch(jobs: Job[]): Waiting {

@@ -206,7 +206,7 @@ export class KeyView {
     const failure = yield* awaited<Result | null>((done) =>
       this.#host.coordinator
         .partOf(ScriptRoutes)
-        .readPages(page, this.#ordering.grant, (result) => done(workspace.loadPages(page, result))),
+        .readPages(page, this.#ordering.account, (result) => done(workspace.loadPages(page, result))),
     );
     this.failure ??= failure;
   }

@@ -25,14 +25,14 @@ export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, request, d
   const isWrite = mayWrite(request);
   const isAnswered = (): boolean => begun.isAnswered;
   const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
-  const grant = sink.readGrant.openRequest();
-  const asker = { actor, bucket: request.bucket, grant, isAbandoned: isAnswered };
+  const account = sink.readAccount.openRequest();
+  const asker = { actor, bucket: request.bucket, account, isAbandoned: isAnswered };
   const begun = pending.beginOther(id, deadlineMs, isWrite);
   const done = (outcome: BinaryReply | EnvelopeError): void => {
     const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
     pending.finish(begun, reply);
   };
-  begun.stop = () => grant.close();
+  begun.stop = () => account.close();
   if (isWrite) runCatching(findRequest(asker, request, options), done);
   else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
 });

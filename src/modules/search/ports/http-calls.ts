@@ -41,8 +41,8 @@ function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
   return caller.adminWith({
     shownAs: request,
     start: (actor, isAbandoned) => {
-      const grant = actor.coordinator.memory.open("passing");
-      return findRequest({ actor, bucket, grant, isAbandoned }, request, optionsOf(request));
+      const account = actor.coordinator.memory.open("passing");
+      return findRequest({ actor, bucket, account, isAbandoned }, request, optionsOf(request));
     },
   });
 }

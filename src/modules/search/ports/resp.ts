@@ -63,8 +63,8 @@ function answer(
   work: (call: Call) => Waiting<ReplyValue>,
 ): void {
   const { bucketName: bucket } = client;
-  const grant = client.grant.openRequest();
-  const asker = { actor: new LoginActor(client, bucket), bucket, grant, isAbandoned: () => client.isGone };
+  const account = client.account.openRequest();
+  const asker = { actor: new LoginActor(client, bucket), bucket, account, isAbandoned: () => client.isGone };
   const ref = client.coordinator.buckets.ref(bucket);
   const call: Call = {
     asker,
@@ -80,7 +80,7 @@ function answer(
     if (outcome instanceof EnvelopeError)
       client.answer(slot, (to) => to.error(texts[outcome.code] ?? errorText(outcome)));
     else client.answer(slot, (to) => writeReply(to, outcome), call.readBytes);
-    grant.close();
+    account.close();
   };
   runCatching(
     performing(asker, task, () => work(call)),

@@ -144,8 +144,8 @@ export class SearchRun {
       searchedBytes = 0;
       yield (resume) => this.#client.port.clock.after(0, resume);
     }
-    const { grant } = this.#asker;
-    grant.keep(ROW_COPIES * this.byteCount - grant.keptBytes);
+    const { account } = this.#asker;
+    account.keep(ROW_COPIES * this.byteCount - account.keptBytes);
   }
 
   #add(hit: Hit): void {

@@ -5,7 +5,7 @@ import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
 import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { runAll, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../../indexing/definition.ts";
 import { type Filter, hasSearch } from "../../../indexing/filter.ts";
@@ -28,7 +28,7 @@ export interface Asker {
   readonly actor: Actor;
   readonly bucket: string;
   /** The account for the answers of the shards. */
-  readonly grant: Grant;
+  readonly account: MemoryAccount;
   /** The bytes of earlier pages that the request still holds. Default: none. */
   readonly keptBytes?: () => number;
   /** Asked between two steps. True ends the work, because the client has gone or its deadline has passed. */
@@ -96,22 +96,22 @@ export function* readShards<Query extends IndexQuery>(
   pageCount = 1,
 ): Waiting<readonly IndexAnswer<Query>[]> {
   const { coordinator, pace } = asker.actor;
-  const { grant } = asker;
+  const { account } = asker;
   const keptBytes = asker.keptBytes?.() ?? 0;
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
   if (BEGUN.has(asker)) yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
   else {
     BEGUN.add(asker);
-    if (asker.grant.kind === "request") yield* asker.grant.begin();
+    if (asker.account.kind === "request") yield* asker.account.begin();
   }
   yield* untilShare(pace);
   if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const indexes = coordinator.partOf(NodeIndexes);
   // The pages that earlier steps have brought are merged into one by now.
-  grant.keep(Math.min(0, keptBytes + pageCount * MERGED_BYTES_MAX - grant.keptBytes));
+  account.keep(Math.min(0, keptBytes + pageCount * MERGED_BYTES_MAX - account.keptBytes));
   const answers = yield* runAll(
-    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)), grant)),
+    queries.map((one) => indexes.read(bucket, one.shard, one.query(pagedKeys(pace, indexes.visitsMax)), account)),
   );
   // Another bucket of the same name may have other indexes with the same numbers.
   if (bucket.seed !== seed) throw new EnvelopeError("UNAVAILABLE", "the bucket was created anew; it is safe to retry");

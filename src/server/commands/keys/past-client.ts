@@ -4,7 +4,7 @@
  */
 import type { PastView } from "../../../cluster/moments/moments.ts";
 import { assert } from "../../../core/assert.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { type Done, type Result, errorResult } from "../../../record/result.ts";
 import type { CommandClient, ConnectedClient, Portions } from "../../command/command-client.ts";
 import { withGoneNamed } from "../../command/texts.ts";
@@ -19,7 +19,7 @@ const SEVERAL_COLLECTIONS = "ERR READ AT reads one collection at a time; read ea
 
 /** Times to live are counted from `timeMs`, the time of the view. */
 export function pastClient(client: ConnectedClient, view: PastView, timeMs: number): CommandClient {
-  const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax, client.grant);
+  const read = pacedReads(view, client.session.bucket, client.limits.outputBytesMax, client.account);
   const readFor: CommandClient["readFor"] = (request, keyIndex, metadataOnly, waiter, tag) => {
     if (!metadataOnly) client.share.willRead();
     read(request.copy(keyIndex), metadataOnly, (result) => waiter.resolve(tag, withoutStamp(result, metadataOnly)));
@@ -50,7 +50,7 @@ export function pastClient(client: ConnectedClient, view: PastView, timeMs: numb
       if (!isCall(query.encoded)) return readFor(request, keyIndex, false, reply, tag);
       client.share.willRead();
       const done: Done = (result) => reply.resolve(tag, withoutStamp(result, false));
-      view.call(client.session.bucket, request.copy(keyIndex), query.encoded, done, client.grant);
+      view.call(client.session.bucket, request.copy(keyIndex), query.encoded, done, client.account);
     },
     portions: () => withoutTransaction(client.portions()),
     write: neverWrites,
@@ -65,7 +65,7 @@ const OPEN_READS_MAX = 32;
 /**
  * Reads a few keys at a time. After `bytesMax` the remaining reads fail without being sent.
  */
-function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number, grant: Grant) {
+function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number, account: MemoryAccount) {
   const waiting: [key: Uint8Array, metadataOnly: boolean, done: (result: Result) => void][] = [];
   let openCount = 0;
   let readBytes = 0;
@@ -80,7 +80,7 @@ function pacedReads(view: PastView, bucket: BucketRef, bytesMax: number, grant: 
       pump();
     };
     openCount += 1;
-    view.get(bucket, key, metadataOnly, { resolve }, 0, grant);
+    view.get(bucket, key, metadataOnly, { resolve }, 0, account);
   };
   // Answers may come during the call, so this is a loop and no recursion.
   const pump = (): void => {

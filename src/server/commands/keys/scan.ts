@@ -169,25 +169,25 @@ function keys(client: ConnectedClient, request: RequestArguments): void {
 function* matchingKeys(client: ConnectedClient, pattern: Uint8Array): Waiting<Uint8Array[]> {
   const found: Uint8Array[] = [];
   const bytesMax = client.port.settings.outputBytesMax;
-  const grant = client.grant.openRequest();
+  const account = client.account.openRequest();
   let byteCount = 0;
   const collect = (page: PageResult): boolean => {
     for (const key of page.keys) {
       byteCount += key.length + REPLY_KEY_BYTES;
       found.push(key.slice());
     }
-    grant.keep(page.keys.length * KEPT_KEY_BYTES);
+    account.keep(page.keys.length * KEPT_KEY_BYTES);
     return byteCount <= bytesMax;
   };
   const { coordinator, session, share: pace } = client;
-  const walk = { coordinator, bucket: session.bucket, pattern, pace, level: levelOf(client), grant };
+  const walk = { coordinator, bucket: session.bucket, pattern, pace, level: levelOf(client), account };
   try {
     yield* walkOwnKeys(client, { ...walk, mode: "keys" }, collect, () => {
       found.length = 0;
       byteCount = 0;
     });
   } finally {
-    grant.close();
+    account.close();
   }
   if (byteCount > bytesMax) throw invalidArgument("the keys do not fit into one reply, use SCAN");
   return found;

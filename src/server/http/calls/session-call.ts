@@ -5,7 +5,7 @@
  */
 import { noteAllocated } from "../../../core/bytes/allocation.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
-import type { Grant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { NO_REQUEST } from "../../../wire/binary-format.ts";
 import type { ErrorReply } from "../../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
@@ -41,7 +41,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   /** Credits limit the replies. */
   readonly isFull = false;
   /** The exchange counts a result from its delivery on. */
-  readonly readGrant: Grant;
+  readonly readAccount: MemoryAccount;
   readonly #port: BinaryPort;
   readonly #exchange: Exchange;
   readonly #request: BinaryRequest;
@@ -53,7 +53,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
   #state: "waiting" | "running" | "ended" = "waiting";
 
   constructor(port: BinaryPort, login: ConnectionLogin, exchange: Exchange, request: BinaryRequest) {
-    this.readGrant = port.memory.pool.open("passing");
+    this.readAccount = port.memory.pool.open("passing");
     this.#port = port;
     this.#exchange = exchange;
     this.#request = request;
@@ -93,7 +93,7 @@ export class SessionCall implements PortClient, ReplySink, TurnTaker {
     if (this.#state === "ended") return;
     this.#state = "ended";
     this.#session.end();
-    this.readGrant.close();
+    this.readAccount.close();
     this.#share.end();
     this.#port.forget(this);
   }

@@ -40,10 +40,10 @@ async function opened(options = {}, model = new Map()) {
   const random = new Random(seed + model.size);
   const record = (_, next) => next({ begin() {}, end() {} });
   const [coordinator] = keysOf.mock.contexts;
-  const grant = coordinator.memory.open("passing");
+  const account = coordinator.memory.open("passing");
   const actor = { coordinator, principal: ANYBODY, pace: null, record, outcomeOf: String };
   const call = (work, ...given) =>
-    new Promise((done) => runCatching(work({ actor, grant, bucket: "0", isAbandoned: () => false }, ...given), done));
+    new Promise((done) => runCatching(work({ actor, account, bucket: "0", isAbandoned: () => false }, ...given), done));
   const vector = () => [...randomVector(random, DIMENSIONS)];
   const search = (query) => call(nearest, { field: "v", vector: vector(), ...query });
   const put = (key, document, terms = {}) => {

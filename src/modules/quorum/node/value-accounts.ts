@@ -1,9 +1,9 @@
 /**
  * The memory of the values that operations on quorum buckets have under way (core/memory-pool.ts). A read needs room in
- * the grant of its reader. Reads and writes also need room in a grant of their level, whose window keeps a burst from
- * filling the links to the peers, which Raft shares. Main thread only.
+ * the account of its reader. Reads and writes also need room in an account of their level, whose window keeps a burst
+ * from filling the links to the peers, which Raft shares. Main thread only.
  */
-import type { Grant, ReadGrant } from "../../../core/memory-pool.ts";
+import type { MemoryAccount, ReadAccount } from "../../../core/memory-pool.ts";
 import { type ErrorResult, errorResult, integerResult, type Result } from "../../../record/result.ts";
 import type { Waiter } from "../../../cluster/api/request.ts";
 
@@ -11,13 +11,13 @@ export const CROWDED = errorResult("UNAVAILABLE", "other requests with large val
 const GONE = errorResult("UNAVAILABLE", "the client has gone; the read was not executed");
 
 /** The values under way at one level. */
-export interface LevelGrant {
-  readonly grant: Grant;
+export interface LevelAccount {
+  readonly account: MemoryAccount;
   /** The last operation with a long value has failed, so the wait of the next ones counts against their time. */
   hasFailed: boolean;
 }
 
-/** What the grants need of an operation (operation-runner.ts). */
+/** What the accounts need of an operation (operation-runner.ts). */
 interface Operation {
   readonly isLate: boolean;
   renewDeadline(): void;
@@ -26,14 +26,14 @@ interface Operation {
 }
 
 /** The reservations of one operation. */
-export class ValueGrants {
+export class ValueAccounts {
   readonly #operation: Operation;
-  readonly #reader: Grant;
-  readonly #level: LevelGrant;
+  readonly #reader: MemoryAccount;
+  readonly #level: LevelAccount;
   #readerBytes = 0;
   #levelBytes = 0;
 
-  constructor(operation: Operation, reader: Grant, level: LevelGrant) {
+  constructor(operation: Operation, reader: MemoryAccount, level: LevelAccount) {
     this.#operation = operation;
     this.#reader = reader;
     this.#level = level;
@@ -59,9 +59,9 @@ export class ValueGrants {
   }
 
   takeForWrite(byteCount: number): boolean {
-    const { grant } = this.#level;
-    if (byteCount <= Math.max(this.#levelBytes, grant.freeBytes)) return true;
-    if (!grant.take(byteCount - this.#levelBytes)) return false;
+    const { account } = this.#level;
+    if (byteCount <= Math.max(this.#levelBytes, account.freeBytes)) return true;
+    if (!account.take(byteCount - this.#levelBytes)) return false;
     this.#levelBytes = byteCount;
     return true;
   }
@@ -96,14 +96,14 @@ export class ValueGrants {
 
   release(): void {
     if (this.#readerBytes > 0) this.#reader.release(this.#readerBytes);
-    if (this.#levelBytes > 0) this.#level.grant.release(this.#levelBytes);
+    if (this.#levelBytes > 0) this.#level.account.release(this.#levelBytes);
     this.#readerBytes = 0;
     this.#levelBytes = 0;
   }
 
   #waitAtLevel(byteCount: number): void {
     const operation = this.#operation;
-    this.#level.grant.wait(byteCount, 0, () => {
+    this.#level.account.wait(byteCount, 0, () => {
       this.#levelBytes = byteCount;
       if (!this.#level.hasFailed) operation.renewDeadline();
       if (operation.isLate) operation.fail(CROWDED);
@@ -112,14 +112,16 @@ export class ValueGrants {
   }
 }
 
-/** A replica's read under the grant of its coordinator. A longer version is not copied: the answer is its length. */
-export class AskedGrant implements ReadGrant, Waiter {
+/**
+ * A replica's read under the reservation of its coordinator. A longer version is not copied: the answer is its length.
+ */
+export class AskedAccount implements ReadAccount, Waiter {
   readonly freeBytes: number;
   readonly #waiter: Waiter;
   #neededBytes = 0;
 
-  constructor(grantBytes: number, waiter: Waiter) {
-    this.freeBytes = grantBytes;
+  constructor(reservationBytes: number, waiter: Waiter) {
+    this.freeBytes = reservationBytes;
     this.#waiter = waiter;
   }
 

@@ -1,13 +1,14 @@
 /**
- * The grants of forwarded reads (Feature.readGrants). The result takes memory on both nodes, so it needs room on both:
+ * The accounts of forwarded reads (Feature.readGrants). The result takes memory on both nodes, so it needs room on
+ * both:
  *
  *   asker    read with its offer ─▶            ◀─ needs n ── waits in its pool ── grant n ─▶          ◀─ result
  *   leader                  defers the read ──┘                         waits for the peer's window ──┘
  *
  * The leader repeats `needs` for as long as the read is deferred. That renews the asker's deadline, and replaces a
- * grant that could not be sent. Main thread only.
+ * reservation that could not be sent. Main thread only.
  */
-import { type Grant, type ReadGrant, UNCHARGED } from "../../core/memory-pool.ts";
+import { type MemoryAccount, type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import type { Operation } from "../api/operation.ts";
@@ -24,48 +25,48 @@ interface AskedRead {
 /** The asker's side: the memory of the reads of one round, by their numbers. Most reads are too small to be listed. */
 export class AskedReads {
   readonly #reads = new Map<number, AskedRead>();
-  readonly #sendGrant: (number: number, byteCount: number) => void;
+  readonly #sendReservation: (number: number, byteCount: number) => void;
 
-  /** A grant of 0 tells the leader that the client has gone. */
-  constructor(sendGrant: (number: number, byteCount: number) => void) {
-    this.#sendGrant = sendGrant;
+  /** A reservation of 0 tells the leader that the client has gone. */
+  constructor(sendReservation: (number: number, byteCount: number) => void) {
+    this.#sendReservation = sendReservation;
   }
 
   /** Returns the longest result that the leader may send without asking; 0 for an operation that is no read. */
   offer(number: number, operation: Operation): number {
-    const { work, grant } = operation;
+    const { work, account } = operation;
     if (work.kind !== "read") return 0;
-    const byteCount = grant.offer(pageBytesOf(work.read));
+    const byteCount = account.offer(pageBytesOf(work.read));
     if (byteCount > 0) this.#readOf(number, operation).reservedBytes = byteCount;
-    return Math.max(byteCount, grant.freeBytes);
+    return Math.max(byteCount, account.freeBytes);
   }
 
   /** The leader has deferred the read. With 0 it only waits for room of its own. */
   needs(number: number, operation: Operation, byteCount: number): void {
     const read = this.#readOf(number, operation);
     if (byteCount === 0 || read.isWaiting) return;
-    if (byteCount <= read.reservedBytes) return this.#sendGrant(number, read.reservedBytes);
-    const { grant, sequence } = operation;
-    grant.release(read.reservedBytes);
+    if (byteCount <= read.reservedBytes) return this.#sendReservation(number, read.reservedBytes);
+    const { account, sequence } = operation;
+    account.release(read.reservedBytes);
     read.reservedBytes = 0;
     read.isWaiting = true;
-    grant.wait(byteCount, sequence, (isReserved) => {
+    account.wait(byteCount, sequence, (isReserved) => {
       const reservedBytes = isReserved ? byteCount : 0;
-      if (this.#reads.get(number) !== read) return grant.release(reservedBytes);
+      if (this.#reads.get(number) !== read) return account.release(reservedBytes);
       read.isWaiting = false;
       read.reservedBytes = reservedBytes;
-      this.#sendGrant(number, reservedBytes);
+      this.#sendReservation(number, reservedBytes);
     });
   }
 
   /** The result waits for an earlier read, which may need the room that a reservation would block. */
   hold(number: number, operation: Operation, result: Result): void {
-    const { grant } = operation;
+    const { account } = operation;
     const byteCount = resultBytes(result);
-    if (byteCount <= grant.freeBytes && !this.#reads.has(number)) return;
+    if (byteCount <= account.freeBytes && !this.#reads.has(number)) return;
     const read = this.#readOf(number, operation);
-    grant.keep(byteCount);
-    grant.release(read.reservedBytes);
+    account.keep(byteCount);
+    account.release(read.reservedBytes);
     read.reservedBytes = 0;
     read.keptBytes = byteCount;
   }
@@ -75,15 +76,15 @@ export class AskedReads {
     const read = this.#reads.size === 0 ? undefined : this.#reads.get(number);
     if (read === undefined) return;
     this.#reads.delete(number);
-    read.operation.grant.keep(-read.keptBytes);
-    endReservation(read.operation.grant, read.reservedBytes, result);
+    read.operation.account.keep(-read.keptBytes);
+    endReservation(read.operation.account, read.reservedBytes, result);
   }
 
   /** The round is settled, so its reads are repeated or have failed. */
   clear(): void {
     for (const { operation, reservedBytes, keptBytes } of this.#reads.values()) {
-      operation.grant.keep(-keptBytes);
-      operation.grant.release(reservedBytes);
+      operation.account.keep(-keptBytes);
+      operation.account.release(reservedBytes);
     }
     this.#reads.clear();
   }
@@ -102,11 +103,11 @@ interface DeferredRead {
 /** The leader's side: the deferred reads of one peer in one shard, by their request ids. */
 export class ServedReads {
   /** The account of the peer in this node's pool. */
-  readonly peer: Grant;
+  readonly peer: MemoryAccount;
   readonly #deferred = new Map<number, DeferredRead>();
   readonly #sendNeeds: (requestId: number, byteCount: number) => void;
 
-  constructor(peer: Grant, sendNeeds: (requestId: number, byteCount: number) => void) {
+  constructor(peer: MemoryAccount, sendNeeds: (requestId: number, byteCount: number) => void) {
     this.peer = peer;
     this.#sendNeeds = sendNeeds;
   }
@@ -131,7 +132,7 @@ export class ServedReads {
     else this.#sendNeeds(requestId, neededBytes);
   }
 
-  /** Takes the asker's grant. A repeated one has no effect. */
+  /** Takes the asker's reservation. A repeated one has no effect. */
   granted(requestId: number, byteCount: number): void {
     const read = this.#deferred.get(requestId);
     if (read === undefined || read.neededBytes === 0 || (byteCount > 0 && byteCount < read.neededBytes)) return;
@@ -151,38 +152,38 @@ export class ServedReads {
   }
 }
 
-/** The grant of one forwarded read at the leader: the asker's grant, within the window of the peer. */
-export class ServedGrant implements ReadGrant {
+/** The account of one forwarded read at the leader: the asker's reservation, within the window of the peer. */
+export class ServedAccount implements ReadAccount {
   readonly freeBytes: number;
   readonly #reads: ServedReads;
   readonly #requestId: number;
   readonly #isAwaited: () => boolean;
-  #grantedBytes: number;
+  #reservationBytes: number;
 
   /** `isAwaited` tells whether the round of the read is still open. */
-  constructor(reads: ServedReads, requestId: number, grantedBytes: number, isAwaited: () => boolean) {
-    this.freeBytes = Math.min(grantedBytes, reads.peer.freeBytes);
+  constructor(reads: ServedReads, requestId: number, reservationBytes: number, isAwaited: () => boolean) {
+    this.freeBytes = Math.min(reservationBytes, reads.peer.freeBytes);
     this.#reads = reads;
     this.#requestId = requestId;
-    this.#grantedBytes = grantedBytes;
+    this.#reservationBytes = reservationBytes;
     this.#isAwaited = isAwaited;
   }
 
   offer(pageBytes: number): number {
     const { peer } = this.#reads;
-    if (this.#grantedBytes <= this.freeBytes) return 0;
+    if (this.#reservationBytes <= this.freeBytes) return 0;
     // The asker's offer is the best guess, unless the read is one that its node does not count.
-    return peer.offer(this.#grantedBytes < UNCHARGED.freeBytes ? this.#grantedBytes : pageBytes);
+    return peer.offer(this.#reservationBytes < UNCHARGED.freeBytes ? this.#reservationBytes : pageBytes);
   }
 
   take(byteCount: number): boolean {
-    return byteCount <= this.#grantedBytes && this.#reads.peer.take(byteCount);
+    return byteCount <= this.#reservationBytes && this.#reads.peer.take(byteCount);
   }
 
   wait(byteCount: number, _sequence: number, done: (isReserved: boolean) => void): void {
     if (!this.#isAwaited()) return done(false);
-    const neededBytes = byteCount > this.#grantedBytes ? byteCount : 0;
-    this.#grantedBytes = Math.max(this.#grantedBytes, byteCount);
+    const neededBytes = byteCount > this.#reservationBytes ? byteCount : 0;
+    this.#reservationBytes = Math.max(this.#reservationBytes, byteCount);
     this.#reads.defer(this.#requestId, neededBytes, byteCount, done);
   }
 
