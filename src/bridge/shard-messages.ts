@@ -163,7 +163,7 @@ export const RARE_REQUESTS = variants(
     /** Like `read`, for many single keys (gets-format.ts). Answered by one or more `values`. */
     gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
     /** Continues a deferred read like a `read`, under a new request id. A reservation of 0 drops the read. */
-    resumeRead: [18, { ticket: u64, requestId: u64, reservationBytes: u32 }],
+    resumeRead: [18, { deferralId: u64, requestId: u64, reservationBytes: u32 }],
 
     /** From `done` on the shard sends these `notices`, and no others. */
     listen: [90, { requestId: u64, interest: INTEREST, nowMs: u64 }],
@@ -262,7 +262,7 @@ export const RARE_REPLIES = variants(
     /** See record/notice-format.ts. */
     notices: [90, { batch: blob }],
     /** A read needs a larger reservation, and waits for `resumeRead`. `place` is the number of its key in `gets`. */
-    readDeferred: [98, { requestId: u64, place: u32, ticket: u64, neededBytes: u32 }],
+    readDeferred: [98, { requestId: u64, place: u32, deferralId: u64, neededBytes: u32 }],
     /** Expired keys of a bucket whose feed does not say so yet. */
     swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
     /**

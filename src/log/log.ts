@@ -28,7 +28,7 @@ import { Segment } from "./segments/segment.ts";
 import { NO_CLAIMS, type SegmentClaims } from "./segments/segment-claims.ts";
 import { SegmentEntries } from "./segments/segment-entries.ts";
 import { SegmentReader } from "./segments/segment-reader.ts";
-import { type SyncedCallback, SyncQueue, type SyncTicket } from "./sync-queue.ts";
+import { type SyncedCallback, SyncQueue, type PendingSync } from "./sync-queue.ts";
 
 /** The place of an entry, in a reused object. */
 export interface EntryPlace {
@@ -98,7 +98,7 @@ export class Log {
     this.#reader = new SegmentReader(disk);
     const content = { segments: this.#segments, entries: this.#entries, reader: this.#reader };
     this.#upkeep = new LogUpkeep({ disk, directory, options, claims, ...content });
-    this.#syncs = new SyncQueue((ticket) => this.#delivered(ticket));
+    this.#syncs = new SyncQueue((pending) => this.#delivered(pending));
     this.#active = at(recovered.segments, recovered.segments.length - 1);
     this.#file = recovered.active.file;
     this.#nextGroup = recovered.nextGroup;
@@ -251,7 +251,7 @@ export class Log {
     if (this.#tornOffset !== start) this.#clearTorn();
     const groupBytes = this.#buffer.groupBytesAt(start, isPadded);
     const bytes = this.#buffer.seal(this.#nextHeader(commitIndex), segment.checksum, groupBytes);
-    const ticket: SyncTicket = {
+    const pending: PendingSync = {
       segment,
       endPosition: logPosition(segment.header.basePosition + start + groupBytes),
       lastIndex: logIndex(this.#lastIndex),
@@ -266,15 +266,15 @@ export class Log {
       this.#file.write(bytes, start);
     } catch (failure) {
       this.#refuseIfFull(failure, start);
-      this.#syncs.add(ticket);
+      this.#syncs.add(pending);
       this.#fail(failure);
       return;
     }
-    ticket.writtenMs = this.#nowMs();
-    this.times?.writes.add(ticket.writtenMs - begunMs, 1);
+    pending.writtenMs = this.#nowMs();
+    this.times?.writes.add(pending.writtenMs - begunMs, 1);
     this.#tornOffset = 0;
     this.#upkeep.noteWrite(true);
-    this.#syncs.add(ticket);
+    this.#syncs.add(pending);
     this.#noteWritten(segment, start, groupBytes, commitIndex, isSync);
     this.#isInsecure = !isSync;
     if (!isSync) {
@@ -282,8 +282,8 @@ export class Log {
       // Otherwise the sync at the end of the segment would wait for all of it.
       this.#file.startWriteback?.(start + groupBytes);
     }
-    if (isSync) this.#file.beginSync((failure) => this.#syncEnded(ticket, failure));
-    else this.#syncEnded(ticket, null);
+    if (isSync) this.#file.beginSync((failure) => this.#syncEnded(pending, failure));
+    else this.#syncEnded(pending, null);
   }
 
   /**
@@ -546,19 +546,19 @@ export class Log {
     this.#segments.push(this.#active);
   }
 
-  #syncEnded(ticket: SyncTicket, failure: EnvelopeError | null): void {
+  #syncEnded(pending: PendingSync, failure: EnvelopeError | null): void {
     if (this.#closed || this.#failure !== null) return;
-    if (ticket.isSync) this.times?.syncs.add(this.#nowMs() - ticket.writtenMs, 1);
-    if (failure === null) this.#syncs.complete(ticket);
+    if (pending.isSync) this.times?.syncs.add(this.#nowMs() - pending.writtenMs, 1);
+    if (failure === null) this.#syncs.complete(pending);
     else this.#fail(failure);
   }
 
-  #delivered(ticket: SyncTicket): void {
-    if (ticket.isSync || ticket.endPosition <= this.#securedPosition) this.#syncedPosition = ticket.endPosition;
-    const sealed = this.#sealedFiles.get(ticket.segment);
-    if (sealed === undefined || this.#syncs.holds(ticket.segment)) return;
+  #delivered(pending: PendingSync): void {
+    if (pending.isSync || pending.endPosition <= this.#securedPosition) this.#syncedPosition = pending.endPosition;
+    const sealed = this.#sealedFiles.get(pending.segment);
+    if (sealed === undefined || this.#syncs.holds(pending.segment)) return;
     sealed.close();
-    this.#sealedFiles.delete(ticket.segment);
+    this.#sealedFiles.delete(pending.segment);
   }
 
   /** Ends this log: the disk's content after the last reported sync is unknown. */

@@ -10,7 +10,7 @@ import type { Segment } from "./segments/segment.ts";
 export type SyncedCallback = (failure: EnvelopeError | null, lastIndex: LogIndex, lastTerm: Term) => void;
 
 /** A written group, and the callback for when it is durable. */
-export interface SyncTicket {
+export interface PendingSync {
   readonly segment: Segment;
   /** Position after the group. */
   readonly endPosition: LogPosition;
@@ -25,11 +25,11 @@ export interface SyncTicket {
 }
 
 export class SyncQueue {
-  readonly #waiting: SyncTicket[] = [];
-  readonly #delivered: (ticket: SyncTicket) => void;
+  readonly #waiting: PendingSync[] = [];
+  readonly #delivered: (pending: PendingSync) => void;
 
-  /** `delivered` is called for each ticket just before its callback. */
-  constructor(delivered: (ticket: SyncTicket) => void) {
+  /** `delivered` is called for each sync just before its callback. */
+  constructor(delivered: (pending: PendingSync) => void) {
     this.#delivered = delivered;
   }
 
@@ -37,18 +37,18 @@ export class SyncQueue {
     return this.#waiting.length;
   }
 
-  add(ticket: SyncTicket): void {
-    this.#waiting.push(ticket);
+  add(pending: PendingSync): void {
+    this.#waiting.push(pending);
   }
 
   /** Whether a write into this segment still waits for its sync. */
   holds(segment: Segment): boolean {
-    return this.#waiting.some((ticket) => ticket.segment === segment);
+    return this.#waiting.some((pending) => pending.segment === segment);
   }
 
-  /** The sync of this ticket succeeded. */
-  complete(ticket: SyncTicket): void {
-    ticket.done = true;
+  /** This sync has succeeded. */
+  complete(pending: PendingSync): void {
+    pending.done = true;
     for (let first = this.#waiting[0]; first?.done; first = this.#waiting[0]) {
       this.#waiting.shift();
       this.#delivered(first);
@@ -56,8 +56,8 @@ export class SyncQueue {
     }
   }
 
-  /** Reports the failure to all waiting tickets. */
+  /** Reports the failure to all waiting syncs. */
   fail(failure: EnvelopeError): void {
-    for (const ticket of this.#waiting.splice(0)) ticket.synced(failure, ticket.lastIndex, ticket.lastTerm);
+    for (const pending of this.#waiting.splice(0)) pending.synced(failure, pending.lastIndex, pending.lastTerm);
   }
 }

@@ -137,7 +137,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   }),
   resumeRead: fc.record({
     type: fc.constant("resumeRead" as const),
-    ticket: safe,
+    deferralId: safe,
     requestId: safe,
     reservationBytes: u32,
   }),
@@ -267,7 +267,7 @@ const replies: { readonly [K in ShardReply["type"]]: fc.Arbitrary<Extract<ShardR
     type: fc.constant("readDeferred" as const),
     requestId: safe,
     place: u32,
-    ticket: safe,
+    deferralId: safe,
     neededBytes: u32,
   }),
   readResult: fc.record({ type: fc.constant("readResult" as const), requestId: safe, result }),

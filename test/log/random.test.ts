@@ -78,11 +78,11 @@ function runOnce(seed: number): void {
     if (dice < 55) {
       stageSome(random, log, model, applied);
       model.remember();
-      const ticket = ++written;
+      const pending = ++written;
       log.write(at(Math.min(applied, log.lastIndex)), (failure) => {
         if (failure !== null) throw failure;
-        told = Math.max(told, ticket);
-        expect(ticket).toBe(told);
+        told = Math.max(told, pending);
+        expect(pending).toBe(told);
       });
     } else if (dice < 65) {
       finishSyncs();

@@ -23,7 +23,7 @@ export class DeferredReads {
   readonly #link: Pick<ShardLink, "send">;
   readonly #clock: Clock;
   readonly #wake: () => void;
-  /** By the shard's tickets. */
+  /** By the shard's deferral ids. */
   readonly #waiting = new Map<number, DeferredRead>();
 
   /** `wake` asks for a turn, in which the link is flushed. */
@@ -39,44 +39,44 @@ export class DeferredReads {
   }
 
   /** `read` is null if it has failed before. */
-  add({ ticket, neededBytes }: Deferral, read: DeferredRead | null): void {
-    if (read === null) return this.#resume(ticket, 0, 0);
+  add({ deferralId, neededBytes }: Deferral, read: DeferredRead | null): void {
+    if (read === null) return this.#resume(deferralId, 0, 0);
     const { waiter, tag, gate } = read;
-    this.#waiting.set(ticket, read);
+    this.#waiting.set(deferralId, read);
     waiter.release();
-    if (gate?.state === "failed") return this.#fail(ticket, LEADER_LOST);
+    if (gate?.state === "failed") return this.#fail(deferralId, LEADER_LOST);
     waiter.account.wait(neededBytes, waiter.sequence, (isReserved) => {
-      if (!isReserved) return this.#fail(ticket, ABANDONED);
-      if (!this.#waiting.delete(ticket)) return waiter.account.release(neededBytes);
+      if (!isReserved) return this.#fail(deferralId, ABANDONED);
+      if (!this.#waiting.delete(deferralId)) return waiter.account.release(neededBytes);
       waiter.reservedBytes = neededBytes;
-      this.#resume(ticket, this.#reads.ask(waiter, tag, gate, false, this.#clock.monotonicMs(), 0), neededBytes);
+      this.#resume(deferralId, this.#reads.ask(waiter, tag, gate, false, this.#clock.monotonicMs(), 0), neededBytes);
     });
   }
 
   /** The reads that find no room soon fail, and are repeated at the next leader. */
   leaderLost(requestTimeoutMs: number): void {
-    const tickets = [...this.#waiting.keys()];
-    if (tickets.length === 0) return;
+    const deferralIds = [...this.#waiting.keys()];
+    if (deferralIds.length === 0) return;
     this.#clock.after(Math.min(DEPOSED_GRACE_MS_MAX, DEPOSED_GRACE_SHARE * requestTimeoutMs), () => {
-      for (const ticket of tickets) this.#fail(ticket, LEADER_LOST);
+      for (const deferralId of deferralIds) this.#fail(deferralId, LEADER_LOST);
     });
   }
 
   /** The shard has failed, or has other data now. */
   failAll(failure: Result): void {
-    for (const ticket of [...this.#waiting.keys()]) this.#fail(ticket, failure);
+    for (const deferralId of [...this.#waiting.keys()]) this.#fail(deferralId, failure);
   }
 
-  #fail(ticket: number, failure: Result): void {
-    const read = this.#waiting.get(ticket);
+  #fail(deferralId: number, failure: Result): void {
+    const read = this.#waiting.get(deferralId);
     if (read === undefined) return;
-    this.#waiting.delete(ticket);
-    this.#resume(ticket, 0, 0);
+    this.#waiting.delete(deferralId);
+    this.#resume(deferralId, 0, 0);
     read.waiter.resolve(read.tag, failure);
   }
 
-  #resume(ticket: number, requestId: number, reservationBytes: number): void {
-    this.#link.send({ type: "resumeRead", ticket, requestId, reservationBytes });
+  #resume(deferralId: number, requestId: number, reservationBytes: number): void {
+    this.#link.send({ type: "resumeRead", deferralId, requestId, reservationBytes });
     this.#wake();
   }
 }

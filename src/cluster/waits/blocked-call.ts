@@ -21,7 +21,7 @@ import type { BucketRef, Ordering } from "../api/request.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BlockingForm } from "./blocking-forms.ts";
 import { fieldOf, isEmpty, itemsOf, WaiterCalls, runWithout } from "./waiter-calls.ts";
-import type { Ticket, TicketHolder, WaitTickets } from "./wait-tickets.ts";
+import type { Registration, RegistrationHolder, Registrations } from "./registrations.ts";
 import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitRequest } from "./waits.ts";
 
 const COMMAND_KEYS_MAX = 1024;
@@ -44,12 +44,12 @@ const GROUP_GONE = errorResult(
 export interface CallHost {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
-  readonly tickets: WaitTickets;
+  readonly registrations: Registrations;
   blockedCount: number;
-  ticketCount: number;
+  registrationCount: number;
 }
 
-export class BlockedCall implements TicketHolder, WaitingCall {
+export class BlockedCall implements RegistrationHolder, WaitingCall {
   readonly bucket: BucketRef;
   sinceMs = 0;
   readonly #host: CallHost;
@@ -61,12 +61,12 @@ export class BlockedCall implements TicketHolder, WaitingCall {
   #calls: WaiterCalls;
   /** Set when the call blocks. Its reads are linearizable, and its end drops a command that has no leader yet. */
   #ordering: Ordering | null = null;
-  #tickets: Ticket[] = [];
-  /** The tickets that have a wake-up, the oldest first. */
-  readonly #woken = new Set<Ticket>();
+  #registrations: Registration[] = [];
+  /** The registrations that have a wake-up, the oldest first. */
+  readonly #woken = new Set<Registration>();
   #timer: Timer | null = null;
   /** The expiry of a stream is no write, but it ends the wait of a consumer. */
-  #expiryTimers: Map<Ticket, Timer> | null = null;
+  #expiryTimers: Map<Registration, Timer> | null = null;
   #isBusy = true;
   /** The command is under way, so only its result can tell how the call ends. */
   #isRunning = false;
@@ -99,13 +99,13 @@ export class BlockedCall implements TicketHolder, WaitingCall {
 
   /** The time is up. The first attempt is completed, however short the timeout was. */
   #expire(): void {
-    if (this.#tickets.length > 0) this.stop(this.#stoppedWith ?? TIMED_OUT);
+    if (this.#registrations.length > 0) this.stop(this.#stoppedWith ?? TIMED_OUT);
     else this.#stoppedWith ??= TIMED_OUT;
   }
 
-  woken(ticket: Ticket): void {
+  woken(registration: Registration): void {
     if (this.#isOver) return this.#leave();
-    this.#woken.add(ticket);
+    this.#woken.add(registration);
     if (!this.#isBusy) run(this.#serve());
   }
 
@@ -117,7 +117,7 @@ export class BlockedCall implements TicketHolder, WaitingCall {
     }
     if (!isEmpty(result)) return this.#end(result);
     if (this.#stoppedWith !== null) return this.#end(this.#stoppedWith);
-    if (this.#host.ticketCount + this.#keys.length > NODE_KEYS_MAX) return this.#end(MANY_WAITERS);
+    if (this.#host.registrationCount + this.#keys.length > NODE_KEYS_MAX) return this.#end(MANY_WAITERS);
     this.#block();
   }
 
@@ -173,66 +173,66 @@ export class BlockedCall implements TicketHolder, WaitingCall {
     this.sinceMs = host.clock.monotonicMs();
     this.#ordering = host.coordinator.clients.newOrdering();
     this.#calls = new WaiterCalls(host.coordinator, this.#ordering, this.bucket);
-    this.#tickets = [...new Set(this.#keys)].map((key) => ({ holder: this, key, line, id: 0, shard: 0 }));
+    this.#registrations = [...new Set(this.#keys)].map((key) => ({ holder: this, key, line, id: 0, shard: 0 }));
     this.#isBusy = false;
     host.blockedCount += 1;
-    host.ticketCount += this.#tickets.length;
-    for (const ticket of this.#tickets) host.tickets.join(ticket);
+    host.registrationCount += this.#registrations.length;
+    for (const registration of this.#registrations) host.registrations.join(registration);
     this.#events.blocked();
   }
 
   *#serve(): Waiting {
     this.#isBusy = true;
-    for (const ticket of this.#woken) {
-      const { id } = ticket;
-      this.#woken.delete(ticket);
-      const result = yield* this.#attemptOn(ticket);
-      if (result === FOUND) return this.#endNotice(ticket, id);
-      if (!isEmpty(result) && !isPassing(result)) return this.#end(result, ticket);
+    for (const registration of this.#woken) {
+      const { id } = registration;
+      this.#woken.delete(registration);
+      const result = yield* this.#attemptOn(registration);
+      if (result === FOUND) return this.#endNotice(registration, id);
+      if (!isEmpty(result) && !isPassing(result)) return this.#end(result, registration);
       if (this.#stoppedWith !== null) return this.#end(this.#stoppedWith);
-      if (isEmpty(result)) this.#host.tickets.rest(ticket, id);
+      if (isEmpty(result)) this.#host.registrations.rest(registration, id);
       else {
         yield (resume) => this.#host.clock.after(RETRY_MS, resume);
         if (this.#isOver) return;
-        this.#woken.add(ticket);
+        this.#woken.add(registration);
       }
     }
     this.#isBusy = false;
   }
 
   /** As in Redis, a key of another type is no error now, except for a consumer. */
-  *#attemptOn(ticket: Ticket): Waiting<Result> {
+  *#attemptOn(registration: Registration): Waiting<Result> {
     const { kind, group, first, alone } = this.#form;
-    const [found] = (yield* this.#calls.describe([ticket.key])) as [Result];
+    const [found] = (yield* this.#calls.describe([registration.key])) as [Result];
     if (found.kind === "error") return found;
     if (found.kind !== "stamped" || found.type !== kind) return group === null ? TIMED_OUT : STREAM_GONE;
     if (group !== null) {
-      this.#lookAgainAt(ticket, found.expiryMs);
-      const [entry] = (yield* this.#lookAtGroups([ticket.key])) as [Result];
+      this.#lookAgainAt(registration, found.expiryMs);
+      const [entry] = (yield* this.#lookAtGroups([registration.key])) as [Result];
       if (entry.kind === "nil") return TIMED_OUT;
       if (entry.kind === "error") return entry.code === "WRONGTYPE" || entry.code === "NO_KEY" ? STREAM_GONE : entry;
     }
-    return yield* this.#run(alone?.(this.#args, first + this.#keys.indexOf(ticket.key)) ?? []);
+    return yield* this.#run(alone?.(this.#args, first + this.#keys.indexOf(registration.key)) ?? []);
   }
 
-  #lookAgainAt(ticket: Ticket, expiryMs: number): void {
+  #lookAgainAt(registration: Registration, expiryMs: number): void {
     const { clock, coordinator } = this.#host;
-    this.#expiryTimers?.get(ticket)?.cancel();
+    this.#expiryTimers?.get(registration)?.cancel();
     if (expiryMs === 0 || this.#isOver) return;
-    const timer = clock.after(Math.max(expiryMs + 1 - coordinator.wallMs(), RETRY_MS), () => this.woken(ticket));
+    const timer = clock.after(Math.max(expiryMs + 1 - coordinator.wallMs(), RETRY_MS), () => this.woken(registration));
     this.#expiryTimers ??= new Map();
-    this.#expiryTimers.set(ticket, timer);
+    this.#expiryTimers.set(registration, timer);
   }
 
-  #endNotice(ticket: Ticket, id: number): void {
+  #endNotice(registration: Registration, id: number): void {
     this.#isOver = true;
     this.#timer?.cancel();
     this.#timer = this.#host.clock.after(TURN_MS, () => this.#leave());
-    this.#host.tickets.rest(ticket, id);
+    this.#host.registrations.rest(registration, id);
     this.#events.ended(FOUND);
   }
 
-  #end(result: Result, served?: Ticket): void {
+  #end(result: Result, served?: Registration): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#leave(served);
@@ -240,13 +240,14 @@ export class BlockedCall implements TicketHolder, WaitingCall {
   }
 
   /** The next waiter is woken for the key of `served` first, which keeps the order of the writes. */
-  #leave(served?: Ticket): void {
+  #leave(served?: Registration): void {
     this.#timer?.cancel();
     for (const timer of this.#expiryTimers?.values() ?? []) timer.cancel();
-    const tickets = this.#tickets.splice(0);
-    if (tickets.length > 0) this.#host.blockedCount -= 1;
-    this.#host.ticketCount -= tickets.length;
-    for (const ticket of new Set([served ?? [], tickets].flat())) this.#host.tickets.leave(ticket);
+    const registrations = this.#registrations.splice(0);
+    if (registrations.length > 0) this.#host.blockedCount -= 1;
+    this.#host.registrationCount -= registrations.length;
+    for (const registration of new Set([served ?? [], registrations].flat()))
+      this.#host.registrations.leave(registration);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Blocking commands, for any port.
  *
- *   BlockedCall ──▶ WaitTickets (this node) ──frames──▶ WaitQueues (leader of each key) ◀── the shard's written keys
+ *   BlockedCall ──▶ Registrations (this node) ──frames──▶ WaitQueues (leader of each key) ◀── the shard's written keys
  *
  * A waiter stays at its client's node, and nothing about it is stored. Main thread only.
  */
@@ -16,7 +16,7 @@ import { BlockedCall, type CallHost } from "./blocked-call.ts";
 import { BLOCKING_FORMS } from "./blocking-forms.ts";
 import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
 import { WaitQueues } from "./wait-queues.ts";
-import { WaitTickets } from "./wait-tickets.ts";
+import { Registrations } from "./registrations.ts";
 import type { NoticeRequest, Waits, WaitRequest } from "./waits.ts";
 import type { Frames, Subsystem } from "../subsystem.ts";
 
@@ -39,7 +39,7 @@ export class NodeWaits implements Waits, Subsystem {
   constructor(node: NodeParts, coordinator: Coordinator) {
     const { clock } = node.environment;
     this.#node = node;
-    const tickets = new WaitTickets({
+    const registrations = new Registrations({
       clock,
       random: node.random,
       tokens: node.tokens,
@@ -49,7 +49,7 @@ export class NodeWaits implements Waits, Subsystem {
       },
       send: (to, shard, frame) => this.#send(to, shard, frame),
     });
-    this.#host = { coordinator, clock, tickets, blockedCount: 0, ticketCount: 0 };
+    this.#host = { coordinator, clock, registrations, blockedCount: 0, registrationCount: 0 };
   }
 
   get blockedCount(): number {
@@ -80,12 +80,13 @@ export class NodeWaits implements Waits, Subsystem {
     const { electionTicks } = this.#node.times;
     const isRenewal = ++this.#ticks % electionTicks === 0;
     for (const queues of this.#queues.values()) queues.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
-    this.#host.tickets.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
+    this.#host.registrations.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
   }
 
   #take(from: NodeId, shard: number, frame: WaitFrame): void {
     const { kind } = frame;
-    if (kind === "wake" || kind === "renewed" || kind === "closed") this.#host.tickets.received(from, shard, frame);
+    if (kind === "wake" || kind === "renewed" || kind === "closed")
+      this.#host.registrations.received(from, shard, frame);
     else this.#queuesOf(shard)?.received(from, frame);
   }
 

@@ -13,15 +13,15 @@ export const WAIT_FRAME = variants(
      * To the leader: a waiter takes its place in a queue, by the time that it has waited. `hash` is that of the key
      * with the bucket's id as seed. Waiters with equal `queue` bytes compete for the same elements.
      */
-    join: [1, { ticket: u64, bucket: u32, hash: u32, queue: blob, waitedMs: u64 }],
+    join: [1, { registration: u64, bucket: u32, hash: u32, queue: blob, waitedMs: u64 }],
     /** To the leader: the waiter has been served or has gone. The next one is woken. */
-    leave: [2, { ticket: u64 }],
+    leave: [2, { registration: u64 }],
     /** To the leader: the woken waiter has found nothing. */
-    rest: [3, { ticket: u64 }],
+    rest: [3, { registration: u64 }],
     /** A sign of life, which the leader answers with `renewed`. */
     renew: [4, {}],
     /** From the leader: the first waiter of a queue must look at its key, and answer with `leave` or `rest`. */
-    wake: [5, { ticket: u64 }],
+    wake: [5, { registration: u64 }],
     /** From a node that does not lead the shard, or does not know the session. */
     closed: [6, {}],
     renewed: [7, {}],

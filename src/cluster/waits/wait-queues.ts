@@ -36,7 +36,7 @@ interface Session {
 
 interface Place {
   readonly session: Session;
-  readonly ticket: number;
+  readonly registration: number;
   readonly queue: Queue;
   readonly sinceMs: number;
 }
@@ -86,9 +86,9 @@ export class WaitQueues {
       case "join":
         return this.#join(session, frame);
       case "leave":
-        return this.#leave(session.places.get(frame.ticket));
+        return this.#leave(session.places.get(frame.registration));
       case "rest":
-        return this.#rest(session.places.get(frame.ticket));
+        return this.#rest(session.places.get(frame.registration));
       case "renew":
         return this.#tell(session, { kind: "renewed" });
       default:
@@ -137,17 +137,17 @@ export class WaitQueues {
 
   #join(
     session: Session,
-    { ticket, bucket, hash, queue: bytes, waitedMs }: Extract<WaitFrame, { kind: "join" }>,
+    { registration, bucket, hash, queue: bytes, waitedMs }: Extract<WaitFrame, { kind: "join" }>,
   ): void {
-    this.#leave(session.places.get(ticket));
+    this.#leave(session.places.get(registration));
     const key = this.#keys.get(hash) ?? { hash, queues: new Map(), wokenCount: 0, onIdle: [] };
     const name = `${bucket} ${byteString(bytes)}`;
     const queue: Queue = key.queues.get(name) ?? { key, name, bucket, places: [], woken: null, isStale: false };
-    const place = { session, ticket, queue, sinceMs: this.#host.clock.monotonicMs() - waitedMs };
+    const place = { session, registration, queue, sinceMs: this.#host.clock.monotonicMs() - waitedMs };
     const position = queue.places.findLastIndex(({ sinceMs }) => sinceMs <= place.sinceMs) + 1;
     this.#keys.set(hash, key);
     key.queues.set(name, queue);
-    session.places.set(ticket, place);
+    session.places.set(registration, place);
     queue.places.splice(position, 0, place);
     if (position === 0) this.#wake(queue);
   }
@@ -157,7 +157,7 @@ export class WaitQueues {
     const { queue } = place;
     const { key, places } = queue;
     const position = places.indexOf(place);
-    place.session.places.delete(place.ticket);
+    place.session.places.delete(place.registration);
     places.splice(position, 1);
     if (places.length === 0) key.queues.delete(queue.name);
     if (key.queues.size === 0) this.#keys.delete(key.hash);
@@ -183,7 +183,7 @@ export class WaitQueues {
     if (queue.isStale || first === undefined || this.#reports !== "on") return;
     queue.woken = first;
     queue.key.wokenCount += 1;
-    this.#tell(first.session, { kind: "wake", ticket: first.ticket });
+    this.#tell(first.session, { kind: "wake", registration: first.registration });
   }
 
   #wakeAll(isDue: (queue: Queue) => boolean): void {

@@ -48,9 +48,9 @@ export class ReadRequests {
   /** Ordered by index, then by arrival. */
   readonly #waiting: Read[] = [];
   readonly #walks: { readonly task: Task; readonly walk: Walk | null }[] = [];
-  /** By their tickets. */
+  /** By their deferral ids. */
   readonly #deferred = new Map<number, Task>();
-  #lastTicket = 0;
+  #lastDeferralId = 0;
   /** Made at its first use, so that an unused shard stays small. */
   #gets: Gets | null = null;
 
@@ -83,9 +83,9 @@ export class ReadRequests {
     for (const read of waiting.splice(0, count)) this.#answer(read);
   }
 
-  resume({ ticket, requestId, reservationBytes }: Extract<ShardRequest, { type: "resumeRead" }>): void {
-    const task = this.#deferred.get(ticket)!;
-    this.#deferred.delete(ticket);
+  resume({ deferralId, requestId, reservationBytes }: Extract<ShardRequest, { type: "resumeRead" }>): void {
+    const task = this.#deferred.get(deferralId)!;
+    this.#deferred.delete(deferralId);
     task.requestId = requestId;
     task.reservationBytes = reservationBytes;
     if (reservationBytes === 0) task.state?.release();
@@ -171,9 +171,9 @@ export class ReadRequests {
     const { store } = this.#parts;
     const { read, requestId, nowMs } = task;
     if (isOfOneKey(read)) task.state ??= store.readPoints.keepState(read.bucket, store.lastStamp, nowMs);
-    const ticket = ++this.#lastTicket;
-    this.#deferred.set(ticket, task);
-    this.#reply({ type: "readDeferred", requestId, place, ticket, neededBytes });
+    const deferralId = ++this.#lastDeferralId;
+    this.#deferred.set(deferralId, task);
+    this.#reply({ type: "readDeferred", requestId, place, deferralId, neededBytes });
   }
 
   /** Damage fails only the read that meets it. */

@@ -51,7 +51,7 @@ test(`a damaged frame is refused, or is another whole frame (seed ${seed})`, () 
     session: 7,
     ordinal: 2 ** 40,
     kind: "join",
-    ticket: 9,
+    registration: 9,
     bucket: 1,
     hash: 2 ** 32 - 1,
     queue: new Uint8Array(3),

@@ -73,8 +73,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/log/log.ts",
-        text: "this.#file.beginSync((failure) => this.#syncEnded(ticket, failure));",
-        replacement: "{ this.#syncEnded(ticket, null); this.#file.beginSync(() => undefined); }",
+        text: "this.#file.beginSync((failure) => this.#syncEnded(pending, failure));",
+        replacement: "{ this.#syncEnded(pending, null); this.#file.beginSync(() => undefined); }",
       },
     ],
     seedCount: 100,

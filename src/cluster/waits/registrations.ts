@@ -1,7 +1,7 @@
 /**
  * The places of this node's waiters in the queues of all leaders (wait-queues.ts). A session with the leader of a shard
- * ends when a frame is missing, the leader changes or nothing arrives for long. Then all tickets of the shard join
- * again, with the time that they have waited, which keeps their order. Main thread only.
+ * ends when a frame is missing, the leader changes or nothing arrives for long. Then all registrations of the shard
+ * join again, with the time that they have waited, which keeps their order. Main thread only.
  */
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -12,7 +12,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { WaitFrame, WaitMessage } from "./wait-frame-format.ts";
 
-export interface TicketHost {
+export interface RegistrationHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly tokens: TokenTable;
@@ -21,16 +21,16 @@ export interface TicketHost {
   send(to: NodeId, shard: number, frame: WaitFrame): void;
 }
 
-export interface TicketHolder {
+export interface RegistrationHolder {
   readonly bucket: BucketRef;
   /** On the monotonic clock. */
   readonly sinceMs: number;
   /** The holder must look at the key, and then rest or leave. It may be woken again before that. */
-  woken(ticket: Ticket): void;
+  woken(registration: Registration): void;
 }
 
-export interface Ticket {
-  readonly holder: TicketHolder;
+export interface Registration {
+  readonly holder: RegistrationHolder;
   /** One character for each byte. */
   readonly key: string;
   /** Waiters with the same key and line compete for the same elements. Null: this one takes nothing from others. */
@@ -40,50 +40,50 @@ export interface Ticket {
   shard: number;
 }
 
-interface ShardTickets {
-  readonly tickets: Map<number, Ticket>;
+interface ShardRegistrations {
+  readonly registrations: Map<number, Registration>;
   session: { readonly id: number; readonly leader: NodeId; sentCount: number; receivedCount: number } | null;
   silentTicks: number;
 }
 
-export class WaitTickets {
-  readonly #host: TicketHost;
-  /** The shards with tickets, and those that have had some since the last renewal. */
-  readonly #shards = new Map<number, ShardTickets>();
-  /** The id under which the tickets of each bucket have joined. */
-  readonly #buckets = new Map<BucketRef, { readonly id: number; readonly tickets: Set<Ticket> }>();
+export class Registrations {
+  readonly #host: RegistrationHost;
+  /** The shards with registrations, and those that have had some since the last renewal. */
+  readonly #shards = new Map<number, ShardRegistrations>();
+  /** The id under which the registrations of each bucket have joined. */
+  readonly #buckets = new Map<BucketRef, { readonly id: number; readonly registrations: Set<Registration> }>();
   #lastId = 0;
 
-  constructor(host: TicketHost) {
+  constructor(host: RegistrationHost) {
     this.#host = host;
   }
 
-  join(ticket: Ticket): void {
-    const { bucket } = ticket.holder;
+  join(registration: Registration): void {
+    const { bucket } = registration.holder;
     this.#followBucket(bucket);
-    const key = bytesOfString(ticket.key);
-    ticket.shard = this.#host.tokens.shardOf(bucket, key, 0, key.length);
-    const ofBucket = this.#buckets.get(bucket) ?? { id: bucket.id, tickets: new Set() };
+    const key = bytesOfString(registration.key);
+    registration.shard = this.#host.tokens.shardOf(bucket, key, 0, key.length);
+    const ofBucket = this.#buckets.get(bucket) ?? { id: bucket.id, registrations: new Set() };
     this.#buckets.set(bucket, ofBucket);
-    ofBucket.tickets.add(ticket);
-    const state = this.#shards.get(ticket.shard) ?? { tickets: new Map(), session: null, silentTicks: 0 };
-    this.#shards.set(ticket.shard, state);
-    if (state.session === null) this.#open(ticket.shard, state);
-    this.#register(state, ticket);
+    ofBucket.registrations.add(registration);
+    const state = this.#shards.get(registration.shard) ?? { registrations: new Map(), session: null, silentTicks: 0 };
+    this.#shards.set(registration.shard, state);
+    if (state.session === null) this.#open(registration.shard, state);
+    this.#register(state, registration);
   }
 
-  leave(ticket: Ticket): void {
-    const { bucket } = ticket.holder;
-    const { tickets } = this.#buckets.get(bucket)!;
-    tickets.delete(ticket);
-    if (tickets.size === 0) this.#buckets.delete(bucket);
-    this.#shards.get(ticket.shard)!.tickets.delete(ticket.id);
-    this.#tell(ticket.shard, { kind: "leave", ticket: ticket.id });
+  leave(registration: Registration): void {
+    const { bucket } = registration.holder;
+    const { registrations } = this.#buckets.get(bucket)!;
+    registrations.delete(registration);
+    if (registrations.size === 0) this.#buckets.delete(bucket);
+    this.#shards.get(registration.shard)!.registrations.delete(registration.id);
+    this.#tell(registration.shard, { kind: "leave", registration: registration.id });
   }
 
-  /** `id` is the one that the ticket had when it was woken. */
-  rest(ticket: Ticket, id: number): void {
-    if (ticket.id === id) this.#tell(ticket.shard, { kind: "rest", ticket: id });
+  /** `id` is the one that the registration had when it was woken. */
+  rest(registration: Registration, id: number): void {
+    if (registration.id === id) this.#tell(registration.shard, { kind: "rest", registration: id });
   }
 
   received(from: NodeId, shard: number, frame: WaitFrame): void {
@@ -94,8 +94,8 @@ export class WaitTickets {
       return;
     }
     state.silentTicks = 0;
-    const ticket = frame.kind === "wake" ? state.tickets.get(frame.ticket) : undefined;
-    ticket?.holder.woken(ticket);
+    const registration = frame.kind === "wake" ? state.registrations.get(frame.registration) : undefined;
+    registration?.holder.woken(registration);
   }
 
   /** Counts ticks and not time, so a process that was stopped itself does not blame the leaders. */
@@ -103,7 +103,7 @@ export class WaitTickets {
     for (const bucket of this.#buckets.keys()) this.#followBucket(bucket);
     for (const [shard, state] of this.#shards) {
       const isBroken = state.session?.leader !== this.#host.leaderOf(shard) || ++state.silentTicks > silentTicksMax;
-      if (state.tickets.size === 0 && (isBroken || isRenewal)) this.#shards.delete(shard);
+      if (state.registrations.size === 0 && (isBroken || isRenewal)) this.#shards.delete(shard);
       else if (isBroken) this.#open(shard, state);
       else if (isRenewal) this.#tell(shard, { kind: "renew" });
     }
@@ -113,32 +113,32 @@ export class WaitTickets {
   #followBucket(bucket: BucketRef): void {
     const joined = this.#buckets.get(bucket);
     if (joined === undefined || joined.id === bucket.id) return;
-    const tickets = [...joined.tickets];
-    for (const ticket of tickets.toReversed()) this.leave(ticket);
-    for (const ticket of tickets) this.join(ticket);
+    const registrations = [...joined.registrations];
+    for (const registration of registrations.toReversed()) this.leave(registration);
+    for (const registration of registrations) this.join(registration);
   }
 
-  #open(shard: number, state: ShardTickets): void {
+  #open(shard: number, state: ShardRegistrations): void {
     const leader = this.#host.leaderOf(shard);
     state.session = leader === NO_NODE ? null : { id: this.#host.random.u32(), leader, sentCount: 0, receivedCount: 0 };
     state.silentTicks = 0;
     if (state.session === null) return;
-    const tickets = [...state.tickets.values()];
-    state.tickets.clear();
-    for (const ticket of tickets) this.#register(state, ticket);
+    const registrations = [...state.registrations.values()];
+    state.registrations.clear();
+    for (const registration of registrations) this.#register(state, registration);
   }
 
-  #register(state: ShardTickets, ticket: Ticket): void {
-    const { holder, key, line, shard } = ticket;
+  #register(state: ShardRegistrations, registration: Registration): void {
+    const { holder, key, line, shard } = registration;
     const bucket = this.#buckets.get(holder.bucket)!.id;
-    ticket.id = ++this.#lastId;
-    state.tickets.set(ticket.id, ticket);
+    registration.id = ++this.#lastId;
+    state.registrations.set(registration.id, registration);
     const queue = bytesOfString(
-      `${key}${line === null ? `\0${state.session?.id} ${ticket.id}` : `\n${line}`} ${key.length}`,
+      `${key}${line === null ? `\0${state.session?.id} ${registration.id}` : `\n${line}`} ${key.length}`,
     );
     const hash = murmur3(queue, 0, key.length, bucket) >>> 0;
     const waitedMs = Math.floor(this.#host.clock.monotonicMs() - holder.sinceMs);
-    this.#tell(shard, { kind: "join", ticket: ticket.id, bucket, hash, queue, waitedMs });
+    this.#tell(shard, { kind: "join", registration: registration.id, bucket, hash, queue, waitedMs });
   }
 
   #tell(shard: number, message: WaitMessage): void {
