@@ -186,7 +186,7 @@ const READS = [
   // Feature.collections. Result: entries, the pages that an encoded `call` needs. `bucket` is the companion space.
   kind("pages", 9, { key: ownedBlob, id: ownedBlob, number: u64, aheadCount: u32, call: ownedBlob }),
   // Feature.receipts. A leader sends this only to its own shard. Result: bytes, the FOUND_RECEIPTS of these requests.
-  kind("receipts", 10, { round: u64, numbers: list(u32, 4) }),
+  kind("receipts", 10, { epoch: u64, numbers: list(u32, 4) }),
   // Feature.receipts. A `get` or `stamped` that is repeated in the state before the command with this stamp. A watched
   // key that is absent gets a mark that is never valid. UNAVAILABLE if that state is not kept.
   kind(

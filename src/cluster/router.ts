@@ -43,7 +43,7 @@ import { type Detours, Dispatcher, type Origin, PAGE_BYTES_MAX, type RoutingPart
 import { Feature } from "./api/features.ts";
 import { FENCED } from "./catalog/fence-set.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
-import type { FastOrigin } from "./routing/round-request.ts";
+import type { FastOrigin } from "./routing/epoch-request.ts";
 import type { Lane } from "./routing/lane.ts";
 import type { Keys } from "./coordinator.ts";
 import {

@@ -13,7 +13,7 @@
  *       28     (8) expiry: milliseconds since 1970, u64            FLAG_EXPIRY
  *              (8) transaction id, u64                             FLAG_TRANSACTION
  *             (12) session id u64, sequence u32                    FLAG_SESSION: executed once (session-format.ts)
- *             (16) round u64, request u32, confirmed u32           FLAG_RUN: a receipt (receipt-format.ts)
+ *             (16) epoch u64, request u32, confirmed u32           FLAG_RUN: a receipt (receipt-format.ts)
  *                  key, value
  *
  * Three more flags concern receipts, and have no field. FLAG_IN_RUN: the receipt is that of the last command with one
@@ -330,7 +330,7 @@ export function encodeCommand(
     cursor += SESSION_BYTES;
   }
   if ((flags & FLAG_RUN) !== 0) {
-    setU64(view, cursor, receipt!.round);
+    setU64(view, cursor, receipt!.epoch);
     view.setUint32(cursor + 8, receipt!.number, true);
     view.setUint32(cursor + 12, receipt!.confirmed, true);
     cursor += RECEIPT_BYTES;
@@ -396,7 +396,7 @@ export class CommandReader {
   sessionId = 0;
   sequence = 0;
   /** These three are valid only with FLAG_RUN. */
-  round = 0;
+  epoch = 0;
   requestNumber = 0;
   confirmedNumber = 0;
 
@@ -460,8 +460,8 @@ export class CommandReader {
       cursor += SESSION_BYTES;
     }
     if ((flags & FLAG_RUN) !== 0) {
-      this.round = getU64(this.view, cursor);
-      if (this.round > SAFE_MAX) return false;
+      this.epoch = getU64(this.view, cursor);
+      if (this.epoch > SAFE_MAX) return false;
       this.requestNumber = this.view.getUint32(cursor + 8, true);
       this.confirmedNumber = this.view.getUint32(cursor + 12, true);
     }

@@ -7,15 +7,15 @@ import { blob, list, nullable, record, u64, type ValueOf } from "../core/bytes/m
 import type { NodeId } from "../core/ids.ts";
 import { stampField } from "../core/stamp.ts";
 
-const ROUNDS_PER_PROCESS = 2 ** 21;
+const EPOCHS_PER_PROCESS = 2 ** 21;
 const ODD_MULTIPLIER = 0x9e3779b1;
 
 export interface Receipt {
-  /** See `roundId`. */
-  readonly round: number;
+  /** See `epochId`. */
+  readonly epoch: number;
   /** The number of the request. */
   readonly number: number;
-  /** The asking node has the answers to all requests of the round below this number. */
+  /** The asking node has the answers to all requests of the epoch below this number. */
   readonly confirmed: number;
   /** An earlier read of the same connection has no answer yet, so replicas keep the state before this command. */
   readonly isAfterRead: boolean;
@@ -33,9 +33,9 @@ export interface Note {
 /** The modifier of a `noteAnswer` that holds only if the write before it has succeeded. */
 export const MODIFIER_IF_WRITTEN = 1;
 
-/** A safe integer that differs between nodes, their processes and their rounds. `session` is random. */
-export function roundId(node: NodeId, session: number, round: number): number {
-  return ((session ^ Math.imul(node, ODD_MULTIPLIER)) >>> 0) * ROUNDS_PER_PROCESS + (round % ROUNDS_PER_PROCESS);
+/** A safe integer that differs between nodes, their processes and their epochs. `session` is random. */
+export function epochId(node: NodeId, session: number, epoch: number): number {
+  return ((session ^ Math.imul(node, ODD_MULTIPLIER)) >>> 0) * EPOCHS_PER_PROCESS + (epoch % EPOCHS_PER_PROCESS);
 }
 
 const OUTCOME = record({

@@ -56,8 +56,8 @@ export const FrameType = {
   /** Operations for the leader of a shard, and their results. */
   forward: 5,
   forwardReply: 6,
-  /** As `forward`, for a round whose writes get receipts (Feature.receipts). */
-  forwardRound: 44,
+  /** As `forward`, for an epoch whose writes get receipts (Feature.receipts). */
+  forwardEpoch: 44,
   /** A sign of life without a body, sent in both directions. */
   alive: 7,
   /** Health and load of nodes, as known to the sender. */

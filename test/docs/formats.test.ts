@@ -136,7 +136,7 @@ test("kinds of results and types of reads", () => {
     { type: "scan", bucket: 1, entriesMax: 1, bytesMax: 1, ...bounds },
     { type: "stamped", ...key, isWatched: false },
     { type: "stamped", ...key, isWatched: true },
-    { type: "receipts", bucket: 0, round: 1, numbers: [] },
+    { type: "receipts", bucket: 0, epoch: 1, numbers: [] },
     { type: "before", ...key, stamp: { high: 1, low: 1 }, query: null },
     { type: "past", bucket: 1, query: { kind: "reach", stamp: { high: 1, low: 1 } } },
     { type: "feed", bucket: 1, after: null, prefix: NONE, isExact: false, withPrevious: false },

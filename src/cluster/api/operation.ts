@@ -26,7 +26,7 @@ export interface LeaderCall {
 export interface CallSender {
   /** Null if some member lacks Feature.receipts. */
   readonly receipt: Receipt | null;
-  /** False once its round is closed. Then the call must have no further effect. */
+  /** False once its epoch is closed. Then the call must have no further effect. */
   readonly isWaiting: () => boolean;
 }
 
@@ -94,7 +94,7 @@ export class ConnectionOrdering implements Ordering {
 
   /** Its unanswered operations in the lanes, without the steps of commits (bucket-look-ups.ts). */
   slowCount = 0;
-  /** The shards in which it has a read that a leader has not answered yet (round.ts). */
+  /** The shards in which it has a read that a leader has not answered yet (epoch.ts). */
   readingShardCount = 0;
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;

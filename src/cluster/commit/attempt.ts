@@ -48,7 +48,7 @@ import {
   commitModifiers,
   finishesOf,
   resolve,
-  ROUND_PARTS_MAX,
+  WAVE_PARTS_MAX,
   type Shards,
   type ShardWork,
   stepCommand,
@@ -178,14 +178,14 @@ export class Attempt {
     if (!this.fits(parts)) return done(TOO_LARGE);
     const isPatient = this.#options.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
     if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
-    for (const round of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
+    for (const wave of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
       const results = yield* askShards(
         this.dispatcher,
-        round.map((part) => this.#lockRequest(part)),
+        wave.map((part) => this.#lockRequest(part)),
       );
-      const ending = round.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
+      const ending = wave.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
       if (ending !== undefined) return ending;
-      for (const part of round) {
+      for (const part of wave) {
         if (this.isUnlogged) yield* this.#readRest(part);
         if (!this.#hasRoom) return AGAIN;
         const error =
@@ -267,14 +267,14 @@ export class Attempt {
   /** Ends the holds. Null if all have lasted. */
   *release(): Waiting<Ending | null> {
     const releases = this.close();
-    for (let first = 0; first < releases.length; first += ROUND_PARTS_MAX) {
-      const results = yield* askShards(this.dispatcher, releases.slice(first, first + ROUND_PARTS_MAX));
+    for (let first = 0; first < releases.length; first += WAVE_PARTS_MAX) {
+      const results = yield* askShards(this.dispatcher, releases.slice(first, first + WAVE_PARTS_MAX));
       const failed = results.find(({ kind }) => kind !== "integer");
       if (failed !== undefined) {
         this.#finishes = releases.slice(first);
         return this.#refused(this.#parts[0]!, failed);
       }
-      if (first + ROUND_PARTS_MAX < releases.length) yield (resume) => this.node.later(resume);
+      if (first + WAVE_PARTS_MAX < releases.length) yield (resume) => this.node.later(resume);
     }
     return null;
   }

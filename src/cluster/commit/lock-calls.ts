@@ -52,8 +52,8 @@ export function serveLockCalls(calls: LeaderCalls): void {
 /** Asks the leaders of all shards. */
 export function* collectLocks(dispatcher: Dispatcher): Waiting<readonly LockReport[]> {
   const work = { kind: "call", type: CallType.listLocks, body: EMPTY_BYTES } as const;
-  const round = Array.from({ length: dispatcher.shardCount }, (_, shard) => ({ shard, work }));
-  const results = yield* askShards(dispatcher, round);
+  const wave = Array.from({ length: dispatcher.shardCount }, (_, shard) => ({ shard, work }));
+  const results = yield* askShards(dispatcher, wave);
   orThrow(errorAmong(results));
   return results.flatMap((one) => (one.kind === "bytes" ? decodeLockReports(one.bytes) : []));
 }

@@ -23,7 +23,7 @@ import { DECISION_BYTES_MAX } from "./job-steps.ts";
 import { LEFT_OUT, type Member } from "./merged-steps.ts";
 import { PackedPuts } from "./packed-puts.ts";
 
-/** More shards would keep the keys of all members locked for too many rounds. */
+/** More shards would keep the keys of all members locked for too many waves. */
 const MERGED_SHARDS_MAX = 16;
 /**
  * A commit counts as stalled after this share of `requestTimeoutMs`. Then later ones do not wait for it any more, and

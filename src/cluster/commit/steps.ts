@@ -1,4 +1,4 @@
-/** The steps of two-phase commits: rounds of requests to shards. Main thread only. */
+/** The steps of two-phase commits: waves of requests to shards. Main thread only. */
 import type { Stamp } from "../../core/stamp.ts";
 import { awaited, type Waiting } from "../../core/waiting.ts";
 import { CommandType, type Once, rangeOf } from "../../record/command-format.ts";
@@ -34,15 +34,15 @@ export type Shards = Pick<Dispatcher, "submit">;
 /** An unanswered finish is tried this many times. Then recovery.ts takes over. */
 const FINISH_TRIES = 3;
 /** The most parts that are ended at once. */
-export const ROUND_PARTS_MAX = 8;
+export const WAVE_PARTS_MAX = 8;
 
 /** Sends the requests at once, and waits for their results. */
-export function askShards(dispatcher: Shards, round: readonly ShardWork[]): Waiting<readonly Result[]> {
+export function askShards(dispatcher: Shards, wave: readonly ShardWork[]): Waiting<readonly Result[]> {
   return awaited((done) => {
-    if (round.length === 0) return done([]);
-    const waiter = new ReadResults(round.length, Number.POSITIVE_INFINITY, done);
-    for (let tag = 0; tag < round.length; tag++) {
-      const { shard, work, ordering = null, bucket = null, account } = round[tag]!;
+    if (wave.length === 0) return done([]);
+    const waiter = new ReadResults(wave.length, Number.POSITIVE_INFINITY, done);
+    for (let tag = 0; tag < wave.length; tag++) {
+      const { shard, work, ordering = null, bucket = null, account } = wave[tag]!;
       dispatcher.submit(work, shard, { bucket, ordering, account, waiter, tag });
     }
   });
@@ -98,7 +98,7 @@ export function commitModifiers(features: Features): number {
 /** Sends requests that may be repeated. True if all have succeeded. */
 export function* deliver(dispatcher: Shards, requests: readonly ShardWork[]): Waiting<boolean> {
   let isDelivered = true;
-  for (let left of roundsOf(requests)) {
+  for (let left of wavesOf(requests)) {
     for (let tries = 0; tries < (isDelivered ? FINISH_TRIES : 1) && left.length > 0; tries++) {
       const results = yield* askShards(dispatcher, left);
       left = left.filter((_, i) => results[i]!.kind === "error");
@@ -109,15 +109,15 @@ export function* deliver(dispatcher: Shards, requests: readonly ShardWork[]): Wa
 }
 
 /** A part may keep its shard busy for long, so each shard gets one at a time, and serves other clients in between. */
-export function roundsOf(requests: readonly ShardWork[]): ShardWork[][] {
-  const rounds: ShardWork[][] = [];
-  const nextRounds: number[] = [];
+export function wavesOf(requests: readonly ShardWork[]): ShardWork[][] {
+  const waves: ShardWork[][] = [];
+  const nextWaves: number[] = [];
   for (const request of requests) {
-    let round = nextRounds[request.shard] ?? 0;
-    while (rounds[round]?.length === ROUND_PARTS_MAX) round += 1;
-    if (round === rounds.length) rounds.push([]);
-    rounds[round]!.push(request);
-    nextRounds[request.shard] = round + 1;
+    let wave = nextWaves[request.shard] ?? 0;
+    while (waves[wave]?.length === WAVE_PARTS_MAX) wave += 1;
+    if (wave === waves.length) waves.push([]);
+    waves[wave]!.push(request);
+    nextWaves[request.shard] = wave + 1;
   }
-  return rounds;
+  return waves;
 }

@@ -52,7 +52,7 @@ const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
 export const OVERLOADED = errorResult("OVERLOADED", "the shard cannot keep up; it is safe to retry");
 const OF_OTHER_TERM = errorResult("UNAVAILABLE", "the leader changed before the write arrived; it was not executed");
-const OF_CLOSED_ROUND = errorResult(
+const OF_CLOSED_EPOCH = errorResult(
   "UNAVAILABLE",
   "the node that sent the scripts has given them up; nothing was done",
 );
@@ -229,13 +229,13 @@ export class Admission implements UsageGroup, CollectingLeader {
   }
 
   /**
-   * Reads the receipts of a round that takes no more writes. The read waits for every entry that this node has begun,
+   * Reads the receipts of an epoch that takes no more writes. The read waits for every entry that this node has begun,
    * even if its writers have been given up.
    */
-  readReceipts(round: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
+  readReceipts(epoch: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
     const { reader, proposer } = this.#core;
     const options = this.#ownReadOptions(this.#closedAt(proposer.openIndex));
-    reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, round, numbers }, options, waiter, tag);
+    reader.read({ type: "receipts", bucket: SYSTEM_BUCKET, epoch, numbers }, options, waiter, tag);
     this.#events.wake();
   }
 
@@ -361,7 +361,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (write === null) return null;
     const mark = write.type === CommandType.transaction ? markIn(write.value) : null;
     if (mark !== null && (mark.term !== this.term || mark.shard !== this.#group.shard)) return OF_OTHER_TERM;
-    if (write.notes?.some(({ isAwaited }) => isAwaited?.() === false) === true) return OF_CLOSED_ROUND;
+    if (write.notes?.some(({ isAwaited }) => isAwaited?.() === false) === true) return OF_CLOSED_EPOCH;
     // The end of a transaction may use the disk's reserve, because its keys cannot be read while they are locked.
     if ((!port.state.writable || !hasQuorumRoom) && !endsCommit(write.type) && !endsMove(write)) return DISK_FULL;
     // A command that no memtable can take would stop every replica, at each start. A transaction checks this when it is

@@ -122,8 +122,8 @@ export class NodeTransactions implements Interactive {
   *locks(): Waiting<readonly ListedLock[]> {
     const { node, dispatcher, coordinator } = this.#host;
     const work = { kind: "call", type: CallType.listKeyLocks, body: EMPTY_BYTES } as const;
-    const round = node.lanes.map((_, shard) => ({ shard, work }));
-    const answers = node.features.isAgreed(Feature.interactiveTransactions) ? yield* askShards(dispatcher, round) : [];
+    const wave = node.lanes.map((_, shard) => ({ shard, work }));
+    const answers = node.features.isAgreed(Feature.interactiveTransactions) ? yield* askShards(dispatcher, wave) : [];
     const reports = yield* coordinator.status.locks();
     return [...interactiveLocks(answers, node.time.wallMs()), ...reports.flatMap(commitLocks)];
   }

@@ -1,5 +1,5 @@
 /**
- * The bodies of the frames `momentAsk` and `momentGiven` (barrier.ts). `round` pairs an answer with its question. Any
+ * The bodies of the frames `momentAsk` and `momentGiven` (barrier.ts). `askId` pairs an answer with its question. Any
  * thread.
  */
 import { type Field, list, record, u32, type ValueOf, variants } from "../../core/bytes/message-fields.ts";
@@ -13,17 +13,17 @@ const result: Field<Result> = { write: encodeResult, read: (from) => decodeResul
 
 const MOMENT_ASK = variants(
   "kind",
-  { round: u32 },
+  { askId: u32 },
   {
     /** Answered by `written` with the newest stamp of the shards. With `pauseMs` 0 no operation is delayed. */
     pause: [1, { shards: list(u32, 4), pauseMs: u32 }],
-    /** Ends the pause of the round `paused`. Answered like the command pinMoment. */
+    /** Ends the pause of the question `paused`. Answered like the command pinMoment. */
     pin: [2, { paused: u32, moment: PIN_MOMENT }],
     /** Ends the pause. Not answered. */
     resume: [3, {}],
   },
 );
-const MOMENT_GIVEN = record({ round: u32, result });
+const MOMENT_GIVEN = record({ askId: u32, result });
 
 export type MomentAsk = ValueOf<typeof MOMENT_ASK>;
 
@@ -31,5 +31,5 @@ export const MOMENT_CALL: PeerCall<MomentAsk, ValueOf<typeof MOMENT_GIVEN>> = {
   frames: [FrameType.momentAsk, FrameType.momentGiven],
   question: MOMENT_ASK,
   answer: MOMENT_GIVEN,
-  pairs: (ask, given) => given.round === ask.round,
+  pairs: (ask, given) => given.askId === ask.askId,
 };

@@ -34,7 +34,7 @@ export interface BarrierParts {
 
 interface Pause {
   readonly asker: NodeId;
-  readonly round: number;
+  readonly askId: number;
   readonly reported: readonly { readonly group: ShardGroup; readonly term: number; readonly stamp: Stamp }[];
 }
 
@@ -53,7 +53,7 @@ export class Barrier {
       case "pause":
         return answer(this.#begin(asker, ask));
       case "pin":
-        if (this.#pause?.asker !== asker || this.#pause.round !== ask.paused) return answer(LEADER_MISSING);
+        if (this.#pause?.asker !== asker || this.#pause.askId !== ask.paused) return answer(LEADER_MISSING);
         return this.#pin(this.#pause, ask.moment, answer);
       case "resume":
         if (this.#pause?.asker === asker) this.#resume();
@@ -63,13 +63,13 @@ export class Barrier {
     }
   }
 
-  #begin(asker: NodeId, { round, shards, pauseMs }: Extract<MomentAsk, { kind: "pause" }>): Result {
+  #begin(asker: NodeId, { askId, shards, pauseMs }: Extract<MomentAsk, { kind: "pause" }>): Result {
     const { lanes, time, settings } = this.#node;
     this.#resume();
     const groups = shards.flatMap((shard) => lanes[shard]?.group ?? []);
     if (groups.length < shards.length || !groups.every((group) => group.accepting)) return LEADER_MISSING;
     const reported = groups.map((group) => ({ group, term: group.term, stamp: group.newestStamp }));
-    this.#pause = { asker, round, reported };
+    this.#pause = { asker, askId, reported };
     if (pauseMs > 0) {
       for (const group of groups) group.isPaused = true;
       this.#timer = time.after(Math.min(pauseMs, settings.electionMs), () => this.#resume());

@@ -22,7 +22,7 @@ import { NOT_UPGRADED, PastRoutes } from "./past-routes.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 import { onPage, RoutedView, type ViewOptions } from "./routed-view.ts";
 import { Taker } from "./taker.ts";
-import { LeaderRounds } from "./leader-rounds.ts";
+import { LeaderBarriers } from "./leader-barriers.ts";
 
 /** The moments that one user may hold through this node, so that others can still take theirs. */
 const MOMENTS_OF_OWNER_MAX = 256;
@@ -87,7 +87,7 @@ export class NodeMoments implements Moments {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#routes = new PastRoutes(node, dispatcher);
-    const taker = new Taker(node, dispatcher, new LeaderRounds(node));
+    const taker = new Taker(node, dispatcher, new LeaderBarriers(node));
     node.groups.calls.serve(CallType.takeMoment, ({ body, answer }) => {
       const holder = decodeWhole(HOLDER, body);
       if (holder === null) answer(NO_HOLDER);

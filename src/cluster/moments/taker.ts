@@ -19,7 +19,7 @@ import { type Done, type ErrorResult, errorResult, type Result, writtenResult } 
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
-import type { LeaderRounds, Leaders } from "./leader-rounds.ts";
+import type { LeaderBarriers, Leaders } from "./leader-barriers.ts";
 import { logEverywhere, renewCommand } from "./pin-commands.ts";
 
 /** A pause ends by itself after this time, or after PAUSE_TRIPS round trips if that is longer. */
@@ -55,16 +55,16 @@ interface Attempt {
 export class Taker {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
-  readonly #rounds: LeaderRounds;
+  readonly #barriers: LeaderBarriers;
   readonly #waiting: Asker[] = [];
   #isBusy = false;
   /** Null until a probe has succeeded. */
   #pauseMs: number | null = null;
 
-  constructor(node: NodeParts, dispatcher: Dispatcher, rounds: LeaderRounds) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, barriers: LeaderBarriers) {
     this.#node = node;
     this.#dispatcher = dispatcher;
-    this.#rounds = rounds;
+    this.#barriers = barriers;
   }
 
   /** The answer is `written` with the stamp of the moment. */
@@ -109,17 +109,17 @@ export class Taker {
   }
 
   #pause(attempt: Attempt, pauseMs: number): void {
-    const round = this.#node.random.u32();
-    this.#report(attempt, attempt.others, round, pauseMs, (theirs) =>
-      this.#report(attempt, attempt.own, round, 0, (own) => this.#pin(attempt, round, laterStamp(theirs, own))),
+    const askId = this.#node.random.u32();
+    this.#report(attempt, attempt.others, askId, pauseMs, (theirs) =>
+      this.#report(attempt, attempt.own, askId, 0, (own) => this.#pin(attempt, askId, laterStamp(theirs, own))),
     );
   }
 
   /** Gets the newest stamp of these leaders. */
-  #report(attempt: Attempt, leaders: Leaders, round: number, pauseMs: number, then: (newest: Stamp) => void): void {
+  #report(attempt: Attempt, leaders: Leaders, askId: number, pauseMs: number, then: (newest: Stamp) => void): void {
     const { time, settings } = this.#node;
     const deadlineMs = time.monotonicMs() + settings.electionMs;
-    this.#rounds.ask(leaders, { kind: "pause", round, shards: [], pauseMs }, deadlineMs, (results) => {
+    this.#barriers.ask(leaders, { kind: "pause", askId, shards: [], pauseMs }, deadlineMs, (results) => {
       if ("kind" in results) return this.#fail(attempt, results);
       const stamps = results.map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP));
       then(stamps.reduce(laterStamp, ZERO_STAMP));
@@ -131,8 +131,8 @@ export class Taker {
     if (attempt.shardCount !== this.#dispatcher.shardCount) return this.#fail(attempt, LEADER_MISSING);
     const { askers } = attempt;
     const moment = { stamp, holders: askers.map(({ holder }) => holder) };
-    const question = { kind: "pin", round: (paused + 1) >>> 0, paused, moment } as const;
-    this.#rounds.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | ErrorResult) => {
+    const question = { kind: "pin", askId: (paused + 1) >>> 0, paused, moment } as const;
+    this.#barriers.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | ErrorResult) => {
       if ("kind" in results) {
         this.#unpin(stamp, moment.holders);
         return this.#fail(attempt, results);
@@ -156,7 +156,7 @@ export class Taker {
   #fail({ askers, others }: Attempt, failure: Result): void {
     const { time, turns, transport } = this.#node;
     this.#pauseMs = null;
-    for (const node of others.keys()) if (transport.connected(node)) this.#rounds.resume(node);
+    for (const node of others.keys()) if (transport.connected(node)) this.#barriers.resume(node);
     const isPassing =
       failure.kind === "error" && (failure.code === "UNAVAILABLE" || failure.code === "UNKNOWN_OUTCOME");
     const retryMs = isPassing && !turns.isStopped ? time.monotonicMs() + RETRY_MS : Number.POSITIVE_INFINITY;

@@ -1,10 +1,10 @@
 /**
- * Operations on their way to the leader of a shard, and their results: the bodies of `forward`, `forwardRound` and
+ * Operations on their way to the leader of a shard, and their results: the bodies of `forward`, `forwardEpoch` and
  * `forwardReply` frames.
  *
- *   forward       u32 session of the asking process, u32 round, u64 term, then operations. The term is the one in which
+ *   forward       u32 session of the asking process, u32 epoch, u64 term, then operations. The term is the one in which
  *                 the asking node follows the receiver. If it is 0, the request does not confirm the leader.
- *   forwardRound  Feature.receipts. As `forward`, with two more fields before the operations: u64 term of the round, in
+ *   forwardEpoch  Feature.receipts. As `forward`, with two more fields before the operations: u64 term of the epoch, in
  *                 which alone they may be admitted, and u32 the lowest request id that has no answer yet.
  *   operation     u32 request id, u8 kind, u8 flag, then by kind:
  *                   1  write: u32 length and the command, unstamped
@@ -13,19 +13,19 @@
  *                   4  read index: nothing; the result is an integer
  *                   5  write with the result `written` (Feature.versionsOfWrites): as 1
  *                   6  leader call (Feature.twoPhaseCommit): u8 type, blob body
- *                   7  close the round (`forwardRound`): u32 count, u32 request ids; the result has their receipts
+ *                   7  close the epoch (`forwardEpoch`): u32 count, u32 request ids; the result has their receipts
  *                   8  reservation (Feature.readGrants) for the deferred read with this id: u32 bytes; 0 drops the read
- *                 The flag says that the connection has an unanswered write before this read, or in `forwardRound` an
+ *                 The flag says that the connection has an unanswered write before this read, or in `forwardEpoch` an
  *                 unanswered read before this write. With Feature.twoPhaseCommit, 128 may be added to any kind. Then
  *                 the u32 id of the client's connection follows the flag. With Feature.readGrants, 64 is added to a
  *                 read, and its u32 reservation comes next.
  *   forwardReply  u32 session it answers, then for each operation: u32 request id, u8 outcome:
  *                   1  the result follows
  *                   2  returned: it was not executed
- *                   3  lost (`forwardRound`): the receiver was deposed, and does not know whether it was executed
+ *                   3  lost (`forwardEpoch`): the receiver was deposed, and does not know whether it was executed
  *                   4  needs, for a read with a reservation: u32 bytes. The read is deferred, and its result comes later.
  *
- * A receiver that returns an operation returns all later ones of the same round (round.ts).
+ * A receiver that returns an operation returns all later ones of the same epoch (epoch.ts).
  */
 import { decodeRead, encodeRead } from "../../bridge/read-request-format.ts";
 import type { ByteReader } from "../../core/bytes/byte-reader.ts";
@@ -71,7 +71,7 @@ export function unansweredBy(result: Result): Unanswered | null {
 
 export interface FrameHead {
   readonly session: number;
-  readonly round: number;
+  readonly epoch: number;
   /** The term in which the asking node follows the receiver. */
   readonly followedTerm: number;
   /** Null in a `forward` frame, whose writes get no receipts. */
@@ -79,9 +79,9 @@ export interface FrameHead {
   readonly confirmed: number;
 }
 
-export function encodeFrameHead({ session, round, followedTerm, term, confirmed }: FrameHead, into: ByteWriter): void {
+export function encodeFrameHead({ session, epoch, followedTerm, term, confirmed }: FrameHead, into: ByteWriter): void {
   into.u32(session);
-  into.u32(round);
+  into.u32(epoch);
   into.u64(followedTerm);
   if (term === null) return;
   into.u64(term);
@@ -91,7 +91,7 @@ export function encodeFrameHead({ session, round, followedTerm, term, confirmed 
 export function decodeFrameHead(from: ByteReader, hasReceipts: boolean): FrameHead {
   return {
     session: from.u32(),
-    round: from.u32(),
+    epoch: from.u32(),
     followedTerm: from.u64(),
     term: hasReceipts ? from.u64() : null,
     confirmed: hasReceipts ? from.u32() : 0,
@@ -196,7 +196,7 @@ function decodeClosing(requestId: number, reader: ByteReader): Closing {
 function decodeWork(kind: number, reader: ByteReader, command: CommandReader): Work {
   if (kind === KIND_READ || kind === KIND_LEASE_READ) {
     const read = decodeRead(reader);
-    // Absence proves something only after the round is closed, and a peer can close only its own.
+    // Absence proves something only after the epoch is closed, and a peer can close only its own.
     if (read.type === "receipts") throw reader.invalid("a forwarded read of receipts");
     return { kind: "read", read };
   }

@@ -3,8 +3,8 @@
  * turn into frames of bounded size. Operations wait here while the admission delays them, or while this node is elected
  * but not ready, and never longer than the peer waits.
  *
- * A round of the peer (round.ts) is *closed* when this node returns one of its operations, when the link breaks, or
- * when the peer asks for its receipts. Nothing of a closed round or of another term is admitted any more, wherever it
+ * An epoch of the peer (epoch.ts) is *closed* when this node returns one of its operations, when the link breaks, or
+ * when the peer asks for its receipts. Nothing of a closed epoch or of another term is admitted any more, wherever it
  * waits. Main thread only.
  */
 
@@ -30,7 +30,7 @@ import {
   unansweredBy,
 } from "./forward-format.ts";
 import { ServedAccount, ServedReads } from "./forwarded-accounts.ts";
-import { type Receipt, roundId } from "../../record/receipt-format.ts";
+import { type Receipt, epochId } from "../../record/receipt-format.ts";
 import { Refusals } from "./refusals.ts";
 import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
@@ -42,7 +42,7 @@ const KEEP_BYTES_MAX = 1024 * 1024;
 /** The most bytes of results in one frame. The last result of a frame may exceed this. */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 /**
- * The most bytes of results that may wait for the connection. Beyond this they are dropped, and the round is
+ * The most bytes of results that may wait for the connection. Beyond this they are dropped, and the epoch is
  * closed.
  */
 const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
@@ -87,7 +87,7 @@ export class ForwardServer {
   };
   /** The head of the newest frame with operations. */
   #head: FrameHead | null = null;
-  readonly #receipt = { round: 0, number: 0, confirmed: 0, isAfterRead: false };
+  readonly #receipt = { epoch: 0, number: 0, confirmed: 0, isAfterRead: false };
   readonly #refusals = new Refusals();
   /** The write that is in the admission just now. A result during that call is a refusal. */
   #admitted: WaitingOperation | null = null;
@@ -102,8 +102,8 @@ export class ForwardServer {
    * come from the same connection, which would then see an older state after a newer one.
    */
   #readFloorIndex = 0;
-  /** All rounds up to this one are closed. */
-  #closedRound = -1;
+  /** All epochs up to this one are closed. */
+  #closedEpoch = -1;
   /** In order of arrival. The peer limits their memory (server/port/underway.ts). */
   #waiting: WaitingOperation[] = [];
   readonly #reads: ServedReads;
@@ -129,14 +129,14 @@ export class ForwardServer {
     while (reader.remaining > 0) {
       const operation = decodeForwarded(reader, this.#command);
       if ("work" in operation) {
-        // A peer begins a round only after it has given up the reads of the last one.
-        if (head.round !== this.#head?.round) this.#reads.clear();
+        // A peer begins an epoch only after it has given up the reads of the last one.
+        if (head.epoch !== this.#head?.epoch) this.#reads.clear();
         this.#head = head;
         this.#hasReservations ||= operation.reservationBytes > 0;
         this.#take({ head, operation, sinceMs: null });
       } else if ("reservationBytes" in operation) this.#reads.granted(operation.requestId, operation.reservationBytes);
       else if (hasReceipts) {
-        this.#close(head.round);
+        this.#close(head.epoch);
         this.#closing = { head, closing: operation };
         this.#wake();
         this.pump();
@@ -146,7 +146,7 @@ export class ForwardServer {
 
   /** The link has broken, or the peer's process has ended. So the peer does not wait for answers any more. */
   lose(): void {
-    this.#close(this.#head?.round ?? -1);
+    this.#close(this.#head?.epoch ?? -1);
     this.#closing = null;
     this.#waiting = [];
     this.#outcomes.reset(KEEP_BYTES_MAX);
@@ -201,7 +201,7 @@ export class ForwardServer {
       writer.raw(outcomes.written());
     });
     if (!taken && outcomes.length <= LATE_ANSWERS_BYTES_MAX) return;
-    if (!taken) this.#close(this.#head?.round ?? -1);
+    if (!taken) this.#close(this.#head?.epoch ?? -1);
     outcomes.reset(KEEP_BYTES_MAX);
   }
 
@@ -219,20 +219,20 @@ export class ForwardServer {
     return group.admission === null && group.role === "leader" && !group.isStopped;
   }
 
-  #isOpen({ round, term }: FrameHead): boolean {
-    return round > this.#closedRound && (term === null || term === this.#group.term);
+  #isOpen({ epoch, term }: FrameHead): boolean {
+    return epoch > this.#closedEpoch && (term === null || term === this.#group.term);
   }
 
-  #close(round: number): void {
-    if (round <= this.#closedRound) return;
-    this.#closedRound = round;
+  #close(epoch: number): void {
+    if (epoch <= this.#closedEpoch) return;
+    this.#closedEpoch = epoch;
     this.#refusals.clear();
-    if (round >= (this.#head?.round ?? 0)) this.#reads.clear();
-    // The lock gate drops the parked operations of the round.
+    if (epoch >= (this.#head?.epoch ?? 0)) this.#reads.clear();
+    // The lock gate drops the parked operations of the epoch.
     if (this.#group.locks.any) this.#group.locks.changed();
   }
 
-  /** A leader of an earlier term cannot know what the round has logged. */
+  /** A leader of an earlier term cannot know what the epoch has logged. */
   #answerClosing(): void {
     const { head, closing } = this.#closing!;
     const { admission, term } = this.#group;
@@ -261,7 +261,7 @@ export class ForwardServer {
   }
 
   #return({ head, operation }: WaitingOperation): void {
-    this.#close(head.round);
+    this.#close(head.epoch);
     this.#answer(operation.requestId, "returned");
   }
 
@@ -328,7 +328,7 @@ export class ForwardServer {
   /** Valid until the next call. */
   #receiptOf({ head, operation }: WaitingOperation): Receipt {
     const receipt = this.#receipt;
-    receipt.round = this.#idOf(head);
+    receipt.epoch = this.#idOf(head);
     receipt.number = operation.requestId;
     receipt.confirmed = head.confirmed;
     receipt.isAfterRead = operation.isDependent;
@@ -336,15 +336,15 @@ export class ForwardServer {
   }
 
   /** The name follows from the connection, so a peer cannot log or ask in the name of another process. */
-  #idOf({ round }: FrameHead): number {
-    return roundId(this.peer, this.session, round);
+  #idOf({ epoch }: FrameHead): number {
+    return epochId(this.peer, this.session, epoch);
   }
 
   /** An error that only says that this node was deposed is no result, if the peer can ask the next leader. */
   #resolve(requestId: number, result: Result): void {
     if (result.kind !== "error") return this.#answer(requestId, result);
-    // A deferred read was dropped with its round, so the peer may repeat it.
-    if (result === ABANDONED && this.#head !== null && this.#head.round <= this.#closedRound)
+    // A deferred read was dropped with its epoch, so the peer may repeat it.
+    if (result === ABANDONED && this.#head !== null && this.#head.epoch <= this.#closedEpoch)
       return this.#answer(requestId, "returned");
     const admitted = this.#admitted;
     if (admitted?.operation.requestId === requestId) {
@@ -374,7 +374,7 @@ export class ForwardServer {
 
   #accountOf({ head, operation: { requestId, work, reservationBytes } }: WaitingOperation): ReadAccount {
     if (bucketOf(work) === SYSTEM_BUCKET) return UNCHARGED;
-    const isAwaited = (): boolean => head.round > this.#closedRound && head.round === this.#head?.round;
+    const isAwaited = (): boolean => head.epoch > this.#closedEpoch && head.epoch === this.#head?.epoch;
     return new ServedAccount(this.#reads, requestId, reservationBytes || UNCHARGED.freeBytes, isAwaited);
   }
 

@@ -24,7 +24,7 @@ interface ForwardingParts {
 export class ForwardServers implements Subsystem {
   readonly frames: Frames = {
     [FrameType.forward]: (from, frame, session) => this.#received(from, session, frame),
-    [FrameType.forwardRound]: (from, frame, session) => this.#received(from, session, frame),
+    [FrameType.forwardEpoch]: (from, frame, session) => this.#received(from, session, frame),
     [FrameType.forwardReply]: (from, { shard, body }) => {
       const { time, groups, turns } = this.#node;
       beginAnswers("leader", time.monotonicMs());
@@ -59,7 +59,7 @@ export class ForwardServers implements Subsystem {
       server = new ForwardServer(lane.group, from, session, { transport, account, wake: turns.wakeForPeers });
       this.#servers.set(key, server);
     }
-    server.onForward(body, type === FrameType.forwardRound);
+    server.onForward(body, type === FrameType.forwardEpoch);
   }
 
   /** The peer is lost, so it no longer waits for answers or for operations that have not begun. */

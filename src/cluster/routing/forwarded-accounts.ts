@@ -22,7 +22,7 @@ interface AskedRead {
   isWaiting: boolean;
 }
 
-/** The asker's side: the memory of the reads of one round, by their numbers. Most reads are too small to be listed. */
+/** The asker's side: the memory of the reads of one epoch, by their numbers. Most reads are too small to be listed. */
 export class AskedReads {
   readonly #reads = new Map<number, AskedRead>();
   readonly #sendReservation: (number: number, byteCount: number) => void;
@@ -80,7 +80,7 @@ export class AskedReads {
     endReservation(read.operation.account, read.reservedBytes, result);
   }
 
-  /** The round is settled, so its reads are repeated or have failed. */
+  /** The epoch is settled, so its reads are repeated or have failed. */
   clear(): void {
     for (const { operation, reservedBytes, keptBytes } of this.#reads.values()) {
       operation.account.keep(-keptBytes);
@@ -160,7 +160,7 @@ export class ServedAccount implements ReadAccount {
   readonly #isAwaited: () => boolean;
   #reservationBytes: number;
 
-  /** `isAwaited` tells whether the round of the read is still open. */
+  /** `isAwaited` tells whether the epoch of the read is still open. */
   constructor(reads: ServedReads, requestId: number, reservationBytes: number, isAwaited: () => boolean) {
     this.freeBytes = Math.min(reservationBytes, reads.peer.freeBytes);
     this.#reads = reads;

@@ -1,13 +1,13 @@
 /**
  * Brings the operations of this node's clients to the leader of a shard, and their answers back, whatever happens to
- * that leader. Operations wait here while there is none. Then they join a round (round.ts): those for a peer travel in
+ * that leader. Operations wait here while there is none. Then they join an epoch (epoch.ts): those for a peer travel in
  * one frame a turn, and those for this node are admitted directly.
  *
- *   held ──► round ──► answered
+ *   held ──► epoch ──► answered
  *     ▲        │ ends
  *     └── settlement.ts ──► answered by its receipt, or failed
  *
- *   - There is one round at a time. The next begins when all of the last one is answered or held again.
+ *   - There is one epoch at a time. The next begins when all of the last one is answered or held again.
  *   - Operations leave in the order of their arrival, so repeated ones go first.
  *   - A write is sent again only if it has certainly had no effect, and never will have.
  *   - Waiting operations of a connection that has ended are dropped.
@@ -17,7 +17,7 @@
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { FOUND_RECEIPTS, type Receipt, roundId } from "../../record/receipt-format.ts";
+import { FOUND_RECEIPTS, type Receipt, epochId } from "../../record/receipt-format.ts";
 import { type Done, errorResult, NIL, type Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { ABANDONED, bucketOf, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
@@ -35,8 +35,8 @@ import {
   unansweredBy,
 } from "./forward-format.ts";
 import { AskedReads } from "./forwarded-accounts.ts";
-import { Round } from "./round.ts";
-import { type OwnResults, Request } from "./round-request.ts";
+import { ForwardEpoch } from "./epoch.ts";
+import { type OwnResults, Request } from "./epoch-request.ts";
 import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
 
 /** The part of the transport that a forwarder uses. */
@@ -48,7 +48,7 @@ export type ForwardTransport = Pick<
 /** With more bytes of operations that wait for the leader of one shard, clients are paused. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const FRAME_OPERATION_BYTES_MAX = 256 * 1024;
-/** A round takes no requests from this number on, and the next one counts from 1 again. */
+/** An epoch takes no requests from this number on, and the next one counts from 1 again. */
 const REQUEST_NUMBER_MAX = 2 ** 30;
 /** An answer is overdue after this share of `requestTimeoutMs`. A leader waits less long for a lock. */
 const OVERDUE_SHARE = 0.9;
@@ -85,7 +85,7 @@ export interface ForwarderHost {
   /** Executes an operation here, because this node leads the shard now. */
   local(operation: Operation): void;
   /** Reads receipts here, for the same reason. */
-  readReceipts(round: number, numbers: readonly number[], done: Done): void;
+  readReceipts(epoch: number, numbers: readonly number[], done: Done): void;
   /** Counts an operation that was made here instead of being submitted. */
   adopt(operation: Operation): void;
   answered(operation: Operation, result: Result): void;
@@ -93,7 +93,7 @@ export interface ForwarderHost {
   wake(): void;
 }
 
-/** A question about the receipts of the round, which has no answer yet. */
+/** A question about the receipts of the epoch, which has no answer yet. */
 interface Question {
   readonly number: number;
   readonly leader: KnownLeader;
@@ -105,23 +105,23 @@ export class Forwarder implements OwnResults {
   readonly figures = { outcomes_recovered: 0, outcomes_unknown: 0, operations_resent: 0, receipt_gaps: 0 };
   readonly #host: ForwarderHost;
   readonly #reader = new ByteReader("PROTOCOL", "a forwarded outcome");
-  readonly #receipt = { round: 0, number: 0, confirmed: 0, isAfterRead: false };
+  readonly #receipt = { epoch: 0, number: 0, confirmed: 0, isAfterRead: false };
   /** In order of arrival. */
   #held: Operation[] = [];
   #heldBytes = 0;
-  #round: Round;
-  /** The unanswered requests of a round at a peer, by their numbers. */
+  #epoch: ForwardEpoch;
+  /** The unanswered requests of an epoch at a peer, by their numbers. */
   readonly #sent = new Map<number, Request>();
   readonly #reads = new AskedReads((number, byteCount) => this.#sendReservation(number, byteCount));
   #question: Question | null = null;
   #lastNumber = 0;
-  #roundBeganMs = 0;
+  #epochBeganMs = 0;
   /** This leader has refused a request, and is not asked again in the same term until the next tick. */
   #resting: Pick<KnownLeader, "node" | "term"> | null = null;
 
   constructor(host: ForwarderHost) {
     this.#host = host;
-    this.#round = new Round({ number: 0, id: 0, leader: NO_NODE, term: 0, isOwn: false });
+    this.#epoch = new ForwardEpoch({ number: 0, id: 0, leader: NO_NODE, term: 0, isOwn: false });
   }
 
   /** Whether operations have to queue here even if this node leads by now. */
@@ -131,8 +131,8 @@ export class Forwarder implements OwnResults {
 
   /** The operations that wait here, or for another node. */
   get count(): number {
-    const round = this.#round;
-    return this.#held.length + (round.isOwn && !round.hasEnded ? 0 : round.count);
+    const epoch = this.#epoch;
+    return this.#held.length + (epoch.isOwn && !epoch.hasEnded ? 0 : epoch.count);
   }
 
   /** Whether clients must be paused. */
@@ -142,12 +142,12 @@ export class Forwarder implements OwnResults {
 
   /** Whether `expire` has nothing to do. */
   get isIdle(): boolean {
-    return this.#held.length === 0 && this.#round.count === 0;
+    return this.#held.length === 0 && this.#epoch.count === 0;
   }
 
   /** The connections that have unanswered reads here. */
   readers(): ReadonlySet<Operation["ordering"]> {
-    const sent = this.#round.chains.filter(({ firstRead }) => firstRead !== null);
+    const sent = this.#epoch.chains.filter(({ firstRead }) => firstRead !== null);
     const held = this.#held.filter(({ work }) => work.kind === "read");
     return new Set([...sent, ...held].map(({ ordering }) => ordering));
   }
@@ -165,44 +165,44 @@ export class Forwarder implements OwnResults {
 
   /** Whether this node, which leads in this term, may admit an operation now without passing an earlier one. */
   mayAdmit(term: number): boolean {
-    return this.#round.count === 0 || this.#takes(this.#host.self, term);
+    return this.#epoch.count === 0 || this.#takes(this.#host.self, term);
   }
 
   /** Adds a request that this node admits next. Returns the receipt of a write, which is valid until the next call. */
   addOwn(request: Request, ordering: Operation["ordering"], term: number, sinceIndex: number): Receipt | null {
     const { self } = this.#host;
-    const round = this.#takes(self, term) ? this.#round : this.#beginRound(self, term);
+    const epoch = this.#takes(self, term) ? this.#epoch : this.#beginEpoch(self, term);
     this.#add(request, ordering, sinceIndex);
-    if (!request.isWrite || round.id === 0) return null;
+    if (!request.isWrite || epoch.id === 0) return null;
     const receipt = this.#receipt;
-    receipt.round = round.id;
+    receipt.epoch = epoch.id;
     receipt.number = request.number;
-    receipt.confirmed = round.oldest!.number;
+    receipt.confirmed = epoch.oldest!.number;
     receipt.isAfterRead = request.isAfterRead;
     return receipt;
   }
 
   /** The admission has refused the request that was added last, and its caller deals with that. */
   retract(request: Request): void {
-    this.#round.remove(request);
+    this.#epoch.remove(request);
   }
 
   ownResult(request: Request, result: Result): void {
     if (request.state === "answered") return;
-    const isDeposed = result.kind === "error" && !this.#host.leadsIn(this.#round.term);
+    const isDeposed = result.kind === "error" && !this.#host.leadsIn(this.#epoch.term);
     const state = isDeposed ? unansweredBy(result) : null;
     if (state === null) this.#deliver(request, result);
     else this.#noteUnanswered(request, state);
   }
 
-  /** Settles a round that has ended. Then forwards or executes the held operations, if the leader is known. */
+  /** Settles an epoch that has ended. Then forwards or executes the held operations, if the leader is known. */
   pump(): void {
     const leader = this.#host.leader();
-    if (this.#round.count > 0) this.#watchRound(leader);
-    if (this.#held.length === 0 || (this.#round.count > 0 && !this.#takes(leader.node, leader.term))) return;
+    if (this.#epoch.count > 0) this.#watchEpoch(leader);
+    if (this.#held.length === 0 || (this.#epoch.count > 0 && !this.#takes(leader.node, leader.term))) return;
     if (leader.isSelf) return this.#carryOutHeld();
     if (!this.#mayAsk(leader)) return;
-    if (!this.#takes(leader.node, leader.term)) this.#beginRound(leader.node, leader.term);
+    if (!this.#takes(leader.node, leader.term)) this.#beginEpoch(leader.node, leader.term);
     const operations = this.#takeLive();
     for (let next = 0; next < operations.length; ) next = this.#sendFrame(operations, next);
   }
@@ -214,13 +214,13 @@ export class Forwarder implements OwnResults {
     while (reader.remaining > 0) {
       const { requestId, result } = decodeForwardOutcome(reader);
       const question = this.#question;
-      const request = from === this.#round.leader ? this.#sent.get(requestId) : undefined;
+      const request = from === this.#epoch.leader ? this.#sent.get(requestId) : undefined;
       if (typeof result === "number") this.#onNeeds(request, result);
       else if (question?.number === requestId && question.leader.node === from) this.#onReceipts(question, result);
       else if (request === undefined) continue;
       else if (typeof result !== "string") this.#deliverInOrder(request, result);
       else {
-        this.#resting = { node: from, term: this.#round.term };
+        this.#resting = { node: from, term: this.#epoch.term };
         this.#noteUnanswered(request, result);
       }
     }
@@ -228,14 +228,14 @@ export class Forwarder implements OwnResults {
 
   /** The leader has deferred a read, and is alive. */
   #onNeeds(request: Request | undefined, byteCount: number): void {
-    if (request?.state !== "open" || request.operation!.work.kind !== "read" || this.#round.hasEnded) return;
+    if (request?.state !== "open" || request.operation!.work.kind !== "read" || this.#epoch.hasEnded) return;
     request.operation!.deadlineMs = this.#host.nowMs() + this.#host.settings.requestTimeoutMs;
     this.#reads.needs(request.number, request.operation!, byteCount);
   }
 
   #sendReservation(number: number, byteCount: number): void {
     const { shard, transport } = this.#host;
-    transport.frame(this.#round.leader, this.#frameType, shard, (writer) => {
+    transport.frame(this.#epoch.leader, this.#frameType, shard, (writer) => {
       encodeFrameHead(this.#frameHead(), writer);
       encodeReservation(number, byteCount, writer);
     });
@@ -245,31 +245,31 @@ export class Forwarder implements OwnResults {
   /** Frames to or from this peer may have been lost. */
   onLost(peer: NodeId): void {
     if (this.#question?.leader.node === peer) this.#question = null;
-    if (peer !== this.#round.leader) return;
-    this.#endRound();
+    if (peer !== this.#epoch.leader) return;
+    this.#endEpoch();
     for (const request of this.#sent.values()) if (request.state === "open") request.state = "lost";
   }
 
   /** Called at every tick unless it is idle. Fails the operations whose deadline has passed. */
   expire(nowMs: number): void {
     const { requestTimeoutMs, electionMs } = this.#host.settings;
-    const round = this.#round;
+    const epoch = this.#epoch;
     this.#resting = null;
     if (this.#question !== null && nowMs - this.#question.askedMs >= 2 * electionMs) this.#question = null;
-    if (round.isOwn && !round.hasEnded) {
-      if (this.#host.leadsIn(round.term)) this.#setDeadlines(nowMs + requestTimeoutMs);
-      else this.#endRound();
-    } else if (round.count > 0) this.#expireRequests(nowMs);
+    if (epoch.isOwn && !epoch.hasEnded) {
+      if (this.#host.leadsIn(epoch.term)) this.#setDeadlines(nowMs + requestTimeoutMs);
+      else this.#endEpoch();
+    } else if (epoch.count > 0) this.#expireRequests(nowMs);
     if (this.#held.length === 0) return;
     const late = this.#held.filter((operation) => operation.deadlineMs <= nowMs);
     if (late.length > 0) this.#keepHeld((operation) => operation.deadlineMs > nowMs, NO_LEADER);
   }
 
-  /** Whether the present round takes further requests for this leader. */
+  /** Whether the present epoch takes further requests for this leader. */
   #takes(leader: NodeId, term: number): boolean {
-    const round = this.#round;
-    if (round.hasEnded || round.leader !== leader || round.term !== term) return false;
-    return this.#lastNumber < REQUEST_NUMBER_MAX && (round.id !== 0 || !this.#host.transport.hasReceipts);
+    const epoch = this.#epoch;
+    if (epoch.hasEnded || epoch.leader !== leader || epoch.term !== term) return false;
+    return this.#lastNumber < REQUEST_NUMBER_MAX && (epoch.id !== 0 || !this.#host.transport.hasReceipts);
   }
 
   #mayAsk({ node, term }: KnownLeader): boolean {
@@ -277,41 +277,41 @@ export class Forwarder implements OwnResults {
     return node !== NO_NODE && !isResting && this.#host.transport.connected(node);
   }
 
-  #beginRound(leader: NodeId, term: number): Round {
+  #beginEpoch(leader: NodeId, term: number): ForwardEpoch {
     const { self, session, transport } = this.#host;
-    const number = (this.#round.number + 1) >>> 0;
-    const id = transport.hasReceipts ? roundId(self, session, number) : 0;
+    const number = (this.#epoch.number + 1) >>> 0;
+    const id = transport.hasReceipts ? epochId(self, session, number) : 0;
     if (this.#lastNumber >= REQUEST_NUMBER_MAX) this.#lastNumber = 0;
-    this.#round = new Round({ number, id, leader, term, isOwn: leader === self });
-    this.#roundBeganMs = this.#host.nowMs();
+    this.#epoch = new ForwardEpoch({ number, id, leader, term, isOwn: leader === self });
+    this.#epochBeganMs = this.#host.nowMs();
     this.#question = null;
-    return this.#round;
+    return this.#epoch;
   }
 
   #add(request: Request, ordering: Operation["ordering"], sinceIndex: number): void {
     request.number = ++this.#lastNumber;
     request.sinceIndex = sinceIndex;
-    this.#round.add(request, ordering);
+    this.#epoch.add(request, ordering);
   }
 
   /** The requests of the fast path get their deadlines at a tick, which spares them a look at the clock. */
   #setDeadlines(deadlineMs: number): void {
-    for (let request = this.#round.newest; request !== null; request = request.older) {
+    for (let request = this.#epoch.newest; request !== null; request = request.older) {
       if (request.deadlineMs !== 0) return;
       request.deadlineMs = deadlineMs;
     }
   }
 
-  #endRound(): void {
-    const round = this.#round;
-    if (round.hasEnded) return;
-    round.hasEnded = true;
-    if (round.count > 0) this.#host.wake();
-    if (!round.isOwn) return;
+  #endEpoch(): void {
+    const epoch = this.#epoch;
+    if (epoch.hasEnded) return;
+    epoch.hasEnded = true;
+    if (epoch.count > 0) this.#host.wake();
+    if (!epoch.isOwn) return;
     const { requestTimeoutMs } = this.#host.settings;
     const nowMs = this.#host.nowMs();
     this.#setDeadlines(nowMs + requestTimeoutMs);
-    for (const request of round.unanswered()) {
+    for (const request of epoch.unanswered()) {
       // The wait for memory does not count against the time of a read.
       const account = request.operation?.account ?? request.chain!.ordering.account;
       const timed = request.operation ?? request;
@@ -326,50 +326,50 @@ export class Forwarder implements OwnResults {
 
   #noteUnanswered(request: Request, state: Unanswered): void {
     if (request.state !== "returned") request.state = state;
-    this.#endRound();
+    this.#endEpoch();
     this.#host.wake();
   }
 
-  /** Ends the round if its leader has been replaced, and then takes the next step towards its settlement. */
-  #watchRound(leader: KnownLeader): void {
-    const round = this.#round;
-    const isReplaced = leader.node !== NO_NODE && leader.node !== round.leader;
-    const isOutdated = round.isOwn ? !this.#host.leadsIn(round.term) : round.id !== 0 && leader.term > round.term;
-    if (isOutdated || (isReplaced && !round.isOwn)) this.#endRound();
-    if (!round.hasEnded) return;
+  /** Ends the epoch if its leader has been replaced, and then takes the next step towards its settlement. */
+  #watchEpoch(leader: KnownLeader): void {
+    const epoch = this.#epoch;
+    const isReplaced = leader.node !== NO_NODE && leader.node !== epoch.leader;
+    const isOutdated = epoch.isOwn ? !this.#host.leadsIn(epoch.term) : epoch.id !== 0 && leader.term > epoch.term;
+    if (isOutdated || (isReplaced && !epoch.isOwn)) this.#endEpoch();
+    if (!epoch.hasEnded) return;
     const asked = this.#question?.leader;
     if (asked !== undefined && asked.node === leader.node && asked.term === leader.term) return;
-    // An election takes many turns, which need not walk a long round each.
-    if (round.id !== 0 && leader.node === NO_NODE) return;
-    const requests = round.id === 0 ? [] : requestsToAsk(round);
+    // An election takes many turns, which need not walk a long epoch each.
+    if (epoch.id !== 0 && leader.node === NO_NODE) return;
+    const requests = epoch.id === 0 ? [] : requestsToAsk(epoch);
     if (requests.length > 0) this.#ask(leader, requests);
-    else if (!round.unanswered().some((request) => this.#isAwaited(request, isReplaced))) this.#settle();
+    else if (!epoch.unanswered().some((request) => this.#isAwaited(request, isReplaced))) this.#settle();
   }
 
-  /** Whether the leader of the round may still give an answer that is better than what a settlement would do. */
+  /** Whether the leader of the epoch may still give an answer that is better than what a settlement would do. */
   #isAwaited({ state, isWrite, chain, operation }: Request, isReplaced: boolean): boolean {
     if (state !== "open") return false;
     // This node's own log decides its writes, and its shard answers or fails its reads.
-    if (this.#round.isOwn) return isWrite || chain !== null;
+    if (this.#epoch.isOwn) return isWrite || chain !== null;
     if (!isWrite && operation!.work.kind !== "call") return false;
     const { requestTimeoutMs, electionMs } = this.#host.settings;
     const hasGrace = this.#host.nowMs() < operation!.deadlineMs - requestTimeoutMs + electionMs;
-    return hasGrace || (this.#round.id === 0 && !isReplaced);
+    return hasGrace || (this.#epoch.id === 0 && !isReplaced);
   }
 
-  /** A leader of an earlier term cannot know what the round has logged. */
+  /** A leader of an earlier term cannot know what the epoch has logged. */
   #ask(leader: KnownLeader, requests: readonly Request[]): void {
     const { shard, session, transport } = this.#host;
-    const round = this.#round;
+    const epoch = this.#epoch;
     this.#question = null;
-    if (leader.term < round.term || !(leader.isSelf ? this.#resting === null : this.#mayAsk(leader))) return;
+    if (leader.term < epoch.term || !(leader.isSelf ? this.#resting === null : this.#mayAsk(leader))) return;
     const question = { number: ++this.#lastNumber, leader, requests, askedMs: this.#host.nowMs() };
     const numbers = requests.map(({ number }) => number);
     this.#question = question;
     if (leader.isSelf)
-      return this.#host.readReceipts(round.id, numbers, (result) => this.#onReceipts(question, result));
-    const isSent = transport.frame(leader.node, FrameType.forwardRound, shard, (writer) => {
-      encodeFrameHead({ session, round: round.number, followedTerm: 0, term: round.term, confirmed: 0 }, writer);
+      return this.#host.readReceipts(epoch.id, numbers, (result) => this.#onReceipts(question, result));
+    const isSent = transport.frame(leader.node, FrameType.forwardEpoch, shard, (writer) => {
+      encodeFrameHead({ session, epoch: epoch.number, followedTerm: 0, term: epoch.term, confirmed: 0 }, writer);
       encodeClosing(question.number, numbers, writer);
     });
     if (!isSent) this.#question = null;
@@ -392,11 +392,11 @@ export class Forwarder implements OwnResults {
   }
 
   #settle(): void {
-    const round = this.#round;
-    const { failed, repeated } = settle(round);
+    const epoch = this.#epoch;
+    const { failed, repeated } = settle(epoch);
     for (const [request] of [...failed, ...repeated]) {
       if (request.isWrite && request.isAsked && request.state !== "returned") this.figures.receipt_gaps += 1;
-      round.remove(request);
+      epoch.remove(request);
     }
     this.#sent.clear();
     this.#reads.clear();
@@ -408,7 +408,7 @@ export class Forwarder implements OwnResults {
     this.putBack(Array.from(joints.values(), (reads) => this.#joined(reads.map(([, operation]) => operation))));
     // The joined reads have become writes, which the later reads of their connections must wait for.
     if (joints.size > 0) this.#held = this.#held.map((operation) => ({ ...operation, afterOwnWrite: true }));
-    if (round.isOwn) this.#lookUpRenewed();
+    if (epoch.isOwn) this.#lookUpRenewed();
     for (const [request, result] of failed) this.#answer(request.operation!, result);
   }
 
@@ -435,15 +435,15 @@ export class Forwarder implements OwnResults {
   #expireRequests(nowMs: number): void {
     const { requestTimeoutMs, electionMs } = this.#host.settings;
     const overdueMs = nowMs + (1 - OVERDUE_SHARE) * requestTimeoutMs;
-    const round = this.#round;
-    const overdue = round
+    const epoch = this.#epoch;
+    const overdue = epoch
       .unanswered()
       .filter(({ state, operation }) => state !== "held" && operation!.deadlineMs <= overdueMs);
-    // An operation may have used up its time before this round, whose leader is not to blame for that.
-    const mayClose = round.id !== 0 && nowMs - this.#roundBeganMs > electionMs;
+    // An operation may have used up its time before this epoch, whose leader is not to blame for that.
+    const mayClose = epoch.id !== 0 && nowMs - this.#epochBeganMs > electionMs;
     // A call may wait for an event for as long as its deadline allows.
     if (mayClose && overdue.some(({ isWrite, operation }) => isWrite || operation!.work.kind !== "call"))
-      this.#endRound();
+      this.#endEpoch();
     const late = overdue.filter(({ operation }) => operation!.deadlineMs <= nowMs);
     for (const request of late) {
       const { isWrite, state } = request;
@@ -469,18 +469,18 @@ export class Forwarder implements OwnResults {
   }
 
   #deliver(request: Request, result: Result): void {
-    const round = this.#round;
+    const epoch = this.#epoch;
     const { chain, operation, waiter, tag } = request;
     const isFirst = chain === null || chain.first === request;
     // A lock that may not wait is refused with nil.
     const isRefused = result.kind === "error" ? result.code !== "UNKNOWN_OUTCOME" : result === NIL && isLock(operation);
     request.mayHaveRun = !isRefused;
-    round.remove(request);
-    if (!round.isOwn) this.#sent.delete(request.number);
-    if (!round.isOwn) this.#reads.end(request.number, result);
+    epoch.remove(request);
+    if (!epoch.isOwn) this.#sent.delete(request.number);
+    if (!epoch.isOwn) this.#reads.end(request.number, result);
     if (operation === null && request.isWrite) chain!.ordering.underway(this.#host.shard, -1);
-    // After the end of a round, this node's group may still answer a request that has been settled.
-    if (round.hasEnded) this.#host.wake();
+    // After the end of an epoch, this node's group may still answer a request that has been settled.
+    if (epoch.hasEnded) this.#host.wake();
     else if (isFirst) request.recycle();
     if (operation !== null) return this.#answer(operation, result);
     this.#count(result);
@@ -536,10 +536,10 @@ export class Forwarder implements OwnResults {
   #sendFrame(operations: readonly Operation[], first: number): number {
     const { shard, transport } = this.#host;
     const { tellsVersions, namesConnections, hasReservations } = transport;
-    const round = this.#round;
+    const epoch = this.#epoch;
     const sinceIndex = this.#host.committedIndex();
     let next = first;
-    const taken = transport.frame(round.leader, this.#frameType, shard, (writer) => {
+    const taken = transport.frame(epoch.leader, this.#frameType, shard, (writer) => {
       const start = writer.length;
       encodeFrameHead(this.#frameHead(), writer);
       while (next < operations.length && writer.length - start < FRAME_OPERATION_BYTES_MAX) {
@@ -564,14 +564,14 @@ export class Forwarder implements OwnResults {
   }
 
   get #frameType(): FrameType {
-    return this.#round.id === 0 ? FrameType.forward : FrameType.forwardRound;
+    return this.#epoch.id === 0 ? FrameType.forward : FrameType.forwardEpoch;
   }
 
   #frameHead(): FrameHead {
-    const { id, number, term, oldest } = this.#round;
+    const { id, number, term, oldest } = this.#epoch;
     const confirmed = oldest?.number ?? this.#lastNumber + 1;
     const followedTerm = this.#host.followedTerm();
-    return { session: this.#host.session, round: number, followedTerm, term: id === 0 ? null : term, confirmed };
+    return { session: this.#host.session, epoch: number, followedTerm, term: id === 0 ? null : term, confirmed };
   }
 }
 

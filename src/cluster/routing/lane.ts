@@ -10,7 +10,7 @@ import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Admission } from "../group/admission.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.ts";
-import { type FastOrigin, Request } from "./round-request.ts";
+import { type FastOrigin, Request } from "./epoch-request.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
 import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
@@ -74,7 +74,7 @@ export class Lane {
       committedIndex: () => Math.max(group.commitIndex, host.hint()?.commitIndex ?? 0),
       mustWait: (operation) => this.#mustWait(operation),
       local: (operation) => this.#carryOut(operation),
-      readReceipts: (round, numbers, done) => group.admission!.readReceipts(round, numbers, waiterOf(done), 0),
+      readReceipts: (epoch, numbers, done) => group.admission!.readReceipts(epoch, numbers, waiterOf(done), 0),
       adopt: (operation) => {
         this.#count(operation);
         host.adopted(operation);

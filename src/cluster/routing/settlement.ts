@@ -1,7 +1,7 @@
 /**
- * Decides what becomes of the unanswered requests of a round that has ended (round.ts). It does no I/O.
+ * Decides what becomes of the unanswered requests of an epoch that has ended (epoch.ts). It does no I/O.
  *
- *   ask      The present leader closes the round, and looks up the receipts of its writes (record/receipt-format.ts).
+ *   ask      The present leader closes the epoch, and looks up the receipts of its writes (record/receipt-format.ts).
  *   learn    A write with a receipt gets its result. One without never ran, if the receipts are whole from the index
  *            that was committed when it was made. Otherwise its outcome stays unknown, and it is never sent again.
  *   settle   The rest is sent again, unless that would change the order of its connection. A read that a write of its
@@ -23,8 +23,8 @@ import { waiterOf } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import { type Claim, claimOf, ClaimTable } from "../locks/claims.ts";
 import { CLOSING_REQUESTS_MAX } from "./forward-format.ts";
-import type { Request } from "./round-request.ts";
-import { requestsOf, type Round } from "./round.ts";
+import type { Request } from "./epoch-request.ts";
+import { requestsOf, type ForwardEpoch } from "./epoch.ts";
 
 export const LOST = errorResult(
   "UNKNOWN_OUTCOME",
@@ -34,9 +34,9 @@ export const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before 
 export const NOT_EXECUTED = errorResult("UNAVAILABLE", "the leader was lost; the write was not executed");
 
 /** The writes whose outcome is missing, and those whose stamp an unanswered read needs. */
-export function requestsToAsk(round: Round): Request[] {
-  const unknown = round.unanswered().filter(({ isWrite, state }) => isWrite && state !== "returned");
-  const passing = round.chains
+export function requestsToAsk(epoch: ForwardEpoch): Request[] {
+  const unknown = epoch.unanswered().filter(({ isWrite, state }) => isWrite && state !== "returned");
+  const passing = epoch.chains
     .filter(({ firstRead }) => firstRead !== null)
     .flatMap(requestsOf)
     .filter(({ state, isAfterRead }) => state === "answered" && isAfterRead);
@@ -82,10 +82,10 @@ export interface Settlement {
 }
 
 /** Call it when nothing more can be learned. */
-export function settle(round: Round): Settlement {
+export function settle(epoch: ForwardEpoch): Settlement {
   const settlement: Settlement = { failed: [], repeated: [] };
-  const loose = round.unanswered().filter(({ chain }) => chain === null);
-  for (const requests of [...round.chains.map(requestsOf), ...loose.map((request) => [request])])
+  const loose = epoch.unanswered().filter(({ chain }) => chain === null);
+  for (const requests of [...epoch.chains.map(requestsOf), ...loose.map((request) => [request])])
     settleInOrder(requests, settlement);
   return settlement;
 }

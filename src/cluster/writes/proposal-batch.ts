@@ -40,7 +40,7 @@ export class ProposalBatch {
   /** The last command that is no note. Its bytes stay unchanged unless the entry is discarded. */
   readonly lastWrite = { bytes: this.#slab, start: 0, end: 0 };
   /** The receipt that would continue the entry's last run. */
-  #runRound = 0;
+  #runEpoch = 0;
   #runNumber = 0;
   commandCount = 0;
   /** Bytes of the entry so far, including the header. */
@@ -107,10 +107,10 @@ export class ProposalBatch {
   }
 
   /** A note is a run by itself, because replicas may ignore it. */
-  #receiptFlags({ type, isVersioned }: LoggedCommand, { round, number, isAfterRead }: Receipt): number {
+  #receiptFlags({ type, isVersioned }: LoggedCommand, { epoch, number, isAfterRead }: Receipt): number {
     const isNote = type === CommandType.noteAnswer;
-    const continues = !isNote && round === this.#runRound && number === this.#runNumber;
-    this.#runRound = round;
+    const continues = !isNote && epoch === this.#runEpoch && number === this.#runNumber;
+    this.#runEpoch = epoch;
     this.#runNumber = isNote ? 0 : number + 1;
     return (
       (continues ? FLAG_IN_RUN : FLAG_RUN) | (isAfterRead ? FLAG_AFTER_READ : 0) | (isVersioned ? FLAG_VERSIONED : 0)

@@ -86,7 +86,7 @@ export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRe
     case "past":
       return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
     case "receipts":
-      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
+      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.epoch, read.numbers)) };
     case "before":
       return getBefore(context, read);
     case "garbage":

@@ -1,6 +1,6 @@
 /**
  * The outcomes of applied commands that have a receipt (record/receipt-format.ts), until their node confirms that it
- * has the answers. A *run* holds consecutive requests of one round. Plain puts take no memory beyond their run.
+ * has the answers. A *run* holds consecutive requests of one epoch. Plain puts take no memory beyond their run.
  *
  * For a write behind an unanswered read, the state before it stays readable too, so that the read can be repeated.
  *
@@ -33,7 +33,7 @@ interface KeptPast extends Stamp {
 }
 
 class ReceiptRun {
-  readonly round: number;
+  readonly epoch: number;
   readonly first: number;
   readonly index: number;
   readonly bornMs: number;
@@ -43,8 +43,8 @@ class ReceiptRun {
   pasts: KeptPast[] | null = null;
   byteCount = OBJECT_BYTES;
 
-  constructor(round: number, first: number, index: number, bornMs: number) {
-    this.round = round;
+  constructor(epoch: number, first: number, index: number, bornMs: number) {
+    this.epoch = epoch;
     this.first = first;
     this.index = index;
     this.bornMs = bornMs;
@@ -57,8 +57,8 @@ export class Receipts {
   byteCount = 0;
   readonly #bytesMax: number;
   readonly #changed: () => void;
-  /** The finished runs of each round, in the order of the log. */
-  readonly #rounds = new Map<number, ReceiptRun[]>();
+  /** The finished runs of each epoch, in the order of the log. */
+  readonly #epochs = new Map<number, ReceiptRun[]>();
   #open: ReceiptRun | null = null;
   readonly #results = new ByteWriter();
   #pastCount = 0;
@@ -92,7 +92,7 @@ export class Receipts {
     this.#stampMs = stampMs;
     if (this.#ageMs - this.#sweptMs < PAUSE_MS_MAX) return;
     this.#sweptMs = this.#ageMs;
-    for (const runs of this.#rounds.values())
+    for (const runs of this.#epochs.values())
       while (runs.length > 0 && runs[0]!.bornMs < this.#ageMs - AGE_MS_MAX) this.#evict(runs);
   }
 
@@ -147,7 +147,7 @@ export class Receipts {
   /** A repair has changed keys, so earlier results may be wrong and earlier states are gone. */
   forgetAll(stamp: Stamp): void {
     this.#endRun();
-    for (const runs of this.#rounds.values()) while (runs.length > 0) this.#evict(runs);
+    for (const runs of this.#epochs.values()) while (runs.length > 0) this.#evict(runs);
     this.#lostStamp = laterStamp(stamp, this.#lostStamp);
     this.loseEntry();
   }
@@ -160,15 +160,15 @@ export class Receipts {
   /** The moments whose versions a job beginning now has to keep, in no order. */
   keptStamps(): readonly Stamp[] {
     if (this.#pastCount === 0) return [];
-    const runs = [...this.#rounds.values(), this.#open ?? []].flat();
+    const runs = [...this.#epochs.values(), this.#open ?? []].flat();
     return runs.flatMap(({ pasts }) => pasts?.map(stampBefore) ?? []);
   }
 
-  find(round: number, numbers: readonly number[]): FoundReceipts {
+  find(epoch: number, numbers: readonly number[]): FoundReceipts {
     this.#splitRun();
     const wanted = new Set(numbers);
     const found = new Map<number, Outcome>();
-    for (const run of this.#rounds.get(round) ?? [])
+    for (const run of this.#epochs.get(epoch) ?? [])
       for (const [number, { answers, past }] of outcomesOf(run, wanted))
         found.set(number, { answers: [...(found.get(number)?.answers ?? []), ...answers], past });
     const outcomes: (Outcome | null)[] = [];
@@ -180,12 +180,12 @@ export class Receipts {
     return { wholeFromIndex: this.#wholeFromIndex, outcomes };
   }
 
-  #beginRun({ round, requestNumber, confirmedNumber }: CommandReader): void {
+  #beginRun({ epoch, requestNumber, confirmedNumber }: CommandReader): void {
     this.#endRun();
-    const runs = this.#rounds.get(round);
+    const runs = this.#epochs.get(epoch);
     while (runs !== undefined && runs.length > 0 && runs[0]!.first + runs[0]!.count <= confirmedNumber)
       this.#drop(runs.shift()!);
-    this.#open = new ReceiptRun(round, requestNumber, this.#index, this.#ageMs);
+    this.#open = new ReceiptRun(epoch, requestNumber, this.#index, this.#ageMs);
   }
 
   /** Finishes the open run, and opens another for the commands that continue it. */
@@ -193,7 +193,7 @@ export class Receipts {
     const run = this.#open;
     if (run === null || run.count === 0) return;
     this.#endRun();
-    this.#open = new ReceiptRun(run.round, run.first + run.count, this.#index, this.#ageMs);
+    this.#open = new ReceiptRun(run.epoch, run.first + run.count, this.#index, this.#ageMs);
   }
 
   #endRun(): void {
@@ -205,22 +205,22 @@ export class Receipts {
       run.byteCount += run.results.length;
       this.#results.reset(2 * PAGE_BYTES);
     }
-    const runs = this.#rounds.get(run.round);
-    if (runs === undefined) this.#rounds.set(run.round, [run]);
+    const runs = this.#epochs.get(run.epoch);
+    if (runs === undefined) this.#epochs.set(run.epoch, [run]);
     else runs.push(run);
     this.byteCount += run.byteCount;
-    while (this.byteCount > this.#bytesMax) this.#evict(this.#oldestRound());
+    while (this.byteCount > this.#bytesMax) this.#evict(this.#oldestEpoch());
   }
 
-  /** No round is empty while no run is open. */
-  #oldestRound(): ReceiptRun[] {
-    return this.#rounds.values().reduce((oldest, runs) => (runs[0]!.index < oldest[0]!.index ? runs : oldest));
+  /** No epoch is empty while no run is open. */
+  #oldestEpoch(): ReceiptRun[] {
+    return this.#epochs.values().reduce((oldest, runs) => (runs[0]!.index < oldest[0]!.index ? runs : oldest));
   }
 
-  /** Drops the first run of a round although it is unconfirmed. */
+  /** Drops the first run of an epoch although it is unconfirmed. */
   #evict(runs: ReceiptRun[]): void {
     const run = runs.shift()!;
-    if (runs.length === 0) this.#rounds.delete(run.round);
+    if (runs.length === 0) this.#epochs.delete(run.epoch);
     this.#wholeFromIndex = Math.max(this.#wholeFromIndex, run.index + 1);
     this.#lostStamp = laterStamp(run.pasts?.at(-1) ?? ZERO_STAMP, this.#lostStamp);
     this.#drop(run);

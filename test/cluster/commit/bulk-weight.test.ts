@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { Attempt } from "../../../src/cluster/commit/attempt.ts";
 import { portionKeys } from "../../../src/cluster/commit/bulk-steps.ts";
 import { versionsPerKey } from "../../../src/cluster/commit/bulk-weight.ts";
-import { roundsOf } from "../../../src/cluster/commit/steps.ts";
+import { wavesOf } from "../../../src/cluster/commit/steps.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { plain, respClient, serve } from "../../cli/import/served-database.ts";
@@ -27,8 +27,8 @@ test("portions shrink with the weight of their keys, but not to any number", () 
   expect([portionKeys(5000, 2), portionKeys(5000, 256), portionKeys(32_000, 256)]).toEqual([900, 128, 500]);
 });
 
-test("a round has one part of each shard, and at most eight", () => {
-  const shardsOf = (shards) => roundsOf(shards.map((shard) => ({ shard }))).map((round) => round.map((r) => r.shard));
+test("a wave has one part of each shard, and at most eight", () => {
+  const shardsOf = (shards) => wavesOf(shards.map((shard) => ({ shard }))).map((wave) => wave.map((r) => r.shard));
   expect(shardsOf([0, 0, 0, 1, 1, 2])).toEqual([[0, 1, 2], [0, 1], [0]]);
   expect(shardsOf(SIXTEEN).map(({ length }) => length)).toEqual([8, 8]);
 });

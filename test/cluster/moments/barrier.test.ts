@@ -23,12 +23,12 @@ function paused() {
     turns: { wake: () => undefined },
     settings: { electionMs: 500 },
   });
-  barrier.asked(nodeId(2), { kind: "pause", round: 1, shards: [0], pauseMs: 50 }, () => undefined);
+  barrier.asked(nodeId(2), { kind: "pause", askId: 1, shards: [0], pauseMs: 50 }, () => undefined);
   router.write(router.newOrdering(), router.bucket("0"), put(KEY, KEY), { resolve: () => undefined }, 0);
   router.pump();
-  const refusalsOfPin = (round = 1) => {
+  const refusalsOfPin = (askId = 1) => {
     const codes = [];
-    barrier.asked(nodeId(2), { kind: "pin", round: 2, paused: round, moment: MOMENT }, ({ code }) => codes.push(code));
+    barrier.asked(nodeId(2), { kind: "pin", askId: 2, paused: askId, moment: MOMENT }, ({ code }) => codes.push(code));
     return codes;
   };
   return { group: leading.group, router, timers, refusalsOfPin };
@@ -49,6 +49,6 @@ test("a pause ends by itself, and a pin after a write is refused", () => {
   expect(refusalsOfPin()).toEqual(["UNAVAILABLE"]);
 });
 
-test("a pin of another round is refused", () => {
+test("a pin of another pause is refused", () => {
   expect(paused().refusalsOfPin(7)).toEqual(["UNAVAILABLE"]);
 });

@@ -13,7 +13,7 @@ import {
 import { LEADER_LOST } from "../../../src/cluster/reads/pending-reads.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { Forwarder } from "../../../src/cluster/routing/forwarder.ts";
-import { Request } from "../../../src/cluster/routing/round-request.ts";
+import { Request } from "../../../src/cluster/routing/epoch-request.ts";
 import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
@@ -21,7 +21,7 @@ import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { MemoryPool, UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { bytesIn, CommandReader, CommandType, rangeOf } from "../../../src/record/command-format.ts";
-import { FOUND_RECEIPTS, roundId } from "../../../src/record/receipt-format.ts";
+import { FOUND_RECEIPTS, epochId } from "../../../src/record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
 import { commitKey, decodeLock, encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
@@ -264,7 +264,7 @@ test("a leader of an earlier term is not asked, and without a leader the write i
   expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME", "read 2": "UNAVAILABLE" });
 });
 
-test("an overdue answer closes the round, unless that round has only just begun", () => {
+test("an overdue answer closes the epoch, unless that epoch has only just begun", () => {
   const asker = new Asker("write 1");
   asker.forwarder.expire(4600);
   expect(asker.take()).toEqual([["write 1"]]);
@@ -308,25 +308,25 @@ function serving() {
   return { leading, server, outcomes, send, write, close };
 }
 
-test("a leader admits nothing of a closed round, of a round whose link has broken, or of another term", () => {
+test("a leader admits nothing of a closed epoch, of an epoch whose link has broken, or of another term", () => {
   const { leading, server, outcomes, write, close } = serving();
   const { term, openIndex } = leading.group;
-  write({ round: 1 }, 1);
-  close({ round: 1 }, 2);
-  write({ round: 1 }, 3);
-  write({ round: 2 }, 4);
+  write({ epoch: 1 }, 1);
+  close({ epoch: 1 }, 2);
+  write({ epoch: 1 }, 3);
+  write({ epoch: 2 }, 4);
   server.lose();
-  write({ round: 2 }, 5);
-  write({ round: 3, term: term - 1 }, 6);
-  close({ round: 4, term: term + 1 }, 7);
+  write({ epoch: 2 }, 5);
+  write({ epoch: 3, term: term - 1 }, 6);
+  close({ epoch: 4, term: term + 1 }, 7);
   expect(outcomes).toEqual({ 3: "returned", 5: "returned", 6: "returned", 7: "returned" });
   // The read of receipts waits for the entry that was still open.
   const asked = leading.requests.filter(({ type }) => type === "read");
-  expect(asked).toMatchObject([{ minIndex: openIndex + 1, read: { type: "receipts", round: roundId(2, SESSION, 1) } }]);
+  expect(asked).toMatchObject([{ minIndex: openIndex + 1, read: { type: "receipts", epoch: epochId(2, SESSION, 1) } }]);
 });
 
-test("a peer cannot read the receipts of a round without closing it", () => {
-  const work = { kind: "read", read: { type: "receipts", bucket: 0, round: roundId(3, 1, 1), numbers: [1] } };
-  const ask = () => serving().send({ round: 1 }, (body) => encodeForwarded(1, { work }, body));
+test("a peer cannot read the receipts of an epoch without closing it", () => {
+  const work = { kind: "read", read: { type: "receipts", bucket: 0, epoch: epochId(3, 1, 1), numbers: [1] } };
+  const ask = () => serving().send({ epoch: 1 }, (body) => encodeForwarded(1, { work }, body));
   expect(ask).toThrow("a forwarded read of receipts");
 });

@@ -63,7 +63,7 @@ export const PEER_BODIES: readonly PeerBody[] = [
   { type: FrameType.heartbeats, make: anyHeartbeats, take: takeHeartbeats },
   { type: FrameType.heartbeatReplies, make: anyHeartbeatReplies, take: takeHeartbeatReplies },
   { type: FrameType.forward, make: anyForward, take: takeForward },
-  { type: FrameType.forwardRound, make: (random) => anyForward(random, true), take: (body) => takeForward(body, true) },
+  { type: FrameType.forwardEpoch, make: (random) => anyForward(random, true), take: (body) => takeForward(body, true) },
   { type: FrameType.forwardReply, make: anyForwardReply, take: takeForwardReply },
   {
     type: FrameType.farewell,
@@ -186,7 +186,7 @@ function takeHeartbeatReplies(body: Uint8Array): void {
 
 function anyForward(random: Random, hasReceipts = false): Uint8Array {
   return written((writer) => {
-    const head = { session: random.u32(), round: random.below(9), followedTerm: anySize(random) };
+    const head = { session: random.u32(), epoch: random.below(9), followedTerm: anySize(random) };
     encodeFrameHead({ ...head, term: hasReceipts ? anySize(random) : null, confirmed: random.u32() }, writer);
     if (hasReceipts && random.chance(0.3)) encodeClosing(random.u32(), [random.u32(), random.u32()], writer);
     const key = chanceBytes(random.below(9), random);

@@ -20,8 +20,8 @@ import { BUCKET, command, i64, put, ShardHarness } from "../shard-harness.ts";
 
 const ROUND = 9;
 
-function named(number: number, confirmed = 1, flags = 0, round = ROUND) {
-  return { receipt: { round, number, confirmed }, receiptFlags: FLAG_RUN | flags };
+function named(number: number, confirmed = 1, flags = 0, epoch = ROUND) {
+  return { receipt: { epoch, number, confirmed }, receiptFlags: FLAG_RUN | flags };
 }
 
 function increment(more) {
@@ -33,8 +33,8 @@ function note(number: number, result, modifiers = 0) {
   return command(CommandType.noteAnswer, "", { bucket: 0, value, modifiers, ...named(number) });
 }
 
-function find(harness: ShardHarness, numbers: number[], round = ROUND) {
-  const found = decodeWhole(FOUND_RECEIPTS, harness.read({ type: "receipts", bucket: 0, round, numbers }).bytes);
+function find(harness: ShardHarness, numbers: number[], epoch = ROUND) {
+  const found = decodeWhole(FOUND_RECEIPTS, harness.read({ type: "receipts", bucket: 0, epoch, numbers }).bytes);
   const results = found.outcomes.map((outcome) => outcome && decodeWhole(RESULT, outcome.answers[0]));
   return { ...found, results };
 }
@@ -45,7 +45,7 @@ function readBefore(harness: ShardHarness, stamp, key: string, more = {}) {
   return result.kind === "version" ? text(result.value) : (result.code ?? result.value ?? null);
 }
 
-test("results are found by round and number until they are confirmed", () => {
+test("results are found by epoch and number until they are confirmed", () => {
   using harness = new ShardHarness({ disk: new MemoryDisk() });
   const next = { receiptFlags: FLAG_IN_RUN };
   harness.run(put("a", "1", named(1)), increment({}), increment(next), put("b", "1", named(4, 1, FLAG_VERSIONED)));

@@ -1,4 +1,4 @@
-/** Mistakes in rounds, receipts and their settlement (see `planted-bugs.ts`). */
+/** Mistakes in epochs, receipts and their settlement (see `planted-bugs.ts`). */
 
 function bug(seedCount: number, ...changes: readonly [file: string, text: string, replacement: string][]) {
   return {
@@ -14,15 +14,15 @@ const SETTLEMENT = "cluster/routing/settlement";
 const RECEIPTS = "shard/store/receipts";
 
 export const PLANTED_FAILOVER_BUGS = {
-  "a round continues after a reconnect": bug(
+  "an epoch continues after a reconnect": bug(
     500,
-    [FORWARDER, "if (peer !== this.#round.leader) return;", "return;"],
-    [SERVER, "lose(): void {\n    this.#close(this.#head?.round ?? -1);", "lose(): void {"],
+    [FORWARDER, "if (peer !== this.#epoch.leader) return;", "return;"],
+    [SERVER, "lose(): void {\n    this.#close(this.#head?.epoch ?? -1);", "lose(): void {"],
   ),
-  "a later term admits a write of an old round": bug(500, [SERVER, "term === this.#group.term);", "true);"]),
-  "a parked write outlives its round": bug(500, [SERVER, "!this.#isOpen(parked.head)", "false"]),
-  "a script outlives its round": bug(500, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
-  "the receipts of a round are read before its last entries": bug(100, [
+  "a later term admits a write of an old epoch": bug(500, [SERVER, "term === this.#group.term);", "true);"]),
+  "a parked write outlives its epoch": bug(500, [SERVER, "!this.#isOpen(parked.head)", "false"]),
+  "a script outlives its epoch": bug(500, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
+  "the receipts of an epoch are read before its last entries": bug(100, [
     "cluster/group/admission",
     "this.#ownReadOptions(this.#closedAt(proposer.openIndex))",
     "this.#ownReadOptions(0)",
@@ -47,12 +47,12 @@ export const PLANTED_FAILOVER_BUGS = {
     [SERVER, "this.#refusals.notesFor(operation.connection, head.confirmed)", "undefined"],
     [SETTLEMENT, "!isLock(operation) && (blockWrite || isLockedOut(place)) ? NOT_EXECUTED : operation", "operation"],
   ),
-  "new work overtakes the work of a settled round": bug(100, [
+  "new work overtakes the work of a settled epoch": bug(100, [
     FORWARDER,
     "[...operations, ...this.#held].sort((a, b) => a.sequence - b.sequence)",
     "[...this.#held, ...operations.toSorted((a, b) => a.sequence - b.sequence)]",
   ]),
-  "a read of a settled round sees a later write": bug(100, [
+  "a read of a settled epoch sees a later write": bug(100, [
     SETTLEMENT,
     'repeatsWrite ? "now" : stateFor(reads, successors[place]!)',
     '"now"',

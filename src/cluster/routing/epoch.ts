@@ -1,6 +1,6 @@
 /**
- * A *round* holds the requests that this process has given to one leader of a shard, in one term, until they are
- * answered. That leader may be this node. A round takes requests until it *ends*: the leader has refused one, a link
+ * An *epoch* holds the requests that this process has given to one leader of a shard, in one term, until they are
+ * answered. That leader may be this node. An epoch takes requests until it *ends*: the leader has refused one, a link
  * has broken, or another leader is known. Then settlement.ts decides what becomes of the unanswered ones.
  *
  * The requests of one connection form a *chain*, in the order in which the leader executes them. A chain keeps answered
@@ -8,9 +8,9 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
-import type { Chain, Request } from "./round-request.ts";
+import type { Chain, Request } from "./epoch-request.ts";
 
-export interface RoundIdentity {
+export interface EpochIdentity {
   readonly number: number;
   /** Its name in receipts; 0 if some member lacks Feature.receipts. */
   readonly id: number;
@@ -19,7 +19,7 @@ export interface RoundIdentity {
   readonly isOwn: boolean;
 }
 
-export class Round implements RoundIdentity {
+export class ForwardEpoch implements EpochIdentity {
   readonly number: number;
   readonly id: number;
   readonly leader: NodeId;
@@ -34,7 +34,7 @@ export class Round implements RoundIdentity {
   /** The requests of a pipeline come together, so most need no look-up. */
   #lastChain: Chain | null = null;
 
-  constructor({ number, id, leader, term, isOwn }: RoundIdentity) {
+  constructor({ number, id, leader, term, isOwn }: EpochIdentity) {
     this.number = number;
     this.id = id;
     this.leader = leader;

@@ -14,20 +14,20 @@ import { Barrier, type BarrierParts, LEADER_MISSING } from "./barrier.ts";
 /** The shards of each leader. */
 export type Leaders = ReadonlyMap<NodeId, readonly number[]>;
 
-interface RoundParts extends BarrierParts {
+interface AskingParts extends BarrierParts {
   readonly identity: { readonly nodeId: NodeId };
   readonly transport: Pick<PeerTransport, "connected">;
   readonly peerCalls: PeerCalls;
 }
 
-export class LeaderRounds {
-  readonly #node: RoundParts;
+export class LeaderBarriers {
+  readonly #node: AskingParts;
 
-  constructor(node: RoundParts) {
+  constructor(node: AskingParts) {
     this.#node = node;
     const barrier = new Barrier(node);
     node.peerCalls.serve(MOMENT_CALL, (ask, from, answer) =>
-      barrier.asked(from.node, ask, (result) => answer({ round: ask.round, result })),
+      barrier.asked(from.node, ask, (result) => answer({ askId: ask.askId, result })),
     );
   }
 
@@ -54,7 +54,7 @@ export class LeaderRounds {
 
   /** Ends the pause of a node without a pin. */
   resume(node: NodeId): void {
-    this.#node.peerCalls.tell(MOMENT_CALL, { node, shard: NO_SHARD }, { kind: "resume", round: 0 });
+    this.#node.peerCalls.tell(MOMENT_CALL, { node, shard: NO_SHARD }, { kind: "resume", askId: 0 });
   }
 
   #leads(node: NodeId, shards: readonly number[]): boolean {

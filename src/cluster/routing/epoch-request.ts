@@ -1,5 +1,5 @@
 /**
- * An operation's part in a round (round.ts). If this node admits it, the request is also the waiter of its work.
+ * An operation's part in an epoch (epoch.ts). If this node admits it, the request is also the waiter of its work.
  *
  * On the fast path (router.ts) a request has no operation. It only remembers enough to build one if this node is
  * deposed before it can answer. Every read and write of a cluster needs a request, so this is one flat class, and its
@@ -28,14 +28,14 @@ let keySlabUsed = 0;
 const spare: Request[] = [];
 
 /**
- *   open      the leader of the round may still answer
+ *   open      the leader of the epoch may still answer
  *   lost      it will not answer, and may have executed the request
  *   returned  the request has had no effect, and never will
  *   held      the answer of this read waits for that of an earlier read
  */
 type RequestState = "open" | "lost" | "returned" | "held" | "answered";
 
-/** The requests of one connection in a round, in the order in which the leader executes them. */
+/** The requests of one connection in an epoch, in the order in which the leader executes them. */
 export interface Chain {
   readonly ordering: ConnectionOrdering;
   /** The oldest unanswered request. */
@@ -73,7 +73,7 @@ export class Request implements Waiter {
   chain: Chain | null = null;
   /** The next request of its chain. */
   next: Request | null = null;
-  /** Its neighbours among the unanswered requests of the round. */
+  /** Its neighbours among the unanswered requests of the epoch. */
   older: Request | null = null;
   newer: Request | null = null;
   /** An earlier read of its connection was unanswered when this write was made. */
@@ -174,7 +174,7 @@ export class Request implements Waiter {
   }
 
   /**
-   * The proof for this read, which has just joined a round of this node. A read on the lease would pass an earlier one
+   * The proof for this read, which has just joined an epoch of this node. A read on the lease would pass an earlier one
    * that waits for a majority. If the leader were deposed then, the earlier one could not be repeated.
    */
   proofInOrder(wanted: Proof): Proof {
