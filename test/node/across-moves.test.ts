@@ -14,8 +14,8 @@ import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../src/core/bytes/message-fields.ts";
 import { open } from "../../src/embedded.ts";
 import { CommandType, rangeOf } from "../../src/record/command-format.ts";
-import { ScriptLane } from "../../src/modules/scripts/ports/lane.ts";
-import { scriptSettingsOf } from "../../src/modules/scripts/ports/remote-lane.ts";
+import { ScriptQueue } from "../../src/modules/scripts/ports/script-queue.ts";
+import { scriptSettingsOf } from "../../src/modules/scripts/ports/remote-queue.ts";
 import { SCRIPT_CALL } from "../../src/modules/scripts/ports/script-call-format.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
@@ -281,7 +281,7 @@ test("a watched absent key that is written after a move is not mistaken for one 
 test("the scripts of a follower run only in the shard to which it has sent them", async () => {
   await using server = await start({ placement: "single" });
   const { node, ask } = server;
-  using added = spyOn(ScriptLane.prototype, "add");
+  using added = spyOn(ScriptQueue.prototype, "add");
   const source = "return redis.call('incr','n')";
   await ask("EVAL", source, "0");
   const body = encodeWhole(SCRIPT_CALL, {

@@ -46,7 +46,7 @@ export interface ScriptCall {
 export const SCRIPTS: NodeModule = { start: (host) => new ScriptRoutes(host) };
 
 export class ScriptRoutes implements Subsystem {
-  /** Scripts of this node's clients that a leader has executed, and lanes of whole buckets that have scattered. */
+  /** Scripts of this node's clients that a leader has executed, and queues of whole buckets that have scattered. */
   readonly counts = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
   onCall = (call: ScriptCall): void => call.answer(NIL);
   readonly #node: NodeParts;

@@ -21,7 +21,7 @@ const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
 const BUSY_COUNT = 3;
 /** Longer than any jump of a clock. */
 const HISTORY_MS = 365 * 86_400_000;
-/** Short, so that a lane that has scattered is soon shared again. */
+/** Short, so that a queue that has scattered is soon shared again. */
 const BRANCH_STALL_MS = 5;
 
 /** Arguments: key and posting of each account, and perhaps a channel. */

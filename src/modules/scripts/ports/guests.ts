@@ -1,7 +1,7 @@
 /**
- * The leader's side of remote-lane.ts. The jobs that a follower has sent are *guests* in the lane of their bucket. When
- * a guest needs its own node, or would hold up the lane, all unfinished jobs of its user in that call are returned
- * without any effect.
+ * The leader's side of remote-queue.ts. The jobs that a follower has sent are *guests* in the queue of their bucket.
+ * When a guest needs its own node, or would hold up the queue, all unfinished jobs of its user in that call are
+ * returned without any effect.
  *
  * Each commit of guests is logged with a note that has the answer to their call so far. If this node is lost, the notes
  * are the answer, and the jobs that they lack have had no effect. Main thread only.
@@ -12,8 +12,8 @@ import { errorResult, integerResult, NIL, OK, type Result } from "../../../recor
 import { RESULT } from "../../../record/result-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
 import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../../../server/command/scripting.ts";
-import { ABANDONED, type LaneOwner } from "./lane.ts";
-import { scriptSettingsOf } from "./remote-lane.ts";
+import { ABANDONED, type QueueOwner } from "./script-queue.ts";
+import { scriptSettingsOf } from "./remote-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 
@@ -24,7 +24,7 @@ const WAIT_SHARE_MAX = 0.2;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
-export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore, lanes: LaneOwner): readonly Job[] {
+export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore, queues: QueueOwner): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
   if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
@@ -57,7 +57,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
     const unknown = results.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
     if (unknown !== undefined && receipt !== null && !isCurrent()) return call.answer(unknown);
     const charges = guests.map(({ micros }) => integerResult(Math.round(micros)));
-    call.answer({ kind: "results", results: results.concat(charges, lanes.isSharing(bucket) ? [OK] : []) });
+    call.answer({ kind: "results", results: results.concat(charges, queues.isSharing(bucket) ? [OK] : []) });
   };
   const noteOf: NoteOf | undefined =
     receipt === null

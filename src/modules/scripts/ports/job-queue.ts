@@ -1,11 +1,11 @@
 /**
- * A lane that runs its jobs on this node. The waiting jobs run as one batch and commit as one transaction:
+ * A queue that runs its jobs on this node. The waiting jobs run as one batch and commit as one transaction:
  *
  *   fetch the keys ─▶ run the jobs ─▶ commit the writes, if no fetched version has changed ─▶ publish, answer
  *        ▲                                │ conflict
  *        └─────── lock the keys ◀─────────┘
  *
- * In the lane of a whole bucket, the next batch runs during the commit (predecessor.ts).
+ * In the queue of a whole bucket, the next batch runs during the commit (predecessor.ts).
  *
  * The locks are those of interactive transactions. They only ensure progress, and the conditions alone ensure safety,
  * so the wait for locks is short. Transactions over several shards ignore these locks, so a further conflict leads to
@@ -26,7 +26,7 @@ import type { Note } from "../../../record/receipt-format.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD, OVERLAP } from "./key-view.ts";
 import { Batch, declaredKeys, NO_MEMORY } from "./batch.ts";
-import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
 import type { Caller, Job } from "../../../server/command/scripting.ts";
@@ -71,7 +71,7 @@ const CONTENDED = errorResult(
 
 type Notes = readonly Note[] | undefined;
 
-export class JobQueue extends ScriptLane {
+export class JobQueue extends ScriptQueue {
   /** Keeps the values and pages that the present batch has fetched. */
   readonly #account: MemoryAccount = this.scheduler.host.coordinator.memory.open("request");
   readonly #ordering: Ordering = this.scheduler.host.coordinator.clients.newOrdering(this.#account);
@@ -335,7 +335,7 @@ export class JobQueue extends ScriptLane {
       this.#batchSize = this.#conflictCount > 3 ? Math.ceil(results.length / 2) : results.length;
     if (this.#conflictCount === CONFLICTS_MAX) this.finish([CONTENDED]);
     else if (this.#conflictCount > 1 && (view.hasListed || (conditions.length === 0 && this.#usedKeys.length > 0))) {
-      // The locks of the lane would only delay others further.
+      // The locks of the queue would only delay others further.
       if (view.hasListed) this.#unlock();
       yield* this.#attemptLocked(this.jobs.slice(0, results.length), view);
     }

@@ -72,7 +72,7 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
   return statusTable("OK");
 }
 
-/** Subscribers and cursors are those of the client's node, and a listing would hold up the leader's lane. */
+/** Subscribers and cursors are those of the client's node, and a listing would hold up the leader's queue. */
 function requireOwnNode({ caller }: ScriptProgram): void {
   if (caller.guest !== undefined) throw new Halt("it must run on the node of its client");
 }

@@ -5,7 +5,7 @@
  * The result is nil if no job was executed. Otherwise it is `results`: one for each job, and then an integer for each
  * user, the microseconds of that user's scripts. A job's result is `bytes` with its encoded reply, an error, or nil if
  * the job was not executed. After nil, all later jobs of the same user have nil too. A last `ok`, which older
- * builds ignore, says that the bucket's scripts share their keys (lane.ts). Any thread.
+ * builds ignore, says that the bucket's scripts share their keys (script-queue.ts). Any thread.
  */
 import { byteString } from "../../../core/bytes/bytes.ts";
 import {

@@ -1,6 +1,7 @@
 /**
- * The scripts of a node. Only their writes go to the log. Jobs share lanes (lane.ts), so that one commit serves many. A
- * caller stays in its lane while it has jobs there, which keeps its order whatever keys they touch. Main thread only.
+ * The scripts of a node. Only their writes go to the log. Jobs share queues (script-queue.ts), so that one commit
+ * serves many. A caller stays in its queue while it has jobs there, which keeps its order whatever keys they touch.
+ * Main thread only.
  */
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
@@ -9,32 +10,32 @@ import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
 import { guestJobs } from "./guests.ts";
 import { JobQueue } from "./job-queue.ts";
-import { ABANDONED, type ScriptLane, type LaneOwner, type Way } from "./lane.ts";
-import { isPortable, RemoteLane } from "./remote-lane.ts";
+import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
+import { isPortable, RemoteQueue } from "./remote-queue.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */
 const CALLER_BYTES = 512 * 1024;
-/** After a lane of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
+/** After a queue of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
 const SCATTERED_STALLS = 20;
-/** The same if the jobs share their keys (`LaneOwner.isSharing`). */
+/** The same if the jobs share their keys (`QueueOwner.isSharing`). */
 const SHARING_SCATTERED_STALLS = 1;
 const SHARING_MS = 60_000;
 
 interface CallerState {
-  lane: ScriptLane | null;
-  /** The number of the caller's jobs in that lane. */
+  queue: ScriptQueue | null;
+  /** The number of the caller's jobs in that queue. */
   jobCount: number;
   byteCount: number;
   isFetching: boolean;
 }
 
-export class Scripts implements Scripting, LaneOwner {
+export class Scripts implements Scripting, QueueOwner {
   readonly #topics = new Topics();
   readonly cache = new ScriptCache(this.#topics);
   readonly #scheduler: ScriptScheduler;
-  readonly #lanes = new Map<string, ScriptLane>();
+  readonly #queues = new Map<string, ScriptQueue>();
   readonly #scattered = new Set<string>();
   readonly #sharing = new Set<string>();
   readonly #callers = new WeakMap<Caller, CallerState>();
@@ -114,8 +115,8 @@ export class Scripts implements Scripting, LaneOwner {
     job.finish(result);
   }
 
-  closed(lane: ScriptLane, jobs: readonly Job[]): void {
-    if (this.#lanes.get(lane.name) === lane) this.#lanes.delete(lane.name);
+  closed(queue: ScriptQueue, jobs: readonly Job[]): void {
+    if (this.#queues.get(queue.name) === queue) this.#queues.delete(queue.name);
     for (const job of jobs) this.#leave(job);
     for (const job of jobs) this.#enqueue(job);
   }
@@ -136,38 +137,38 @@ export class Scripts implements Scripting, LaneOwner {
   #enqueue(job: Job): void {
     const state = this.#stateOf(job.caller);
     state.jobCount += 1;
-    if (state.lane === null) {
+    if (state.queue === null) {
       const way = this.wayOf(job);
       if (way !== "together") job.caller.guest?.dismiss();
       if (job.caller.guest?.isGone === true) return this.finished(job, ABANDONED);
-      state.lane = this.#laneFor(job, way);
+      state.queue = this.#queueFor(job, way);
     }
-    state.lane.add(job);
+    state.queue.add(job);
   }
 
   #leave({ caller }: Job): CallerState {
     const state = this.#stateOf(caller);
-    if (--state.jobCount === 0) state.lane = null;
+    if (--state.jobCount === 0) state.queue = null;
     return state;
   }
 
   /** Without declared keys, the script itself is the best hint at its keys. */
-  #laneFor({ steps, bucket }: Job, way: Way): ScriptLane {
+  #queueFor({ steps, bucket }: Job, way: Way): ScriptQueue {
     const { keys, sha } = steps.find((step) => step.kind === "script")!;
     const name = way === "apart" ? `${bucket}/${keys[0] ?? sha}` : `/${way}/${bucket}`;
-    let lane = this.#lanes.get(name);
-    if (lane === undefined) {
-      lane = new (way === "away" ? RemoteLane : JobQueue)(name, way, this.#scheduler, this);
-      this.#lanes.set(name, lane);
-      run(lane.run());
+    let queue = this.#queues.get(name);
+    if (queue === undefined) {
+      queue = new (way === "away" ? RemoteQueue : JobQueue)(name, way, this.#scheduler, this);
+      this.#queues.set(name, queue);
+      run(queue.run());
     }
-    return lane;
+    return queue;
   }
 
   #stateOf(caller: Caller): CallerState {
     let state = this.#callers.get(caller);
     if (state === undefined) {
-      state = { lane: null, jobCount: 0, byteCount: 0, isFetching: false };
+      state = { queue: null, jobCount: 0, byteCount: 0, isFetching: false };
       this.#callers.set(caller, state);
     }
     return state;

@@ -1,5 +1,5 @@
 /**
- * The lane of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
+ * The queue of a bucket whose only shard another node leads. It sends its jobs to that leader, one call at a time
  * (script-call-format.ts). The leader executes only jobs that are quick and need nothing of their client's node
  * (guests.ts). It returns the others, and they run here. So SCRIPT KILL, messages, cursors and the audit log work as
  * for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
@@ -11,7 +11,7 @@ import type { Waiting } from "../../../core/waiting.ts";
 import { NIL, type Result } from "../../../record/result.ts";
 import { ANYBODY, type Principal } from "../../../server/access/principal.ts";
 import type { Invocation, Job, Script } from "../../../server/command/scripting.ts";
-import { BATCH_JOBS_MAX, ScriptLane } from "./lane.ts";
+import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
 import { ScriptRoutes } from "../node.ts";
@@ -42,7 +42,7 @@ export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: Scri
   return [...limits, coordinator.partOf(ScriptRoutes).aheadMs].join(" ");
 }
 
-export class RemoteLane extends ScriptLane {
+export class RemoteQueue extends ScriptQueue {
   protected *attempt(): Waiting {
     const jobs: Job[] = [];
     let byteCount = 0;
@@ -86,7 +86,7 @@ export class RemoteLane extends ScriptLane {
       });
   }
 
-  /** The jobs with the outcome nil stay first in the lane, and are returned. */
+  /** The jobs with the outcome nil stay first in the queue, and are returned. */
   #finishSome(jobs: readonly Job[], outcomes: readonly Result[]): Job[] {
     const returned = jobs.filter((_, place) => outcomes[place] === NIL);
     const ended = jobs.filter((_, place) => outcomes[place] !== NIL);

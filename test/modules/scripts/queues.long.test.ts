@@ -1,4 +1,4 @@
-/** The lane of a bucket in one shard, on one node whose older keys lie in tables. */
+/** The queue of a bucket in one shard, on one node whose older keys lie in tables. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { Random } from "../../../src/core/random.ts";
 import { open, text } from "../../../src/embedded.ts";
 import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
 import { guestJobs } from "../../../src/modules/scripts/ports/guests.ts";
-import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-lane.ts";
+import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-queue.ts";
 import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-format.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
@@ -19,7 +19,7 @@ let db: Awaited<ReturnType<typeof open>>;
 let address: string;
 const clients: Redis[] = [];
 
-/** Each test has its own bucket, because a lane that has scattered stays so for a while. */
+/** Each test has its own bucket, because a queue that has scattered stays so for a while. */
 async function connect(bucket: number): Promise<Redis> {
   const client = new Redis(address, { db: bucket });
   clients.push(client);

@@ -1,13 +1,13 @@
 /**
- * A lane is a queue of jobs with one batch under way. The jobs of one caller take effect in their order. There are
+ * A script queue holds jobs, and has one batch under way. The jobs of one caller take effect in their order. There are
  * three ways to serve a job:
  *
- *   together  this node leads the only shard of the job's bucket, and all its jobs share a lane (job-queue.ts)
- *   away      another node leads that shard, and the jobs are sent to its lane (remote-lane.ts)
- *   apart     jobs share a lane only if they have the same first key (job-queue.ts)
+ *   together  this node leads the only shard of the job's bucket, and all its jobs share a queue (job-queue.ts)
+ *   away      another node leads that shard, and the jobs are sent to its queue (remote-queue.ts)
+ *   apart     jobs share a queue only if they have the same first key (job-queue.ts)
  *
  * In the first two ways one job could hold up the whole bucket. So as soon as a job is slow, fails or waits for a lock,
- * the lane *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
+ * the queue *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
  */
 import type { Waiting } from "../../../core/waiting.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
@@ -16,12 +16,12 @@ import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptRoutes } from "../node.ts";
 
 export const BATCH_JOBS_MAX = 512;
-/** A lane of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
+/** A queue of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
 const STUCK_STALLS = 4;
 const SHARING_STUCK_STALLS = 40;
 /** It scatters at the latest after this share of `requestTimeoutMs`, before the nodes of its guests give up. */
 const STUCK_TIMEOUT_SHARE = 0.4;
-/** A lane looks so often whether a failover has ended. */
+/** A queue looks so often whether a failover has ended. */
 const POLL_MS = 20;
 /** The jobs that have been repeated after a failover, and the time until which that may happen. */
 const deadlineOf = new WeakMap<Job, number>();
@@ -30,7 +30,7 @@ export const ABANDONED = errorResult("CANCELLED", "the client has gone");
 
 export type Way = "together" | "away" | "apart";
 
-export interface LaneOwner {
+export interface QueueOwner {
   wayOf(job: Job): Way;
   finished(job: Job, result: Result): void;
   /** The jobs of this bucket run apart for a while. */
@@ -39,21 +39,21 @@ export interface LaneOwner {
   noteSharing(bucket: string): void;
   /** Whether that was so lately. Such jobs conflict when they run apart, so only a long delay scatters them. */
   isSharing(bucket: string): boolean;
-  /** The lane takes no more jobs of other callers, and gives these back. */
-  closed(lane: ScriptLane, jobs: readonly Job[]): void;
+  /** The queue takes no more jobs of other callers, and gives these back. */
+  closed(queue: ScriptQueue, jobs: readonly Job[]): void;
 }
 
-export abstract class ScriptLane {
+export abstract class ScriptQueue {
   readonly name: string;
   protected way: Way;
   protected jobs: Job[] = [];
   protected readonly scheduler: ScriptScheduler;
-  protected readonly owner: LaneOwner;
+  protected readonly owner: QueueOwner;
   /** The callers of the jobs that the present attempt has finished. */
   readonly #served = new Set<Caller>();
   #attemptDeadlineMs = 0;
 
-  constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: LaneOwner) {
+  constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: QueueOwner) {
     this.name = name;
     this.way = way;
     this.scheduler = scheduler;
@@ -66,7 +66,7 @@ export abstract class ScriptLane {
 
   *run(): Waiting {
     const { clock, coordinator } = this.scheduler.host;
-    // A job that is being repeated stays, because its lane counts its conflicts.
+    // A job that is being repeated stays, because its queue counts its conflicts.
     do {
       // The requests of this turn join the batch.
       if (!this.hasBatch) yield this.scheduler.nextSlice(false);
