@@ -40,8 +40,10 @@ export interface Caller {
     refused(command: string, bucket: string, outcome: string): unknown;
   };
   readonly share: { worked(micros: number): void };
-  /** Set if the client is connected to another node. A dismissed guest is gone, and that node runs its jobs. */
-  readonly guest?: { readonly isGone: boolean; readonly replyBytesMax: number; dismiss(): void };
+  /**
+   * Set if the client is connected to another node. A dismissed forwarded script is gone, and that node runs its jobs.
+   */
+  readonly forwarded?: { readonly isGone: boolean; readonly replyBytesMax: number; dismiss(): void };
 }
 
 export type Step = Invocation | TransactionOperation;

@@ -82,7 +82,7 @@ export function startScripts(
     settings: { ...SETTINGS, scriptStallMs },
   };
   const scripts = new Scripts({ ...fixed, coordinator, clock, log, cursors: new ScanCursors() });
-  scripts.receiveGuests();
+  scripts.receiveForwarded();
   scriptsOf.set(coordinator, scripts);
 }
 

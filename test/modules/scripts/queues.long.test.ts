@@ -8,7 +8,7 @@ import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
 import { open, text } from "../../../src/embedded.ts";
 import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
-import { guestJobs } from "../../../src/modules/scripts/ports/guests.ts";
+import { forwardedJobs } from "../../../src/modules/scripts/ports/forwarded-scripts.ts";
 import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-queue.ts";
 import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-format.ts";
 
@@ -134,7 +134,7 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
     const body = whole.slice(0, round % 10 === 9 ? random.below(whole.length) : whole.length);
     if (round > 0) body[random.below(whole.length)] = random.pick([0, 1, 2, 255]);
     let answerCount = 0;
-    const jobs = guestJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, cache, {
+    const jobs = forwardedJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, cache, {
       isSharing: () => false,
     });
     if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
@@ -169,7 +169,7 @@ test.each([false, true])("guests that wait long are returned at once, unless the
     isCurrent: () => true,
     answer: (all) => answers.push(all.results[0].kind),
   };
-  const [job] = guestJobs(call, host, new ScriptCache(new Topics()), { isSharing: () => false });
+  const [job] = forwardedJobs(call, host, new ScriptCache(new Topics()), { isSharing: () => false });
   const result = { kind: "results", results: [{ kind: "ok" }] };
   if (commits) job.noteOf(new Map([[job, result]]));
   expire();

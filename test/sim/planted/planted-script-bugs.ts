@@ -37,8 +37,8 @@ export const PLANTED_SCRIPT_BUGS = {
   ),
   "a script overtakes one that the leader has returned": bug(
     50,
-    "modules/scripts/ports/guests",
-    "caller: guests[user]!,",
-    "caller: new Guest(call, ANYBODY, REPLY_BYTES_MAX),",
+    "modules/scripts/ports/forwarded-scripts",
+    "caller: callers[user]!,",
+    "caller: new ForwardedCaller(call, ANYBODY, REPLY_BYTES_MAX),",
   ),
 };

@@ -110,7 +110,7 @@ export class Batch implements Stage {
             : yield* this.#operation(job, step),
         );
       }
-      if (job.caller.guest?.isGone === true) view.failure ??= NOT_AT_HOME;
+      if (job.caller.forwarded?.isGone === true) view.failure ??= NOT_AT_HOME;
       if (view.failure !== null) return;
       this.results.push({ kind: "results", results });
       this.isClosed = !view.endJob();
@@ -193,7 +193,7 @@ export class Batch implements Stage {
   }
 
   #becomeSlow({ caller }: ScriptRun): void {
-    if (this.results.length > 0 || caller.guest !== undefined) this.view.failure = DELAYS_OTHERS;
+    if (this.results.length > 0 || caller.forwarded !== undefined) this.view.failure = DELAYS_OTHERS;
     else if (this.#slow === null) {
       this.#slow = { user: caller.login.principal.name, isKilled: false };
       this.#onSlow();

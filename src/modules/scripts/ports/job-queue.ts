@@ -40,7 +40,7 @@ const BATCH_GROWTH = 1.25;
 const MISREADS_MAX = 4;
 /** A turn lingers for a few polls of the sockets. */
 const TURN_WAITS_MAX = 6;
-/** The most bytes of replies that are logged with one commit. Guests with more run on their own nodes. */
+/** The most bytes of replies that are logged with one commit. Forwarded scripts with more run on their own nodes. */
 const NOTE_BYTES_MAX = 1024 * 1024;
 /** A run and its commit keep about this much for each key. With many keys, those objects outlive young collections. */
 const KEY_OBJECT_BYTES = 1024;
@@ -156,10 +156,10 @@ export class JobQueue extends ScriptQueue {
     if (failure !== null) return this.#spoiled(failure, jobs, results.length);
     if (this.way === "together" && (view.hasListed || this.#meetsLock(bucket, view))) return this.scatter(bucket);
     const transaction = view.transaction(conditions);
-    const notes = this.#notesForGuests(transaction, jobs, results);
+    const notes = this.#notesForForwarded(transaction, jobs, results);
     if (!this.owner.isSharing(bucket) && view.workspace.hasChangedCollection) this.owner.noteSharing(bucket);
     if (this.#hold !== null && transaction !== null) yield this.#lock(true);
-    if (jobs.some(({ caller }) => caller.guest?.isGone)) return;
+    if (jobs.some(({ caller }) => caller.forwarded?.isGone)) return;
     const isCalm = this.way === "together" && this.#hold === null && this.#conflictCount + this.#chanceCount === 0;
     const refusal =
       isCalm && transaction !== null && transaction.operations.length > 0
@@ -175,17 +175,19 @@ export class JobQueue extends ScriptQueue {
     }
   }
 
-  /** Whether the jobs run again after this error, as during a failover. Guests do so through their own nodes. */
+  /**
+   * Whether the jobs run again after this error, as during a failover. Forwarded scripts do so through their own nodes.
+   */
   *#repeats(error: Result, jobs: readonly Job[]): Waiting<boolean> {
     if (!hasCode(error, "UNAVAILABLE", "FENCED")) return false;
-    for (const { caller } of jobs) caller.guest?.dismiss();
+    for (const { caller } of jobs) caller.forwarded?.dismiss();
     if (!jobs.every((job) => job.caller.isGone || this.mayRepeat(job))) return false;
     yield* this.pause();
     return true;
   }
 
-  /** If the commit cannot have their notes, the guests that rely on them are dismissed. */
-  #notesForGuests(transaction: Transaction | null, jobs: readonly Job[], results: readonly Result[]): Notes {
+  /** If the commit cannot have their notes, the forwarded scripts that rely on them are dismissed. */
+  #notesForForwarded(transaction: Transaction | null, jobs: readonly Job[], results: readonly Result[]): Notes {
     const calls = new Set(jobs.slice(0, results.length).flatMap(({ noteOf }) => noteOf ?? []));
     if (calls.size === 0 || transaction === null || transaction.operations.length === 0) return undefined;
     const { coordinator } = this.scheduler.host;
@@ -265,7 +267,7 @@ export class JobQueue extends ScriptQueue {
   /** The job at this place has spoiled the view. */
   #spoiled(failure: Result, jobs: readonly Job[], place: number): void {
     const { bucket, caller } = jobs[place]!;
-    if (caller.guest !== undefined) caller.guest.dismiss();
+    if (caller.forwarded !== undefined) caller.forwarded.dismiss();
     else if (this.way === "together") this.scatter(bucket);
     else if (place > 0) this.#batchSize = place;
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
@@ -394,10 +396,10 @@ export class JobQueue extends ScriptQueue {
   }
 }
 
-/** Returns the guests whose commits need notes. False if there are none. */
+/** Returns the forwarded scripts whose commits need notes. False if there are none. */
 function dismissNoted(jobs: readonly Job[]): boolean {
   const noted = jobs.filter(({ noteOf }) => noteOf !== undefined);
-  for (const { caller } of noted) caller.guest?.dismiss();
+  for (const { caller } of noted) caller.forwarded?.dismiss();
   return noted.length > 0;
 }
 

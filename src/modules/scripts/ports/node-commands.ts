@@ -74,7 +74,7 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
 
 /** Subscribers and cursors are those of the client's node, and a listing would hold up the leader's queue. */
 function requireOwnNode({ caller }: ScriptProgram): void {
-  if (caller.guest !== undefined) throw new Halt("it must run on the node of its client");
+  if (caller.forwarded !== undefined) throw new Halt("it must run on the node of its client");
 }
 
 function ownReport(program: ScriptProgram, request: RequestArguments): Task<Value> {

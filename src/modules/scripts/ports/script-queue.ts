@@ -19,7 +19,9 @@ export const BATCH_JOBS_MAX = 512;
 /** A queue of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
 const STUCK_STALLS = 4;
 const SHARING_STUCK_STALLS = 40;
-/** It scatters at the latest after this share of `requestTimeoutMs`, before the nodes of its guests give up. */
+/**
+ * It scatters at the latest after this share of `requestTimeoutMs`, before the nodes of its forwarded scripts give up.
+ */
 const STUCK_TIMEOUT_SHARE = 0.4;
 /** A queue looks so often whether a failover has ended. */
 const POLL_MS = 20;

@@ -111,8 +111,8 @@ export class ScriptRun extends Machine implements ScriptProgram {
 
   #end(reply: string): undefined {
     this.#countOutput(reply.length);
-    const { guest } = this.caller;
-    if (guest !== undefined && reply.length > guest.replyBytesMax) guest.dismiss();
+    const { forwarded } = this.caller;
+    if (forwarded !== undefined && reply.length > forwarded.replyBytesMax) forwarded.dismiss();
     this.reply = reply;
   }
 

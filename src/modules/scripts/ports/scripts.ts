@@ -8,7 +8,7 @@ import { run, type Waiting } from "../../../core/waiting.ts";
 import type { Result } from "../../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
-import { guestJobs } from "./guests.ts";
+import { forwardedJobs } from "./forwarded-scripts.ts";
 import { JobQueue } from "./job-queue.ts";
 import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
 import { isPortable, RemoteQueue } from "./remote-queue.ts";
@@ -51,14 +51,14 @@ export class Scripts implements Scripting, QueueOwner {
 
   attach(questions: NodeQuestions): void {
     this.#topics.join(questions);
-    this.receiveGuests();
+    this.receiveForwarded();
   }
 
   /** Takes the scripts that followers send to this node. */
-  receiveGuests(): void {
+  receiveForwarded(): void {
     const { host } = this.#scheduler;
     host.coordinator.partOf(ScriptRoutes).onCall = (call) => {
-      for (const job of guestJobs(call, host, this.cache, this)) this.submit(job);
+      for (const job of forwardedJobs(call, host, this.cache, this)) this.submit(job);
     };
   }
 
@@ -139,8 +139,8 @@ export class Scripts implements Scripting, QueueOwner {
     state.jobCount += 1;
     if (state.queue === null) {
       const way = this.wayOf(job);
-      if (way !== "together") job.caller.guest?.dismiss();
-      if (job.caller.guest?.isGone === true) return this.finished(job, ABANDONED);
+      if (way !== "together") job.caller.forwarded?.dismiss();
+      if (job.caller.forwarded?.isGone === true) return this.finished(job, ABANDONED);
       state.queue = this.#queueFor(job, way);
     }
     state.queue.add(job);

@@ -1,10 +1,10 @@
 /**
- * The leader's side of remote-queue.ts. The jobs that a follower has sent are *guests* in the queue of their bucket.
- * When a guest needs its own node, or would hold up the queue, all unfinished jobs of its user in that call are
- * returned without any effect.
+ * The leader's side of remote-queue.ts. The *forwarded scripts* of a follower join the queue of their bucket.
+ * When a forwarded script needs its own node, or would hold up the queue, all unfinished jobs of its user in that call
+ * are returned without any effect.
  *
- * Each commit of guests is logged with a note that has the answer to their call so far. If this node is lost, the notes
- * are the answer, and the jobs that they lack have had no effect. Main thread only.
+ * Each commit of forwarded scripts is logged with a note that has the answer to their call so far. If this node is
+ * lost, the notes are the answer, and the jobs that they lack have had no effect. Main thread only.
  */
 import { type ScriptCall, ScriptRoutes } from "../node.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
@@ -24,16 +24,23 @@ const WAIT_SHARE_MAX = 0.2;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
-export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore, queues: QueueOwner): readonly Job[] {
+export function forwardedJobs(
+  call: ScriptCall,
+  host: ScriptHost,
+  cache: ScriptStore,
+  queues: QueueOwner,
+): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
   if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
   if (sent.scriptSettings !== scriptSettingsOf(host)) return refused(call, NIL);
   const ref = host.coordinator.buckets.ref(sent.bucket);
   const mayRun = (): boolean => call.isCurrent() && ref.shard === call.shard;
-  const guests = sent.users.map((user) => new Guest(mayRun, principalOf(user), REPLY_BYTES_MAX / sent.jobs.length));
+  const callers = sent.users.map(
+    (user) => new ForwardedCaller(mayRun, principalOf(user), REPLY_BYTES_MAX / sent.jobs.length),
+  );
   const scripts = sent.scripts.map(({ sha, source }, place) => {
-    const user = guests[sent.jobs.find(({ script }) => script === place)?.user ?? 0]!.login.principal.name;
+    const user = callers[sent.jobs.find(({ script }) => script === place)?.user ?? 0]!.login.principal.name;
     const script = source === null ? cache.find(sha) : cache.add(source, user);
     return typeof script === "string" ? null : script;
   });
@@ -46,7 +53,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
   /** The unfinished jobs whose commit may be under way. */
   const noted = new Set<Job>();
   const timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
-    for (const guest of guests) guest.dismiss();
+    for (const forwarded of callers) forwarded.dismiss();
     // Their batch may wait for memory for a long time, and will commit nothing for them any more.
     if (receipt !== null && noted.size === 0) answer();
   });
@@ -56,7 +63,7 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
     // The next leader may know more, from the notes.
     const unknown = results.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
     if (unknown !== undefined && receipt !== null && !isCurrent()) return call.answer(unknown);
-    const charges = guests.map(({ micros }) => integerResult(Math.round(micros)));
+    const charges = callers.map(({ micros }) => integerResult(Math.round(micros)));
     call.answer({ kind: "results", results: results.concat(charges, queues.isSharing(bucket) ? [OK] : []) });
   };
   const noteOf: NoteOf | undefined =
@@ -77,12 +84,12 @@ export function guestJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore
       if (--openCount === 0) answer();
     };
     const byteCount = call.body.length / results.length;
-    return { caller: guests[user]!, bucket, steps: [step], conditions: [], noteOf, byteCount, finish };
+    return { caller: callers[user]!, bucket, steps: [step], conditions: [], noteOf, byteCount, finish };
   });
   return jobs;
 }
 
-/** A guest has one step. Nil: it was not executed. */
+/** A forwarded script has one step. Nil: it was not executed. */
 function replyIn(result: Result): Result {
   return result === ABANDONED ? NIL : result.kind === "results" ? result.results[0]! : result;
 }
@@ -99,8 +106,8 @@ function principalOf(user: SentScripts["users"][number]): Principal {
 }
 
 /** The caller of all jobs of one user in a call. */
-class Guest implements Caller {
-  readonly guest = this;
+class ForwardedCaller implements Caller {
+  readonly forwarded = this;
   readonly share = this;
   readonly login: Caller["login"];
   readonly replyBytesMax: number;
