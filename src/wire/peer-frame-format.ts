@@ -24,7 +24,7 @@ export const NO_SHARD = 0xffff;
 /** The largest frame: an entry that has waited long to be proposed, with the largest configurable value. */
 export const FRAME_BYTES_MAX = 640 * 1024 * 1024;
 /** The largest frame before the sender has been identified: a hello with the list of members. */
-export const STRANGER_FRAME_BYTES_MAX = 256 * 1024;
+export const UNAUTHENTICATED_FRAME_BYTES_MAX = 256 * 1024;
 
 /** Questions and their answers (cluster/peers/peer-calls.ts). They share their numbers with the other frame types. */
 export const CALL_FRAMES = {

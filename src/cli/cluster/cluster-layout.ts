@@ -133,9 +133,9 @@ export function prepareDirectory(data: string, clear: boolean): void {
   disk.makeDirectory(data);
   disk.lock(data).release();
   if (!clear || !existed) return;
-  const strangers = disk.list(data).filter((name) => !isNodeFile(name));
-  if (strangers.length > 0) {
-    const what = `${data} holds ${strangers.slice(0, 3).join(", ")}, which no node has put there`;
+  const foreignNames = disk.list(data).filter((name) => !isNodeFile(name));
+  if (foreignNames.length > 0) {
+    const what = `${data} holds ${foreignNames.slice(0, 3).join(", ")}, which no node has put there`;
     throw new EnvelopeError("CONFIG", `${what}: not cleared`);
   }
   disk.removeTree(data);

@@ -80,7 +80,7 @@ export class Gossip {
   }
 
   /** Forgets the nodes that are no longer members. */
-  forgetStrangers(): void {
+  forgetNonMembers(): void {
     for (const id of this.#known.keys()) if (!this.#isMember(id)) this.#known.delete(id);
     for (const [shard, { node }] of this.#leads) if (!this.#isMember(node)) this.#leads.delete(shard);
   }

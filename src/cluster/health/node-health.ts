@@ -101,7 +101,7 @@ export class NodeHealth implements Subsystem {
       pauseMs: Math.max(0, settings.electionMs - GOSSIP_MS),
       send: (to, body) => transport.frame(to, FrameType.report, NO_SHARD, (writer) => writer.raw(body)),
     });
-    members.onChange(() => this.#gossip.forgetStrangers());
+    members.onChange(() => this.#gossip.forgetNonMembers());
   }
 
   /** Once a second it sends reports, and logs defects and unreachable members. */

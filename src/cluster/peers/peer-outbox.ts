@@ -18,7 +18,7 @@ import {
   FrameType,
   NO_SHARD,
   nodeFrame,
-  STRANGER_FRAME_BYTES_MAX,
+  UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
 
@@ -184,7 +184,7 @@ export class PeerOutbox {
       if (!this.#welcomed) connection.terminate();
     });
     const reader = new FrameReader();
-    reader.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
+    reader.frameBytesMax = UNAUTHENTICATED_FRAME_BYTES_MAX;
     return {
       onData: (bytes: Uint8Array) => {
         this.#silentBeats = 0;

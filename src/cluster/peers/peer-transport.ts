@@ -19,7 +19,7 @@ import {
   FrameReader,
   FrameType,
   nodeFrame,
-  STRANGER_FRAME_BYTES_MAX,
+  UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import type { FeatureAgreement } from "../members/feature-agreement.ts";
 import { Feature, OWN_FEATURES } from "../api/features.ts";
@@ -253,7 +253,7 @@ export class PeerTransport {
   #accept(connection: Connection): ConnectionHandler {
     this.#accepted.add(connection);
     const reader = new FrameReader();
-    reader.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
+    reader.frameBytesMax = UNAUTHENTICATED_FRAME_BYTES_MAX;
     let voice: Voice | null = null;
     /** Later events of this connection are ignored. */
     let isClosing = false;

@@ -130,7 +130,7 @@ export class Access {
   }
 
   /** The principal of a connection before its login. */
-  get stranger(): Principal {
+  get unauthenticated(): Principal {
     return this.isOpen ? ANYBODY : NOBODY;
   }
 

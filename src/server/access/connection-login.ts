@@ -12,8 +12,8 @@ import { ANYBODY, type Principal } from "./principal.ts";
 import { RecordedAct } from "./audit-log.ts";
 
 /** Refused requests before the login until the connection is closed, and the size of unread replies before it. */
-const STRANGER_REQUESTS_MAX = 100;
-const STRANGER_OUTPUT_BYTES_MAX = 64 * 1024;
+const UNAUTHENTICATED_REQUESTS_MAX = 100;
+const UNAUTHENTICATED_OUTPUT_BYTES_MAX = 64 * 1024;
 
 /** The connection. */
 export interface LoginOwner {
@@ -33,7 +33,7 @@ export class ConnectionLogin {
   /** The basis of the login; null if there was none. */
   #identity: Identity | null = null;
   /** The time since which the connection lacks a login, on the monotonic clock; 0 if it has one or needs none. */
-  #strangerSinceMs: number;
+  #unauthenticatedSinceMs: number;
   #refusedCount = 0;
   #isOver = false;
 
@@ -41,15 +41,15 @@ export class ConnectionLogin {
     this.#access = access;
     this.#clock = clock;
     this.#owner = owner;
-    this.principal = access.stranger;
-    this.#strangerSinceMs = this.isStranger ? clock.monotonicMs() : 0;
+    this.principal = access.unauthenticated;
+    this.#unauthenticatedSinceMs = this.isUnauthenticated ? clock.monotonicMs() : 0;
   }
 
   get hasUsers(): boolean {
     return this.#access.content.users.size > 0;
   }
 
-  get isStranger(): boolean {
+  get isUnauthenticated(): boolean {
     return !this.principal.isLoggedIn;
   }
 
@@ -72,13 +72,13 @@ export class ConnectionLogin {
   assume(identity: Identity | null): void {
     const principal = identity === null ? null : this.#access.principalOf(identity);
     this.#identity = principal === null ? null : identity;
-    this.#become(principal ?? this.#access.stranger);
+    this.#become(principal ?? this.#access.unauthenticated);
   }
 
   /** Resets the connection to the state before its login. */
   logOut(): void {
     this.#identity = null;
-    this.#become(this.#access.stranger);
+    this.#become(this.#access.unauthenticated);
   }
 
   /** The connection has ended. */
@@ -93,7 +93,7 @@ export class ConnectionLogin {
    */
   accessChanged(): void {
     const identity = this.#identity;
-    const principal = identity === null ? this.#access.stranger : this.#access.principalOf(identity);
+    const principal = identity === null ? this.#access.unauthenticated : this.#access.principalOf(identity);
     if (principal === null) this.#owner.abort("the user or the token that it came in with is no longer good");
     else this.#become(principal);
   }
@@ -101,7 +101,7 @@ export class ConnectionLogin {
   /** Closes the connection if the login is late or its token has expired. */
   check(nowMs: number, loginTimeoutMs: number): void {
     const identity = this.#identity;
-    if (this.#strangerSinceMs !== 0 && nowMs - this.#strangerSinceMs > loginTimeoutMs) {
+    if (this.#unauthenticatedSinceMs !== 0 && nowMs - this.#unauthenticatedSinceMs > loginTimeoutMs) {
       this.#owner.abort(`nobody logged in for ${loginTimeoutMs} ms`);
     } else if (identity !== null && this.#access.isExpired(identity)) {
       this.#owner.abort("the token that it came in with has ended");
@@ -110,13 +110,13 @@ export class ConnectionLogin {
 
   /** A request was refused. True if there were too many before the login. */
   refused(command: string, bucket: string, outcome: string): boolean {
-    this.#access.note(this.#event("denied", command, bucket, this.isStranger ? "not logged in" : outcome));
-    if (this.isStranger) this.#refusedCount += 1;
+    this.#access.note(this.#event("denied", command, bucket, this.isUnauthenticated ? "not logged in" : outcome));
+    if (this.isUnauthenticated) this.#refusedCount += 1;
     else {
       const reason = outcome === "command" ? "command" : "key";
       this.#access.denied(reason, command, this.principal.name, this.#owner.remoteAddress);
     }
-    return this.#refusedCount > STRANGER_REQUESTS_MAX;
+    return this.#refusedCount > UNAUTHENTICATED_REQUESTS_MAX;
   }
 
   /** Whether acts must be in the audit log before they are executed. */
@@ -145,7 +145,7 @@ export class ConnectionLogin {
   /** The user, or without a login the bucket. */
   tenantName(bucket: string): string {
     const { principal } = this;
-    return principal === ANYBODY || this.isStranger ? tenantOf(bucket) : userTenant(principal.name);
+    return principal === ANYBODY || this.isUnauthenticated ? tenantOf(bucket) : userTenant(principal.name);
   }
 
   /** The limits of the token with which the connection has logged in; null if there are none. */
@@ -163,15 +163,15 @@ export class ConnectionLogin {
 
   /** Largest size of unread replies. */
   outputBytesMax(usual: number): number {
-    return this.isStranger ? STRANGER_OUTPUT_BYTES_MAX : usual;
+    return this.isUnauthenticated ? UNAUTHENTICATED_OUTPUT_BYTES_MAX : usual;
   }
 
   #become(principal: Principal): void {
-    const wasStranger = this.isStranger;
+    const wasUnauthenticated = this.isUnauthenticated;
     this.principal = principal;
     this.#refusedCount = 0;
-    if (!this.isStranger) this.#strangerSinceMs = 0;
-    else if (!wasStranger) this.#strangerSinceMs = this.#clock.monotonicMs();
+    if (!this.isUnauthenticated) this.#unauthenticatedSinceMs = 0;
+    else if (!wasUnauthenticated) this.#unauthenticatedSinceMs = this.#clock.monotonicMs();
     this.#owner.principalChanged();
   }
 

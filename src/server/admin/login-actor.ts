@@ -50,7 +50,7 @@ export class LoginActor implements Actor {
   refuse(task: Task): EnvelopeError {
     const { login } = this.client;
     login.refused(task.isAct ? actName(task) : task.command, task.bucket ?? this.#bucket, "command");
-    if (login.isStranger) return new EnvelopeError("UNAUTHENTICATED", "Authentication required.");
+    if (login.isUnauthenticated) return new EnvelopeError("UNAUTHENTICATED", "Authentication required.");
     return forbidden(task.command);
   }
 

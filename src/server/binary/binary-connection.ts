@@ -43,9 +43,9 @@ const REQUEST_BYTES = ARGUMENTS_PER_OPERATION * ARGUMENT_BYTES;
 /** In microseconds (connection-share.ts). */
 const TRACE_COST = 5;
 /** The largest frame of a client that has not been welcomed. */
-const STRANGER_FRAME_BYTES_MAX = 16 * 1024;
+const UNAUTHENTICATED_FRAME_BYTES_MAX = 16 * 1024;
 /** Requests before the login until the connection is closed. */
-const STRANGER_REQUESTS_MAX = 100;
+const UNAUTHENTICATED_REQUESTS_MAX = 100;
 
 /** The interface of the port for connections of the binary protocol. */
 export interface BinaryPort extends ConnectionPort {
@@ -75,7 +75,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     super(id, port, connection);
     this.#timer = new RequestTimer(port.operations, this);
     this.#output = new FrameOutput(port.binary.writers);
-    this.#frames.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
+    this.#frames.frameBytesMax = UNAUTHENTICATED_FRAME_BYTES_MAX;
     this.session = new BinarySession(port.binary, this, new LoginGuard(this.login));
   }
 
@@ -143,7 +143,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   /** A connection has one hello, so a client without a login must reconnect when the node begins to require one. */
   principalChanged(): void {
     this.session.rightsChanged();
-    if (this.login.isStranger && this.session.isGreeted) this.abort("a user was added, so a login is required now");
+    if (this.login.isUnauthenticated && this.session.isGreeted)
+      this.abort("a user was added, so a login is required now");
     else this.share.become(this.login.tenantName(this.session.keys.bucketName));
   }
 
@@ -286,7 +287,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
         const objectBytes = "operations" in request ? request.operations.length * OPERATION_BYTES : REQUEST_BYTES;
         this.underway.add(frame.requestId, this.#bodyBytes + objectBytes);
       }
-      if (this.login.isStranger && this.commandCount > STRANGER_REQUESTS_MAX) this.finish();
+      if (this.login.isUnauthenticated && this.commandCount > UNAUTHENTICATED_REQUESTS_MAX) this.finish();
       return true;
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;

@@ -93,13 +93,13 @@ export class LoginGuard implements Guard {
 
   objection(request: BinaryRequest): ErrorReply | null {
     const login = this.#login;
-    if (login.principal === ANYBODY || (!login.isStranger && needs(request, this.#has))) return null;
+    if (login.principal === ANYBODY || (!login.isUnauthenticated && needs(request, this.#has))) return null;
     return this.refuse(nameOf(request), "bucket" in request ? request.bucket : "", this.#askedRights);
   }
 
   refuse(name: string, bucket: string, rights: number): ErrorReply {
     this.#login.refused(name, bucket, "key");
-    if (this.#login.isStranger) return LOGIN_NEEDED;
+    if (this.#login.isUnauthenticated) return LOGIN_NEEDED;
     if (rights === 0) return FORBIDDEN;
     const words = rightsText(rights).split(",");
     return failure("FORBIDDEN", `${FORBIDDEN.message}; it needs the right ${words.join(" and the right ")}`);

@@ -334,7 +334,7 @@ export abstract class PortConnection
     if (this.isGone) return;
     this.port.log.info("client closed", { client: this.id, address: this.remoteAddress, reason });
     const hasAll = this.unansweredCount === 0 && this.replies.unsentBytes === 0;
-    if (!hasAll || this.login.isStranger || (this.isInsideRequest && code === undefined)) return this.cut();
+    if (!hasAll || this.login.isUnauthenticated || (this.isInsideRequest && code === undefined)) return this.cut();
     if (code !== undefined) {
       this.addLastError(code, `the connection is closed: ${reason}`);
       this.sendReplies(Number.POSITIVE_INFINITY);

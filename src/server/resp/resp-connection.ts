@@ -89,7 +89,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       libraryVersion: "",
       replies: "on",
     };
-    this.#intake.parser.isRestricted = this.login.isStranger;
+    this.#intake.parser.isRestricted = this.login.isUnauthenticated;
   }
 
   #newReplies(firstTag: number): ReplyStream {
@@ -299,7 +299,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.transactions.open?.rightsChanged();
     this.wait?.rightsChanged();
     this.#chooseTenant();
-    this.#intake.parser.isRestricted = this.login.isStranger;
+    this.#intake.parser.isRestricted = this.login.isUnauthenticated;
     if (!this.port.messaging.monitors.dropIfForbidden(this)) return;
     this.push({ bytes: () => utf8(`-${noPermission("command", "monitor")}\r\n`) });
     this.finish();

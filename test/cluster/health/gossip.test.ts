@@ -177,7 +177,7 @@ describe("gossip", () => {
     hear(3, 6);
     expect(village.of(1).leadOf(7)?.node).toBe(nodeId(3));
     village.strangers.add(nodeId(3));
-    village.of(1).forgetStrangers();
+    village.of(1).forgetNonMembers();
     expect(village.of(1).leadOf(7)).toBeNull();
   });
 
@@ -186,7 +186,7 @@ describe("gossip", () => {
     village.rounds(20);
     expect(village.of(1).reportOf(nodeId(4))).not.toBeNull();
     village.strangers.add(nodeId(4));
-    for (const gossip of village.nodes.values()) gossip.forgetStrangers();
+    for (const gossip of village.nodes.values()) gossip.forgetNonMembers();
     village.rounds(20);
     for (const id of [1, 2, 3]) expect(village.of(id).reportOf(nodeId(4))).toBeNull();
   });

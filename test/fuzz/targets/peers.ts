@@ -5,7 +5,12 @@ import { EnvelopeError } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { decodeJoin } from "../../../src/cluster/members/join-format.ts";
 import { decodeHello } from "../../../src/cluster/members/peer-hello-format.ts";
-import { beginFrame, endFrame, FrameReader, STRANGER_FRAME_BYTES_MAX } from "../../../src/wire/peer-frame-format.ts";
+import {
+  beginFrame,
+  endFrame,
+  FrameReader,
+  UNAUTHENTICATED_FRAME_BYTES_MAX,
+} from "../../../src/wire/peer-frame-format.ts";
 import { type FuzzTarget, nearly, readTwice } from "../target.ts";
 import { PEER_BODIES } from "./peer-bodies.ts";
 
@@ -37,7 +42,7 @@ export const PEER_FRAMES: FuzzTarget = {
     readTwice(
       (pieces, seen) => {
         const reader = new FrameReader();
-        reader.frameBytesMax = STRANGER_FRAME_BYTES_MAX;
+        reader.frameBytesMax = UNAUTHENTICATED_FRAME_BYTES_MAX;
         for (const piece of pieces) {
           reader.push(piece, ({ type, body }) => {
             TAKERS.get(type)?.(body);

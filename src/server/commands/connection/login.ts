@@ -85,7 +85,7 @@ function hello(client: ConnectedClient, request: RequestArguments): void {
   const needsNoLogin = user === null || access.isOpenTo(user);
   if (user !== null && needsNoLogin && user !== ANYBODY.name) return client.replyError(WRONG_PASSWORD);
   if (needsNoLogin) {
-    if (client.login.isStranger) return client.replyError(HELLO_FIRST);
+    if (client.login.isUnauthenticated) return client.replyError(HELLO_FIRST);
     greet(client, greeting);
     return reply(client, helloReply(client));
   }

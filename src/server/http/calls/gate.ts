@@ -75,7 +75,7 @@ export class Gate {
     this.#callers.set(exchange, caller);
     if (this.#isClosed) caller.finish(STOPPING);
     this.checkAccess(exchange, caller, purpose);
-    const isTimed = purpose.isApi && !caller.login.isStranger;
+    const isTimed = purpose.isApi && !caller.login.isUnauthenticated;
     if (isTimed) exchange.timer.admitted(purpose.name, exchange.connection.remoteAddress, caller.login);
     return caller;
   }
@@ -83,9 +83,9 @@ export class Gate {
   /** Throws unless the caller's present rights suffice. */
   checkAccess(exchange: Exchange, { login }: Caller, { name, access }: Purpose): void {
     if (access === "public") return;
-    if (access === "login" ? !login.isStranger : login.principal.mayEverywhere(Right.cluster)) return;
+    if (access === "login" ? !login.isUnauthenticated : login.principal.mayEverywhere(Right.cluster)) return;
     login.refused(name, "", "command");
-    throw login.isStranger ? loginNeeded(exchange) : forbidden("this needs the right cluster");
+    throw login.isUnauthenticated ? loginNeeded(exchange) : forbidden("this needs the right cluster");
   }
 
   release(exchange: Exchange): void {
