@@ -88,7 +88,7 @@ export class Router implements Keys {
   readonly #read: KeyRead = { bucket: 0, key: NO_BYTES, metadataOnly: false, isStamped: false, query: undefined };
   readonly #readOptions: ReplicaReadOptions = {
     minIndex: 0,
-    asker: NO_NODE,
+    requester: NO_NODE,
     proof: "round",
     account: UNCHARGED,
     sequence: 0,
@@ -209,7 +209,7 @@ export class Router implements Keys {
     }
     const options = this.#readOptions;
     options.minIndex = ordering.ownWriteIndex(shard, admission.term);
-    options.asker = self;
+    options.requester = self;
     options.proof = ordering.proof;
     options.account = ordering.account;
     options.sequence = origin.sequence;

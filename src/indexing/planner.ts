@@ -99,8 +99,8 @@ interface QueryShape {
 
 /**
  * `readable` are the prefixes that the user may read. A query finds hashes only if it names an index on them, and an
- * asker that takes their fields gives `wanted`. With `countBy`, the plans count by that field. Throws INVALID_ARGUMENT,
- * TOO_LARGE and NO_INDEX.
+ * requester that takes their fields gives `wanted`. With `countBy`, the plans count by that field. Throws
+ * INVALID_ARGUMENT, TOO_LARGE and NO_INDEX.
  */
 export function planQuery(
   all: readonly IndexDefinition[],

@@ -92,7 +92,7 @@ export function readRow(number: number): ReadRow | undefined {
 }
 
 export function isReadRow(row: WriteRow | ReadRow): row is ReadRow {
-  return row.place === "shard" || row.place === "asker";
+  return row.place === "shard" || row.place === "requester";
 }
 
 type AgreedFeatures = { isAgreed(feature: number): boolean };

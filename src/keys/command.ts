@@ -102,9 +102,10 @@ export type ReadFunction = (value: Uint8Array | null) => Result;
 export interface ReadRow extends Row {
   /**
    * Where the function runs if the value is long. Choose "shard" if it looks only at a part of the value, which then
-   * does not travel. Choose "asker" if it works through the whole value, so that the tenant is charged for the time.
+   * does not travel. Choose "requester" if it works through the whole value, so that the tenant is charged for the
+   * time.
    */
-  readonly place: "shard" | "asker";
+  readonly place: "shard" | "requester";
   readonly call: Call<ReadFunction>;
 }
 

@@ -4,8 +4,8 @@
  *   u8 number of the read's row, u32 count, the arguments after the key as blobs
  *
  * The query is an offer. A node that has a long value may run it and answer `results` with the one result. Every node
- * may answer with the value instead, and then the asker runs it. So short values still fill the caches, and a node that
- * lacks the row needs no feature. A command on collections is a query too, but always runs where the collection is
+ * may answer with the value instead, and then the requester runs it. So short values still fill the caches, and a node
+ * that lacks the row needs no feature. A command on collections is a query too, but always runs where the collection is
  * (collections/reading.ts). Any thread.
  */
 import { isVersion, summaryOf } from "../record/quorum-version-format.ts";
@@ -21,9 +21,9 @@ import { type CommandWords, hasArity, type ReadFunction } from "./command.ts";
 import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { parseI64 } from "../core/text/integer.ts";
 
-/** A shorter value is cheap to send, and the asker may keep it in its row cache. */
+/** A shorter value is cheap to send, and the requester may keep it in its row cache. */
 const QUERIED_BYTES_MIN = 64 * 1024;
-/** Commands address bits with 32 bits. The asker has checked the arguments against the real limit. */
+/** Commands address bits with 32 bits. The requester has checked the arguments against the real limit. */
 export const ANY_VALUE_BYTES = 2 ** 29;
 const BLOB_BYTES_MIN = 4;
 const KEPT_BYTES = 16 * 1024;
@@ -36,7 +36,7 @@ const READER = new ByteReader("PROTOCOL", "a query");
 
 export interface Query {
   readonly run: ReadFunction;
-  /** For the shard; undefined if the asker runs the query in any case. */
+  /** For the shard; undefined if the requester runs the query in any case. */
   readonly encoded: Uint8Array | undefined;
 }
 
@@ -74,7 +74,7 @@ export function parseCall(row: NamedRow, words: CommandWords, valueBytesMax: num
   if (!isReadRow(row)) return row.call.parse(words, valueBytesMax);
   const run = row.call.parse(words, valueBytesMax);
   if (typeof run !== "function") return run;
-  if (row.place === "asker") return { run, encoded: undefined };
+  if (row.place === "requester") return { run, encoded: undefined };
   WRITER.reset(KEPT_BYTES);
   WRITER.u8(row.number);
   WRITER.u32(words.count - 2);

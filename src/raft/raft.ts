@@ -277,17 +277,17 @@ export class Raft {
   }
 
   /**
-   * Leader only: whether a read forwarded by `asker`, a voter that follows this leader, needs no round. If the two are
-   * a majority, the request itself proves what a round would: a later leader would have needed the vote of one of the
-   * two, and that one would be in its term, where the asker follows another node and this node does not lead. So
-   * everything acknowledged before the request is committed here.
+   * Leader only: whether a read forwarded by `requester`, a voter that follows this leader, needs no round. If the two
+   * are a majority, the request itself proves what a round would: a later leader would have needed the vote of one of
+   * the two, and that one would be in its term, where the requester follows another node and this node does not lead.
+   * So everything acknowledged before the request is committed here.
    */
-  isConfirmedBy(asker: NodeId): boolean {
+  isConfirmedBy(requester: NodeId): boolean {
     const { id } = this.#options;
     const { voters } = this.#log.configurations.current;
     // Every local read asks this, so that case needs no search.
-    if (asker === id) return voters.length === 1 && voters[0] === id;
-    const supporters = (voters.includes(id) ? 1 : 0) + (voters.includes(asker) ? 1 : 0);
+    if (requester === id) return voters.length === 1 && voters[0] === id;
+    const supporters = (voters.includes(id) ? 1 : 0) + (voters.includes(requester) ? 1 : 0);
     return supporters * 2 > voters.length;
   }
 

@@ -7,7 +7,7 @@ import { serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { holdCopies } from "../node/growing-database.ts";
 import { longTest } from "../scale.ts";
-import { asker } from "../server/http/served.ts";
+import { requester } from "../server/http/served.ts";
 import { until } from "../until.ts";
 
 const placeOf = async (database, name: string) => (await database.buckets.list()).find((one) => one.name === name);
@@ -45,7 +45,7 @@ test("a client grows the database, and a unique index follows the place of its b
 test("bad orders are refused by name, and change nothing", async () => {
   await using server = await serve({ shards: 2 });
   const { database, ask } = server;
-  const rest = asker(server.http);
+  const rest = requester(server.http);
   await database.buckets.create("past", { history: "1h" });
   const refusals = [
     [database.grow(1), "cannot fall to 1"],
@@ -72,7 +72,7 @@ test("bad orders are refused by name, and change nothing", async () => {
 test("RESP, REST and gRPC move a bucket, show its progress and cancel it", async () => {
   await using server = await serve({ shards: 3 });
   const { database, ask } = server;
-  const rest = asker(server.http);
+  const rest = requester(server.http);
   const grpc = async (method: string, body: object) =>
     (await rest(`POST /envelopedb.v1.Database/${method}`, body)).json;
   const arrival = (shard: number) => until(async () => (await placeOf(database, "0")).shard === shard);

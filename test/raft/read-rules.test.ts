@@ -80,7 +80,7 @@ describe("reads", () => {
 
   test("a read that a voter hands over is confirmed by that where the two are a majority, and nowhere else", () => {
     const confirmedBy = (voters: number) =>
-      [1, 2, 9].map((asker) => leader(voters).raft.isConfirmedBy(asker as NodeId));
+      [1, 2, 9].map((requester) => leader(voters).raft.isConfirmedBy(requester as NodeId));
     expect([1, 2, 3, 4, 5].map(confirmedBy)).toEqual([
       [true, true, true],
       [false, true, false],

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { verifyHead, verifyProof } from "../../src/verify.ts";
 import { base64, hash } from "../proofs/model.ts";
-import { asker, basic, linesOf, type Served, serve } from "./http/served.ts";
+import { requester, basic, linesOf, type Served, serve } from "./http/served.ts";
 import { total } from "./monitor/served-node.ts";
 import { exchange } from "./started-port.ts";
 import { longTest } from "../scale.ts";
@@ -155,7 +155,7 @@ longTest("a user who may read only a prefix gets the trust file, and no hashes",
       expect(outcome).toStartWith(isAllowed ? "allowed" : "NOPERM");
     }
     own.close();
-    const ask = asker(served.address, basic(user, "correct-horse"));
+    const ask = requester(served.address, basic(user, "correct-horse"));
     expect((await ask("GET /v1/trust")).status).toBe(200);
     for (const path of paths) expect((await ask(`GET ${AUDIT}/${path}`)).status).toBe(isAllowed ? 200 : 403);
     await using db = await connect({ nodes: [served.client], user, password: "correct-horse", trust });

@@ -8,7 +8,7 @@ import { openSocketChannel } from "../../src/client/transport/open-socket.ts";
 import { settingsOf } from "../../src/client/settings.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
-import { asker, basic, linesOf, type Served, serve, until } from "./http/served.ts";
+import { requester, basic, linesOf, type Served, serve, until } from "./http/served.ts";
 import { longTest } from "../scale.ts";
 
 const REFUSED = "needs one order of writes, which a quorum bucket does not have; use ";
@@ -259,7 +259,7 @@ longTest(
     await root.ask("USER ADD root PASSWORD root-password ROLES admin,cluster", "AUTH root root-password");
     await root.ask("BUCKET CREATE q CONSISTENCY quorum", "USE q", "MSET a:1 1 b:1 2");
     expect(await root.ask("USER ADD ann PASSWORD ann-password GRANT q a:* read")).toBe("OK");
-    const ann = asker(own.address, basic("ann", "ann-password"));
+    const ann = requester(own.address, basic("ann", "ann-password"));
     const lines = [
       "GET keys/a:1?",
       "GET keys?prefix=a:&",

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { z } from "zod";
 import { connect, SchemaViolationError } from "../../src/client.ts";
-import { asker, basic, figure, serve } from "./http/served.ts";
+import { requester, basic, figure, serve } from "./http/served.ts";
 import { longTest } from "../scale.ts";
 
 const served = await serve();
@@ -232,7 +232,7 @@ longTest("changing a schema needs the right admin, checking it the right read, a
   await using _ = own.database;
   await own.ask("PUT /v1/buckets/shop");
   await own.ask("POST /v1/users", { name: "root", password: "root-secret", roles: ["admin", "cluster"] });
-  const login = (name) => asker(own.address, basic(name, `${name}-secret`));
+  const login = (name) => requester(own.address, basic(name, `${name}-secret`));
   const statuses = async (name, grant) => {
     await login("root")("POST /v1/users", { name, password: `${name}-secret`, grants: [grant] });
     const ask = async (method, path, body) => (await login(name)(`${method} /v1/buckets/shop/${path}`, body)).status;

@@ -30,7 +30,7 @@ type Ask = (...args: string[]) => Promise<Reply>;
 
 export async function printCheckpoint(targets: readonly Target[], bucket: string, signal: AbortSignal): Promise<void> {
   using client = new RespClient({ targets });
-  const ask = await askerOf(client, bucket, signal, () => undefined);
+  const ask = await requesterOf(client, bucket, signal, () => undefined);
   await ask("LEDGER", "INFO");
   process.stdout.write(`${replyText(await ask("ROOT"))}\n`);
 }
@@ -45,7 +45,7 @@ export async function runLedgerVerify(
   const checkpoint = await checkpointOf(flags);
   const progress = new ProgressLine("verify", "records", process.stderr);
   using client = new RespClient({ targets });
-  const ask = await askerOf(client, bucket, signal, (reason) => progress.noteRetry(reason));
+  const ask = await requesterOf(client, bucket, signal, (reason) => progress.noteRetry(reason));
   try {
     const check = new LedgerCheck(ask, bucket, checkpoint);
     const summary = await check.run(progress);
@@ -178,7 +178,7 @@ function addRecord(chain: LedgerChain, keys: SeenKeys, record: Reply): Uint8Arra
 }
 
 /** Fails at once if no target can be reached. Later commands are repeated while the cluster is unavailable. */
-async function askerOf(
+async function requesterOf(
   client: RespClient,
   bucket: string,
   signal: AbortSignal,

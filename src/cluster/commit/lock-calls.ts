@@ -59,7 +59,7 @@ export function* collectLocks(dispatcher: Dispatcher): Waiting<readonly LockRepo
 }
 
 function hold({ group, body, answer }: ArrivedCall): void {
-  const { locks, openIndex: minIndex, self: asker } = group;
+  const { locks, openIndex: minIndex, self: requester } = group;
   const admission = group.admission!;
   const lock = decodeLock(body);
   if (isFenced(group, lock)) return answer(FENCED);
@@ -80,7 +80,7 @@ function hold({ group, body, answer }: ArrivedCall): void {
       : { type: "get", bucket, key, metadataOnly };
     const refusal = admission.read(
       { kind: "read", read },
-      { minIndex, asker, proof, account: UNCHARGED },
+      { minIndex, requester, proof, account: UNCHARGED },
       waiter,
       position,
     );

@@ -191,7 +191,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   get(read: KeyRead, options: ReplicaReadOptions, waiter: Waiter, tag: number): Result | null {
     const refusal = this.#refusal(read.bucket, null);
     if (refusal !== null) return refusal;
-    const isLocal = options.asker === this.#group.self;
+    const isLocal = options.requester === this.#group.self;
     if (options.minIndex > this.#group.appliedIndex)
       options.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(options.minIndex));
     // This node's own clients call `executeReads` after plain reads, so those need no turn.
@@ -246,7 +246,7 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** The leader's own reads never wait for memory, because writes and failovers wait for them. */
   #ownReadOptions(minIndex: number): ReplicaReadOptions {
-    return { minIndex, asker: this.#group.self, proof: "round", account: UNCHARGED };
+    return { minIndex, requester: this.#group.self, proof: "round", account: UNCHARGED };
   }
 
   proposeOwn(type: CommandType, value: Uint8Array, done: Done): boolean {

@@ -82,13 +82,18 @@ export class ShardGroup extends GroupState {
   }
 
   /** Reads one key from this replica, in any role, once `options.minIndex` is applied. */
-  getApplied(read: KeyRead, options: Omit<ReplicaReadOptions, "asker" | "proof">, waiter: Waiter, tag: number): void {
+  getApplied(
+    read: KeyRead,
+    options: Omit<ReplicaReadOptions, "requester" | "proof">,
+    waiter: Waiter,
+    tag: number,
+  ): void {
     const { minIndex, account, sequence = 0, limitMs = Number.POSITIVE_INFINITY } = options;
     assert(this.core !== null, "only a whole replica is read");
     if (
       this.core.reader.get(
         read,
-        { minIndex, asker: this.self, proof: "index", account, sequence, limitMs },
+        { minIndex, requester: this.self, proof: "index", account, sequence, limitMs },
         waiter,
         tag,
       )
@@ -101,7 +106,7 @@ export class ShardGroup extends GroupState {
   readApplied(read: ReadRequest, minIndex: number, waiter: Waiter): void {
     if (this.core === null || this.hasFailed)
       return waiter.resolve(0, errorResult("UNAVAILABLE", "the shard is closed"));
-    this.core.reader.read(read, { minIndex, asker: this.self, proof: "index", account: UNCHARGED }, waiter, 0);
+    this.core.reader.read(read, { minIndex, requester: this.self, proof: "index", account: UNCHARGED }, waiter, 0);
     this.#events.wake();
   }
 

@@ -33,7 +33,7 @@ export interface BarrierParts {
 }
 
 interface Pause {
-  readonly asker: NodeId;
+  readonly requester: NodeId;
   readonly askId: number;
   readonly reported: readonly { readonly group: ShardGroup; readonly term: number; readonly stamp: Stamp }[];
 }
@@ -48,28 +48,28 @@ export class Barrier {
   }
 
   /** A `pause` is answered during the call. */
-  asked(asker: NodeId, ask: MomentAsk, answer: Done): void {
+  asked(requester: NodeId, ask: MomentAsk, answer: Done): void {
     switch (ask.kind) {
       case "pause":
-        return answer(this.#begin(asker, ask));
+        return answer(this.#begin(requester, ask));
       case "pin":
-        if (this.#pause?.asker !== asker || this.#pause.askId !== ask.paused) return answer(LEADER_MISSING);
+        if (this.#pause?.requester !== requester || this.#pause.askId !== ask.paused) return answer(LEADER_MISSING);
         return this.#pin(this.#pause, ask.moment, answer);
       case "resume":
-        if (this.#pause?.asker === asker) this.#resume();
+        if (this.#pause?.requester === requester) this.#resume();
         return;
       default:
         unreachable(ask);
     }
   }
 
-  #begin(asker: NodeId, { askId, shards, pauseMs }: Extract<MomentAsk, { kind: "pause" }>): Result {
+  #begin(requester: NodeId, { askId, shards, pauseMs }: Extract<MomentAsk, { kind: "pause" }>): Result {
     const { lanes, time, settings } = this.#node;
     this.#resume();
     const groups = shards.flatMap((shard) => lanes[shard]?.group ?? []);
     if (groups.length < shards.length || !groups.every((group) => group.accepting)) return LEADER_MISSING;
     const reported = groups.map((group) => ({ group, term: group.term, stamp: group.newestStamp }));
-    this.#pause = { asker, askId, reported };
+    this.#pause = { requester, askId, reported };
     if (pauseMs > 0) {
       for (const group of groups) group.isPaused = true;
       this.#timer = time.after(Math.min(pauseMs, settings.electionMs), () => this.#resume());

@@ -39,14 +39,14 @@ const TOO_MANY = errorResult(
 );
 const CROWDED = errorResult("OVERLOADED", "too many snapshots are being taken");
 
-interface Asker {
+interface Requester {
   readonly holder: Holder;
   readonly deadlineMs: number;
   readonly answer: Done;
 }
 
 interface Attempt {
-  readonly askers: readonly Asker[];
+  readonly requesters: readonly Requester[];
   readonly own: Leaders;
   readonly others: Leaders;
   readonly shardCount: number;
@@ -56,7 +56,7 @@ export class Taker {
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
   readonly #barriers: LeaderBarriers;
-  readonly #waiting: Asker[] = [];
+  readonly #waiting: Requester[] = [];
   #isBusy = false;
   /** Null until a probe has succeeded. */
   #pauseMs: number | null = null;
@@ -92,7 +92,7 @@ export class Taker {
       if (!leaders.has(leader)) leaders.set(leader, []);
       leaders.get(leader)!.push(shard);
     }
-    const attempt = { askers: this.#waiting.splice(0, HOLDERS_MAX), own, others, shardCount };
+    const attempt = { requesters: this.#waiting.splice(0, HOLDERS_MAX), own, others, shardCount };
     if (turns.isStopped || ![...others.keys()].every((node) => transport.connected(node)))
       this.#fail(attempt, LEADER_MISSING);
     else if (this.#pauseMs === null) this.#probe(attempt);
@@ -129,21 +129,26 @@ export class Taker {
   #pin(attempt: Attempt, paused: number, stamp: Stamp): void {
     // Shards that this node has reached meanwhile may be usable at the stamp, and would lack the pin.
     if (attempt.shardCount !== this.#dispatcher.shardCount) return this.#fail(attempt, LEADER_MISSING);
-    const { askers } = attempt;
-    const moment = { stamp, holders: askers.map(({ holder }) => holder) };
+    const { requesters } = attempt;
+    const moment = { stamp, holders: requesters.map(({ holder }) => holder) };
     const question = { kind: "pin", askId: (paused + 1) >>> 0, paused, moment } as const;
-    this.#barriers.ask(everyLeader(attempt), question, askers.at(-1)!.deadlineMs, (results: Result[] | ErrorResult) => {
-      if ("kind" in results) {
-        this.#unpin(stamp, moment.holders);
-        return this.#fail(attempt, results);
-      }
-      const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
-      const limited = moment.holders.filter((holder) => !isExempt(holder));
-      if (isOverLimit) this.#unpin(stamp, limited);
-      const taken = writtenResult(stamp);
-      for (const { holder, answer } of askers) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
-      this.#next(0);
-    });
+    this.#barriers.ask(
+      everyLeader(attempt),
+      question,
+      requesters.at(-1)!.deadlineMs,
+      (results: Result[] | ErrorResult) => {
+        if ("kind" in results) {
+          this.#unpin(stamp, moment.holders);
+          return this.#fail(attempt, results);
+        }
+        const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
+        const limited = moment.holders.filter((holder) => !isExempt(holder));
+        if (isOverLimit) this.#unpin(stamp, limited);
+        const taken = writtenResult(stamp);
+        for (const { holder, answer } of requesters) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
+        this.#next(0);
+      },
+    );
   }
 
   /** Removes pins that some shards may have. If this fails too, the pins end with their leases. */
@@ -153,15 +158,15 @@ export class Taker {
     logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), () => undefined);
   }
 
-  #fail({ askers, others }: Attempt, failure: Result): void {
+  #fail({ requesters, others }: Attempt, failure: Result): void {
     const { time, turns, transport } = this.#node;
     this.#pauseMs = null;
     for (const node of others.keys()) if (transport.connected(node)) this.#barriers.resume(node);
     const isPassing =
       failure.kind === "error" && (failure.code === "UNAVAILABLE" || failure.code === "UNKNOWN_OUTCOME");
     const retryMs = isPassing && !turns.isStopped ? time.monotonicMs() + RETRY_MS : Number.POSITIVE_INFINITY;
-    this.#waiting.unshift(...askers.filter(({ deadlineMs }) => deadlineMs > retryMs));
-    for (const { deadlineMs, answer } of askers)
+    this.#waiting.unshift(...requesters.filter(({ deadlineMs }) => deadlineMs > retryMs));
+    for (const { deadlineMs, answer } of requesters)
       if (deadlineMs <= retryMs) answer(isPassing ? LEADER_MISSING : failure);
     this.#next(RETRY_MS);
   }

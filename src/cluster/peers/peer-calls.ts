@@ -89,7 +89,7 @@ export class PeerCalls {
   /** Sends a question without waiting for an answer. False if it could not be sent. */
   tell<Question>(call: PeerCall<Question, unknown>, { node, shard }: Peer, question: Question): boolean {
     // A copy, because a handler may keep its callback long after answering. `Asking` would keep the memory of the
-    // asker.
+    // requester.
     const to = { node, shard };
     if (to.node !== this.#node.identity.nodeId) return this.#send(to, call.frames[0], call.question, question);
     this.#handlers.get(call)?.(question as never, to, (answer) => this.#answered(call, to, answer));

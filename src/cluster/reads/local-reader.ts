@@ -132,7 +132,7 @@ export class LocalReader {
     if (read.proof !== "index") {
       read.minIndex = this.#minIndex(read.minIndex);
       // Nothing newer than this index can have been acknowledged when the read arrived.
-      if (this.#raft.isConfirmedBy(read.asker)) read.proof = "index";
+      if (this.#raft.isConfirmedBy(read.requester)) read.proof = "index";
     }
     if (this.#gathered.isFull) return this.executeGathered();
     return read.proof === "index" || this.#isOnLease(read.proof);
@@ -158,9 +158,9 @@ export class LocalReader {
 
   /** Executes any other kind of read. The request owns its bytes. */
   read(request: ReadRequest, options: ReplicaReadOptions, waiter: Waiter, tag: number): void {
-    const { minIndex, asker, proof, account, source = 0, sequence = 0 } = options;
+    const { minIndex, requester, proof, account, source = 0, sequence = 0 } = options;
     const onLease = this.#isOnLease(proof);
-    const gate = onLease ? null : this.#gateFor(proof, asker);
+    const gate = onLease ? null : this.#gateFor(proof, requester);
     const { extensions } = this.#proposer;
     extensions.forgetApplied();
     const limitMs = extensions.limitMs(minIndex);
@@ -172,13 +172,13 @@ export class LocalReader {
    * Answers with the leader's read index, which is at least `minIndex`. A replica that has applied it shows every
    * acknowledged write and the pending extensions.
    */
-  readIndex({ minIndex, asker }: ReplicaReadOptions, waiter: Waiter, tag: number): void {
+  readIndex({ minIndex, requester }: ReplicaReadOptions, waiter: Waiter, tag: number): void {
     const proposer = this.#proposer;
     proposer.readingMs(this.#clock.wallMs());
     const index = Math.max(this.#minIndex(minIndex), proposer.awaitedIndex(proposer.extensions.lastIndex));
-    if (asker !== this.#raft.id) this.#commits.expectOnFollowers(index);
+    if (requester !== this.#raft.id) this.#commits.expectOnFollowers(index);
     const result: Result = { kind: "integer", value: BigInt(index) };
-    const gate = this.#gateFor("round", asker);
+    const gate = this.#gateFor("round", requester);
     if (gate === null) waiter.resolve(tag, result);
     else this.#reads.evaluated(waiter, tag, gate, result);
   }
@@ -365,8 +365,8 @@ export class LocalReader {
   }
 
   /** The round that the reads of this turn share; null if none is needed. */
-  #gateFor(proof: Proof, asker: NodeId): ReadGate | null {
-    return proof === "index" || this.#raft.isConfirmedBy(asker) ? null : this.#roundGate();
+  #gateFor(proof: Proof, requester: NodeId): ReadGate | null {
+    return proof === "index" || this.#raft.isConfirmedBy(requester) ? null : this.#roundGate();
   }
 
   #isOnLease(proof: Proof): boolean {
@@ -386,7 +386,7 @@ export class LocalReader {
   }
 
   #answer(read: GatheredRead, found: MemtableReader | null, gate: ReadGate | null): void {
-    const { metadataOnly, isStamped, query, asker } = read;
+    const { metadataOnly, isStamped, query, requester } = read;
     let result: Result = NIL;
     const isPresent = found !== null && found.kind !== VersionKind.tombstone;
     const answer = isPresent && query !== undefined ? answerQuery(query, found) : null;
@@ -395,7 +395,7 @@ export class LocalReader {
       const { valueBytes, valueStart, valueEnd, expiryMs } = found;
       if (!isStamped) return this.#answerRow(read, new ValueInPlace(valueBytes, valueStart, valueEnd, expiryMs), gate);
       // The answer to a peer is encoded or copied at once (forward-server.ts).
-      const isLent = gate === null && asker !== NO_NODE && asker !== this.#raft.id;
+      const isLent = gate === null && requester !== NO_NODE && requester !== this.#raft.id;
       let value: Uint8Array = EMPTY_BYTES;
       if (!metadataOnly)
         value = isLent

@@ -30,7 +30,7 @@ export interface ReplicaReadOptions {
   /** The read sees this entry. At a leader it also sees all committed ones. */
   minIndex: number;
   /** The voter that has forwarded the read to this leader, or this node. */
-  asker: NodeId;
+  requester: NodeId;
   proof: Proof;
   /** The result is copied only after this has room for it. */
   account: ReadAccount;
@@ -49,7 +49,7 @@ export class GatheredRead implements KeyRead, ReplicaReadOptions {
   isStamped = false;
   query: Uint8Array | undefined = undefined;
   minIndex = 0;
-  asker = NO_NODE;
+  requester = NO_NODE;
   proof: Proof = "round";
   account: ReadAccount = UNCHARGED;
   sequence = 0;
@@ -87,7 +87,7 @@ export class ReadBatch {
     read.isStamped = isStamped;
     read.query = query;
     read.minIndex = options.minIndex;
-    read.asker = options.asker;
+    read.requester = options.requester;
     read.proof = options.proof;
     read.account = options.account;
     read.sequence = options.sequence ?? 0;

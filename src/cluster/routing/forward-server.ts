@@ -366,10 +366,10 @@ export class ForwardServer {
   #readOptionsOf(taken: WaitingOperation): ReplicaReadOptions {
     const { isDependent, proof, connection } = taken.operation;
     // A peer that knows the leader only from gossip cannot confirm it.
-    const asker = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;
+    const requester = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;
     // Unnamed connections of a peer count as one.
     const source = sourceAt(this.peer, connection);
-    return { minIndex: this.#ownWriteIndex(isDependent), asker, proof, account: this.#accountOf(taken), source };
+    return { minIndex: this.#ownWriteIndex(isDependent), requester, proof, account: this.#accountOf(taken), source };
   }
 
   #accountOf({ head, operation: { requestId, work, reservationBytes } }: WaitingOperation): ReadAccount {

@@ -2,10 +2,10 @@
  * The accounts of forwarded reads (Feature.readGrants). The result takes memory on both nodes, so it needs room on
  * both:
  *
- *   asker    read with its offer ─▶            ◀─ needs n ── waits in its pool ── grant n ─▶          ◀─ result
- *   leader                  defers the read ──┘                         waits for the peer's window ──┘
+ *   requester  read with its offer ─▶            ◀─ needs n ── waits in its pool ── grant n ─▶          ◀─ result
+ *   leader                    defers the read ──┘                         waits for the peer's window ──┘
  *
- * The leader repeats `needs` for as long as the read is deferred. That renews the asker's deadline, and replaces a
+ * The leader repeats `needs` for as long as the read is deferred. That renews the requester's deadline, and replaces a
  * reservation that could not be sent. Main thread only.
  */
 import { type MemoryAccount, type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";
@@ -22,7 +22,9 @@ interface AskedRead {
   isWaiting: boolean;
 }
 
-/** The asker's side: the memory of the reads of one epoch, by their numbers. Most reads are too small to be listed. */
+/**
+ * The requester's side: the memory of the reads of one epoch, by their numbers. Most reads are too small to be listed.
+ */
 export class AskedReads {
   readonly #reads = new Map<number, AskedRead>();
   readonly #sendReservation: (number: number, byteCount: number) => void;
@@ -95,7 +97,7 @@ export class AskedReads {
 }
 
 interface DeferredRead {
-  /** The bytes that the asker has yet to grant; 0 if it has. */
+  /** The bytes that the requester has yet to grant; 0 if it has. */
   neededBytes: number;
   readonly granted: (isGranted: boolean) => void;
 }
@@ -116,7 +118,7 @@ export class ServedReads {
     return this.#deferred.size;
   }
 
-  /** Waits until the asker has granted `neededBytes`, and then until the peer's window has room for `byteCount`. */
+  /** Waits until the requester has granted `neededBytes`, and then until the peer's window has room for `byteCount`. */
   defer(requestId: number, neededBytes: number, byteCount: number, done: (isReserved: boolean) => void): void {
     const isCurrent = (): boolean => this.#deferred.get(requestId) === read;
     const end = (isReserved: boolean): void => {
@@ -132,7 +134,7 @@ export class ServedReads {
     else this.#sendNeeds(requestId, neededBytes);
   }
 
-  /** Takes the asker's reservation. A repeated one has no effect. */
+  /** Takes the requester's reservation. A repeated one has no effect. */
   granted(requestId: number, byteCount: number): void {
     const read = this.#deferred.get(requestId);
     if (read === undefined || read.neededBytes === 0 || (byteCount > 0 && byteCount < read.neededBytes)) return;
@@ -144,7 +146,7 @@ export class ServedReads {
     for (const [requestId, { neededBytes }] of this.#deferred) this.#sendNeeds(requestId, neededBytes);
   }
 
-  /** The asker waits for none of them any more. */
+  /** The requester waits for none of them any more. */
   clear(): void {
     const reads = [...this.#deferred.values()];
     this.#deferred.clear();
@@ -152,7 +154,7 @@ export class ServedReads {
   }
 }
 
-/** The account of one forwarded read at the leader: the asker's reservation, within the window of the peer. */
+/** The account of one forwarded read at the leader: the requester's reservation, within the window of the peer. */
 export class ServedAccount implements ReadAccount {
   readonly freeBytes: number;
   readonly #reads: ServedReads;
@@ -172,7 +174,7 @@ export class ServedAccount implements ReadAccount {
   offer(pageBytes: number): number {
     const { peer } = this.#reads;
     if (this.#reservationBytes <= this.freeBytes) return 0;
-    // The asker's offer is the best guess, unless the read is one that its node does not count.
+    // The requester's offer is the best guess, unless the read is one that its node does not count.
     return peer.offer(this.#reservationBytes < UNCHARGED.freeBytes ? this.#reservationBytes : pageBytes);
   }
 

@@ -268,7 +268,7 @@ export class Lane {
   }
 
   #admit(operation: Operation): void {
-    const { admission, shard, term, self: asker, openIndex, isAlone, commitIndex } = this.group;
+    const { admission, shard, term, self: requester, openIndex, isAlone, commitIndex } = this.group;
     assert(admission !== null, "operations are given to a group that accepts them");
     const { work, ordering, readMode, account, sequence } = operation;
     // A call may wait for long, and its caller repeats it.
@@ -281,7 +281,7 @@ export class Lane {
     const outcome =
       work.kind === "write"
         ? admission.write(work, waiter, 0, receipt)
-        : admission.read(work, { minIndex, asker, proof, account, sequence, source: ordering?.id ?? 0 }, waiter, 0);
+        : admission.read(work, { minIndex, requester, proof, account, sequence, source: ordering?.id ?? 0 }, waiter, 0);
     if (typeof outcome === "number") ordering?.wrote(shard, outcome, term);
     else if (outcome !== null) waiter.resolve(0, outcome);
   }

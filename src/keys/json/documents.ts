@@ -75,7 +75,7 @@ export const JSON_WRITES: readonly WriteRow[] = [
 
 // biome-ignore format: a table
 export const JSON_READS: readonly ReadRow[] = [
-  { number: 9, place: "asker", rights: Right.read,
+  { number: 9, place: "requester", rights: Right.read,
     call: { syntax: "json.get <key> [INDENT <text>] [NEWLINE <text>] [SPACE <text>] [<path> ...]", arity: -2,
       parse: (words) => orError(() => parseGet(words)) } },
 ];

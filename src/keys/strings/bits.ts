@@ -35,9 +35,9 @@ export const BIT_WRITES: readonly WriteRow[] = [
 export const BIT_READS: readonly ReadRow[] = [
   { number: 5, place: "shard", rights: Right.read,
     call: { syntax: "getbit <key> <offset>", arity: 3, parse: parseGetBit } },
-  { number: 6, place: "asker", rights: Right.read,
+  { number: 6, place: "requester", rights: Right.read,
     call: { syntax: "bitcount <key> [<start> <end> [BYTE|BIT]]", arity: -2, parse: parseBitCount } },
-  { number: 7, place: "asker", rights: Right.read,
+  { number: 7, place: "requester", rights: Right.read,
     call: { syntax: "bitpos <key> 0|1 [<start> [<end> [BYTE|BIT]]]", arity: -3, parse: parseBitPosition } },
 ];
 

@@ -46,11 +46,11 @@ export const VALUE_WRITES: readonly WriteRow[] = [
 
 // biome-ignore format: a table
 export const VALUE_READS: readonly ReadRow[] = [
-  { number: 1, place: "asker", rights: Right.read,
+  { number: 1, place: "requester", rights: Right.read,
     call: { syntax: "get <key>", arity: 2, parse: () => (bytes) => (bytes ? { kind: "bytes", bytes } : NIL) } },
   { number: 2, place: "shard", rights: Right.read,
     call: { syntax: "strlen <key>", arity: 2, parse: () => (value) => integerResult(value?.length ?? 0) } },
-  { number: 3, place: "asker", rights: Right.read, call: { syntax: "jget <key> <path>", arity: 3, parse: parseField } },
+  { number: 3, place: "requester", rights: Right.read, call: { syntax: "jget <key> <path>", arity: 3, parse: parseField } },
 ];
 
 function applyPut(context: KeyContext): Result | null {

@@ -21,7 +21,7 @@ export function isCall(query: Uint8Array | undefined): query is Uint8Array {
   return query !== undefined && query[0] === CALL_MARK;
 }
 
-/** Other queries need not travel with their read, because the asker can run them. */
+/** Other queries need not travel with their read, because the requester can run them. */
 export function onlyCall(query: Uint8Array | undefined): Uint8Array | undefined {
   return isCall(query) ? query : undefined;
 }

@@ -52,7 +52,7 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
     page: (_, wanted, number) => {
       if (wanted !== id) return null;
       if (!isNeeded && number === read.number) {
-        // The asker has come this far, so it has the pages before.
+        // The requester has come this far, so it has the pages before.
         isNeeded = true;
         for (const earlier of pages.keys()) if (earlier !== number) pages.delete(earlier);
         byteCount = pages.get(number)?.length ?? 0;
@@ -62,7 +62,7 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
     },
   };
   if (version !== null) runCall(versions, decodeCall(rangeOf(read.call)));
-  // The asker's run depends on other keys, or on its own writes. Pages with neighbouring numbers are a guess.
+  // The requester's run depends on other keys, or on its own writes. Pages with neighbouring numbers are a guess.
   for (let i = 1; !isNeeded && i <= read.aheadCount && byteCount < ANSWER_BYTES; i++) take(read.number + i);
   const entries = [...pages].flatMap(([number, page]) =>
     page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: page }],

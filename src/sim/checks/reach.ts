@@ -69,12 +69,12 @@ export class Reach {
   }
 
   /**
-   * Whether a leader since `sentMs` may lack receipts for which the asker looks. It is damaged, or has not applied all
-   * entries behind the commit index that the asker knew. An asker knows an index after `learnMs` of service.
+   * Whether a leader since `sentMs` may lack receipts for which the requester looks. It is damaged, or has not applied
+   * all entries behind the commit index that the requester knew. A requester knows an index after `learnMs` of service.
    */
-  hasForgetfulLeader(asker: SimNode, sentMs: number, learnMs: number): boolean {
+  hasForgetfulLeader(requester: SimNode, sentMs: number, learnMs: number): boolean {
     const learnedMs = ({ untilMs }: Period): number => Math.min(untilMs, sentMs) - learnMs;
-    const period = this.#recordOf(asker).periods.findLast((one) => learnedMs(one) >= one.fromMs);
+    const period = this.#recordOf(requester).periods.findLast((one) => learnedMs(one) >= one.fromMs);
     const known = period && this.#commits.findLast(({ atMs }) => atMs <= learnedMs(period));
     return this.#nodes.some((node) =>
       this.#shards.some((shard) => {

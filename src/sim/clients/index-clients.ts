@@ -25,7 +25,7 @@ import {
 } from "../../modules/search/ports/indexes.ts";
 import { type Nearest, nearest } from "../../modules/search/ports/nearest.ts";
 import { countFound, type Found, find } from "../../modules/search/ports/queries.ts";
-import type { Asker } from "../../modules/search/ports/shard-reads.ts";
+import type { Requester } from "../../modules/search/ports/shard-reads.ts";
 import { type Doc, DocumentHistory, valuesOf } from "../checks/document-history.ts";
 import { working } from "../requests.ts";
 import type { Task } from "../tasks.ts";
@@ -82,7 +82,7 @@ export class IndexClients {
     yield* auditor.create(GOODS, {});
     yield* auditor.create(PEOPLE, { placement: "single" });
     const email = { fields: { email: "string" }, unique: true };
-    while (isError(yield* call(PEOPLE, (asker) => createIndex(asker, "email", email))));
+    while (isError(yield* call(PEOPLE, (requester) => createIndex(requester, "email", email))));
     const writer = (): Task =>
       new DocumentWriter(auditor, this.#histories).task((...answered) => this.#judge(...answered));
     const tasks = [
@@ -153,7 +153,7 @@ export class IndexClients {
       : { fields: random.pick(FIELD_SETS), prefix: random.pick(["", "", ...PREFIXES]), separate: random.chance(0.2) };
     const index = { field: "badge", isInForce: false, goneAt: Infinity, isAnswered: false };
     if (unique) this.#unique.set(name, index);
-    index.isAnswered = !isError(yield* call(bucket, (asker) => createIndex(asker, name, definition)));
+    index.isAnswered = !isError(yield* call(bucket, (requester) => createIndex(requester, name, definition)));
   }
 
   *#drop(bucket: string, name: string): Task {
@@ -161,12 +161,12 @@ export class IndexClients {
     const wasAnswered = index?.isAnswered === true;
     if (index !== undefined) Object.assign(index, { isInForce: false, isAnswered: false });
     this.#thinned.add(bucket);
-    const dropped = yield* call(bucket, (asker) => dropIndex(asker, name));
+    const dropped = yield* call(bucket, (requester) => dropIndex(requester, name));
     if (wasAnswered && !isError(dropped)) index.goneAt = this.#auditor.tick();
   }
 
   *#verify(bucket: string, name: string): Task {
-    const check = yield* call(bucket, (asker) => checkIndex(asker, name, "verify"));
+    const check = yield* call(bucket, (requester) => checkIndex(requester, name, "verify"));
     if (!isError(check) && check.faultyKey !== null)
       this.#violations.push(
         `verify finds a fault in ${name}: ${JSON.stringify({ ...check, faultyKey: text(check.faultyKey) })}`,
@@ -215,7 +215,7 @@ export class IndexClients {
     const { tasks } = this.#auditor;
     const { random } = tasks;
     // A crowded run creates too few indexes to be sure of one with vectors.
-    if (tasks.isCrowded) yield* call(GOODS, (asker) => createIndex(asker, "near", { fields: FIELD_SETS[6] }));
+    if (tasks.isCrowded) yield* call(GOODS, (requester) => createIndex(requester, "near", { fields: FIELD_SETS[6] }));
     for (let left = this.#size.finalQueryCount; left > 0; left -= Number(tasks.isClosing)) {
       const [bucket, history] = random.pick([...this.#histories]);
       const indexes = yield* call(bucket, listIndexes);
@@ -227,7 +227,9 @@ export class IndexClients {
       const [prefix, where] = [text(index.definition.prefix[0]!), random.chance(0.3) ? randomQuery(random).where : {}];
       const search = { vector: randomPoint(random), k: random.pick([1, 1, 3, 20]), where, prefix };
       const from = this.#auditor.tick();
-      const found = yield* call(bucket, (asker) => nearest(asker, { ...search, field: "point", index: index.name }));
+      const found = yield* call(bucket, (requester) =>
+        nearest(requester, { ...search, field: "point", index: index.name }),
+      );
       if (isError(found)) continue;
       tasks.work["vector searches"] += 1;
       const to = this.#auditor.tick();
@@ -287,7 +289,7 @@ function wrongNearest(
 }
 
 function* counted(bucket: string, options: object): Task<number | ErrorResult> {
-  const found = yield* call(bucket, (asker) => countFound(asker, options));
+  const found = yield* call(bucket, (requester) => countFound(requester, options));
   return isError(found) ? found : found.count;
 }
 
@@ -295,7 +297,7 @@ function* counted(bucket: string, options: object): Task<number | ErrorResult> {
 function* allHits(bucket: string, options: object): Task<readonly Hit[] | ErrorResult> {
   const hits: Hit[] = [];
   for (let after: string | null = null; ; ) {
-    const page: Found | ErrorResult = yield* call(bucket, (asker) => find(asker, { ...options, after }));
+    const page: Found | ErrorResult = yield* call(bucket, (requester) => find(requester, { ...options, after }));
     if (isError(page)) return page;
     hits.push(...page.entries.map(({ key, value }) => ({ key: text(key), value: text(value) })));
     if (page.cursor === null) return hits;
@@ -304,7 +306,7 @@ function* allHits(bucket: string, options: object): Task<readonly Hit[] | ErrorR
 }
 
 /** Calls a function of modules/search/ports/ as a port does. */
-export function call<Value>(bucket: string, work: (asker: Asker) => Waiting<Value>): Task<Value | ErrorResult> {
+export function call<Value>(bucket: string, work: (requester: Requester) => Waiting<Value>): Task<Value | ErrorResult> {
   return asked((node) =>
     work({ actor: actorAt(node), bucket, account: node.memory.open("passing"), isAbandoned: () => false }),
   );

@@ -49,9 +49,9 @@ export function* changeHashes(tasks: Tasks, bucket: string): Task {
 }
 
 export function* verifyHashes(tasks: Tasks, bucket: string): Task {
-  while (isError(yield* call(bucket, (asker) => createIndex(asker, INDEX, DEFINITION))));
+  while (isError(yield* call(bucket, (requester) => createIndex(requester, INDEX, DEFINITION))));
   while (!tasks.isClosing) {
-    const check = yield* call(bucket, (asker) => checkIndex(asker, INDEX, "verify"));
+    const check = yield* call(bucket, (requester) => checkIndex(requester, INDEX, "verify"));
     if (isError(check)) continue;
     tasks.work["indexed hashes"] += check.entries;
     if (check.faultyKey !== null)

@@ -100,9 +100,9 @@ test("a read closes the entry that holds its own write, so a later write comes a
   const { admission, self } = new LeadingGroup().group;
   const waiter = { resolve: () => undefined };
   const first = admission.write(put(KEY, KEY), waiter, 0);
-  admission.get(keyRead(KEY), { minIndex: 0, asker: self, proof: "round", account: UNCHARGED }, waiter, 0);
+  admission.get(keyRead(KEY), { minIndex: 0, requester: self, proof: "round", account: UNCHARGED }, waiter, 0);
   expect(admission.write(put(KEY, KEY), waiter, 0)).toBe(first);
-  admission.get(keyRead(KEY), { minIndex: first, asker: self, proof: "round", account: UNCHARGED }, waiter, 0);
+  admission.get(keyRead(KEY), { minIndex: first, requester: self, proof: "round", account: UNCHARGED }, waiter, 0);
   expect(admission.write(put(KEY, KEY), waiter, 0)).toBe(first + 1);
 });
 

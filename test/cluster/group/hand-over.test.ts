@@ -51,7 +51,12 @@ test("a read that is confirmed is answered although the shard gets round to it a
   const said: string[] = [];
   const waiter = { resolve: (_tag: number, { kind }: Result) => void said.push(kind) };
   const key = { bytes: utf8("k"), start: 0, end: 1 };
-  group.admission.get(keyRead(key), { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED }, waiter, 1);
+  group.admission.get(
+    keyRead(key),
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
+    waiter,
+    1,
+  );
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();

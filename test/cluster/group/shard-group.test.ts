@@ -34,14 +34,14 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
     resolve: () =>
       group.admission.get(
         keyRead(range("b")),
-        { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+        { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
         waiter,
         2,
       ),
   };
   group.admission.get(
     keyRead(range("a")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     readAgain,
     1,
   );
@@ -54,7 +54,7 @@ test("a read that comes after a round was begun is not confirmed by it", () => {
   leading.confirm(leading.round());
   group.admission.get(
     keyRead(range("c")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     waiter,
     3,
   );
@@ -70,7 +70,7 @@ test("reads given up for their age leave no gate behind that later ones would wa
   const waiter = recorder();
   group.admission.get(
     keyRead(range("a")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     waiter,
     1,
   );
@@ -79,7 +79,7 @@ test("reads given up for their age leave no gate behind that later ones would wa
   group.tick(5000);
   group.admission.get(
     keyRead(range("b")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     waiter,
     2,
   );
@@ -97,7 +97,7 @@ test("a read handed over by a voter needs no round, and asks for the turn in whi
   leading.wakeCount = 0;
   group.admission.get(
     keyRead(range("a")),
-    { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: nodeId(2), proof: "round", account: UNCHARGED },
     waiter,
     1,
   );
@@ -114,7 +114,7 @@ test("a read that waits for its own write is given up when another leads: its in
   const index = group.admission.write(put(range("k"), range("v")), writer, 1);
   group.admission.get(
     keyRead(range("k")),
-    { minIndex: index, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: index, requester: group.self, proof: "round", account: UNCHARGED },
     reader,
     2,
   );
@@ -174,7 +174,7 @@ test("a read waits for a write of its connection until that one's outcome is sai
     const asked = requests.length;
     group.admission.read(
       { kind: "read", read: { type: "sample", bucket: 1, random: 0 } },
-      { minIndex: own, asker: group.self, proof: "round", account: UNCHARGED },
+      { minIndex: own, requester: group.self, proof: "round", account: UNCHARGED },
       recorder(),
       2,
     );
@@ -199,7 +199,7 @@ test("a read does not go on waiting for a write of unknown outcome: later reads 
     const read = (tag: number): void =>
       group.admission.get(
         keyRead(range("k")),
-        { minIndex: own, asker: group.self, proof: "round", account: UNCHARGED },
+        { minIndex: own, requester: group.self, proof: "round", account: UNCHARGED },
         waiter,
         tag,
       );
@@ -272,7 +272,7 @@ test("24: a read waits until everything that was committed when it came is appli
   expect([writer.said, group.commitIndex > group.appliedIndex]).toEqual([["1:ok"], true]);
   group.admission.get(
     keyRead(range("k")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     reader,
     2,
   );
@@ -390,7 +390,7 @@ test("a shard that fails leaves nobody waiting: proposed is unknown, not propose
   group.admission.write(put(range("b"), range("1")), waiter, 2);
   group.admission.get(
     keyRead(range("c")),
-    { minIndex: 0, asker: group.self, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: group.self, proof: "round", account: UNCHARGED },
     waiter,
     3,
   );
@@ -634,7 +634,7 @@ test("more reads in one turn than a batch holds are all answered", () => {
   for (let tag = 0; tag < 1000; tag++) {
     leading.group.admission.get(
       keyRead(range("a")),
-      { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED },
+      { minIndex: 0, requester: nodeId(2), proof: "round", account: UNCHARGED },
       waiter,
       tag,
     );

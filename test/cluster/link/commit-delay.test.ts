@@ -26,7 +26,7 @@ function lead(options = {}) {
   };
   const read = (key, terms = {}) => {
     const results = [];
-    const all = { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED, source: 7, ...terms };
+    const all = { minIndex: 0, requester: nodeId(2), proof: "round", account: UNCHARGED, source: 7, ...terms };
     group.admission.get(keyRead(text(key)), all, { resolve: (_, result) => results.push(result) }, 0);
     leading.turn();
     return results;
@@ -103,7 +103,7 @@ test("a read passes the delayed puts of other keys, and ends the delay of its ow
 test("a follower that asks for the read index learns the commit with the answer", () => {
   const { leading, group, commit, toldTo } = lead();
   const index = commit(put(text("k"), text("v")));
-  group.admission.read({ kind: "index" }, { minIndex: 0, asker: nodeId(3), proof: "round" }, IGNORED, 0);
+  group.admission.read({ kind: "index" }, { minIndex: 0, requester: nodeId(3), proof: "round" }, IGNORED, 0);
   leading.turn();
   expect(toldTo(3)).toBe(index);
 });
@@ -144,7 +144,7 @@ test("the spare voter gets an entry whose commit is late", () => {
 
 test("the spare voter is asked for a read whose round is late", () => {
   const { sent, read, idle } = lead({ sparesVoter: true });
-  expect(read("k", { asker: nodeId(1) })).toHaveLength(0);
+  expect(read("k", { requester: nodeId(1) })).toHaveLength(0);
   expect(sent.map(({ to }) => to)).toEqual([2]);
   idle();
   expect(sent.map(({ to }) => to)).toEqual([2, 2, 3]);

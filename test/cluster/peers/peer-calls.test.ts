@@ -12,7 +12,7 @@ const CALL = {
   pairs: (a, b) => a.id === b.id,
 };
 
-function asker() {
+function requester() {
   const events = [];
   const calls = testCalls(CALL, ({ id }) => events.push(`ask ${id}`));
   const ask = (id, more = {}) =>
@@ -25,7 +25,7 @@ function asker() {
 }
 
 test("answers of another node, shard or question are ignored, and so is a repeated one", () => {
-  const { ask, give, events } = asker();
+  const { ask, give, events } = requester();
   ask(1);
   ask(2);
   give(3, { id: 1, value: 10 });
@@ -37,7 +37,7 @@ test("answers of another node, shard or question are ignored, and so is a repeat
 });
 
 test("a question that cannot be sent fails at once, unless it is repeated", () => {
-  const { ask, line, pass, give, events } = asker();
+  const { ask, line, pass, give, events } = requester();
   line.isUp = false;
   ask(1);
   ask(2, { repeatMs: 100 });
@@ -48,7 +48,7 @@ test("a question that cannot be sent fails at once, unless it is repeated", () =
 });
 
 test("a new connection repeats the questions to its peer without their delay", () => {
-  const { ask, peerCalls, pass, events } = asker();
+  const { ask, peerCalls, pass, events } = requester();
   ask(1, { repeatMs: 400 });
   ask(2, { repeatMs: 400, node: 3 });
   ask(3);
@@ -58,7 +58,7 @@ test("a new connection repeats the questions to its peer without their delay", (
 });
 
 test("a node that stops ends its questions", () => {
-  const { ask, turns, pass, events } = asker();
+  const { ask, turns, pass, events } = requester();
   ask(1);
   turns.isStopped = true;
   pass(20);

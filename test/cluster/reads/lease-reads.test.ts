@@ -114,14 +114,14 @@ test("an index is told at once to who makes a majority with the leader, and to o
   const { group } = leading;
   group.admission.read(
     { kind: "index" },
-    { minIndex: 0, asker: nodeId(2), proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: nodeId(2), proof: "round", account: UNCHARGED },
     waiter,
     1,
   );
   expect(waiter.said).toEqual(["1:integer"]);
   group.admission.read(
     { kind: "index" },
-    { minIndex: 0, asker: NO_NODE, proof: "round", account: UNCHARGED },
+    { minIndex: 0, requester: NO_NODE, proof: "round", account: UNCHARGED },
     waiter,
     2,
   );
@@ -215,7 +215,7 @@ function onLease() {
     leading.wakeCount = 0;
     leading.group.admission.get(
       keyRead(range("k")),
-      { minIndex: 0, asker: leading.group.self, proof: PROOF_OF[mode], account: UNCHARGED },
+      { minIndex: 0, requester: leading.group.self, proof: PROOF_OF[mode], account: UNCHARGED },
       waiter,
       tag,
     );

@@ -23,7 +23,7 @@ import { LeadingGroup, linkOver } from "../leading-group.ts";
 import { scaled } from "../../scale.ts";
 
 const LEADER = nodeId(2);
-const ASKER = nodeId(1);
+const REQUESTER = nodeId(1);
 const OTHER = nodeId(3);
 const SESSION = 77;
 
@@ -63,7 +63,7 @@ class FakeGroup {
   readonly executed: number[] = [];
   readonly readIndexes: number[] = [];
   readonly readModes: ReadMode[] = [];
-  readonly askers: number[] = [];
+  readonly requesters: number[] = [];
   readonly sources: number[] = [];
   readonly #unanswered: (() => void)[] = [];
 
@@ -85,10 +85,10 @@ class FakeGroup {
     return false;
   }
 
-  read(work, { minIndex, asker, proof, source }, waiter: Waiter, tag: number) {
+  read(work, { minIndex, requester, proof, source }, waiter: Waiter, tag: number) {
     if (this.fence !== "none") return FENCED;
     this.readIndexes.push(minIndex);
-    this.askers.push(asker);
+    this.requesters.push(requester);
     this.sources.push(source);
     if (work.kind === "read") this.readModes.push(proof === "lease" ? "lease" : "linearizable");
     waiter.resolve(tag, work.kind === "index" ? { kind: "integer", value: 7n } : NIL);
@@ -164,7 +164,7 @@ function setUp(group = new FakeGroup()) {
   let nowMs = 0;
   const forwarder = new Forwarder({
     ...events,
-    ...{ self: ASKER, shard: 0, session: SESSION, transport: there },
+    ...{ self: REQUESTER, shard: 0, session: SESSION, transport: there },
     settings: { requestTimeoutMs: 5000, electionMs: 300 },
     nowMs: () => nowMs,
     leader: () => known,
@@ -179,7 +179,7 @@ function setUp(group = new FakeGroup()) {
     nowMs = atMs;
     forwarder.expire(atMs);
   };
-  const server = new ForwardServer(group, ASKER, SESSION, linkOver(back));
+  const server = new ForwardServer(group, REQUESTER, SESSION, linkOver(back));
   const deliver = (): void => {
     for (const frame of there.frames.splice(0)) server.onForward(frame);
     server.flush();
@@ -484,7 +484,7 @@ test("only who follows the leader in its term confirms it by asking", () => {
     pump(LEADER, false);
     deliver();
   }
-  expect(group.askers).toEqual([ASKER, ASKER, NO_NODE, NO_NODE, NO_NODE, NO_NODE]);
+  expect(group.requesters).toEqual([REQUESTER, REQUESTER, NO_NODE, NO_NODE, NO_NODE, NO_NODE]);
 });
 
 test("reads of unnamed connections keep their order as one connection, which is none of the leader's", () => {
@@ -582,7 +582,7 @@ test("without receipts, a write whose answer is lost is unknown and is never sen
 test("nothing goes to another leader, or is carried out here, before everything sent is settled", () => {
   for (const [leader, self] of [
     [OTHER, false],
-    [ASKER, true],
+    [REQUESTER, true],
   ] as const) {
     const { waiter, there, group, local, forwarder, pump, deliver, reply } = setUp();
     const [first, second] = [write(waiter), write(waiter)];

@@ -67,7 +67,7 @@ function nameOfWork(work): string {
 }
 
 /** A node with one connection, whose operations are named "write …" or "read …". They have been sent to node 2. */
-class Asker {
+class Requester {
   leader = { node: 2, term: 1, isSelf: false };
   nowMs = 1000;
   readonly results = {};
@@ -156,92 +156,96 @@ class Asker {
 }
 
 test("a write that never ran is sent again although a later hold of its connection has been answered", () => {
-  const asker = new Asker("write 1", "hold");
-  asker.answer("hold", NIL);
-  expect(asker.failOver({})).toEqual(["write 1"]);
+  const requester = new Requester("write 1", "hold");
+  requester.answer("hold", NIL);
+  expect(requester.failOver({})).toEqual(["write 1"]);
 });
 
 test("a write that ran gets its result, and the others are sent again before new ones", () => {
-  const asker = new Asker("write 1", "write 2", "read 3");
-  asker.submit("write 4");
-  expect(asker.failOver({ "write 1": { result: integerResult(8) } })).toEqual(["write 2", "read 3", "write 4"]);
-  expect(asker.results).toEqual({ "write 1": 8n });
-  expect(asker.forwarder.figures).toMatchObject({ outcomes_recovered: 1, operations_resent: 2, outcomes_unknown: 0 });
+  const requester = new Requester("write 1", "write 2", "read 3");
+  requester.submit("write 4");
+  expect(requester.failOver({ "write 1": { result: integerResult(8) } })).toEqual(["write 2", "read 3", "write 4"]);
+  expect(requester.results).toEqual({ "write 1": 8n });
+  expect(requester.forwarder.figures).toMatchObject({
+    outcomes_recovered: 1,
+    operations_resent: 2,
+    outcomes_unknown: 0,
+  });
 });
 
 test.each([
   [true, ["read"], {}],
   [false, [], { read: "UNAVAILABLE" }],
 ])("a deposed leader counts the time of its own read from the end of a wait for memory: %p", (waits, sent, results) => {
-  const asker = new Asker();
-  const { forwarder } = asker;
-  const pool = new MemoryPool(2 ** 26, { monotonicMs: () => asker.nowMs, soon: (run) => run(), after: () => null });
+  const requester = new Requester();
+  const { forwarder } = requester;
+  const pool = new MemoryPool(2 ** 26, { monotonicMs: () => requester.nowMs, soon: (run) => run(), after: () => null });
   const account = pool.open("connection");
   const read = { work: workOf("read"), bucket: null, ordering: null, readMode: "linearizable", account, tag: "read" };
   const request = Request.of(forwarder, false, { ...read, sequence: 1, deadlineMs: 5000 });
   forwarder.addOwn(request, null, 1, 0);
-  asker.nowMs = 9000;
+  requester.nowMs = 9000;
   if (waits) account.wait(2 ** 20, 1, () => undefined);
-  asker.leader = { node: 3, term: 2, isSelf: false };
+  requester.leader = { node: 3, term: 2, isSelf: false };
   forwarder.ownResult(request, LEADER_LOST);
-  forwarder.expire(asker.nowMs);
-  expect([asker.take(), asker.results]).toEqual([sent, results]);
+  forwarder.expire(requester.nowMs);
+  expect([requester.take(), requester.results]).toEqual([sent, results]);
 });
 
 test("a write in a gap of the receipts is unknown, and is not sent again", () => {
-  const asker = new Asker("write 1", "read 2");
-  expect(asker.failOver({}, COMMITTED + 2)).toEqual(["read 2"]);
-  expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME" });
-  expect(asker.forwarder.figures).toMatchObject({ receipt_gaps: 1, outcomes_unknown: 1 });
+  const requester = new Requester("write 1", "read 2");
+  expect(requester.failOver({}, COMMITTED + 2)).toEqual(["read 2"]);
+  expect(requester.results).toEqual({ "write 1": "UNKNOWN_OUTCOME" });
+  expect(requester.forwarder.figures).toMatchObject({ receipt_gaps: 1, outcomes_unknown: 1 });
 });
 
 test("a read is repeated before the write that has passed it, also if that write was answered", () => {
-  const asker = new Asker("read 1", "write 2", "read 3");
-  asker.answer("write 2", OK);
-  expect(asker.failOver({ "write 2": { result: OK, past: STAMP } })).toEqual(["read 1 at 6", "read 3"]);
-  expect(asker.failOver({})).toEqual(["read 1 at 6", "read 3"]);
+  const requester = new Requester("read 1", "write 2", "read 3");
+  requester.answer("write 2", OK);
+  expect(requester.failOver({ "write 2": { result: OK, past: STAMP } })).toEqual(["read 1 at 6", "read 3"]);
+  expect(requester.failOver({})).toEqual(["read 1 at 6", "read 3"]);
 });
 
 test.each([
   ["lock of another key", "read 2"],
   ["lock of read 2", "read 2 at 6"],
 ])("a read behind a write is repeated before a later lock only if that has its key: %s", (lock, repeated) => {
-  const asker = new Asker("write 1", "read 2", lock);
-  asker.answer(lock, OK);
-  expect(asker.failOver({ "write 1": { result: OK }, [lock]: { result: OK, past: STAMP } })).toEqual([repeated]);
+  const requester = new Requester("write 1", "read 2", lock);
+  requester.answer(lock, OK);
+  expect(requester.failOver({ "write 1": { result: OK }, [lock]: { result: OK, past: STAMP } })).toEqual([repeated]);
 });
 
 test.each([
   ["lock of another key", ["write 1"], undefined],
   ["lock of write 1", [], "UNAVAILABLE"],
 ])("a write that never ran is repeated behind a later lock only if that lacks its key: %s", (lock, repeated, code) => {
-  const asker = new Asker("write 1", lock);
-  asker.answer(lock, OK);
-  expect(asker.failOver({})).toEqual(repeated);
-  expect(asker.results["write 1"]).toBe(code);
+  const requester = new Requester("write 1", lock);
+  requester.answer(lock, OK);
+  expect(requester.failOver({})).toEqual(repeated);
+  expect(requester.results["write 1"]).toBe(code);
 });
 
 test("a lock that was refused has not passed the read before it", () => {
-  const asker = new Asker("read 1", "write 2");
-  asker.operations["write 2"].work.type = CommandType.lockPart;
-  asker.answer("write 2", NIL);
-  expect(asker.failOver({})).toEqual(["read 1"]);
+  const requester = new Requester("read 1", "write 2");
+  requester.operations["write 2"].work.type = CommandType.lockPart;
+  requester.answer("write 2", NIL);
+  expect(requester.failOver({})).toEqual(["read 1"]);
 });
 
 test("a read fails if a write may have passed it and the state before is not kept", () => {
-  const asker = new Asker("read 1", "write 2", "read 3");
-  expect(asker.failOver({}, COMMITTED + 2)).toEqual(["read 3"]);
-  expect(asker.results).toEqual({ "read 1": "UNAVAILABLE", "write 2": "UNKNOWN_OUTCOME" });
+  const requester = new Requester("read 1", "write 2", "read 3");
+  expect(requester.failOver({}, COMMITTED + 2)).toEqual(["read 3"]);
+  expect(requester.results).toEqual({ "read 1": "UNAVAILABLE", "write 2": "UNKNOWN_OUTCOME" });
 });
 
 test("the answer of a read waits for that of an earlier one, and is dropped if that one is repeated", () => {
-  const asker = new Asker("read 1", "read 2", "read 3", "read 4");
-  asker.answer("read 2", NIL);
-  asker.answer("read 4", NIL);
-  expect(asker.results).toEqual({});
-  asker.answer("read 1", NIL);
-  expect(asker.failOver({})).toEqual(["read 3", "read 4"]);
-  expect(asker.results).toEqual({ "read 1": "nil", "read 2": "nil" });
+  const requester = new Requester("read 1", "read 2", "read 3", "read 4");
+  requester.answer("read 2", NIL);
+  requester.answer("read 4", NIL);
+  expect(requester.results).toEqual({});
+  requester.answer("read 1", NIL);
+  expect(requester.failOver({})).toEqual(["read 3", "read 4"]);
+  expect(requester.results).toEqual({ "read 1": "nil", "read 2": "nil" });
 });
 
 test("a refused write is not executed behind its successor, with or without a note of the refusal", () => {
@@ -249,26 +253,26 @@ test("a refused write is not executed behind its successor, with or without a no
     [{ result: errorResult("QUOTA_EXCEEDED", "full") }, "QUOTA_EXCEEDED"],
     [undefined, "UNAVAILABLE"],
   ]) {
-    const asker = new Asker("write 1", "write 2", "write 3");
-    expect(asker.failOver({ "write 1": note, "write 2": { result: OK } })).toEqual(["write 3"]);
-    expect(asker.results).toEqual({ "write 1": code, "write 2": "ok" });
+    const requester = new Requester("write 1", "write 2", "write 3");
+    expect(requester.failOver({ "write 1": note, "write 2": { result: OK } })).toEqual(["write 3"]);
+    expect(requester.results).toEqual({ "write 1": code, "write 2": "ok" });
   }
 });
 
 test("a leader of an earlier term is not asked, and without a leader the write is unknown at its deadline", () => {
-  const asker = new Asker("write 1", "read 2");
-  asker.forwarder.onLost(2);
-  asker.leader = { node: 3, term: 0, isSelf: false };
-  expect(asker.take()).toEqual([]);
-  asker.forwarder.expire(5000);
-  expect(asker.results).toEqual({ "write 1": "UNKNOWN_OUTCOME", "read 2": "UNAVAILABLE" });
+  const requester = new Requester("write 1", "read 2");
+  requester.forwarder.onLost(2);
+  requester.leader = { node: 3, term: 0, isSelf: false };
+  expect(requester.take()).toEqual([]);
+  requester.forwarder.expire(5000);
+  expect(requester.results).toEqual({ "write 1": "UNKNOWN_OUTCOME", "read 2": "UNAVAILABLE" });
 });
 
 test("an overdue answer closes the epoch, unless that epoch has only just begun", () => {
-  const asker = new Asker("write 1");
-  asker.forwarder.expire(4600);
-  expect(asker.take()).toEqual([["write 1"]]);
-  const late = new Asker();
+  const requester = new Requester("write 1");
+  requester.forwarder.expire(4600);
+  expect(requester.take()).toEqual([["write 1"]]);
+  const late = new Requester();
   late.nowMs = 4550;
   late.submit("write 1");
   expect(late.take()).toEqual(["write 1"]);
@@ -277,9 +281,9 @@ test("an overdue answer closes the epoch, unless that epoch has only just begun"
 });
 
 test("clients are paused before an operation is refused for lack of a leader", () => {
-  const asker = new Asker();
-  for (let i = 0; i < 100 && !asker.forwarder.isFull; i++) asker.submit("write".padEnd(512 * 1024));
-  expect([asker.forwarder.isFull, asker.results]).toEqual([true, {}]);
+  const requester = new Requester();
+  for (let i = 0; i < 100 && !requester.forwarder.isFull; i++) requester.submit("write".padEnd(512 * 1024));
+  expect([requester.forwarder.isFull, requester.results]).toEqual([true, {}]);
 });
 
 /** A real leader, and the outcomes that it has sent to node 2. */

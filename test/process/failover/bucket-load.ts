@@ -6,7 +6,7 @@
 import { mayPass } from "../../../src/cli/resp/resp-client.ts";
 import { type Reply, replyText, textsOf } from "../../../src/cli/resp/reply.ts";
 import { Random } from "../../../src/core/random.ts";
-import { asker } from "../../server/http/served.ts";
+import { requester } from "../../server/http/served.ts";
 import { grpcClient } from "../ports/grpc-client.ts";
 import type { TestCluster } from "../test-cluster.ts";
 import { type Access, counterProblems, listProblems, type Outcome, type Problem, type Push } from "./history.ts";
@@ -223,7 +223,7 @@ export class BucketLoad {
   async #useHttp(node: number): Promise<void> {
     const { bucket } = this.#shape;
     const address = this.#cluster.httpAddressOf(node);
-    const ask = asker(address);
+    const ask = requester(address);
     const grpc = grpcClient(address);
     const byRest: Increment = async (key) => {
       const { json } = await ask(`POST /v1/buckets/${bucket}/keys/${key}/increment`);

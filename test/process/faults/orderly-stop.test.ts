@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { Redis } from "ioredis";
 import { BinaryClient, operation } from "../../server/binary/binary-client.ts";
-import { asker, until } from "../../server/http/served.ts";
+import { requester, until } from "../../server/http/served.ts";
 import { grpcClient } from "../ports/grpc-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -81,7 +81,7 @@ async function binary(port: number, tally: Tally): Promise<void> {
 
 function rest(address: string, tally: Tally): Promise<void> {
   return oneByOne(tally, () =>
-    asker(address)(`POST /v1/buckets/${BUCKET}/keys/${tally.key}/increment`, {}).then(
+    requester(address)(`POST /v1/buckets/${BUCKET}/keys/${tally.key}/increment`, {}).then(
       ({ outcome }) => (outcome === "200" ? "done" : outcome),
       () => "gone",
     ),

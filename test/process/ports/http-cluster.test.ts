@@ -1,6 +1,6 @@
 /** REST, events and gRPC on three nodes, while one is killed and after the majority is lost. */
 import { expect, test } from "bun:test";
-import { asker, eventsOf, until } from "../../server/http/served.ts";
+import { requester, eventsOf, until } from "../../server/http/served.ts";
 import { grpcClient } from "./grpc-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -10,7 +10,7 @@ test("answers stay true through a failover, a watch resumes on another node, and
     const leader = await cluster.leader();
     const [kept, other] = cluster.nodes.filter((node) => node !== leader);
     const addresses = await Promise.all(cluster.nodes.map(async (node) => (await cluster.status(node)).addresses.http));
-    const ask = asker(addresses[kept]);
+    const ask = requester(addresses[kept]);
     await until(async () => [201, 409].includes((await ask("PUT /v1/buckets/b", { changes: true })).status));
     const events = await eventsOf(`http://${addresses[leader]}/v1/buckets/b/changes`);
     const { id } = await events.next("progress");

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
-import { asker, until } from "../../server/http/served.ts";
+import { requester, until } from "../../server/http/served.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 test("a new client works at ONE without a majority, and gets the refusal at QUORUM", async () => {
@@ -37,7 +37,7 @@ test("a new client works at ONE without a majority, and gets the refusal at QUOR
     ])
       await expect(call()).rejects.toMatchObject({ code: "NO_QUORUM", message: expect.stringContaining(refusal) });
   }
-  const rest = asker(cluster.httpAddressOf(2));
+  const rest = requester(cluster.httpAddressOf(2));
   for (const [line, body] of [
     ["PUT keys/a?", "1"],
     ["GET keys/a?"],

@@ -10,7 +10,7 @@ import { ConnectionLogin } from "../../../src/server/access/connection-login.ts"
 import { ANYBODY, NOBODY } from "../../../src/server/access/principal.ts";
 import { isOperator, perform } from "../../../src/server/admin/actor.ts";
 import { LoginActor } from "../../../src/server/admin/login-actor.ts";
-import { asker, basic, type Served, serve, until } from "../http/served.ts";
+import { requester, basic, type Served, serve, until } from "../http/served.ts";
 import { startClosedPort } from "./closed-port.ts";
 
 const PASSWORD = "long-enough";
@@ -62,7 +62,7 @@ beforeAll(async () => {
   path = mkdtempSync(join(tmpdir(), "edb-admin-"));
   served = await serve({ rateDelayMs: 0 }, { path, shards: 1 });
   await served.ask("POST /v1/users", { name: "root", password: PASSWORD, roles: ["admin", "cluster"] });
-  root = asker(served.address, basic("root", PASSWORD));
+  root = requester(served.address, basic("root", PASSWORD));
   await root("POST /v1/users", { name: "ann", password: PASSWORD, roles: ["reader"] });
 });
 afterAll(async () => {
@@ -91,7 +91,7 @@ async function recordsOf(run: () => Promise<void>): Promise<string[]> {
 
 test.each(["root", "ann"])("%s gets the same errors and audit records over REST as over RESP", async (user) => {
   const redis = new Bun.RedisClient(`redis://${user}:${PASSWORD}@${served.client}`);
-  const ask = asker(served.address, basic(user, PASSWORD));
+  const ask = requester(served.address, basic(user, PASSWORD));
   const errors: Record<string, unknown[]> = { resp: [], rest: [] };
   const overResp = await recordsOf(async () => {
     for (const [command] of CALLS) {
@@ -171,7 +171,7 @@ test("the refusal of a growth or a move names the missing right on every port", 
     redis.send("GROWTH", ["STATUS"]),
   ]);
   redis.close();
-  const ann = asker(served.address, basic("ann", PASSWORD));
+  const ann = requester(served.address, basic("ann", PASSWORD));
   const messages = [...refusals.map(({ reason }) => reason.message), (await ann("GET /v1/growth")).json.error.message];
   expect(messages).toEqual(Array(5).fill(expect.stringContaining("it needs the right cluster")));
 });
@@ -193,7 +193,7 @@ test("the refusal to remove a built-in role says that it is one", async () => {
 test("calls of administration count against the user's rate", async () => {
   await root("POST /v1/users", { name: "slow", password: PASSWORD, rate: 10 });
   const { json } = await root("POST /v1/tokens", { user: "slow", seconds: 60 });
-  const slow = asker(served.address, { authorization: `Bearer ${json.token}` });
+  const slow = requester(served.address, { authorization: `Bearer ${json.token}` });
   const replies = await Promise.all(Array.from({ length: 40 }, () => slow("GET /v1/users/slow")));
   expect(new Set(replies.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
 });

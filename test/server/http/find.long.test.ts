@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { packVector } from "../../../src/wire/find-request-format.ts";
 import { grpcClient } from "../../process/ports/grpc-client.ts";
-import { asker, basic, serve, until } from "./served.ts";
+import { requester, basic, serve, until } from "./served.ts";
 
 const BUCKET = "/v1/buckets/0";
 const JSON_TYPE = { "content-type": "application/json" };
@@ -69,7 +69,7 @@ test("a user finds and counts only the keys of the granted prefix, and changes n
   await redis.send("AUTH", ["root", "correct-horse"]);
   await redis.send("USER", "ADD ann PASSWORD correct-horse GRANT 0 k3* read".split(" "));
   redis.close();
-  const ask = asker(served.address, basic("ann", "correct-horse"));
+  const ask = requester(served.address, basic("ann", "correct-horse"));
   expect((await ask(`POST ${BUCKET}/find`, { where: { odd: true } })).json.entries).toMatchObject([{ key: "k3" }]);
   expect((await ask(`POST ${BUCKET}/count`, { where: { odd: true } })).json.count).toBe(1);
   expect((await ask(`POST ${BUCKET}/count-by`, { field: "odd" })).json.groups).toEqual([{ value: true, count: 1 }]);

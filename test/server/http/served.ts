@@ -8,11 +8,11 @@ export async function serve(ports: Partial<ServeOptions> = {}, options: Partial<
   const database = await open({ path: ":memory:", shards: 4, ...options });
   const { client, http } = await database.serve({ client: "127.0.0.1:0", http: "127.0.0.1:0", ...ports });
   const address = http as string;
-  return { database, client, address, port: Number(address.split(":")[1]), ask: asker(address) };
+  return { database, client, address, port: Number(address.split(":")[1]), ask: requester(address) };
 }
 
 /** `ask("PUT /path", body)`: text and bytes are sent as they are, and objects as JSON. */
-export function asker(address: string, always: Headers = {}) {
+export function requester(address: string, always: Headers = {}) {
   return async (line: string, content?: unknown, more: Headers = {}) => {
     const [method, path] = line.split(" ");
     const isJson = typeof content === "object" && !(content instanceof Uint8Array);

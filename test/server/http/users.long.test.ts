@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { allRoutes } from "../../../src/server/routes.ts";
-import { asker, basic, eventsOf, type Served, serve, until } from "./served.ts";
+import { requester, basic, eventsOf, type Served, serve, until } from "./served.ts";
 import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 
 const KEYS = "/v1/buckets/shop/keys";
@@ -24,7 +24,7 @@ async function logIn(credentials: object) {
   return {
     cookie,
     csrf: { "x-csrf-token": json.csrfToken },
-    page: asker(served.address, { cookie: cookie.split(";")[0]! }),
+    page: requester(served.address, { cookie: cookie.split(";")[0]! }),
   };
 }
 
@@ -33,11 +33,11 @@ beforeAll(async () => {
   served = await serve({ httpCorsOrigins: "*" }, { path, shards: 1 });
   await served.ask("POST /v1/users", { name: "root", password: "root-secret", roles: ["admin", "cluster"] });
   const issued = await served.ask("POST /v1/tokens", { user: "root", seconds: 600 }, basic("root", "root-secret"));
-  root = asker(served.address, bearer(issued.json));
+  root = requester(served.address, bearer(issued.json));
   await root("PUT /v1/buckets/shop", { history: true, changes: true });
   await root("POST /v1/users", { name: "ann", password: ANN.password, grants: [OWN] });
   await root(`PUT ${KEYS}/hidden`, "1");
-  ann = asker(served.address, basic(ANN.user, ANN.password));
+  ann = requester(served.address, basic(ANN.user, ANN.password));
 });
 afterAll(async () => {
   await served.database.close();
@@ -94,7 +94,7 @@ test("a prefix limits scans and batches, and gives no right to manage anything",
 
 test("a token allows what its limits say, until it is revoked", async () => {
   const token = await issue({ grants: [{ bucket: "*", rights: ["read"] }] });
-  const limited = asker(served.address, bearer(token));
+  const limited = requester(served.address, bearer(token));
   expect((await limited(`GET ${KEYS}/ann:none`)).status).toBe(404);
   expect((await limited(`PUT ${KEYS}/ann:none`, "")).status).toBe(403);
   expect((await limited(`GET ${KEYS}/hidden`)).status).toBe(403);
@@ -124,7 +124,7 @@ test("a cookie changes data only with the CSRF token and from the node's own pag
 
 test("a new password ends the cookie and the login of an open connection", async () => {
   await root("POST /v1/users", { name: "bob", password: "first-secret" });
-  const bob = asker(served.address, basic("bob", "first-secret"));
+  const bob = requester(served.address, basic("bob", "first-secret"));
   const { page } = await logIn({ user: "bob", password: "first-secret" });
   expect(
     (await bob("PUT /v1/session/password", { oldPassword: "first-secret", password: "second-secret" })).status,

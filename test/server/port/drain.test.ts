@@ -9,7 +9,7 @@ import { RealClock } from "../../../src/env/real-clock.ts";
 import { HttpPort } from "../../../src/server/http-port.ts";
 import { Drain, DRAIN_MS_MAX } from "../../../src/server/port/drain.ts";
 import { BinaryClient, operation } from "../binary/binary-client.ts";
-import { asker, until } from "../http/served.ts";
+import { requester, until } from "../http/served.ts";
 import { RawClient, startPort } from "../started-port.ts";
 import { HTTP_MODULES } from "../../../src/node/http-modules.ts";
 
@@ -95,7 +95,7 @@ test("at the deadline, what has begun is unknown on every port, and late results
   plain.send("INCR n\r\nPING\r\nINCR n\r\nSELECT 0\r\nINCR n\r\n");
   multi.send("MULTI\r\nINCR m\r\nEXEC\r\n");
   const write = typed.call(operation({ type: "increment", key: Buffer.from("b"), by: 1n }));
-  const rest = asker(`127.0.0.1:${httpPort}`)("POST /v1/buckets/0/keys/r/increment", {});
+  const rest = requester(`127.0.0.1:${httpPort}`)("POST /v1/buckets/0/keys/r/increment", {});
   await held(5);
   const answered = answer();
   clock.nowMs = DRAIN_MS_MAX;

@@ -434,8 +434,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/reads/local-reader.ts",
-        text: 'const gate = this.#gateFor("round", asker);',
-        replacement: 'const gate = this.#gateFor("index", asker);',
+        text: 'const gate = this.#gateFor("round", requester);',
+        replacement: 'const gate = this.#gateFor("index", requester);',
       },
     ],
     seedCount: 500,

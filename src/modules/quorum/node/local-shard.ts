@@ -137,7 +137,7 @@ export class LocalShard {
 
   /** The coordinator of a scan holds its account, and a sweep reads one page at a time. */
   #options(minIndex: number, account: ReadAccount = UNCHARGED): ReplicaReadOptions {
-    return { minIndex, asker: this.group!.self, proof: "round", account };
+    return { minIndex, requester: this.group!.self, proof: "round", account };
   }
 }
 

@@ -8,8 +8,8 @@
  *
  *   key        u16 a member
  *   value      u64 its mark: a time of its wall clock that never goes back
- *   question   [the asker's id, its mark, or 0 if it only asks]
- *   answer     the asker's mark as the peer has stored it, or false if the peer's local shard is not open yet
+ *   question   [the requester's id, its mark, or 0 if it only asks]
+ *   answer     the requester's mark as the peer has stored it, or false if the peer's local shard is not open yet
  */
 import { decodeWhole, encodeWhole, nodeField, u64 } from "../../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
@@ -109,8 +109,8 @@ export class PurgeMarks {
   }
 
   #answer(argument: unknown): number | false {
-    const [asker, mark] = Array.isArray(argument) ? argument : [];
-    const member = this.#node.members.list().find(({ id }) => id === asker);
+    const [requester, mark] = Array.isArray(argument) ? argument : [];
+    const member = this.#node.members.list().find(({ id }) => id === requester);
     if (member === undefined || !isMark(mark)) return 0;
     if (this.#state !== "read") return false;
     this.#note(member.id, mark);

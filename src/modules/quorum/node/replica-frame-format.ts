@@ -2,7 +2,7 @@
  * The requests of a coordinator to a replica of a quorum bucket, and the answers. One frame carries those of a turn.
  *
  *   replicaAsks      repeated: u32 id, u8 kind, u32 epoch, u32 bucket, u64 time of making in ms, blob key, blob body
- *   replicaAnswers   u32 the asker's session; repeated: u32 id, result (record/result-format.ts)
+ *   replicaAnswers   u32 the requester's session; repeated: u32 id, result (record/result-format.ts)
  *   ring             the sender's ring (record/system/ring-format.ts)
  *
  *   kind       body                answer

@@ -36,7 +36,7 @@ class Link {
   /** Since when its frames have been waiting for the comparison of purge marks; null if they are not waiting. */
   heldSinceMs: number | null = null;
   /** The peer's process that `answers` are for, and the waiter that collects them. */
-  asker: (Waiter & { readonly session: number }) | null = null;
+  requester: (Waiter & { readonly session: number }) | null = null;
 }
 
 export class ReplicaLinks {
@@ -77,14 +77,14 @@ export class ReplicaLinks {
   /** Executes the requests in a peer's frame. Throws PROTOCOL. */
   asked(from: NodeId, session: number, body: Uint8Array): void {
     const link = this.#linkTo(from);
-    if (link.asker?.session !== session) {
+    if (link.requester?.session !== session) {
       link.answers.reset();
-      link.asker = { session, resolve: (id, result) => this.#answer(from, link, session, id, result) };
+      link.requester = { session, resolve: (id, result) => this.#answer(from, link, session, id, result) };
     }
     const reader = this.#reader.over(body);
     while (reader.remaining > 0) {
       const id = reader.u32();
-      this.#replica.serve(from, readAsk(reader), link.asker, id);
+      this.#replica.serve(from, readAsk(reader), link.requester, id);
     }
     this.#node.turns.wake();
   }
@@ -130,7 +130,7 @@ export class ReplicaLinks {
   }
 
   #answer(to: NodeId, link: Link, session: number, id: number, result: Result): void {
-    if (link.asker?.session !== session) return;
+    if (link.requester?.session !== session) return;
     if (link.answers.length === 0) {
       link.answers.u32(session);
       this.#node.turns.wakeForPeers();

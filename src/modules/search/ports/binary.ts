@@ -8,7 +8,7 @@ import { FIND_REQUESTS, type FindRequest, unpackVector } from "../../../wire/fin
 import { checkIndex, createIndex, dropIndex, type IndexStatus, listIndexes } from "./indexes.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, countFoundBy, find } from "./queries.ts";
-import type { Asker } from "./shard-reads.ts";
+import type { Requester } from "./shard-reads.ts";
 import { actorOf, failureOf } from "../../../server/binary/bucket-requests.ts";
 import { DONE, failure } from "../../../server/binary/replies.ts";
 import { mayWrite } from "../../../server/binary/rights.ts";
@@ -26,36 +26,36 @@ export const FIND_HANDLERS = handlersFor(FIND_REQUESTS, (session, id, request, d
   const isAnswered = (): boolean => begun.isAnswered;
   const actor = actorOf({ coordinator, guard, isAnswered, pace: sink.pace }, request);
   const account = sink.readAccount.openRequest();
-  const asker = { actor, bucket: request.bucket, account, isAbandoned: isAnswered };
+  const requester = { actor, bucket: request.bucket, account, isAbandoned: isAnswered };
   const begun = pending.beginOther(id, deadlineMs, isWrite);
   const done = (outcome: BinaryReply | EnvelopeError): void => {
     const reply = outcome instanceof EnvelopeError ? failureOf(request, outcome) : outcome;
     pending.finish(begun, reply);
   };
   begun.stop = () => account.close();
-  if (isWrite) runCatching(findRequest(asker, request, options), done);
-  else pending.afterWrites(() => runCatching(findRequest(asker, request, options), done));
+  if (isWrite) runCatching(findRequest(requester, request, options), done);
+  else pending.afterWrites(() => runCatching(findRequest(requester, request, options), done));
 });
 
-export function* findRequest(asker: Asker, request: FindRequest, options: object): Waiting<BinaryReply> {
+export function* findRequest(requester: Requester, request: FindRequest, options: object): Waiting<BinaryReply> {
   switch (request.type) {
     case "createIndex":
-      return indexesReply([yield* createIndex(asker, request.name, options)]);
+      return indexesReply([yield* createIndex(requester, request.name, options)]);
     case "dropIndex":
-      yield* dropIndex(asker, request.name);
+      yield* dropIndex(requester, request.name);
       return DONE.sync;
     case "listIndexes":
-      return indexesReply(yield* listIndexes(asker));
+      return indexesReply(yield* listIndexes(requester));
     case "verifyIndex":
-      return { type: "indexReport", ...(yield* checkIndex(asker, request.name, "verify")) };
+      return { type: "indexReport", ...(yield* checkIndex(requester, request.name, "verify")) };
     case "find":
-      return { type: "found", ...(yield* find(asker, options)) };
+      return { type: "found", ...(yield* find(requester, options)) };
     case "countFound":
-      return { type: "counted", ...(yield* countFound(asker, options)) };
+      return { type: "counted", ...(yield* countFound(requester, options)) };
     case "countFoundBy":
-      return { type: "grouped", ...(yield* countFoundBy(asker, request.field, options)) };
+      return { type: "grouped", ...(yield* countFoundBy(requester, request.field, options)) };
     case "nearest":
-      return { type: "neighbours", ...(yield* nearest(asker, options)) };
+      return { type: "neighbours", ...(yield* nearest(requester, options)) };
     default:
       return unreachable(request);
   }

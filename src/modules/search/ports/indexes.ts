@@ -22,7 +22,7 @@ import { typeWarning } from "../../../indexing/type-sample.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { act, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command/command-rights.ts";
-import { type Asker, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
+import { type Requester, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { NodeIndexes } from "../node.ts";
 
@@ -53,16 +53,21 @@ const HIDDEN_REASON = "the stored values break the rule of the unique index";
  * Answers when every shard has the definition; the build continues. An equal definition changes nothing, unless its
  * build has failed: then it begins again. With `mustBeNew`, any index of this name is a CONFLICT.
  */
-export function createIndex(asker: Asker, name: string, given: unknown, mustBeNew = false): Waiting<IndexStatus> {
-  return performing(asker, indexAct(asker, "index|create", name), function* (bucket) {
+export function createIndex(
+  requester: Requester,
+  name: string,
+  given: unknown,
+  mustBeNew = false,
+): Waiting<IndexStatus> {
+  return performing(requester, indexAct(requester, "index|create", name), function* (bucket) {
     const definition = parseDefinition(name, given);
-    if (definition.fields.some(hasWords)) requireFeature(asker, Feature.words, "a field of the type words");
-    const { features } = asker.actor.coordinator.status;
+    if (definition.fields.some(hasWords)) requireFeature(requester, Feature.words, "a field of the type words");
+    const { features } = requester.actor.coordinator.status;
     const listsStrays = definition.on === "json" && features.isAgreed(Feature.strays);
-    const failed = (yield* statuses(asker, bucket)).find(
+    const failed = (yield* statuses(requester, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
-    yield* asker.actor.coordinator.partOf(NodeIndexes).change(bucket, ({ indexes, settings }, number) => {
+    yield* requester.actor.coordinator.partOf(NodeIndexes).change(bucket, ({ indexes, settings }, number) => {
       const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
       if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
       if (definition.isUnique) checkOneShard(bucket, features.isAgreed(Feature.growth));
@@ -79,9 +84,9 @@ export function createIndex(asker: Asker, name: string, given: unknown, mustBeNe
         `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
       );
     });
-    const all = yield* statuses(asker, bucket);
+    const all = yield* statuses(requester, bucket);
     const index = indexNamed(bucket.indexes, name);
-    return yield* withWarning(asker, bucket, index, all[bucket.indexes.indexOf(index)]!.status);
+    return yield* withWarning(requester, bucket, index, all[bucket.indexes.indexOf(index)]!.status);
   });
 }
 
@@ -96,20 +101,20 @@ function checkOneShard({ name, shard, width, settings }: BucketRef, canGrow: boo
 }
 
 /** The entries are removed in the background. Fails with NO_INDEX. */
-export function dropIndex(asker: Asker, name: string): Waiting {
-  return performing(asker, indexAct(asker, "index|drop", name), function* (bucket) {
-    yield* asker.actor.coordinator
+export function dropIndex(requester: Requester, name: string): Waiting {
+  return performing(requester, indexAct(requester, "index|drop", name), function* (bucket) {
+    yield* requester.actor.coordinator
       .partOf(NodeIndexes)
       .change(bucket, ({ indexes }) => indexes.toSpliced(indexes.indexOf(indexNamed(indexes, name)), 1));
   });
 }
 
 /** Leaves out indexes on keys that do not concern the user. Warnings cost a sample of the values for each index. */
-export function listIndexes(asker: Asker, { hasWarnings = true } = {}): Waiting<readonly IndexStatus[]> {
-  const task = query("index|list", asker.bucket);
-  return performing(asker, task, function* (bucket) {
-    const all = yield* statuses(asker, bucket);
-    const { principal } = asker.actor;
+export function listIndexes(requester: Requester, { hasWarnings = true } = {}): Waiting<readonly IndexStatus[]> {
+  const task = query("index|list", requester.bucket);
+  return performing(requester, task, function* (bucket) {
+    const all = yield* statuses(requester, bucket);
+    const { principal } = requester.actor;
     const readable = principal.readablePrefixes(bucket.name);
     const isAdmin = principal.may(Right.admin, bucket.name, null);
     const isShown = ({ prefixes }: IndexDefinition): boolean =>
@@ -117,7 +122,7 @@ export function listIndexes(asker: Asker, { hasWarnings = true } = {}): Waiting<
     const shown: IndexStatus[] = [];
     for (const [at, index] of bucket.indexes.entries()) {
       const { status } = all[at]!;
-      if (isShown(index)) shown.push(hasWarnings ? yield* withWarning(asker, bucket, index, status) : status);
+      if (isShown(index)) shown.push(hasWarnings ? yield* withWarning(requester, bucket, index, status) : status);
     }
     return shown;
   });
@@ -127,24 +132,24 @@ export function listIndexes(asker: Asker, { hasWarnings = true } = {}): Waiting<
  * Reads all values that the index covers, and needs the right to. `count` fills only `keys`, `documents` and
  * `notIndexed`. `verify` also compares the entries with the values, at the leader of each shard.
  */
-export function checkIndex(asker: Asker, name: string, depth: "count" | "verify"): Waiting<IndexCheck> {
-  const { actor } = asker;
-  const task = query(`index|${depth}`, asker.bucket);
-  return performing(asker, task, function* (bucket) {
-    yield* lookUp(asker, bucket);
+export function checkIndex(requester: Requester, name: string, depth: "count" | "verify"): Waiting<IndexCheck> {
+  const { actor } = requester;
+  const task = query(`index|${depth}`, requester.bucket);
+  return performing(requester, task, function* (bucket) {
+    yield* lookUp(requester, bucket);
     const index = indexNamed(bucket.indexes, name);
-    if (!mayReadAll(asker, index)) throw actor.refuse(task);
+    if (!mayReadAll(requester, index)) throw actor.refuse(task);
     return yield* inOneLayout(bucket, function* () {
       const check = { ...noCounts(), faultyKey: null };
       for (const pass of depth === "count" ? [depth] : (["values", "entries"] as const))
-        yield* audit(asker, bucket, { index, pass }, check);
+        yield* audit(requester, bucket, { index, pass }, check);
       return check;
     });
   });
 }
 
 function* audit(
-  asker: Asker,
+  requester: Requester,
   bucket: BucketRef,
   { index, pass }: { readonly index: IndexDefinition; readonly pass: AuditStep["pass"] },
   sums: AuditCounts & { faultyKey: Uint8Array | null },
@@ -155,7 +160,7 @@ function* audit(
       shard,
       query: (visitsMax: number) => ({ kind: "audit", number: index.number, step: { pass, from, visitsMax } }) as const,
     }));
-    open = (yield* readShards(asker, bucket, queries)).flatMap((answer, at) => {
+    open = (yield* readShards(requester, bucket, queries)).flatMap((answer, at) => {
       if (isUnready(answer)) throw unreadyError(index, answer);
       for (const [name, count] of Object.entries(answer.counts)) sums[name as keyof AuditCounts] += count;
       if (answer.faultyKey !== null) sums.faultyKey ??= bytesOfString(answer.faultyKey);
@@ -165,15 +170,18 @@ function* audit(
 }
 
 /** In the order of `bucket.indexes`, which is up to date afterwards. */
-function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: number; status: IndexStatus }[]> {
-  yield* lookUp(asker, bucket);
+function* statuses(
+  requester: Requester,
+  bucket: BucketRef,
+): Waiting<readonly { number: number; status: IndexStatus }[]> {
+  yield* lookUp(requester, bucket);
   const answers = yield* inOneLayout(bucket, function* () {
     const queries = shardsOf(bucket).map((shard) => ({ shard, query: () => ({ kind: "progress" }) as const }));
-    return bucket.indexes.length === 0 ? [] : yield* readShards(asker, bucket, queries);
+    return bucket.indexes.length === 0 ? [] : yield* readShards(requester, bucket, queries);
   });
   return bucket.indexes.map((index) => {
     const { name, number } = index;
-    const mayKnowKeys = mayReadAll(asker, index);
+    const mayKnowKeys = mayReadAll(requester, index);
     const shards = answers.flatMap((ofShard) => ofShard.find(({ definition }) => definition.number === number) ?? []);
     const shardsReady = shards.filter(({ state }) => state === "ready").length;
     const why = shards.find((one) => one.why !== null)?.why ?? null;
@@ -188,17 +196,17 @@ function* statuses(asker: Asker, bucket: BucketRef): Waiting<readonly { number: 
 
 /** The bytes in a hash have no type, so only an index on JSON values gets a warning. */
 function* withWarning(
-  asker: Asker,
+  requester: Requester,
   bucket: BucketRef,
   definition: IndexDefinition,
   status: IndexStatus,
 ): Waiting<IndexStatus> {
-  const isAgreed = asker.actor.coordinator.status.features.isAgreed(Feature.groups);
-  if (!isAgreed || definition.on !== "json" || !mayReadAll(asker, definition)) return status;
+  const isAgreed = requester.actor.coordinator.status.features.isAgreed(Feature.groups);
+  if (!isAgreed || definition.on !== "json" || !mayReadAll(requester, definition)) return status;
   const query = (visitsMax: number) => ({ kind: "types", definition, visitsMax }) as const;
   const reading = inOneLayout(bucket, () => {
     const steps = shardsOf(bucket).map((shard) => ({ shard, query }));
-    return readShards(asker, bucket, steps);
+    return readShards(requester, bucket, steps);
   });
   // A damaged value must not hide the status, or fail the creation of an index that exists by now.
   const answers = yield* catching(reading, "CORRUPTION");
@@ -207,11 +215,11 @@ function* withWarning(
   return warning === null ? status : { ...status, warning };
 }
 
-function mayReadAll({ actor, bucket }: Asker, { prefixes }: IndexDefinition): boolean {
+function mayReadAll({ actor, bucket }: Requester, { prefixes }: IndexDefinition): boolean {
   const readable = actor.principal.readablePrefixes(bucket);
   return prefixes.every((prefix) => covers(readable, prefix));
 }
 
-function indexAct({ bucket }: Asker, command: AdminOperation, name: string): Task {
+function indexAct({ bucket }: Requester, command: AdminOperation, name: string): Task {
   return { ...act(command, bucket), target: name };
 }

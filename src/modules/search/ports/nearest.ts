@@ -30,7 +30,7 @@ import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { readingTask } from "./queries.ts";
-import { type Asker, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
+import { type Requester, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { NodeIndexes } from "../node.ts";
 
@@ -57,22 +57,22 @@ interface Search {
 
 type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unknown>;
 
-export function nearest(asker: Asker, options: unknown): Waiting<Nearest> {
-  return performing(asker, readingTask(asker, "find|nearest"), function* (bucket) {
-    const plan = (): Search => planSearch(bucket.indexes, options, asker);
-    return yield* withDefinitions(asker, bucket, plan, (search) => runSearch(asker, bucket, search));
+export function nearest(requester: Requester, options: unknown): Waiting<Nearest> {
+  return performing(requester, readingTask(requester, "find|nearest"), function* (bucket) {
+    const plan = (): Search => planSearch(bucket.indexes, options, requester);
+    return yield* withDefinitions(requester, bucket, plan, (search) => runSearch(requester, bucket, search));
   });
 }
 
 /** Returns an error if some shard cannot use the index. */
-function* runSearch(asker: Asker, bucket: BucketRef, search: Search): Waiting<Nearest | EnvelopeError> {
+function* runSearch(requester: Requester, bucket: BucketRef, search: Search): Waiting<Nearest | EnvelopeError> {
   const found: NearHit[] = [];
   let open = shardsOf(bucket).map((shard) => {
     const steps = searchShard(search);
     return { shard, steps, query: steps.next().value as (visitsMax: number) => NearestQuery };
   });
   while (open.length > 0) {
-    const answers = yield* readShards(asker, bucket, open);
+    const answers = yield* readShards(requester, bucket, open);
     const asked = open;
     open = [];
     for (const [at, { shard, steps }] of asked.entries()) {
@@ -82,7 +82,7 @@ function* runSearch(asker: Asker, bucket: BucketRef, search: Search): Waiting<Ne
       else for (const hit of next.value) found.push(hit);
     }
   }
-  const indexes = asker.actor.coordinator.partOf(NodeIndexes);
+  const indexes = requester.actor.coordinator.partOf(NodeIndexes);
   const hits = bestOf(found, search.terms.k).map(([distance, key, value, expiryMs]) => {
     if (value !== null) return { key: bytesOfString(key), value, expiryMs: indexes.ownExpiry(expiryMs), distance };
     throw new EnvelopeError("TOO_LARGE", `the hits have more than ${PAGE_BYTES_MAX} bytes; lower k, or use keysOnly`);
@@ -145,10 +145,10 @@ function bestOf(hits: NearHit[], k: number): NearHit[] {
 }
 
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
-function planSearch(indexes: readonly IndexDefinition[], given: unknown, asker: Asker): Search {
+function planSearch(indexes: readonly IndexDefinition[], given: unknown, requester: Requester): Search {
   const options = optionsOf(given, "a search for the nearest", OPTIONS);
   const { where, keysOnly, prefix, index: name } = options;
-  const asked = commonPrefixes(parsePrefixes(prefix), asker.actor.principal.readablePrefixes(asker.bucket));
+  const asked = commonPrefixes(parsePrefixes(prefix), requester.actor.principal.readablePrefixes(requester.bucket));
   const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options["field"], asked);
   const { dimensions, efSearch } = fields[0]!.vector!;
   const vector = Buffer.from(parseVector(options["vector"], dimensions).buffer).toString("base64");
@@ -156,10 +156,10 @@ function planSearch(indexes: readonly IndexDefinition[], given: unknown, asker: 
     indexes,
     { where, keysOnly, index: name, scan: true },
     commonPrefixes(asked, index.prefixes),
-    asker.hashFields,
+    requester.hashFields,
   );
   const { filter, prefixes, hashFields } = query.plans[0]!.plan;
-  checkFilter(asker, filter);
+  checkFilter(requester, filter);
   const k = countOf(options, "k", [1, LIMIT_MAX], DEFAULT_K);
   const { number } = index;
   const hasFilter = filter.kind !== "all" || filter.of.length > 0;

@@ -12,7 +12,7 @@ import type { ScanEntry } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { Task } from "../../../server/admin/actor.ts";
 import {
-  type Asker,
+  type Requester,
   checkFilter,
   performing,
   readShards,
@@ -59,9 +59,9 @@ interface Run {
 }
 
 /** One page. indexing/planner.ts checks the options. */
-export function find(asker: Asker, options: unknown): Waiting<Found> {
-  return performing(asker, readingTask(asker, "find"), function* (bucket) {
-    return foundOf(yield* answer(asker, bucket, options, false), asker.actor.coordinator.partOf(NodeIndexes));
+export function find(requester: Requester, options: unknown): Waiting<Found> {
+  return performing(requester, readingTask(requester, "find"), function* (bucket) {
+    return foundOf(yield* answer(requester, bucket, options, false), requester.actor.coordinator.partOf(NodeIndexes));
   });
 }
 
@@ -71,42 +71,53 @@ export function foundOf({ page, plan, index }: Answered, indexes: NodeIndexes): 
 }
 
 /** Counts the documents that `find` would give on all its pages. */
-export function countFound(asker: Asker, options: unknown): Waiting<Counted> {
-  return performing(asker, readingTask(asker, "find|count"), function* (bucket) {
-    const { page, index } = yield* answer(asker, bucket, options, true);
+export function countFound(requester: Requester, options: unknown): Waiting<Counted> {
+  return performing(requester, readingTask(requester, "find|count"), function* (bucket) {
+    const { page, index } = yield* answer(requester, bucket, options, true);
     return { count: page.matchCount, index };
   });
 }
 
 /** Counts the same documents by the values that they have in a field. */
-export function countFoundBy(asker: Asker, field: string, options: object): Waiting<Grouped> {
-  return performing(asker, readingTask(asker, "find|count"), function* (bucket) {
-    requireFeature(asker, Feature.groups, "countBy");
-    const { page, index } = yield* answer(asker, bucket, { ...options, after: null }, true, field);
+export function countFoundBy(requester: Requester, field: string, options: object): Waiting<Grouped> {
+  return performing(requester, readingTask(requester, "find|count"), function* (bucket) {
+    requireFeature(requester, Feature.groups, "countBy");
+    const { page, index } = yield* answer(requester, bucket, { ...options, after: null }, true, field);
     const sorted = page.groups!.toSorted(([one], [other]) => (one < other ? -1 : 1));
     return { groups: sorted.map(([value, count]) => ({ value: jsonOfValue(value), count })), index };
   });
 }
 
 /** Needs the right to read some keys of the bucket. */
-export function readingTask({ bucket }: Asker, command: string): Task {
+export function readingTask({ bucket }: Requester, command: string): Task {
   const permits: Task["permits"] = (principal) => principal.readablePrefixes(bucket).length > 0;
   return { command, permits, rights: Right.read, isAct: false };
 }
 
-function answer(asker: Asker, bucket: BucketRef, options: unknown, counts: boolean, by?: string): Waiting<Answered> {
-  const readable = asker.actor.principal.readablePrefixes(bucket.name);
-  const plan = (): Query => planQuery(bucket.indexes, options, readable, counts ? [] : asker.hashFields, by);
-  return withDefinitions(asker, bucket, plan, (query) => tryPlans(asker, bucket, query, counts));
+function answer(
+  requester: Requester,
+  bucket: BucketRef,
+  options: unknown,
+  counts: boolean,
+  by?: string,
+): Waiting<Answered> {
+  const readable = requester.actor.principal.readablePrefixes(bucket.name);
+  const plan = (): Query => planQuery(bucket.indexes, options, readable, counts ? [] : requester.hashFields, by);
+  return withDefinitions(requester, bucket, plan, (query) => tryPlans(requester, bucket, query, counts));
 }
 
 /**
  * The best plan and its rival take one round of steps in turn. If some shard cannot use their indexes, the other plans
  * follow one after the other. Returns an error if none is usable.
  */
-function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolean): Waiting<Answered | EnvelopeError> {
+function* tryPlans(
+  requester: Requester,
+  bucket: BucketRef,
+  query: Query,
+  counts: boolean,
+): Waiting<Answered | EnvelopeError> {
   const { plans, rival } = query;
-  checkFilter(asker, plans[0]!.plan.filter);
+  checkFilter(requester, plans[0]!.plan.filter);
   const begin = (planned: IndexPlan): Run => {
     const steps = runQuery(planned.plan, shardsOf(bucket), counts ? { ...query, limit: 0 } : query);
     return { planned, steps, next: steps.next([]), visitsMax: rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY };
@@ -116,7 +127,7 @@ function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolea
   let error: EnvelopeError | null = null;
   for (let run = runs.shift(); run !== undefined; run = runs.shift()) {
     const { plan, index } = run.planned;
-    const unready = yield* advance(asker, bucket, run, runs.length + 1);
+    const unready = yield* advance(requester, bucket, run, runs.length + 1);
     if (run.next.done === true) return { page: run.next.value, plan, index: index?.name ?? null };
     if (unready === undefined) runs.push(run);
     else error ??= unreadyError(index!, unready);
@@ -126,7 +137,7 @@ function* tryPlans(asker: Asker, bucket: BucketRef, query: Query, counts: boolea
 }
 
 /** Takes the next round of steps. Each of the `runCount` runs of the request keeps a page. */
-function* advance(asker: Asker, bucket: BucketRef, run: Run, runCount: number): Waiting<Unready | undefined> {
+function* advance(requester: Requester, bucket: BucketRef, run: Run, runCount: number): Waiting<Unready | undefined> {
   if (run.next.done === true) return undefined;
   const { visitsMax } = run;
   run.visitsMax *= 2;
@@ -134,7 +145,7 @@ function* advance(asker: Asker, bucket: BucketRef, run: Run, runCount: number): 
     shard,
     query: (bound: number) => ({ kind: "query", step: { ...step, visitsMax: Math.min(bound, visitsMax) } }) as const,
   }));
-  const answers = yield* readShards(asker, bucket, queries, runCount);
+  const answers = yield* readShards(requester, bucket, queries, runCount);
   const unready = answers.find(isUnready);
   if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);
   return unready;

@@ -19,7 +19,7 @@ import { type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../..
 import { SYNTAX } from "../../../server/command/texts.ts";
 import { checkIndex, createIndex, dropIndex, listIndexes } from "./indexes.ts";
 import { find } from "./queries.ts";
-import { type Asker, lookUp, performing } from "./shard-reads.ts";
+import { type Requester, lookUp, performing } from "./shard-reads.ts";
 import { typeName } from "./query-syntax.ts";
 import { parseCreate, parseSearch } from "./search-arguments.ts";
 import { SearchRun } from "./search.ts";
@@ -48,7 +48,7 @@ const SIZES = [
 ];
 
 interface Call {
-  readonly asker: Asker;
+  readonly requester: Requester;
   /** Reads the catalog, because another node may just have changed the index. Throws NO_INDEX. */
   index(name: string): Waiting<IndexDefinition>;
   /** The size of the values in the reply. */
@@ -64,12 +64,12 @@ function answer(
 ): void {
   const { bucketName: bucket } = client;
   const account = client.account.openRequest();
-  const asker = { actor: new LoginActor(client, bucket), bucket, account, isAbandoned: () => client.isGone };
+  const requester = { actor: new LoginActor(client, bucket), bucket, account, isAbandoned: () => client.isGone };
   const ref = client.coordinator.buckets.ref(bucket);
   const call: Call = {
-    asker,
+    requester,
     *index(name) {
-      yield* lookUp(asker, ref);
+      yield* lookUp(requester, ref);
       return indexNamed(ref.indexes, name);
     },
     readBytes: 0,
@@ -83,7 +83,7 @@ function answer(
     account.close();
   };
   runCatching(
-    performing(asker, task, () => work(call)),
+    performing(requester, task, () => work(call)),
     done,
   );
 }
@@ -92,8 +92,8 @@ function create(client: ConnectedClient, request: RequestArguments): void {
   const name = request.text(1);
   const definition = caught(() => parseCreate(request));
   if (definition instanceof EnvelopeError) return client.replyError(errorText(definition));
-  answer(client, request, { CONFLICT: "Index already exists" }, function* ({ asker }) {
-    yield* createIndex(asker, name, definition, true);
+  answer(client, request, { CONFLICT: "Index already exists" }, function* ({ requester }) {
+    yield* createIndex(requester, name, definition, true);
     return status("OK");
   });
 }
@@ -104,7 +104,7 @@ function search(client: ConnectedClient, request: RequestArguments): void {
   if (given instanceof EnvelopeError) return client.replyError(errorText(given));
   client.share.willRead();
   answer(client, request, { NO_INDEX: `No such index ${name.slice(0, 128)}` }, function* (call) {
-    const running = new SearchRun(client, call.asker, yield* call.index(name), given);
+    const running = new SearchRun(client, call.requester, yield* call.index(name), given);
     const reply = yield* running.run();
     call.readBytes = running.byteCount;
     client.share.hasRead(running.byteCount);
@@ -113,8 +113,8 @@ function search(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function list(client: ConnectedClient, request: RequestArguments): void {
-  answer(client, request, {}, function* ({ asker }) {
-    return setOf((yield* listIndexes(asker, { hasWarnings: false })).map(({ name }) => name));
+  answer(client, request, {}, function* ({ requester }) {
+    return setOf((yield* listIndexes(requester, { hasWarnings: false })).map(({ name }) => name));
   });
 }
 
@@ -125,23 +125,23 @@ function drop(client: ConnectedClient, request: RequestArguments): void {
   // redis-py 4 and 5 send an empty argument in place of DD.
   if (request.count > 3 || (request.count === 3 && !deletes && request.byteCount(2) > 0))
     return client.replyError(SYNTAX);
-  answer(client, request, { NO_INDEX: "Unknown Index name" }, function* ({ asker, index }) {
-    if (deletes) yield* deleteDocuments(client, asker, yield* index(name));
-    yield* dropIndex(asker, name);
+  answer(client, request, { NO_INDEX: "Unknown Index name" }, function* ({ requester, index }) {
+    if (deletes) yield* deleteDocuments(client, requester, yield* index(name));
+    yield* dropIndex(requester, name);
     return status("OK");
   });
 }
 
-function* deleteDocuments(client: ConnectedClient, asker: Asker, { name, prefixes }: IndexDefinition): Waiting {
+function* deleteDocuments(client: ConnectedClient, requester: Requester, { name, prefixes }: IndexDefinition): Waiting {
   const permits: Task["permits"] = (principal) =>
     prefixes.every((prefix) =>
-      principal.may(Right.admin | Right.read | Right.write, asker.bucket, rangeOf(bytesOfString(prefix))),
+      principal.may(Right.admin | Right.read | Right.write, requester.bucket, rangeOf(bytesOfString(prefix))),
     );
   let after: string | null = null;
   do {
     const options: object = { index: name, scan: true, keysOnly: true, limit: DELETED_AT_ONCE, after };
-    const { entries, cursor } = yield* find(asker, options);
-    checkRight(asker.actor, { command: "ft.dropindex", permits, isAct: false });
+    const { entries, cursor } = yield* find(requester, options);
+    checkRight(requester.actor, { command: "ft.dropindex", permits, isAct: false });
     const removals = entries.map(({ key }) =>
       resultOf((waiter, tag) =>
         client.writeFor(new Write().set(CommandType.delete, rangeOf(key), NO_BYTES), waiter, tag),
@@ -154,13 +154,13 @@ function* deleteDocuments(client: ConnectedClient, asker: Asker, { name, prefixe
 
 function info(client: ConnectedClient, request: RequestArguments): void {
   const name = request.text(1);
-  answer(client, request, { NO_INDEX: "Unknown index name" }, function* ({ asker, index }) {
+  answer(client, request, { NO_INDEX: "Unknown index name" }, function* ({ requester, index }) {
     const definition = yield* index(name);
     const { on, prefixes, fields } = definition;
     const shown = showDefinition(definition).fields;
-    const { keys, documents, notIndexed } = yield* checkIndex(asker, name, "count");
+    const { keys, documents, notIndexed } = yield* checkIndex(requester, name, "count");
     const { state, keysRead = 0 } =
-      (yield* listIndexes(asker, { hasWarnings: false })).find((one) => one.name === name) ?? {};
+      (yield* listIndexes(requester, { hasWarnings: false })).find((one) => one.name === name) ?? {};
     return {
       index_name: name,
       index_options: [],

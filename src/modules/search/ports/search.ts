@@ -14,7 +14,7 @@ import type { ConnectedClient } from "../../../server/command/command-client.ts"
 import { mapOf, type ReplyValue, writeReply } from "../../../server/command/replies.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, find } from "./queries.ts";
-import type { Asker } from "./shard-reads.ts";
+import type { Requester } from "./shard-reads.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
 import type { Returned, SearchArguments } from "./search-arguments.ts";
 
@@ -43,7 +43,7 @@ export class SearchRun {
   /** The size of the reply so far. */
   byteCount = 0;
   readonly #client: ConnectedClient;
-  readonly #asker: Asker;
+  readonly #requester: Requester;
   readonly #index: IndexDefinition;
   readonly #given: SearchArguments;
   readonly #where: Where;
@@ -54,7 +54,7 @@ export class SearchRun {
   readonly #rows: { readonly id: Uint8Array; readonly content: ReplyValue | undefined }[] = [];
 
   /** Throws INVALID_ARGUMENT. */
-  constructor(client: ConnectedClient, asker: Asker, index: IndexDefinition, given: SearchArguments) {
+  constructor(client: ConnectedClient, requester: Requester, index: IndexDefinition, given: SearchArguments) {
     this.#client = client;
     this.#index = index;
     this.#given = given;
@@ -72,8 +72,8 @@ export class SearchRun {
     );
     const returned = given.hasContent ? (given.returned ?? usual) : [];
     this.#columns = returned.map((one) => this.#column(one));
-    const keeping = { ...asker, keptBytes: () => ROW_COPIES * this.byteCount };
-    this.#asker = index.on === "json" ? keeping : { ...keeping, hashFields: this.#hashFields(returned) };
+    const keeping = { ...requester, keptBytes: () => ROW_COPIES * this.byteCount };
+    this.#requester = index.on === "json" ? keeping : { ...keeping, hashFields: this.#hashFields(returned) };
   }
 
   *run(): Waiting<ReplyValue> {
@@ -105,25 +105,26 @@ export class SearchRun {
       const isSkipped = seen < offset;
       const limit = Math.min(LIMIT_MAX, (isSkipped ? offset : offset + count) - seen);
       const options: object = { ...query, ...order, limit, after, keysOnly: isSkipped || !hasContent };
-      const page = yield* find(this.#asker, options);
+      const page = yield* find(this.#requester, options);
       if (!isSkipped) yield* this.#addAll(page.entries);
       seen += page.entries.length;
       after = page.cursor;
       if (after === null) return seen;
     }
-    return (yield* countFound(this.#asker, query)).count;
+    return (yield* countFound(this.#requester, query)).count;
   }
 
   *#findNearest({ field, vector, k, efSearch }: Knn): Waiting<number> {
     if (k === 0) return 0;
     const { offset, count, isDescending } = this.#given;
-    const isOnlyDistance = this.#asker.hashFields !== "all" && this.#columns.every(([, read]) => read === distanceOf);
+    const isOnlyDistance =
+      this.#requester.hashFields !== "all" && this.#columns.every(([, read]) => read === distanceOf);
     const keysOnly = this.#sortField === null && isOnlyDistance;
     const options = { index: this.#index.name, field, vector, k, efSearch, where: this.#where, keysOnly };
     const { clock } = this.#client.port;
     const deadlineMs = clock.monotonicMs() + BUILD_WAIT_MS;
     for (;;) {
-      const found = yield* catching(nearest(this.#asker, options));
+      const found = yield* catching(nearest(this.#requester, options));
       if (!(found instanceof EnvelopeError)) {
         const sorted =
           this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending, this.#index.on);
@@ -144,14 +145,14 @@ export class SearchRun {
       searchedBytes = 0;
       yield (resume) => this.#client.port.clock.after(0, resume);
     }
-    const { account } = this.#asker;
+    const { account } = this.#requester;
     account.keep(ROW_COPIES * this.byteCount - account.keptBytes);
   }
 
   #add(hit: Hit): void {
     const { outputBytesMax } = this.#client.limits;
     this.byteCount += ITEM_BYTES + hit.key.length;
-    const { hashFields = [] } = this.#asker;
+    const { hashFields = [] } = this.#requester;
     const hasFields = this.#given.hasContent && hashFields.length > 0;
     const whole = { ...hit, fields: hasFields ? fieldsOfHit(hit.value) : null };
     const fields: (readonly [Uint8Array | string, Uint8Array | string])[] = [];

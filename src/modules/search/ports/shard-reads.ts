@@ -19,10 +19,10 @@ import { NodeIndexes } from "../node.ts";
 const MERGED_BYTES_MAX = 2 * PAGE_BYTES_MAX;
 
 /** The requests that have read shards before. */
-const BEGUN = new WeakSet<Asker>();
+const BEGUN = new WeakSet<Requester>();
 
 /** A client's request about one bucket. */
-export interface Asker {
+export interface Requester {
   /** Without it, a query on hashes finds only keys. */
   readonly hashFields?: HitFields;
   readonly actor: Actor;
@@ -42,16 +42,16 @@ export interface ShardQuery<Query> {
 
 /** Runs `work` if the actor has the right. */
 export function performing<Value>(
-  asker: Asker,
+  requester: Requester,
   task: Task,
   work: (bucket: BucketRef) => Waiting<Value>,
 ): Waiting<Value> {
-  const { actor, bucket: name } = asker;
+  const { actor, bucket: name } = requester;
   return onBucket(actor, name, { ...task, bucket: name }, () => work(actor.coordinator.buckets.ref(name)));
 }
 
 /** Brings the bucket's definitions up to date. Throws NO_BUCKET, and refuses a quorum bucket. */
-export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
+export function* lookUp({ actor }: Requester, bucket: BucketRef): Waiting {
   yield* actor.coordinator.buckets.lookUp(bucket.name);
   const refusal = kindRefusal(bucket.settings, "indexes");
   if (refusal !== null) throw invalidArgument(refusal);
@@ -62,16 +62,16 @@ export function* lookUp({ actor }: Asker, bucket: BucketRef): Waiting {
  * if the plan fails, or if `runPlan` returns the error that no index is usable. After a move it runs the query again.
  */
 export function withDefinitions<Planned, Value>(
-  asker: Asker,
+  requester: Requester,
   bucket: BucketRef,
   plan: () => Planned,
   runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
 ): Waiting<Value> {
-  return inOneLayout(bucket, () => planAndRun(asker, bucket, plan, runPlan));
+  return inOneLayout(bucket, () => planAndRun(requester, bucket, plan, runPlan));
 }
 
 function* planAndRun<Planned, Value>(
-  asker: Asker,
+  requester: Requester,
   bucket: BucketRef,
   plan: () => Planned,
   runPlan: (planned: Planned) => Waiting<Value | EnvelopeError>,
@@ -79,7 +79,7 @@ function* planAndRun<Planned, Value>(
   const planned = bucket.id === 0 || !supports(bucket.settings, "indexes") ? null : caught(plan);
   const first = planned === null || planned instanceof EnvelopeError ? null : yield* runPlan(planned);
   if (first !== null && !(first instanceof EnvelopeError)) return first;
-  yield* lookUp(asker, bucket);
+  yield* lookUp(requester, bucket);
   const second = yield* runPlan(plan());
   if (second instanceof EnvelopeError) throw second;
   return second;
@@ -90,22 +90,22 @@ function* planAndRun<Planned, Value>(
  * first error.
  */
 export function* readShards<Query extends IndexQuery>(
-  asker: Asker,
+  requester: Requester,
   bucket: BucketRef,
   queries: readonly ShardQuery<Query>[],
   pageCount = 1,
 ): Waiting<readonly IndexAnswer<Query>[]> {
-  const { coordinator, pace } = asker.actor;
-  const { account } = asker;
-  const keptBytes = asker.keptBytes?.() ?? 0;
+  const { coordinator, pace } = requester.actor;
+  const { account } = requester;
+  const keptBytes = requester.keptBytes?.() ?? 0;
   // An embedded database runs its turns without the event loop, which a long query must not keep waiting.
-  if (BEGUN.has(asker)) yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
+  if (BEGUN.has(requester)) yield (resume) => coordinator.partOf(NodeIndexes).soon(resume);
   else {
-    BEGUN.add(asker);
-    if (asker.account.kind === "request") yield* asker.account.begin();
+    BEGUN.add(requester);
+    if (requester.account.kind === "request") yield* requester.account.begin();
   }
   yield* untilShare(pace);
-  if (asker.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
+  if (requester.isAbandoned()) throw new EnvelopeError("CANCELLED", "the client has gone");
   const { seed } = bucket;
   const indexes = coordinator.partOf(NodeIndexes);
   // The pages that earlier steps have brought are merged into one by now.
@@ -119,14 +119,14 @@ export function* readShards<Query extends IndexQuery>(
 }
 
 /** Throws UNAVAILABLE until every member has the feature. */
-export function requireFeature({ actor }: Asker, feature: Feature, what: string): void {
+export function requireFeature({ actor }: Requester, feature: Feature, what: string): void {
   if (!actor.coordinator.status.features.isAgreed(feature))
     throw new EnvelopeError("UNAVAILABLE", `${what} needs a newer build on every member; nothing was done`);
 }
 
 /** An older member would take the condition `search` for one that nothing matches. Throws UNAVAILABLE. */
-export function checkFilter(asker: Asker, filter: Filter): void {
-  if (hasSearch(filter)) requireFeature(asker, Feature.words, "the condition search");
+export function checkFilter(requester: Requester, filter: Filter): void {
+  if (hasSearch(filter)) requireFeature(requester, Feature.words, "the condition search");
 }
 
 export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {
