@@ -15,8 +15,8 @@ import type { Channel } from "./transport/channel.ts";
 import type { ScanOptions } from "./database.ts";
 import { InvalidArgumentError, OverloadedError, ProtocolError } from "./errors.ts";
 import { rangeKey } from "./keys.ts";
-import type { Patience } from "./transport/patience.ts";
-import { impatienceError, judge, type Outcome } from "./transport/retry-policy.ts";
+import type { CallDeadline } from "./transport/call-deadline.ts";
+import { deadlineError, judge, type Outcome } from "./transport/retry-policy.ts";
 
 /** Pages in flight or waiting to be consumed. */
 const PAGES_AHEAD = 2;
@@ -61,13 +61,13 @@ class Walk {
   /** The next page; null at the end. Call it when the last page has been consumed. */
   async next(): Promise<Page | null> {
     if (this.#isOver) return null;
-    const patience = this.#caller.patience(this.#options);
+    const deadline = this.#caller.deadline(this.#options);
     try {
-      const page = await this.#page(patience);
+      const page = await this.#page(deadline);
       this.#passed(page);
       return page;
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
 
@@ -77,7 +77,7 @@ class Walk {
     this.#stream = null;
   }
 
-  async #page(patience: Patience): Promise<Page> {
+  async #page(deadline: CallDeadline): Promise<Page> {
     let avoided: Channel | null = null;
     let last: EnvelopeError | null = null;
     const { nodes, routes } = this.#caller;
@@ -85,9 +85,9 @@ class Walk {
     const refusers = new Set<string>();
     let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
     for (let attempt = 0; ; attempt++) {
-      const stream: PageStream = this.#stream ?? (await this.#open(preferred, avoided, patience));
-      const outcome = await stream.next(patience);
-      if (outcome === null) throw impatienceError(patience, false, last);
+      const stream: PageStream = this.#stream ?? (await this.#open(preferred, avoided, deadline));
+      const outcome = await stream.next(deadline);
+      if (outcome === null) throw deadlineError(deadline, false, last);
       const verdict = judge(outcome, true);
       if (verdict.kind === "done") return pageOf(verdict.reply);
       this.#stream = null;
@@ -96,13 +96,13 @@ class Walk {
       avoided = stream.channel;
       preferred = isQuorum ? nodes.nearNode() : null;
       if (isQuorum && last.code === "NO_QUORUM") {
-        preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
+        preferred = await nodes.otherThan(refusers.add(avoided.node), deadline);
         if (preferred === null) throw last;
-      } else await patience.sleep(nodes.pauseMs(attempt));
+      } else await deadline.sleep(nodes.pauseMs(attempt));
     }
   }
 
-  async #open(preferred: string | null, avoided: Channel | null, patience: Patience): Promise<PageStream> {
+  async #open(preferred: string | null, avoided: Channel | null, deadline: CallDeadline): Promise<PageStream> {
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;;) {
@@ -111,7 +111,7 @@ class Walk {
         nodes.channelThat((other) => other !== avoided && hasRoom(other)) ??
         // The node may still be busy with a scan that has just been closed here.
         nodes.channelThat(hasRoom) ??
-        (await this.#caller.channel(null, avoided, patience).catch((cause: unknown) => {
+        (await this.#caller.channel(null, avoided, deadline).catch((cause: unknown) => {
           // Pass the wake-up on, because this scan may have been woken for a slot that it does not take.
           queue.wakeOne();
           throw cause;
@@ -120,10 +120,10 @@ class Walk {
       const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
       if (free !== null) {
         const request = this.#caller.leveledFor(free, this.#request, false);
-        this.#stream = new PageStream(free, request, patience.traceparent, queue);
+        this.#stream = new PageStream(free, request, deadline.traceparent, queue);
         return this.#stream;
       }
-      await queue.wait(patience, settings.waitingMax);
+      await queue.wait(deadline, settings.waitingMax);
     }
   }
 
@@ -163,17 +163,17 @@ export class ScanQueue {
   /**
    * Resolves when a scan has ended. Rejects at the deadline, because then the program has probably left its scans open.
    */
-  async wait(patience: Patience, waitingMax: number): Promise<void> {
+  async wait(deadline: CallDeadline, waitingMax: number): Promise<void> {
     if (this.#waiters.size >= waitingMax) throw tooManyScans();
     let waiter: ((isWoken: true) => void) | null = null;
-    const isWoken = await patience.until<true>((finish) => {
+    const isWoken = await deadline.until<true>((finish) => {
       waiter = finish;
       this.#waiters.add(finish);
     });
     if (isWoken !== null) return;
     // A wake-up that came together with the deadline belongs to the next waiter.
     if (waiter === null || !this.#waiters.delete(waiter)) this.wakeOne();
-    throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
+    throw deadline.over === "abort" ? deadlineError(deadline, false, null) : tooManyScans();
   }
 
   wakeOne(): void {
@@ -217,13 +217,13 @@ class PageStream {
   }
 
   /** Null after the timeout. */
-  async next(patience: Patience): Promise<Outcome | null> {
-    if (patience.over !== null) return null;
+  async next(deadline: CallDeadline): Promise<Outcome | null> {
+    if (deadline.over !== null) return null;
     if (this.#isOwed) this.channel.grant(this.#id, 1);
     this.#isOwed = true;
     const ready = this.#outcomes.shift();
     if (ready !== undefined) return ready;
-    const outcome = await patience.until<Outcome>((finish) => {
+    const outcome = await deadline.until<Outcome>((finish) => {
       this.#deliver = finish;
     });
     this.#deliver = null;

@@ -7,7 +7,7 @@ import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { copiedKey, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
-import { impatienceError } from "./transport/retry-policy.ts";
+import { deadlineError } from "./transport/retry-policy.ts";
 
 /** The client's pauses are made for outages. A conflict ends much sooner, so its pauses are shorter. */
 const PAUSE_DIVISOR = 10;
@@ -27,8 +27,8 @@ export async function update<T>(
   const key = copiedKey(given);
   const expiry = wireExpiry(options).kind === "none" ? ({ keepTtl: true } as const) : {};
   const { signal, traceparent } = options;
-  const patience = caller.patience(options);
-  const left = (): CallOptions => ({ timeoutMs: patience.remainingMs, traceparent, ...(signal && { signal }) });
+  const deadline = caller.deadline(options);
+  const left = (): CallOptions => ({ timeoutMs: deadline.remainingMs, traceparent, ...(signal && { signal }) });
   const lastUpdates = LAST_UPDATES.get(caller) ?? new Map<string, Promise<unknown>>();
   LAST_UPDATES.set(caller, lastUpdates);
   const name = `${bucket.name}/${key.join()}`;
@@ -36,23 +36,23 @@ export async function update<T>(
   const ended = Promise.withResolvers<void>();
   lastUpdates.set(name, ended.promise);
   try {
-    if (earlier !== undefined) await patience.race(earlier);
-    if (patience.over !== null) throw impatienceError(patience, false, null);
+    if (earlier !== undefined) await deadline.race(earlier);
+    if (deadline.over !== null) throw deadlineError(deadline, false, null);
     for (let attempt = 0; ; attempt++) {
       const seen = await bucket.getVersioned(key, left());
       const value = await change(seen?.value);
-      if (patience.over !== null) throw impatienceError(patience, false, null);
+      if (deadline.over !== null) throw deadlineError(deadline, false, null);
       try {
         await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
         return value;
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT") throw cause;
-        await patience.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
-        if (patience.over !== null) throw impatienceError(patience, false, cause);
+        await deadline.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
+        if (deadline.over !== null) throw deadlineError(deadline, false, cause);
       }
     }
   } finally {
-    patience.release();
+    deadline.release();
     ended.resolve();
     if (lastUpdates.get(name) === ended.promise) lastUpdates.delete(name);
   }

@@ -9,8 +9,8 @@ import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Channel } from "./transport/channel.ts";
 import type { CallOptions } from "./database.ts";
 import { ProtocolError } from "./errors.ts";
-import type { Patience } from "./transport/patience.ts";
-import { impatienceError, judge, type Outcome } from "./transport/retry-policy.ts";
+import type { CallDeadline } from "./transport/call-deadline.ts";
+import { deadlineError, judge, type Outcome } from "./transport/retry-policy.ts";
 
 /** Pages in flight or waiting to be consumed. */
 const PAGES_AHEAD = 32;
@@ -85,28 +85,28 @@ export class WatchPages {
   /** Returns the first page of a new stream, or the error of the timeout. Throws errors that a retry cannot change. */
   async #connect(firstAvoided: Channel | null): Promise<ChangesReply | EnvelopeError> {
     const { nodes } = this.#caller;
-    const patience = this.#caller.patience(this.#options);
+    const deadline = this.#caller.deadline(this.#options);
     let avoided = firstAvoided;
     let last: EnvelopeError | null = null;
     try {
-      for (let attempt = 0; patience.over === null && !this.isEnded; attempt++) {
-        const channel = nodes.channelTo(null, avoided) ?? (await nodes.wait(patience, false));
+      for (let attempt = 0; deadline.over === null && !this.isEnded; attempt++) {
+        const channel = nodes.channelTo(null, avoided) ?? (await nodes.wait(deadline, false));
         if (channel === null || this.isEnded) break;
         if (channel instanceof Error) throw channel;
-        const page = await this.#open(channel, patience);
+        const page = await this.#open(channel, deadline);
         if (page !== null && !(page instanceof Error)) return page;
         last = page ?? last;
         avoided = channel;
-        await patience.sleep(nodes.pauseMs(attempt));
+        await deadline.sleep(nodes.pauseMs(attempt));
       }
       this.#drop();
-      return impatienceError(patience, false, last);
+      return deadlineError(deadline, false, last);
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
 
-  async #open(channel: Channel, patience: Patience): Promise<ChangesReply | EnvelopeError | null> {
+  async #open(channel: Channel, deadline: CallDeadline): Promise<ChangesReply | EnvelopeError | null> {
     const outcomes: Outcome[] = [];
     const add = (outcome: Outcome): void => {
       outcomes.push(outcome);
@@ -121,7 +121,7 @@ export class WatchPages {
     });
     const stream = { channel, id, outcomes, consumedCount: 0 };
     this.#stream = stream;
-    await patience.until<true>((finish) => {
+    await deadline.until<true>((finish) => {
       this.#wake = () => finish(true);
     });
     return outcomes.length === 0 ? null : this.#take(stream);

@@ -2,7 +2,7 @@
 import type { WatchReplyChange } from "../wire/binary-reply-format.ts";
 import { TUPLE_ESCAPE } from "../core/text/tuple-format.ts";
 import { callOrigin, withFrames } from "./transport/caller-frames.ts";
-import { onAbort } from "./transport/patience.ts";
+import { onAbort } from "./transport/call-deadline.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
@@ -29,7 +29,7 @@ export class BucketWatcher<T> implements Watcher<T> {
     const { since = null, signal = null, timeoutMs } = options;
     if (since !== null && typeof since !== "string") throw new InvalidArgumentError("since is the token of a watch");
     // Checks the timeout and the signal.
-    caller.patience(options).release();
+    caller.deadline(options).release();
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
     // An option such as `since` beside the prefix would be lost, and changes with it.
     if (isPrefix) checkOptions("the target of a watch", target);

@@ -114,7 +114,7 @@ export class ClusterNode implements NodeParts {
 
   #newTransport(host: NodeHost): PeerTransport {
     const { log } = this.environment;
-    const options = { ...this.settings, session: this.random.u32(), patience: this.times.patience };
+    const options = { ...this.settings, session: this.random.u32(), timeoutFactor: this.times.timeoutFactor };
     return new PeerTransport(this, options, {
       onFrame: (from, peerSession, frame) => this.subsystems.handlerOf(frame.type)?.(from, frame, peerSession),
       onWelcomed: (peer) => this.membership.welcomedBy(peer),

@@ -261,7 +261,7 @@ export class NodeGroups implements Subsystem {
       heartbeatTicks: times.heartbeatTicks,
       electionTicks: times.electionTicks,
       leaseMs: times.leaseMs,
-      patience: times.patience,
+      timeoutFactor: times.timeoutFactor,
       sparesVoter: settings.sharesMachine,
       appendBytesMax: settings.appendBytesMax,
       inflightBytesMax: this.#limits.inflightBytesMax,

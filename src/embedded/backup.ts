@@ -122,10 +122,10 @@ class LocalSource {
   #ask<Value>(work: () => Waiting<Value>): Promise<Value> {
     return withRetries(this.#retries, async () => {
       // A node that has failed never answers.
-      const patience = this.#caller.patience({ timeoutMs: GIVE_UP_AFTER_MS });
-      const outcome = await patience
+      const deadline = this.#caller.deadline({ timeoutMs: GIVE_UP_AFTER_MS });
+      const outcome = await deadline
         .until<Value | EnvelopeError>((done) => runCatching(work(), done))
-        .finally(() => patience.release());
+        .finally(() => deadline.release());
       if (outcome === null) throw new EnvelopeError("UNAVAILABLE", "the database does not answer the backup");
       if (outcome instanceof EnvelopeError) throw outcome;
       return outcome;

@@ -101,11 +101,11 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
     const { caller } = this.calls;
     const queue = ScanQueue.of(reader);
     if (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) {
-      const patience = caller.patience(options);
+      const deadline = caller.deadline(options);
       try {
-        while (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) await queue.wait(patience, caller.settings.waitingMax);
+        while (reader.openScanCount >= SCANS_OF_CONNECTION_MAX) await queue.wait(deadline, caller.settings.waitingMax);
       } finally {
-        patience.release();
+        deadline.release();
       }
     }
     const isInOrder = this.#writes.count === 0 && !caller.admission.isQueueing;

@@ -12,8 +12,8 @@ import { isQuorum } from "../core/bucket-kinds.ts";
 import type { PlainRequest, RetryingCaller, ReplyOf } from "../client/transport/retrying-caller.ts";
 import type { CallOptions, KeyOptions } from "../client/database.ts";
 import { bytesOf, type HandleDefaults, isConditional, KeyCalls } from "../client/key-calls.ts";
-import type { Patience } from "../client/transport/patience.ts";
-import { impatienceError, judge, lostError } from "../client/transport/retry-policy.ts";
+import type { CallDeadline } from "../client/transport/call-deadline.ts";
+import { deadlineError, judge, lostError } from "../client/transport/retry-policy.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import { realNextTick, realQueueMicrotask } from "../env/unfaked-timer.ts";
 import type { BucketRef } from "../node/local-reads.ts";
@@ -99,11 +99,11 @@ export class DirectCalls extends KeyCalls {
   ): Promise<ReplyOf<Type>> {
     const writes = this.#writer.endOfOpenWrites();
     if (writes === null) return super.readIntegrity(request, options, ...types);
-    const patience = this.caller.patience(options);
-    await patience.race(writes);
-    patience.release();
-    if (patience.over !== null) throw impatienceError(patience, false, null);
-    return super.readIntegrity(request, { ...options, timeoutMs: patience.remainingMs }, ...types);
+    const deadline = this.caller.deadline(options);
+    await deadline.race(writes);
+    deadline.release();
+    if (deadline.over !== null) throw deadlineError(deadline, false, null);
+    return super.readIntegrity(request, { ...options, timeoutMs: deadline.remainingMs }, ...types);
   }
 }
 
@@ -191,7 +191,7 @@ export class DirectWriter {
 class WriteGroup {
   openCount = 0;
   readonly #host: DirectHost;
-  #patience: Patience | null = null;
+  #deadline: CallDeadline | null = null;
   readonly #ended: (group: WriteGroup, writeCount: number) => void;
   /** By tag; null after the write has ended. */
   readonly #writes: (OpenWrite | null)[] = [];
@@ -203,9 +203,9 @@ class WriteGroup {
   }
 
   startTimer(): void {
-    const patience = this.#host.caller.patience({});
-    patience.onEnd = () => this.rejectAll(impatienceError(patience, true, null));
-    this.#patience = patience;
+    const deadline = this.#host.caller.deadline({});
+    deadline.onEnd = () => this.rejectAll(deadlineError(deadline, true, null));
+    this.#deadline = deadline;
   }
 
   /** Returns the tag of the write. */
@@ -229,7 +229,7 @@ class WriteGroup {
     if (reply.type !== "error") return write.resolve(detachedResult(reply));
     const verdict = judge({ kind: "reply", reply }, false);
     if (verdict.kind === "failed") return write.reject(verdict.error);
-    const timeoutMs = this.#patience?.remainingMs ?? this.#host.caller.settings.timeoutMs;
+    const timeoutMs = this.#deadline?.remainingMs ?? this.#host.caller.settings.timeoutMs;
     write.resolve(calls.send(operation, tellsVersion, { timeoutMs }, WRITE_REPLIES));
   }
 
@@ -245,7 +245,7 @@ class WriteGroup {
     this.#host.caller.admission.leave(write.byteCount);
     this.openCount -= 1;
     if (this.openCount === 0) {
-      this.#patience?.release();
+      this.#deadline?.release();
       this.#ended(this, this.#writes.length);
       this.#awaited?.resolve();
     }

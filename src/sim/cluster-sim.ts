@@ -340,11 +340,11 @@ class ClusterSim {
     const delayMsMax = this.#shape.electionMs / 2;
     this.#syncDelayMs.max = Math.min(this.#syncDelayMs.max, delayMsMax);
     this.#nemesis.endDelaysAbove(delayMsMax);
-    const patienceMs = REST_ELECTIONS_MAX * this.#shape.electionMs;
-    // A growth moves twenty buckets one after the other, so the patience begins anew after each that has moved.
+    const waitMsMax = REST_ELECTIONS_MAX * this.#shape.electionMs;
+    // A growth moves twenty buckets one after the other, so the wait begins anew after each that has moved.
     for (let movedCount = -1; movedCount < movedCountOf(this.#staying); ) {
       movedCount = movedCountOf(this.#staying);
-      this.#advance(patienceMs, () => this.#isSeenAtRest());
+      this.#advance(waitMsMax, () => this.#isSeenAtRest());
     }
     if (this.#violations.length > 0) return 0;
     const restMs = this.#scheduler.nowMs - beganMs;
@@ -355,13 +355,13 @@ class ClusterSim {
       this.#violations.push(`the cluster did not come to rest: ${JSON.stringify(state)}`);
       return 0;
     }
-    if (this.#scenario === "divergence") this.#awaitAgreement(patienceMs);
-    this.#awaitMaster(patienceMs);
-    this.#awaitWatches(patienceMs);
-    this.#readAllKeys(patienceMs);
-    this.#advance(patienceMs, () => this.#isSeenAtRest());
+    if (this.#scenario === "divergence") this.#awaitAgreement(waitMsMax);
+    this.#awaitMaster(waitMsMax);
+    this.#awaitWatches(waitMsMax);
+    this.#readAllKeys(waitMsMax);
+    this.#advance(waitMsMax, () => this.#isSeenAtRest());
     if (this.#violations.length === 0) this.#compareReplicas();
-    if (this.#violations.length === 0) this.#awaitEmptyPools(patienceMs);
+    if (this.#violations.length === 0) this.#awaitEmptyPools(waitMsMax);
     return restMs;
   }
 
@@ -384,38 +384,38 @@ class ClusterSim {
     return this.#nodes.filter((node) => !node.isRetired);
   }
 
-  #awaitAgreement(patienceMs: number): void {
+  #awaitAgreement(waitMsMax: number): void {
     const isOver = (): boolean =>
       this.#isAtRest() && this.#divergence.isOver(this.#staying, finalShardCountOf(this.#shape), this.#rules);
-    for (let ms = 0; ms < patienceMs && !isOver(); ms += this.#shape.electionMs)
+    for (let ms = 0; ms < waitMsMax && !isOver(); ms += this.#shape.electionMs)
       this.#advance(this.#shape.electionMs, () => false);
     if (this.#violations.length === 0 && !isOver()) this.#violations.push("a replica still has a different value");
   }
 
   /** An account that is never given back would in the end make every long read wait. */
-  #awaitEmptyPools(patienceMs: number): void {
+  #awaitEmptyPools(waitMsMax: number): void {
     const holder = (): SimNode | undefined =>
       this.#staying.find(({ coordinator }) => coordinator !== null && coordinator.memory.heldBytes !== 0);
-    this.#advance(patienceMs, () => holder() === undefined);
+    this.#advance(waitMsMax, () => holder() === undefined);
     const node = holder();
     if (node !== undefined)
       this.#violations.push(`the pool of ${node.name} keeps ${node.coordinator!.memory.heldBytes} bytes at rest`);
   }
 
-  #awaitMaster(patienceMs: number): void {
-    this.#advance(patienceMs, () => this.#masters.disagreement(this.#staying) === null);
+  #awaitMaster(waitMsMax: number): void {
+    this.#advance(waitMsMax, () => this.#masters.disagreement(this.#staying) === null);
     const disagreement = this.#masters.disagreement(this.#staying);
     if (this.#violations.length === 0 && disagreement !== null) this.#violations.push(disagreement);
   }
 
-  #awaitWatches(patienceMs: number): void {
+  #awaitWatches(waitMsMax: number): void {
     const hasSeen = (): boolean => this.#watchClients.hasSeen();
     if (this.#rules.writes.watched.writes.length === 0) return;
-    this.#advance(patienceMs, () => this.#isSeenAtRest() && hasSeen());
+    this.#advance(waitMsMax, () => this.#isSeenAtRest() && hasSeen());
     if (this.#violations.length === 0 && !hasSeen()) this.#violations.push("a watch never got its last events");
   }
 
-  #readAllKeys(patienceMs: number): void {
+  #readAllKeys(waitMsMax: number): void {
     const [client] = this.#clients;
     if (client === undefined) return;
     for (const { bucket, key, calls } of this.#history.keys()) {
@@ -423,7 +423,7 @@ class ClusterSim {
       client.readFinally(bucket, key, finalRead(calls), () => {
         answered = true;
       });
-      this.#advance(patienceMs, () => answered);
+      this.#advance(waitMsMax, () => answered);
       if (answered || this.#violations.length > 0) continue;
       this.#violations.push(`nobody answers a read of ${bucket}/${key} at rest`);
     }

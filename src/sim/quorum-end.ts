@@ -17,7 +17,7 @@ import type { Scheduler } from "./world/scheduler.ts";
 import { stampNumber } from "../core/stamp.ts";
 
 const LOOK_MS = 200;
-const PATIENCE_MS = 30_000;
+const WAIT_MS_MAX = 30_000;
 /** An expired value needs one period to get its purge time, and one more to be purged. Wrong clocks add some days. */
 const PERIOD_COUNT = 2;
 const PERIOD_MS = 8 * DAY_MS;
@@ -65,7 +65,7 @@ export class QuorumEnd {
 
   /** `pending` describes what has not happened yet. Returns its last description. */
   #await(pending: () => string | null): string | null {
-    for (let ms = 0; ms < PATIENCE_MS; ms += LOOK_MS) if (pending() === null || !this.#advance(LOOK_MS)) break;
+    for (let ms = 0; ms < WAIT_MS_MAX; ms += LOOK_MS) if (pending() === null || !this.#advance(LOOK_MS)) break;
     return pending();
   }
 

@@ -69,7 +69,7 @@ export function addRestore(parent: Command, finish: Finish): void {
 }
 
 function onLocation(command: Command, action: Action, finish: Finish): Command {
-  const patience = new Option("--give-up-after <time>", "stop after this time without the cluster or S3");
+  const giveUpAfter = new Option("--give-up-after <time>", "stop after this time without the cluster or S3");
   return command
     .argument("<location>", "a directory, or s3://bucket/prefix [AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY]")
     .addOption(
@@ -82,7 +82,7 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
         .argParser((path) => homePath(path)),
     )
     .option("--key-command <command>", "shell command that prints that key")
-    .addOption(patience.argParser(durationWithin("0s", "1d")).default(60_000, "60s"))
+    .addOption(giveUpAfter.argParser(durationWithin("0s", "1d")).default(60_000, "60s"))
     .option("--json", "print the result as one line of JSON", false)
     .action(async (location: string, flags) => {
       const actions = await import("./actions.ts");

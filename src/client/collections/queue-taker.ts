@@ -14,7 +14,7 @@ import { CancelledError, EnvelopeError, errorOf, InvalidArgumentError } from "..
 import type { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
 import { addCallerFrames } from "../transport/caller-frames.ts";
-import { onAbort } from "../transport/patience.ts";
+import { onAbort } from "../transport/call-deadline.ts";
 import type { Call } from "../transport/retrying-caller.ts";
 import type { WaitOptions } from "./collection-types.ts";
 
@@ -77,7 +77,7 @@ export class QueueTaker {
     if (waitMs === 0 && signal == null) return await this.#attempt(pop, options, options);
     const signals = [signal, options.signal].filter((one) => one != null);
     // This checks that they are signals.
-    for (const one of signals) calls.caller.patience({ signal: one }).release();
+    for (const one of signals) calls.caller.deadline({ signal: one }).release();
     const ending = new AbortController();
     const stops = [...signals, calls.caller.closing].map((one) => {
       if (one.aborted) ending.abort(one.reason);
@@ -105,17 +105,17 @@ export class QueueTaker {
         if (performance.now() >= endMs) throw cause;
       }
       const waitMs = Math.max(1, Math.ceil(Math.min(endMs - performance.now(), REQUEST_WAIT_MS)));
-      const patience = caller.patience({ timeoutMs: waitMs + REPLY_MS, signal });
+      const deadline = caller.deadline({ timeoutMs: waitMs + REPLY_MS, signal });
       try {
         const outcome: boolean | EnvelopeError | null = nodeWaits
-          ? await caller.performWait(this.#waitCall(), patience).then(isFound, asOutcome)
+          ? await caller.performWait(this.#waitCall(), deadline).then(isFound, asOutcome)
           : null;
         if (outcome === true) this.#expected = Math.max(this.#expected, 1);
         // An older node does not know the request. The next count reports any other error that lasts.
         if (outcome instanceof EnvelopeError && outcome.code === "PROTOCOL") nodeWaits = false;
-        if (typeof outcome !== "boolean") await patience.sleep(Math.min(PAUSE_MS, waitMs));
+        if (typeof outcome !== "boolean") await deadline.sleep(Math.min(PAUSE_MS, waitMs));
       } finally {
-        patience.release();
+        deadline.release();
       }
     }
     if (caller.isClosed) throw caller.closedError();

@@ -8,7 +8,7 @@ import type { CallOptions, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, Ledge
 import { CancelledError, errorOf, InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
-import { onAbort } from "../transport/patience.ts";
+import { onAbort } from "../transport/call-deadline.ts";
 import type { Values } from "../values.ts";
 
 /** The pause of a follower after the client has given up on a request. */
@@ -68,7 +68,7 @@ export class BucketLedger<T> implements Ledger<T> {
     const walk = { type, bucket, from: whole("from", from), limit: whole("limit", limit ?? 0), follow };
     if (limit === 0) return;
     // This checks the signal and the timeout.
-    caller.patience(options).release();
+    caller.deadline(options).release();
     let hasBegun = false;
     const ask = (request: IntegrityRequest): Promise<BinaryReply> =>
       follow && hasBegun ? this.#insist(request, options) : this.#calls.readIntegrity(request, options, type);
@@ -101,7 +101,7 @@ export class BucketLedger<T> implements Ledger<T> {
         } catch (cause) {
           if (ending.signal.aborted || !(cause instanceof EnvelopeError) || cause.retry === "never") throw cause;
         }
-        const pause = caller.patience(options);
+        const pause = caller.deadline(options);
         await pause.sleep(PAUSE_MS).finally(() => pause.release());
       }
     } finally {

@@ -13,8 +13,8 @@ import type { CallOptions, GetOptions, VerifyOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
-import type { Patience } from "../transport/patience.ts";
-import { impatienceError } from "../transport/retry-policy.ts";
+import type { CallDeadline } from "../transport/call-deadline.ts";
+import { deadlineError } from "../transport/retry-policy.ts";
 import { plainCall, type RetryingCaller } from "../transport/retrying-caller.ts";
 import { lastListNumber, savedKeyLists } from "./trust.ts";
 
@@ -79,20 +79,20 @@ export async function fetchVerified(
   calls.requirePresent();
   const { caller, bucket } = calls;
   const { heads, advancing } = caller.settings.trust;
-  const patience = caller.patience(options);
+  const deadline = caller.deadline(options);
   try {
     for (let losses = takesNewOrigin ? LOSSES_MAX : 0; ; losses++) {
-      while (losses >= LOSSES_MAX && advancing.has(bucket)) await endOf(advancing.get(bucket), patience);
+      while (losses >= LOSSES_MAX && advancing.has(bucket)) await endOf(advancing.get(bucket), deadline);
       const after = heads.get(bucket);
-      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: patience.remainingMs }), after, takesNewOrigin);
+      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: deadline.remainingMs }), after, takesNewOrigin);
       if (!advancing.has(bucket)) return await advance(calls, asked);
       const verified = await asked;
       if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket))) return verified;
-      await endOf(advancing.get(bucket), patience);
+      await endOf(advancing.get(bucket), deadline);
       if (isSame(verified.head, heads.get(bucket))) return verified;
     }
   } finally {
-    patience.release();
+    deadline.release();
   }
 }
 
@@ -148,9 +148,9 @@ function isSame(head: VerifiedHead, accepted: VerifiedHead | undefined): boolean
   return head.size === accepted.size;
 }
 
-async function endOf(advancing: Promise<void> | undefined, patience: Patience): Promise<void> {
-  if (advancing !== undefined) await patience.race(advancing);
-  if (patience.over !== null) throw impatienceError(patience, false, null);
+async function endOf(advancing: Promise<void> | undefined, deadline: CallDeadline): Promise<void> {
+  if (advancing !== undefined) await deadline.race(advancing);
+  if (deadline.over !== null) throw deadlineError(deadline, false, null);
 }
 
 function parsed<Document>(json: Uint8Array): Document {

@@ -6,8 +6,8 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { type RetryingCaller, expected, plainCall } from "../transport/retrying-caller.ts";
 import { UnavailableError, UnknownOutcomeError } from "../errors.ts";
-import type { Patience } from "../transport/patience.ts";
-import { errorFrom, impatienceError, lostError } from "../transport/retry-policy.ts";
+import type { CallDeadline } from "../transport/call-deadline.ts";
+import { errorFrom, deadlineError, lostError } from "../transport/retry-policy.ts";
 import type { SessionClaim } from "../transport/sessions.ts";
 import { type TransactionAttempt, nodeLost } from "./attempt.ts";
 
@@ -15,16 +15,16 @@ import { type TransactionAttempt, nodeLost } from "./attempt.ts";
 export async function commit(
   caller: RetryingCaller,
   attempt: TransactionAttempt,
-  patience: Patience,
+  deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
-  if (!caller.settings.exactlyOnce) return send(attempt, null, patience);
-  const claim = await caller.sessions.acquire(patience);
-  if (claim === null) return impatienceError(patience, false, null);
+  if (!caller.settings.exactlyOnce) return send(attempt, null, deadline);
+  const claim = await caller.sessions.acquire(deadline);
+  if (claim === null) return deadlineError(deadline, false, null);
   if (claim instanceof Error) return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
-    const error = await send(attempt, claim, patience);
-    if (error?.retry !== "unknown" || patience.over !== null) return error;
-    if (error.code !== "SESSION_GONE") return await settle(caller, claim, error, patience);
+    const error = await send(attempt, claim, deadline);
+    if (error?.retry !== "unknown" || deadline.over !== null) return error;
+    if (error.code !== "SESSION_GONE") return await settle(caller, claim, error, deadline);
     caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
@@ -35,11 +35,11 @@ export async function commit(
 async function send(
   attempt: TransactionAttempt,
   claim: SessionClaim | null,
-  patience: Patience,
+  deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
-  if (patience.over !== null) return impatienceError(patience, false, null);
-  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null }));
-  if (outcome === null) return impatienceError(patience, true, null);
+  if (deadline.over !== null) return deadlineError(deadline, false, null);
+  const outcome = await deadline.race(attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null }));
+  if (outcome === null) return deadlineError(deadline, true, null);
   if (outcome.kind === "lost") return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
   const reply = expected(outcome.reply, ["done", "error"]);
   return reply.type === "error" ? errorFrom(reply) : null;
@@ -49,10 +49,10 @@ async function settle(
   caller: RetryingCaller,
   { once, session }: SessionClaim,
   doubt: EnvelopeError,
-  patience: Patience,
+  deadline: CallDeadline,
 ): Promise<EnvelopeError | null> {
   const call = plainCall("read", { type: "settle", once });
-  const { remainingMs: timeoutMs, signal } = patience;
+  const { remainingMs: timeoutMs, signal } = deadline;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
     if (value) return null;

@@ -10,7 +10,7 @@ import type { Channel } from "../transport/channel.ts";
 import type { CallOptions, Transaction } from "../database.ts";
 import { CancelledError, DeadlineExceededError, InvalidArgumentError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
-import type { Patience } from "../transport/patience.ts";
+import type { CallDeadline } from "../transport/call-deadline.ts";
 import { TransactionAttempt } from "./attempt.ts";
 import { AttemptView } from "./attempt-view.ts";
 import { commit } from "./commit.ts";
@@ -49,15 +49,15 @@ export class Transactions {
     const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
     if (timeoutMs > TRANSACTION_MS_MAX)
       throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
-    const patience = this.#caller.patience({ ...options, timeoutMs });
+    const deadline = this.#caller.deadline({ ...options, timeoutMs });
     let isAdmitted = false;
     this.#openCount += 1;
     try {
-      isAdmitted = this.#admission.enters(0) || (await this.#admission.waits(0, patience));
-      return await this.#repeat(work, patience);
+      isAdmitted = this.#admission.enters(0) || (await this.#admission.waits(0, deadline));
+      return await this.#repeat(work, deadline);
     } finally {
       this.#openCount -= 1;
-      patience.release();
+      deadline.release();
       if (isAdmitted) this.#admission.leave(0);
     }
   }
@@ -69,42 +69,42 @@ export class Transactions {
     return this.#closed;
   }
 
-  async #repeat<R>(work: Work<R>, patience: Patience): Promise<R> {
+  async #repeat<R>(work: Work<R>, deadline: CallDeadline): Promise<R> {
     const number = ++this.#lastNumber;
     let channel: Channel | null = null;
     let last: EnvelopeError | null = null;
     let outages = 0;
     let runs = 0;
-    while (patience.over === null) {
+    while (deadline.over === null) {
       if (channel === null || last === null || !CONTENTION.has(last.code))
-        channel = await this.#caller.channel(null, channel, patience);
-      const attempt: TransactionAttempt = new TransactionAttempt(channel, number, patience.traceparent);
-      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
+        channel = await this.#caller.channel(null, channel, deadline);
+      const attempt: TransactionAttempt = new TransactionAttempt(channel, number, deadline.traceparent);
+      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), deadline);
       if ("value" in ending && attempt.hasWritten) return ending.value;
-      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
-      if (!isContended) await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
+      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
+      if (!isContended) await deadline.race(attempt.send({ type: "rollback", ...attempt.head }));
       if ("value" in ending) return ending.value;
       if ("thrown" in ending) throw ending.thrown;
       const { failure } = ending;
       if (failure.retry === "unknown") throw failure;
-      if (patience.over !== null) break;
+      if (deadline.over !== null) break;
       if (!isContended && !OUTAGE.has(failure.code)) throw failure;
       if (failure.code !== "ABORTED" || last === null) last = failure;
-      if (!isContended) await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+      if (!isContended) await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw tooLate(patience, last);
+    throw tooLate(deadline, last);
   }
 
   /** An attempt without writes needs no commit: its reads were those of one moment. */
   async #attempt<R>(
     attempt: TransactionAttempt,
     work: () => R | PromiseLike<R>,
-    patience: Patience,
+    deadline: CallDeadline,
   ): Promise<Ending<R>> {
-    const ending = await patience.race(call(attempt, work, patience.remainingMs));
-    if (ending === null) attempt.failure = tooLate(patience, null);
+    const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
+    if (ending === null) attempt.failure = tooLate(deadline, null);
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await commit(this.#caller, attempt, patience);
+      attempt.failure = await commit(this.#caller, attempt, deadline);
     }
     return attempt.failure === null ? ending! : { failure: attempt.failure };
   }
@@ -125,7 +125,7 @@ async function call<R>(
   }
 }
 
-function tooLate({ over, signal, timeoutMs }: Patience, last: EnvelopeError | null): EnvelopeError {
+function tooLate({ over, signal, timeoutMs }: CallDeadline, last: EnvelopeError | null): EnvelopeError {
   if (over === "abort")
     return new CancelledError("the transaction was aborted; nothing was done", "safe", signal?.reason);
   const why = last === null ? "" : ` (an attempt failed with ${last.code})`;

@@ -3,7 +3,7 @@
  * is limited too; more are refused at once.
  */
 import { OverloadedError } from "../errors.ts";
-import type { Patience } from "./patience.ts";
+import type { CallDeadline } from "./call-deadline.ts";
 import type { Settings } from "../settings.ts";
 
 /** Memory of a call besides its keys and values. */
@@ -42,7 +42,7 @@ export class CallLimiter {
   }
 
   /** True when the call is admitted, false after its timeout. Throws OVERLOADED if too many calls wait. */
-  async waits(byteCount: number, patience: Patience): Promise<boolean> {
+  async waits(byteCount: number, deadline: CallDeadline): Promise<boolean> {
     const { waitingMax, pendingBytesMax } = this.#settings;
     const waitingBytes = this.#waitingBytes + byteCount + CALL_BYTES;
     const isTooMuch = this.#waiters.size > 0 && waitingBytes > WAITING_BYTES_FACTOR * pendingBytesMax;
@@ -52,7 +52,7 @@ export class CallLimiter {
       );
     }
     let waiter: Waiter | null = null;
-    const admitted = await patience.until<true>((finish) => {
+    const admitted = await deadline.until<true>((finish) => {
       waiter = { byteCount, finish };
       this.#waiters.add(waiter);
       this.#waitingBytes = waitingBytes;

@@ -11,7 +11,7 @@ import type { Topology } from "../../wire/binary-reply-format.ts";
 import type { Channel, OpenChannel } from "./channel.ts";
 import { type ShuttingDownError, UnavailableError } from "../errors.ts";
 import { NodePool, type PoolEvents } from "./node-pool.ts";
-import type { Patience } from "./patience.ts";
+import type { CallDeadline } from "./call-deadline.ts";
 import type { Settings } from "../settings.ts";
 
 /** After a refusal, a call waits this long for connections to other nodes that are being opened. */
@@ -89,12 +89,12 @@ export class Nodes {
   }
 
   /** A connected node that has none of these names, if possible a near one. Null if there is none. */
-  async otherThan(names: ReadonlySet<string>, patience: Patience): Promise<string | null> {
-    for (const endMs = performance.now() + OPENING_WAIT_MS; ; await patience.sleep(OPENING_LOOK_MS)) {
+  async otherThan(names: ReadonlySet<string>, deadline: CallDeadline): Promise<string | null> {
+    for (const endMs = performance.now() + OPENING_WAIT_MS; ; await deadline.sleep(OPENING_LOOK_MS)) {
       const others = [...this.#near, ...this.#pools].filter(({ name }) => !names.has(name ?? ""));
       const found = others.find((pool) => pool.pick() !== null);
       if (found !== undefined) return found.name;
-      if (patience.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening)) return null;
+      if (deadline.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening)) return null;
     }
   }
 
@@ -102,10 +102,10 @@ export class Nodes {
    * Waits until any channel is open; null after the timeout. Gives an error if every node refuses the client, for
    * example for its password, or if `isHasty` and one attempt to reach each node has failed.
    */
-  wait(patience: Patience, isHasty: boolean): Promise<Found | null> {
+  wait(deadline: CallDeadline, isHasty: boolean): Promise<Found | null> {
     if (this.#closedError !== null) return Promise.resolve(this.#closedError());
     let waiter: Waiter | null = null;
-    const found = patience.until<Found>((finish) => {
+    const found = deadline.until<Found>((finish) => {
       waiter = { finish, isHasty };
       this.#waiters.add(waiter);
       this.#tryAll();

@@ -6,7 +6,7 @@ import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { CancelledError, DeadlineExceededError, errorOf, UnavailableError, UnknownOutcomeError } from "../errors.ts";
-import type { Patience } from "./patience.ts";
+import type { CallDeadline } from "./call-deadline.ts";
 
 export type Outcome =
   | { readonly kind: "reply"; readonly reply: BinaryReply }
@@ -64,15 +64,15 @@ export function lastError(error: EnvelopeError, doubt: EnvelopeError | null): En
 }
 
 /** The error after a timeout or an abort. `last`: the error of the last attempt. */
-export function impatienceError(patience: Patience, inDoubt: boolean, last: EnvelopeError | null): EnvelopeError {
+export function deadlineError(deadline: CallDeadline, inDoubt: boolean, last: EnvelopeError | null): EnvelopeError {
   const fate = inDoubt ? "it may have been executed" : "it was not executed";
   const retry = inDoubt ? "unknown" : "safe";
-  if (patience.over === "abort") {
-    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+  if (deadline.over === "abort") {
+    return new CancelledError(`the call was aborted; ${fate}`, retry, deadline.signal?.reason);
   }
   const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
   return new DeadlineExceededError(
-    `no answer within ${patience.timeoutMs} ms; ${fate}${why}`,
+    `no answer within ${deadline.timeoutMs} ms; ${fate}${why}`,
     retry,
     last ?? undefined,
   );

@@ -14,8 +14,8 @@ import type { CallOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError, ShuttingDownError, UnavailableError } from "../errors.ts";
 import { HeldPops } from "./held-pops.ts";
 import { Nodes } from "./nodes.ts";
-import { Patience } from "./patience.ts";
-import { impatienceError, judge, lastError, type Outcome } from "./retry-policy.ts";
+import { CallDeadline } from "./call-deadline.ts";
+import { deadlineError, judge, lastError, type Outcome } from "./retry-policy.ts";
 import { Routes } from "./routes.ts";
 import { type SessionClaim, Sessions } from "./sessions.ts";
 import { refuseEndless, type Settings } from "../settings.ts";
@@ -102,8 +102,8 @@ export class RetryingCaller {
   static async connect(settings: Settings, open: OpenChannel, retrying?: Retrying): Promise<RetryingCaller> {
     const caller = new RetryingCaller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
-    const patience = caller.patience({ timeoutMs });
-    const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
+    const deadline = caller.deadline({ timeoutMs });
+    const found = await caller.nodes.wait(deadline, true).finally(() => deadline.release());
     if (found !== null && !(found instanceof Error)) return caller;
     await caller.close();
     throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
@@ -123,13 +123,13 @@ export class RetryingCaller {
   }
 
   /** Throws INVALID_ARGUMENT for a timeout that no timer can wait for. */
-  patience({ timeoutMs, signal, traceparent }: CallOptions): Patience {
+  deadline({ timeoutMs, signal, traceparent }: CallOptions): CallDeadline {
     if (timeoutMs !== undefined) refuseEndless("timeoutMs", timeoutMs);
     // Also accept an AbortSignal of another realm or of a library.
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
+    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
   }
 
   /** Returns a reply of one of these types. Any other result is thrown: an error of the node or of the connection. */
@@ -140,29 +140,29 @@ export class RetryingCaller {
   ): Promise<ReplyOf<Type>> {
     if (this.#isClosed) throw this.closedError();
     if (call.kind === "admin") this.heldPops.release();
-    const patience = this.patience(options);
+    const deadline = this.deadline(options);
     let isAdmitted = false;
     try {
-      isAdmitted = this.admission.enters(call.byteCount) || (await this.admission.waits(call.byteCount, patience));
-      if (!isAdmitted) throw impatienceError(patience, false, null);
+      isAdmitted = this.admission.enters(call.byteCount) || (await this.admission.waits(call.byteCount, deadline));
+      if (!isAdmitted) throw deadlineError(deadline, false, null);
       const reply = await (call.kind === "write" && this.settings.exactlyOnce && call.isQuorum !== true
-        ? this.#performOnce(call, patience)
-        : this.#attempts(call, null, patience));
+        ? this.#performOnce(call, deadline)
+        : this.#attempts(call, null, deadline));
       return expected(reply, types);
     } finally {
-      patience.release();
+      deadline.release();
       if (isAdmitted) this.admission.leave(call.byteCount);
     }
   }
 
   /** Performs a read that is meant to wait. It is outside the limits, so that it does not hold up other calls. */
-  performWait(call: Call, patience: Patience): Promise<BinaryReply> {
-    return this.#attempts(call, null, patience);
+  performWait(call: Call, deadline: CallDeadline): Promise<BinaryReply> {
+    return this.#attempts(call, null, deadline);
   }
 
   /** An open channel. Throws if there is none before the timeout. */
-  async channel(leader: string | null, avoided: Channel | null, patience: Patience): Promise<Channel> {
-    return this.nodes.channelTo(leader, avoided) ?? (await this.#anyChannel(patience, null));
+  async channel(leader: string | null, avoided: Channel | null, deadline: CallDeadline): Promise<Channel> {
+    return this.nodes.channelTo(leader, avoided) ?? (await this.#anyChannel(deadline, null));
   }
 
   /** LOCAL_QUORUM means the rack of the node that gets the request. Outside the client's own site it becomes QUORUM. */
@@ -188,13 +188,13 @@ export class RetryingCaller {
   }
 
   /** Writes under a session. If the session is lost and the write was certainly not executed, uses a new one. */
-  async #performOnce(call: Call, patience: Patience): Promise<BinaryReply> {
+  async #performOnce(call: Call, deadline: CallDeadline): Promise<BinaryReply> {
     for (;;) {
-      const claim = await this.sessions.acquire(patience);
-      if (claim === null) throw impatienceError(patience, false, null);
+      const claim = await this.sessions.acquire(deadline);
+      if (claim === null) throw deadlineError(deadline, false, null);
       if (claim instanceof Error) throw claim;
       try {
-        return await this.#attempts(call, claim, patience);
+        return await this.#attempts(call, claim, deadline);
       } catch (cause) {
         if (!(cause instanceof SessionLost)) throw cause;
         this.sessions.gone(claim.session);
@@ -204,7 +204,7 @@ export class RetryingCaller {
     }
   }
 
-  async #attempts(call: Call, claim: SessionClaim | null, patience: Patience): Promise<BinaryReply> {
+  async #attempts(call: Call, claim: SessionClaim | null, deadline: CallDeadline): Promise<BinaryReply> {
     const isRepeatable = call.kind === "read" || claim !== null;
     let avoided: Channel | null = null;
     /** The error of an attempt that may have been executed. */
@@ -214,14 +214,14 @@ export class RetryingCaller {
     let next: string | null = null;
     for (let attempt = 0; ; attempt++) {
       const channel: Channel =
-        this.nodes.channelTo(next ?? call.leader(), avoided) ?? (await this.#anyChannel(patience, doubt));
-      let request = call.request(patience.remainingMs, claim?.once ?? null);
+        this.nodes.channelTo(next ?? call.leader(), avoided) ?? (await this.#anyChannel(deadline, doubt));
+      let request = call.request(deadline.remainingMs, claim?.once ?? null);
       if (request.type === "operation" || request.type === "batch" || request.type === "count")
         request = this.leveledFor(channel, request, call.kind !== "read");
-      const outcome = await exchange(channel, request, patience);
-      if (outcome.kind === "impatient") {
+      const outcome = await exchange(channel, request, deadline);
+      if (outcome.kind === "late") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
-        throw impatienceError(patience, isLeftOpen, last);
+        throw deadlineError(deadline, isLeftOpen, last);
       }
       const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
       if (verdict.kind === "done") return verdict.reply;
@@ -235,17 +235,17 @@ export class RetryingCaller {
       this.#retrying?.(error, channel);
       if (call.isQuorum === true && error.code === "NO_QUORUM") {
         refusers = (refusers ?? new Set<string>()).add(channel.node);
-        next = await this.nodes.otherThan(refusers, patience);
+        next = await this.nodes.otherThan(refusers, deadline);
         if (next === null) throw error;
-      } else await patience.sleep(this.nodes.pauseMs(attempt));
-      if (patience.over !== null) throw impatienceError(patience, doubt !== null, last);
+      } else await deadline.sleep(this.nodes.pauseMs(attempt));
+      if (deadline.over !== null) throw deadlineError(deadline, doubt !== null, last);
     }
   }
 
   /** `doubt`: the error of an earlier attempt that may have been executed; the thrown error then says so. */
-  async #anyChannel(patience: Patience, doubt: EnvelopeError | null): Promise<Channel> {
-    const found = await this.nodes.wait(patience, false);
-    if (found === null) throw impatienceError(patience, doubt !== null, doubt);
+  async #anyChannel(deadline: CallDeadline, doubt: EnvelopeError | null): Promise<Channel> {
+    const found = await this.nodes.wait(deadline, false);
+    if (found === null) throw deadlineError(deadline, doubt !== null, doubt);
     if (!(found instanceof Error)) return found;
     throw lastError(found, doubt);
   }
@@ -288,12 +288,12 @@ export class RetryingCaller {
     timeoutMs: number,
     type: Type,
   ): Promise<ReplyOf<Type>> {
-    const patience = this.patience({ timeoutMs });
+    const deadline = this.deadline({ timeoutMs });
     try {
-      const reply = await this.#attempts(plainCall("read", request), null, patience);
+      const reply = await this.#attempts(plainCall("read", request), null, deadline);
       return expected(reply, [type]);
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
 }
@@ -309,22 +309,22 @@ function asWhole(outcome: Outcome): Outcome {
 /** Internal to a call: its session has been lost, and the call was not executed under it. */
 class SessionLost extends Error {}
 
-/** `impatient`: the call had timed out before it was sent. */
+/** `late`: the call had timed out before it was sent. */
 async function exchange(
   channel: Channel,
   request: BinaryRequest,
-  patience: Patience,
-): Promise<Outcome | { readonly kind: "impatient"; readonly wasSent: boolean }> {
-  if (patience.over !== null) return { kind: "impatient", wasSent: false };
+  deadline: CallDeadline,
+): Promise<Outcome | { readonly kind: "late"; readonly wasSent: boolean }> {
+  if (deadline.over !== null) return { kind: "late", wasSent: false };
   let id = 0;
-  const outcome = await patience.until<Outcome>((finish) => {
+  const outcome = await deadline.until<Outcome>((finish) => {
     id = channel.send(request, {
-      traceparent: patience.traceparent,
+      traceparent: deadline.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent }),
     });
   });
-  return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
+  return outcome ?? { kind: "late", wasSent: channel.drop(id) };
 }
 
 export function expected<Type extends BinaryReply["type"]>(reply: BinaryReply, types: readonly Type[]): ReplyOf<Type> {

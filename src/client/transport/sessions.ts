@@ -10,7 +10,7 @@
 import type { EnvelopeError } from "../../core/errors.ts";
 import { SESSION_WINDOW } from "../../core/sessions.ts";
 import type { Once } from "../../wire/binary-messages.ts";
-import type { Patience } from "./patience.ts";
+import type { CallDeadline } from "./call-deadline.ts";
 
 const SESSIONS_MAX = 16;
 
@@ -53,11 +53,11 @@ export class Sessions {
   }
 
   /** Null after the timeout. An error if no session could be opened. */
-  async acquire(patience: Patience): Promise<SessionClaim | EnvelopeError | null> {
+  async acquire(deadline: CallDeadline): Promise<SessionClaim | EnvelopeError | null> {
     const claim = this.#claim();
     if (claim !== null) return claim;
     let waiter: Waiter | null = null;
-    const outcome = await patience.until<SessionClaim | EnvelopeError>((finish) => {
+    const outcome = await deadline.until<SessionClaim | EnvelopeError>((finish) => {
       waiter = finish;
       this.#waiters.add(waiter);
       this.#openAnother();

@@ -79,7 +79,7 @@ export interface RaftTimes {
   readonly electionTicks: number;
   readonly leaseMs: number;
   /** The factor for the limits on a peer's answer, which are written for the default times. */
-  readonly patience: number;
+  readonly timeoutFactor: number;
 }
 
 /** Ticks per heartbeat: the resolution of Raft's clock. */
@@ -88,10 +88,10 @@ const TICKS_PER_HEARTBEAT = 3;
 const LEASE_SHARE = 0.8;
 /**
  * A live peer answers within a second, or within an election timeout if that is longer. No network needs more than
- * PATIENCE_MAX seconds, and reports for operators wait so long for a silent member.
+ * TIMEOUT_FACTOR_MAX seconds, and reports for operators wait so long for a silent member.
  */
 const ANSWER_MS = 1_000;
-const PATIENCE_MAX = 5;
+const TIMEOUT_FACTOR_MAX = 5;
 
 /** Work that has not advanced for so long is reported. An election, and the wait after it, take less. */
 export function stallMsOf({ electionMs }: Pick<ClusterSettings, "electionMs">): number {
@@ -103,6 +103,6 @@ export function raftTimes(heartbeatMs: number, electionMs: number): RaftTimes {
   const tickMs = heartbeatMs / TICKS_PER_HEARTBEAT;
   const electionTicks = Math.max(TICKS_PER_HEARTBEAT + 1, Math.round(electionMs / tickMs));
   const leaseMs = (electionTicks - 1) * tickMs * LEASE_SHARE;
-  const patience = Math.min(PATIENCE_MAX, Math.max(1, electionMs / ANSWER_MS));
-  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, leaseMs, patience };
+  const timeoutFactor = Math.min(TIMEOUT_FACTOR_MAX, Math.max(1, electionMs / ANSWER_MS));
+  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, leaseMs, timeoutFactor };
 }

@@ -34,7 +34,7 @@ export interface RangeFetchPorts {
   tell(request: Extract<ShardRequest, { readonly type: "repairAbandon" }>): void;
   readonly peerCalls: PeerCalls;
   /** The factor for the limits on a peer's answer. */
-  readonly patience: number;
+  readonly timeoutFactor: number;
   /** The other members, the leader first. */
   others(): readonly NodeId[];
   isLeading(): boolean;
@@ -134,9 +134,9 @@ export class RangeFetch {
 
   #askMember(fetching: Fetching, question: RepairAsk, limitMs: number): Waiting<RepairGiven | null> {
     const asking = { node: fetching.from, shard: this.#shard, question, isOver: () => this.#fetching !== fetching };
-    const { peerCalls, patience } = this.#ports;
-    const repeated = question.kind === "read" ? { ...asking, repeatMs: ANSWER_MS * patience } : asking;
-    return this.#step(fetching, limitMs * patience, (done) => peerCalls.ask(REPAIR_CALL, repeated, done));
+    const { peerCalls, timeoutFactor } = this.#ports;
+    const repeated = question.kind === "read" ? { ...asking, repeatMs: ANSWER_MS * timeoutFactor } : asking;
+    return this.#step(fetching, limitMs * timeoutFactor, (done) => peerCalls.ask(REPAIR_CALL, repeated, done));
   }
 
   /** A repair that `tick` gives up meanwhile is not resumed. */

@@ -39,7 +39,7 @@ export interface SnapshotFetchPorts {
   ask(question: Question, done: (answer: Answer) => void): void;
   readonly peerCalls: PeerCalls;
   /** The factor for the limits on a peer's answer. */
-  readonly patience: number;
+  readonly timeoutFactor: number;
   /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
@@ -89,12 +89,12 @@ export class SnapshotFetch {
     const { offer, files, file, offset } = fetching;
     const byteCount = files === null ? 0 : Math.min(PIECE_BYTES, at(files, file).byteCount - offset);
     const question = { snapshot: offer.id, piece: files === null ? null : { file, offset, byteCount } };
-    const { patience } = this.#ports;
-    const repeatMs = ASK_AGAIN_MS * patience;
+    const { timeoutFactor } = this.#ports;
+    const repeatMs = ASK_AGAIN_MS * timeoutFactor;
     // A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch.
     const isOver = (waitedMs: number): boolean =>
       this.#fetching !== fetching ||
-      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * patience : repeatMs);
+      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * timeoutFactor : repeatMs);
     fetching.isAsked = true;
     const asking = { node: offer.from, shard: this.#shard, question, repeatMs, isOver };
     this.#ports.peerCalls.ask(SNAPSHOT_CALL, asking, (given) => {

@@ -12,7 +12,7 @@ import { type ComparedPage, type DifferingKeys, PageComparison } from "./page-co
 import type { CompareParts, Replicas } from "./replicas.ts";
 
 /** The longest wait for a connected replica whose hashes are unknown, and the pause between two attempts. */
-const PATIENCE_MS = 10_000;
+const WAIT_MS_MAX = 10_000;
 const RETRY_MS = 250;
 
 export interface WalkedPage extends ComparedPage {
@@ -47,7 +47,7 @@ export class KeyWalk {
   /** Compares the first page from `from` on and below `to`. It does not wait for the `excused` replicas. */
   *page(shard: number, from: Place, to: Place, excused: readonly NodeId[]): Waiting<WalkedPage | ErrorResult> {
     const { time, times, health } = this.#node;
-    const untilMs = time.monotonicMs() + PATIENCE_MS * times.patience;
+    const untilMs = time.monotonicMs() + WAIT_MS_MAX * times.timeoutFactor;
     const found = new Map<number, DifferingKeys>();
     for (; ; yield* this.pause(RETRY_MS)) {
       const page = yield* this.#pages.compare(shard, from, to);

@@ -14,7 +14,7 @@ import type { RoutingParts } from "../routing/dispatcher.ts";
 export interface CompareParts extends RoutingParts {
   readonly environment: { readonly log: Logger };
   readonly identity: { readonly nodeId: NodeId };
-  readonly times: { readonly patience: number };
+  readonly times: { readonly timeoutFactor: number };
   readonly health: NodeHealth;
   readonly questions: NodeQuestions;
 }

@@ -35,7 +35,7 @@ export class GroupCatchUp {
   constructor(raft: Raft, context: GroupContext, questions: ShardQuestions, { installed, handTo }: CatchUpEvents) {
     const { options, clock, log, events } = context;
     const { peerCalls } = events;
-    const { patience = 1 } = options;
+    const { timeoutFactor = 1 } = options;
     const ask = questions.ask.bind(questions);
     this.#raft = raft;
     this.#questions = questions;
@@ -53,7 +53,7 @@ export class GroupCatchUp {
     this.#snapshot = new SnapshotFetch(options.shard, clock, log, {
       ask,
       peerCalls,
-      patience,
+      timeoutFactor,
       leader: () => (raft.isLed ? raft.leader : NO_NODE),
       startInstall: () => raft.startInstall(),
       installed,
@@ -63,7 +63,7 @@ export class GroupCatchUp {
       ask,
       tell: (request) => questions.tell(request),
       peerCalls,
-      patience,
+      timeoutFactor,
       others: () => othersOf(raft, options.id),
       isLeading: () => raft.role === "leader",
       handTo,

@@ -25,7 +25,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   /** Bytes of flushed log that are retained for members that are behind. */
   readonly logRetainBytes: number;
   /** As in RaftTimes; absent: 1. */
-  readonly patience?: number;
+  readonly timeoutFactor?: number;
   readonly usage: UsageLimits;
   readonly features: Pick<Features, "isAgreed">;
   readonly memory?: Pick<MemoryPool, "isOverdrawn">;

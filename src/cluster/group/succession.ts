@@ -18,7 +18,7 @@ import { OwnDisk } from "../link/disk-latency.ts";
  * A damaged member campaigns after this many election timeouts without a leader. By then the others have tried more
  * than once.
  */
-const PATIENCE_ELECTIONS = 5;
+const WAIT_ELECTIONS_MAX = 5;
 
 type VoterFilter = (voter: NodeId) => boolean;
 
@@ -87,7 +87,7 @@ export class Succession {
       this.#mayCampaign = null;
       return raft.restrain({ mayCampaign: false, mayVote: lostEnd.lastIndex > 0, lostEnd });
     }
-    const isNeeded = this.#leaderlessTicks >= this.#context.options.electionTicks * PATIENCE_ELECTIONS;
+    const isNeeded = this.#leaderlessTicks >= this.#context.options.electionTicks * WAIT_ELECTIONS_MAX;
     const mayCampaign = raft.isAlone || ((this.#group.quarantinedCount === 0 || isNeeded) && !this.#group.isLeaving);
     // Check a candidate again, because its configuration also decides whether it may be elected.
     const campaigns = raft.role === "candidate" || raft.role === "preCandidate";

@@ -11,7 +11,7 @@ import type { Members } from "../members/members.ts";
 export interface Host {
   readonly node: RoutingParts & {
     readonly members: Pick<Members, "catalogList">;
-    readonly times: { readonly patience: number };
+    readonly times: { readonly timeoutFactor: number };
   };
   readonly dispatcher: Dispatcher;
   readonly coordinator: Coordinator;

@@ -136,7 +136,7 @@ export class NodeTransactions implements Interactive {
   #locksOf({ group }: ArrivedCall): ShardLocks {
     const { time, times, settings } = this.#host.node;
     const locks =
-      this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs, times.patience);
+      this.#shards.get(group.shard) ?? new ShardLocks(group, time, settings.requestTimeoutMs, times.timeoutFactor);
     this.#shards.set(group.shard, locks);
     return locks;
   }

@@ -43,11 +43,11 @@ export class ShardLocks {
   readonly #leases = new Map<string, Lease>();
   #isSweepDue = false;
 
-  constructor(group: ShardGroup, clock: Clock, requestTimeoutMs: number, patience: number) {
+  constructor(group: ShardGroup, clock: Clock, requestTimeoutMs: number, timeoutFactor: number) {
     this.#group = group;
     this.#clock = clock;
     this.#waitMsMax = requestTimeoutMs / 4;
-    this.#leaseMs = LEASE_MS * patience;
+    this.#leaseMs = LEASE_MS * timeoutFactor;
   }
 
   lock(body: Uint8Array, answer: Done): void {

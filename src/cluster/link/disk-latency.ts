@@ -10,9 +10,9 @@ import type { Logger } from "../../env/environment.ts";
 export type DiskCondition = "well" | "slow" | "full";
 
 const LINE_MS = 10_000;
-/** Each hand-over for slowness doubles the patience, up to this factor. It is back to 1 after so many calm periods. */
-const PATIENCE_FACTOR_MAX = 8;
-const CALM_PATIENCES = 200;
+/** Each hand-over for slowness doubles the limit, up to this factor. It is back to 1 after so many calm periods. */
+const LIMIT_FACTOR_MAX = 8;
+const CALM_PERIODS = 200;
 /** How long the disk counts as slow after a slow write. */
 const REMEMBERED_MS = 60_000;
 
@@ -72,16 +72,16 @@ export class DiskLatency {
  * that has just handed over is more patient the next time.
  */
 export class OwnDisk {
-  readonly #patienceTicks: number;
+  readonly #limitTicks: number;
   #fullTicks = 0;
   /** The commit index that the disk has to reach; 0: it is not behind. */
   #owedIndex = 0;
   #owedTicks = 0;
-  #patienceFactor = 1;
+  #limitFactor = 1;
   #calmTicks = 0;
 
-  constructor(patienceTicks: number) {
-    this.#patienceTicks = patienceTicks;
+  constructor(limitTicks: number) {
+    this.#limitTicks = limitTicks;
   }
 
   /**
@@ -94,21 +94,21 @@ export class OwnDisk {
       this.#owedIndex = commitIndex > persistedIndex ? commitIndex : 0;
       this.#owedTicks = 0;
     } else this.#owedTicks += 1;
-    const isFull = this.#fullTicks >= this.#patienceTicks;
-    if (!isFull && this.#owedTicks < this.#patienceTicks * this.#patienceFactor) return null;
+    const isFull = this.#fullTicks >= this.#limitTicks;
+    if (!isFull && this.#owedTicks < this.#limitTicks * this.#limitFactor) return null;
     this.forget();
     return isFull ? "full" : "slow";
   }
 
   /** This node has handed over because it was slow. */
   handedOver(): void {
-    this.#patienceFactor = Math.min(PATIENCE_FACTOR_MAX, 2 * this.#patienceFactor);
+    this.#limitFactor = Math.min(LIMIT_FACTOR_MAX, 2 * this.#limitFactor);
     this.#calmTicks = 0;
   }
 
   /** Called at every tick, also while this node does not lead. */
   tick(): void {
-    if (++this.#calmTicks >= CALM_PATIENCES * this.#patienceTicks) this.#patienceFactor = 1;
+    if (++this.#calmTicks >= CALM_PERIODS * this.#limitTicks) this.#limitFactor = 1;
   }
 
   /** Resets the counts, because this node does not lead. */

@@ -64,15 +64,15 @@ export class Joiner {
     connection.write(request, 0, request.length);
     const reader = new FrameReader();
     let isOver = false;
-    let impatience: Timer | null = null;
+    let deadlineTimer: Timer | null = null;
     const end = (conclude: () => void): void => {
       if (isOver) return;
       isOver = true;
-      impatience?.cancel();
+      deadlineTimer?.cancel();
       connection.terminate();
       conclude();
     };
-    impatience = this.#environment.clock.after(this.#options.answerMs, () =>
+    deadlineTimer = this.#environment.clock.after(this.#options.answerMs, () =>
       end(() => this.#failed("it does not answer")),
     );
     return {

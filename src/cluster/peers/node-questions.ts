@@ -45,7 +45,7 @@ interface QuestionHost {
   readonly environment: { readonly clock: Clock };
   readonly identity: { readonly nodeId: NodeId; readonly nodeName: string };
   readonly settings: { readonly clusterName: string };
-  readonly times: { readonly patience: number };
+  readonly times: { readonly timeoutFactor: number };
   readonly members: Members;
   readonly features: Features;
   readonly transport: PeerTransport;
@@ -107,7 +107,7 @@ export class NodeQuestions {
     if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
     const sentMs = clock.monotonicMs();
     const question = [++this.#lastId, topic, argument] as const;
-    const isOver = (waitedMs: number): boolean => waitedMs > ANSWER_MS_MAX * times.patience;
+    const isOver = (waitedMs: number): boolean => waitedMs > ANSWER_MS_MAX * times.timeoutFactor;
     peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
       if (answer === null) return done(failure("timeout"));
       const roundTripMs = clock.monotonicMs() - sentMs;

@@ -8,7 +8,7 @@ import type { Logger } from "../../env/environment.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 
 /** Shorter absences are not reported, because a restart takes less. */
-const PATIENCE_MS = 5_000;
+const WAIT_MS_MAX = 5_000;
 
 interface Silence {
   readonly sinceMs: number;
@@ -35,7 +35,7 @@ export class PeerContact {
       const silence = this.#silences.get(id);
       if (silence === undefined) {
         this.#silences.set(id, { sinceMs: nowMs, sinceWallMs: this.#clock.wallMs(), isLogged: false });
-      } else if (!silence.isLogged && nowMs - silence.sinceMs >= PATIENCE_MS) {
+      } else if (!silence.isLogged && nowMs - silence.sinceMs >= WAIT_MS_MAX) {
         silence.isLogged = true;
         this.#log.warn("a member cannot be reached", { peer: name, address: peerAddress, since: this.since(id) });
       }

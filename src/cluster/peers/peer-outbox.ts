@@ -36,7 +36,7 @@ const WELCOME_MS_MAX = 1000;
 export interface OutboxOptions {
   readonly address: string;
   /** The factor for the limit on the peer's answer. */
-  readonly patience: number;
+  readonly timeoutFactor: number;
   /** Returns this node's current hello. */
   readonly hello: () => PeerHello;
   /** Null if the peer is the expected one, otherwise the reason. */
@@ -180,7 +180,7 @@ export class PeerOutbox {
     this.#pending.reset(KEEP_BYTES_MAX);
     this.#pending.raw(nodeFrame(FrameType.hello, encodeHello(this.#options.hello())));
     this.flush();
-    const impatience = this.#clock.after(WELCOME_MS_MAX * this.#options.patience, () => {
+    const deadlineTimer = this.#clock.after(WELCOME_MS_MAX * this.#options.timeoutFactor, () => {
       if (!this.#welcomed) connection.terminate();
     });
     const reader = new FrameReader();
@@ -200,7 +200,7 @@ export class PeerOutbox {
         this.flush();
       },
       onClose: () => {
-        impatience.cancel();
+        deadlineTimer.cancel();
         this.#closed(connection);
       },
     };

@@ -45,7 +45,7 @@ export interface TransportOptions {
   /** The least election timeout. */
   readonly electionMs: number;
   /** As in RaftTimes; absent: 1. */
-  readonly patience?: number;
+  readonly timeoutFactor?: number;
 }
 
 export interface PeerEvents {
@@ -97,7 +97,7 @@ export class PeerTransport {
   #peerAddress = "";
   readonly #clusterName: string;
   readonly #beatMs: number;
-  readonly #patience: number;
+  readonly #timeoutFactor: number;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #accepted = new Set<Connection>();
   readonly #heardMs = new Map<NodeId, number>();
@@ -127,7 +127,7 @@ export class PeerTransport {
       features: OWN_FEATURES,
     };
     this.#beatMs = (SILENT_ELECTIONS_MAX * electionMs) / SILENT_BEATS_MAX;
-    this.#patience = options.patience ?? 1;
+    this.#timeoutFactor = options.timeoutFactor ?? 1;
   }
 
   /** Listens, and dials all peers, including later ones. Returns the port. */
@@ -212,7 +212,7 @@ export class PeerTransport {
       id,
       new PeerOutbox(clock, network, log, {
         address,
-        patience: this.#patience,
+        timeoutFactor: this.#timeoutFactor,
         hello: () => this.#introduction,
         check: (hello, connection) =>
           hello.nodeId === id ? this.#objection(hello, connection) : `node ${hello.nodeName} answers there`,
@@ -257,8 +257,8 @@ export class PeerTransport {
     let voice: Voice | null = null;
     /** Later events of this connection are ignored. */
     let isClosing = false;
-    const limitMs = Math.round(HELLO_MS_MAX * this.#patience);
-    const impatience = this.#node.environment.clock.after(limitMs, () => {
+    const limitMs = Math.round(HELLO_MS_MAX * this.#timeoutFactor);
+    const deadlineTimer = this.#node.environment.clock.after(limitMs, () => {
       if (voice !== null) return;
       const why = `it did not introduce itself within ${limitMs} ms`;
       if (!isClosing) this.#events.onRefused(connection.remoteAddress, why);
@@ -272,7 +272,7 @@ export class PeerTransport {
       }
       if (frame.type === FrameType.join) {
         isClosing = true;
-        impatience.cancel();
+        deadlineTimer.cancel();
         this.#events.onJoin(
           frame.body,
           (body) => this.#answerJoin(connection, body),
@@ -302,7 +302,7 @@ export class PeerTransport {
       },
       onDrain: () => undefined,
       onClose: () => {
-        impatience.cancel();
+        deadlineTimer.cancel();
         this.#accepted.delete(connection);
         if (voice !== null) this.#silenced(voice);
       },

@@ -74,7 +74,7 @@ interface Usage {
   pauseUntilMs: number;
   restUntilMs: number;
   /** Writes wait for a count until then; null if none has waited since the last write was admitted. */
-  patienceEndMs: number | null;
+  countDeadlineMs: number | null;
   /** Whether the last count needed one page only. */
   isSmall: boolean;
   /** Writes to a small bucket wait until a count has ended that began at this time or later. */
@@ -144,12 +144,12 @@ export class BucketUsage {
       if (!hadRoom || !this.#isFull(usage, quota)) return false;
       usage.pauseUntilMs = usage.restUntilMs;
     }
-    if (usage.patienceEndMs === null) {
-      usage.patienceEndMs = nowMs + COUNT_WAIT_MS;
+    if (usage.countDeadlineMs === null) {
+      usage.countDeadlineMs = nowMs + COUNT_WAIT_MS;
       if (usage.isSmall) usage.countOwedSinceMs = nowMs;
     }
     this.#count(bucket, usage);
-    return nowMs < usage.patienceEndMs || usage.countOwedSinceMs !== null;
+    return nowMs < usage.countDeadlineMs || usage.countOwedSinceMs !== null;
   }
 
   /** Returns the error that refuses a write. If it returns null, the write is accepted and has been counted. */
@@ -198,7 +198,7 @@ export class BucketUsage {
     if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
       this.#count(bucket, usage);
     if (isRefused) return FULL;
-    if (usage.isCounted) usage.patienceEndMs = null;
+    if (usage.isCounted) usage.countDeadlineMs = null;
     addTo(usage.since, gross);
     addTo(usage.underway, gross);
     return null;
@@ -233,7 +233,7 @@ export class BucketUsage {
       usage = {
         ...{ term, counted: { ...NOTHING }, since: { ...NOTHING }, underway: { ...NOTHING } },
         ...{ isCounted: false, isCounting: false, pauseUntilMs: 0, restUntilMs: 0, consumers: null },
-        patienceEndMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
+        countDeadlineMs: this.#clock.monotonicMs() + COUNT_WAIT_MS,
         isSmall: false,
         countOwedSinceMs: null,
         lengths: new KeyLengths(read, this.#clock, () => this.#limits.valueBytesMax),

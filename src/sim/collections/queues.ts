@@ -17,7 +17,7 @@ import { CommandSender, SKIPPED, wordsOf } from "./calls.ts";
 import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */
-const PATIENCE_MS = 5000;
+const WAIT_MS_MAX = 5000;
 /** A task pauses after an error. */
 const PAUSE = errorResult("UNAVAILABLE", "the waiters need time");
 
@@ -158,7 +158,7 @@ export class Queues {
       );
       sinceMs ??= this.#tasks.nowMs;
       if (element === undefined) break;
-      if (this.#tasks.nowMs > sinceMs + PATIENCE_MS) return `a waiter sleeps beside ${element}`;
+      if (this.#tasks.nowMs > sinceMs + WAIT_MS_MAX) return `a waiter sleeps beside ${element}`;
       yield (_, answer, tag) => answer.resolve(tag, PAUSE);
     }
     for (const waiter of queue.waiters) while (isAsleep(waiter)) yield stopping(waiter);

@@ -23,7 +23,7 @@ const CHANGES_MAX = 3;
 const CUT_OFF_MS: Range = { min: 60, max: 200 };
 const DOWN_MS: Range = { min: 5, max: 100 };
 /** Reads must be answered within this many election timeouts after the last fault. */
-const PATIENCE_ELECTIONS = 40;
+const WAIT_ELECTIONS_MAX = 40;
 const REPLY_ELECTIONS = 15;
 const ASK_AGAIN_MS = 20;
 const ROOMY_MS: Range = { min: 50, max: 500 };
@@ -98,7 +98,7 @@ export class FullDisks {
       for (const { disk } of this.#stage.nodes) disk.giveRoom();
       this.#fillLater(random);
     };
-    const deadlineMs = this.#stage.scheduler.nowMs + PATIENCE_ELECTIONS * this.#stage.shape.electionMs;
+    const deadlineMs = this.#stage.scheduler.nowMs + WAIT_ELECTIONS_MAX * this.#stage.shape.electionMs;
     gather(
       questions.length,
       (i, done) => this.#ask(questions[i]!.node, questions[i]!.shard, deadlineMs, done),

@@ -12,14 +12,14 @@ import type { SimNode } from "../sim-node.ts";
 /** Chance that a leader is isolated before its first entry reaches another node, instead of at its first commit. */
 const AT_ONCE_CHANCE = 0.5;
 /** The next step follows if no leader has been elected for this long. */
-const HUNT_PATIENCE_MS = 150;
+const USUAL_WAIT_MS = 150;
 const VOTER_LOST_CHANCE = 0.15;
 const SHORT_DOWN_MS: Range = { min: 1, max: 30 };
 
 const BALLOT_LOST_CHANCE = 0.4;
 /** A voter whose vote is to be lost restarts this soon, if possible during the same election. */
 const BALLOTS_DOWN_MS: Range = { min: 1, max: 10 };
-const BALLOTS_PATIENCE_MS = 1500;
+const BALLOTS_WAIT_MS = 1500;
 const FOUND_AGAIN_MS: Range = { min: 60, max: 200 };
 const VOTES_AGAIN_MS: Range = { min: 460, max: 600 };
 
@@ -64,8 +64,8 @@ export class Hunt {
     this.#stage.wire.healAll();
     this.#nemesis.isolate([leader]);
     this.#isolated = leaderName;
-    const patienceMs = this.#isOfBallots ? BALLOTS_PATIENCE_MS : HUNT_PATIENCE_MS;
-    this.#stage.scheduler.schedule(patienceMs, null, () => {
+    const waitMsMax = this.#isOfBallots ? BALLOTS_WAIT_MS : USUAL_WAIT_MS;
+    this.#stage.scheduler.schedule(waitMsMax, null, () => {
       if (this.#caughtCount === caught) this.#stage.wire.healAll();
     });
     if (this.#isOfBallots) {

@@ -13,7 +13,7 @@ const PARTED_CHANCE = 0.4;
 /** Chance for each member to stay connected to a leader that has proposed a change, and to the next one. */
 const FOLLOWED_CHANCE = 0.15;
 const ELECTED_WITH_CHANCE = 0.35;
-const PATIENCE_MS: Range = { min: 60, max: 300 };
+const WAIT_MS_MAX: Range = { min: 60, max: 300 };
 
 export class Schism {
   readonly #stage: Stage;
@@ -50,7 +50,7 @@ export class Schism {
     this.#stage.wire.healAll();
     this.#nemesis.isolate(side);
     const parted = ++this.#partedCount;
-    this.#stage.scheduler.schedule(drawn(random, stretched(PATIENCE_MS, this.#stage.shape.stretch)), null, () => {
+    this.#stage.scheduler.schedule(drawn(random, stretched(WAIT_MS_MAX, this.#stage.shape.stretch)), null, () => {
       if (this.#partedCount !== parted) return;
       this.#random = null;
       this.#stage.wire.healAll();

@@ -25,7 +25,7 @@ function fetching() {
     },
     tell: ({ type }) => events.push(type),
     peerCalls,
-    patience: 1,
+    timeoutFactor: 1,
     others: () => [SOURCE],
     isLeading: () => false,
     handTo: () => events.push("handTo"),

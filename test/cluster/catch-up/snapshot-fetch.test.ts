@@ -26,7 +26,7 @@ class Follower {
         this.#asked.push(done);
       },
       peerCalls: this.calls.peerCalls,
-      patience: 1,
+      timeoutFactor: 1,
       leader: () => this.leader,
       startInstall: () => true,
       installed: () => this.events.push("installed"),

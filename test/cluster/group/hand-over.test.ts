@@ -146,10 +146,10 @@ test("a disk is slow if it has not had for long what others have committed witho
 
 test("a node that has handed over for slowness is more patient, until it has been calm for long", () => {
   const disk = new OwnDisk(3);
-  const patience = () => Array.from({ length: 100 }).findIndex(() => disk.obstacle(true, 9, 5) === "slow");
-  const seen = [1, 2, 3, 4, 5].map(() => [patience(), disk.handedOver()][0]);
+  const timeoutFactor = () => Array.from({ length: 100 }).findIndex(() => disk.obstacle(true, 9, 5) === "slow");
+  const seen = [1, 2, 3, 4, 5].map(() => [timeoutFactor(), disk.handedOver()][0]);
   for (let tick = 0; tick < 600; tick++) disk.tick();
-  expect([...seen, patience()]).toEqual([3, 6, 12, 24, 24, 3]);
+  expect([...seen, timeoutFactor()]).toEqual([3, 6, 12, 24, 24, 3]);
 });
 
 function start() {

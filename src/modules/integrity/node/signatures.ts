@@ -27,7 +27,7 @@ export interface SigningParts extends MemberParts {
   readonly records: { readonly keys: KeyCatalog };
   readonly lanes: readonly Lane[];
   readonly peerCalls: PeerCalls;
-  readonly times: { readonly patience: number };
+  readonly times: { readonly timeoutFactor: number };
   readonly time: Pick<ClusterTime, "aheadMs">;
   readonly health: {
     readonly departed: readonly MemberRecord[];
@@ -60,7 +60,7 @@ export class Signatures {
 
   /** Null if the member does not answer with a key. */
   keyOf(member: NodeId, done: (key: string | null) => void): void {
-    this.#ask(member, { kind: "key" }, KEY_MS_MAX * this.#node.times.patience, (given) => {
+    this.#ask(member, { kind: "key" }, KEY_MS_MAX * this.#node.times.timeoutFactor, (given) => {
       const key = typeof given === "string" ? "" : text(given);
       done(isVerifierKey(key) ? key : null);
     });
@@ -81,7 +81,7 @@ export class Signatures {
     };
     look();
     for (const { id, key } of isOver ? [] : signers) {
-      this.#ask(nodeId(id), ask, SIGNATURE_MS_MAX * this.#node.times.patience, (given) => {
+      this.#ask(nodeId(id), ask, SIGNATURE_MS_MAX * this.#node.times.timeoutFactor, (given) => {
         if (isOver) return;
         // One wrong signature would make clients reject the whole note.
         const line = typeof given === "string" ? null : checkedLine(key, text, given);

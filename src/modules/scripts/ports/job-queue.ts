@@ -279,7 +279,7 @@ export class JobQueue extends ScriptQueue {
     if (dismissNoted(jobs)) return;
     const newBatch = (): Batch => this.#newBatch("none", () => undefined);
     const work = last.hasListed
-      ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#patienceMs)
+      ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#waitMsMax)
       : lockedWork(this.#usedKeys, jobs, newBatch);
     const refusal = yield* refusalOf((waiter) =>
       this.scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
@@ -368,14 +368,14 @@ export class JobQueue extends ScriptQueue {
   }
 
   /** With each conflict the queue waits longer, and delays others longer. */
-  get #patienceMs(): number {
+  get #waitMsMax(): number {
     return this.scheduler.host.settings.scriptStallMs * Math.max(1, this.#conflictCount);
   }
 
   #lock(isCommitting: boolean): Wait {
     const { coordinator, clock } = this.scheduler.host;
-    const patienceMs = this.#patienceMs;
-    const hold = this.#hold ?? coordinator.interactive.hold(this.#usedKeys.slice(0, LOCKS_MAX), patienceMs);
+    const waitMsMax = this.#waitMsMax;
+    const hold = this.#hold ?? coordinator.interactive.hold(this.#usedKeys.slice(0, LOCKS_MAX), waitMsMax);
     this.#hold = hold;
     return (resume) => {
       const end = (isHeld: boolean): void => {
@@ -384,7 +384,7 @@ export class JobQueue extends ScriptQueue {
         if (!isHeld) this.#unlock();
         resume();
       };
-      const timer = clock.after(patienceMs, () => end(false));
+      const timer = clock.after(waitMsMax, () => end(false));
       hold.take(isCommitting, end);
     };
   }

@@ -31,18 +31,18 @@ export function lockedWork(keys: LockedWork["keys"], jobs: readonly Job[], newBa
 
 /**
  * For jobs that list keys, because locks on single keys do not keep new keys out. The writers of the buckets wait for a
- * run for at most `patienceMs`.
+ * run for at most `waitMsMax`.
  */
 export function bucketWork(
   buckets: ReadonlySet<string>,
   jobs: readonly Job[],
   newBatch: () => Batch,
-  patienceMs: number,
+  waitMsMax: number,
 ): BucketWork {
   function* runJobs(batch: Batch, done: (transaction: Transaction | null) => void): Waiting {
     const { view, scheduler } = batch;
     let isLate = false;
-    const timer = scheduler.host.clock.after(patienceMs, () => {
+    const timer = scheduler.host.clock.after(waitMsMax, () => {
       isLate = true;
       view.failure ??= CONFLICT;
       done(null);

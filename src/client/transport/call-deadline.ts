@@ -36,11 +36,11 @@ function listenTo(signal: AbortSignal): Listeners {
 
 const NOTHING = (): void => undefined;
 
-export type Impatience = "timeout" | "abort";
+export type DeadlineEnd = "timeout" | "abort";
 
-export class Patience {
+export class CallDeadline {
   /** Why the call must end, or null. */
-  over: Impatience | null = null;
+  over: DeadlineEnd | null = null;
   readonly signal: AbortSignal | null;
   readonly timeoutMs: number;
   /** Sent with every attempt of the call. */
@@ -97,7 +97,7 @@ export class Patience {
     this.#unlisten();
   }
 
-  #end(why: Impatience): void {
+  #end(why: DeadlineEnd): void {
     if (this.over !== null) return;
     this.over = why;
     const run = this.onEnd;
