@@ -60,7 +60,7 @@ export function pidList(text: string): readonly number[] {
 }
 
 /** Parses the numbers of faults in a simulated run. */
-export function misfortuneNumbers(written: string): ReadonlySet<number> {
+export function faultNumbers(written: string): ReadonlySet<number> {
   const numbers = parseNumbers(written);
   if (numbers === null) throw new InvalidArgumentError("It must be numbers and ranges of them, as 1-4,7.");
   return numbers;

@@ -19,7 +19,7 @@ import { addCheckpointOptions, addLedger } from "./ledger/command.ts";
 import { addImport } from "./import/command.ts";
 import { ENGINE_PROFILES } from "../sim/engine/engine-profiles.ts";
 import { WEATHERS } from "../sim/weathers.ts";
-import { misfortuneNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
+import { faultNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
 import { addKeyOptions } from "./security/key-options.ts";
 import { addAudit, addCerts, addEncryption } from "./security/security-commands.ts";
@@ -302,7 +302,7 @@ function addSim(parent: Command): void {
     )
     .addOption(
       new Option("--omit <numbers>", "for cluster runs: skip these faults, for example 1-4,7")
-        .argParser(misfortuneNumbers)
+        .argParser(faultNumbers)
         .default(new Set(), "none"),
     )
     .option("--clients <count>", "for cluster runs: limit of clients", wholeNumber(1, 1000))

@@ -41,7 +41,7 @@ export interface ClusterRun {
   /** Number of node restarts. */
   readonly restartCount: number;
   /** Number of faults, including omitted ones. */
-  readonly misfortuneCount: number;
+  readonly faultCount: number;
   readonly clientCount: number;
   /** Virtual time with faults, and in total. */
   readonly troubledMs: number;

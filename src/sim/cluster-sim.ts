@@ -39,7 +39,7 @@ import { History } from "./checks/history.ts";
 import { Hunt } from "./faults/hunt.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
 import { MasterWatch } from "./checks/master-watch.ts";
-import { Misfortunes, type Stage } from "./faults/misfortunes.ts";
+import { FaultSequence, type Stage } from "./faults/fault-kinds.ts";
 import { MoveHunt } from "./faults/move-hunt.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import type { QuorumClients } from "./clients/quorum-clients.ts";
@@ -111,7 +111,7 @@ class ClusterSim {
   readonly #rules = new RaftRules();
   readonly #states = new StateWatch(this.#rules);
   readonly #divergence: Divergence;
-  readonly #misfortunes: Misfortunes;
+  readonly #faults: FaultSequence;
   readonly #nodes: SimNode[];
   readonly #clients: readonly SimClient[];
   readonly #nemesis: Nemesis;
@@ -199,8 +199,8 @@ class ClusterSim {
       );
       this.#observers.push(this.#growth);
     }
-    this.#misfortunes = new Misfortunes(seed, shortening);
-    const stage = { ...world, nodes: this.#nodes, misfortunes: this.#misfortunes };
+    this.#faults = new FaultSequence(seed, shortening);
+    const stage = { ...world, nodes: this.#nodes, faults: this.#faults };
     this.#nemesis = this.#newNemesis(stage);
     this.#moveHunt = cast.hasHousehold ? new MoveHunt(stage, this.#nemesis) : null;
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
@@ -264,7 +264,7 @@ class ClusterSim {
       undecidedCount: undecidedCount + (collections?.rounds.undecidedCount ?? 0),
       renewalCount: this.#history.renewalCount,
       restartCount: this.#nodes.reduce((sum, node) => sum + node.lifeCount - 1, 0),
-      misfortuneCount: this.#misfortunes.count,
+      faultCount: this.#faults.count,
       clientCount: this.#clients.length,
       troubledMs: this.#troubledMs,
       simulatedMs: this.#scheduler.nowMs,

@@ -41,7 +41,7 @@ export class Tally {
   restartCount = 0;
   /** Number of emptied buckets. */
   renewalCount = 0;
-  misfortuneCount = 0;
+  faultCount = 0;
   /** Number of compared replica states. */
   stateCount = 0;
   /** Number of transactions that shared their commit with others. */
@@ -60,7 +60,7 @@ export class Tally {
     this.callCount += run.callCount;
     this.restartCount += run.restartCount;
     this.renewalCount += run.renewalCount;
-    this.misfortuneCount += run.misfortuneCount;
+    this.faultCount += run.faultCount;
     this.stateCount += run.stateCount;
     this.mergedCount += run.mergedCount;
     for (const kind of WORK) this.work[kind] += run.work[kind];

@@ -1,5 +1,5 @@
 /** The faults of a soak, one at a time. They are dealt from a shuffled deck, so that every kind comes soon. */
-import { MISFORTUNES, type Misfortune } from "../process/faults/misfortune.ts";
+import { NODE_FAULTS, type NodeFault } from "../process/faults/node-faults.ts";
 import type { SmallDisk } from "../process/faults/small-disk.ts";
 import { Random } from "../../src/core/random.ts";
 import { Resp } from "./ports.ts";
@@ -11,10 +11,10 @@ const ENDING = ["kill", "kill two", "restart"];
 const BALLAST = "x".repeat(60_000);
 const BALLAST_WRITES = 40;
 
-function faultsOf(run: Run, disks: readonly SmallDisk[]): Record<string, Misfortune> {
+function faultsOf(run: Run, disks: readonly SmallDisk[]): Record<string, NodeFault> {
   const others = (nodes: readonly number[]) => nodes.filter((node) => node !== STEADY);
-  const faults: Record<string, Misfortune> = {
-    ...MISFORTUNES,
+  const faults: Record<string, NodeFault> = {
+    ...NODE_FAULTS,
     "kill two": {
       begin: async (cluster) => void (await Promise.all(others(cluster.nodes).map((node) => cluster.kill(node)))),
       end: async (cluster) => void (await Promise.all(others(cluster.nodes).map((node) => cluster.restart(node)))),
@@ -26,7 +26,7 @@ function faultsOf(run: Run, disks: readonly SmallDisk[]): Record<string, Misfort
   };
   if (disks.length === 0) return faults;
   const ballast = new Resp(run, "0");
-  const filling = (chosen: (victim: number) => readonly SmallDisk[]): Misfortune => ({
+  const filling = (chosen: (victim: number) => readonly SmallDisk[]): NodeFault => ({
     async begin(_, victim) {
       for (const disk of chosen(victim)) disk.fillUp(0);
       // The paced clients alone would take many seconds to use up the space that the nodes have reserved.

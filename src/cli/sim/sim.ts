@@ -99,7 +99,7 @@ class Campaign {
     const work = Object.entries(tally.work).map(([kind, count]) => `${count} ${kind}`);
     process.stdout.write(
       `${this.#doneCount} runs (${weather}) from seed ${seed} in ${seconds.toFixed(1)} s: ${tally.callCount} calls, ` +
-        `${tally.misfortuneCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
+        `${tally.faultCount} misfortunes, ${tally.restartCount} restarts, ${tally.stateCount} states compared, ` +
         `${tally.mergedCount} transactions merged, ${failureCount} failures${undecided}\n` +
         `${simulatedSeconds.toFixed(0)} simulated seconds, ${(simulatedSeconds / seconds).toFixed(1)} a second; ` +
         `at rest ${tally.restMsMax.toFixed(0)} simulated ms after the last misfortune at the latest\n` +
@@ -118,8 +118,8 @@ class Campaign {
     const failed = `seed ${run.seed} failed; again: ${replay(order, order.shortening)}`;
     const wrong = run.violations.map((what) => `  ${what}`);
     if (least === null) return [failed, ...wrong].join("\n");
-    const omitted = [...least.shortening.omitted].filter((number) => number <= least.run.misfortuneCount);
-    const left = least.run.misfortuneCount - omitted.length;
+    const omitted = [...least.shortening.omitted].filter((number) => number <= least.run.faultCount);
+    const left = least.run.faultCount - omitted.length;
     const what = `${left} misfortunes, ${least.run.clientCount} clients, ${Math.ceil(least.run.troubledMs)} ms`;
     return [
       failed,
@@ -135,11 +135,11 @@ class Campaign {
     const path = join(traces, `sim-${order.weather}-${order.seed}.trace`);
     if (least === null) return path;
     const { run, shortening, trace } = least;
-    const misfortunes = trace.filter((line) => line.includes(" nemesis: "));
+    const faults = trace.filter((line) => line.includes(" nemesis: "));
     const lines = [
       replay(order, shortening),
       ...section("what is wrong", run.violations),
-      ...section("what went wrong before, in virtual milliseconds", misfortunes),
+      ...section("what went wrong before, in virtual milliseconds", faults),
       ...section("everything that happened", trace),
     ];
     mkdirSync(traces, { recursive: true });

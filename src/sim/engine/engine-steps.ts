@@ -55,7 +55,7 @@ export type StepProfile = "mixed" | "crash" | "faults" | "bitrot" | "undisturbed
 /** Long lives reach states that short ones do not, so some runs have few faults. */
 const INTENSITIES = [0.1, 0.4, 1];
 
-const MISFORTUNES_OF: Readonly<Record<StepProfile, readonly Step[]>> = {
+const FAULTS_OF: Readonly<Record<StepProfile, readonly Step[]>> = {
   mixed: [...CRASHES, ...FAULTS],
   crash: scaled(CRASHES, 2),
   faults: [...scaled(FAULTS, 2), [0.5, (sim) => crashAndOpen(sim, true)]],
@@ -66,7 +66,7 @@ const MISFORTUNES_OF: Readonly<Record<StepProfile, readonly Step[]>> = {
 /** Takes this many steps of a profile, each chosen by weight. */
 export function takeSteps(sim: EngineSim, profile: StepProfile, stepCount: number): void {
   const intensity = sim.random.pick(INTENSITIES);
-  const steps = [...USE, ...scaled(MISFORTUNES_OF[profile], intensity)];
+  const steps = [...USE, ...scaled(FAULTS_OF[profile], intensity)];
   for (let left = stepCount; left > 0 && !sim.hasViolation; left--) {
     sim.random.weighted(steps)(sim);
     sim.operationCount += 1;

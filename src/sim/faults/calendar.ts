@@ -4,7 +4,7 @@
  */
 import type { Random } from "../../core/random.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 
 const HOUR_MS = 3_600_000;
 /** Longer than the time for which a tombstone waits for its purge. */

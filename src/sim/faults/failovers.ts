@@ -7,7 +7,7 @@ import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { SimNode } from "../sim-node.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 import { shardCountOf } from "./rest.ts";
 
 /** A leader may be back before another one is elected. */

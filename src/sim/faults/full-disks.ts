@@ -5,7 +5,7 @@
  */
 import type { Random } from "../../core/random.ts";
 import { gather } from "../../core/waiting.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -48,13 +48,13 @@ export class FullDisks {
 
   #fillLater(random: Random): void {
     this.#later(drawn(random, ROOMY_MS), () => {
-      const misfortune = this.#stage.misfortunes.next();
-      if (misfortune === null) return this.#fillLater(random);
-      this.#stage.trace.note(`nemesis: ${misfortune.number} all disks are full`);
-      const rooms = this.#stage.nodes.map(() => Math.floor(drawn(misfortune.random, ROOM_SEGMENTS) * SEGMENT_BYTES));
+      const fault = this.#stage.faults.next();
+      if (fault === null) return this.#fillLater(random);
+      this.#stage.trace.note(`nemesis: ${fault.number} all disks are full`);
+      const rooms = this.#stage.nodes.map(() => Math.floor(drawn(fault.random, ROOM_SEGMENTS) * SEGMENT_BYTES));
       this.#isFull = true;
       this.#refill(rooms);
-      this.#changeLater(misfortune.random, misfortune.random.between(1, CHANGES_MAX), FILLING_MS);
+      this.#changeLater(fault.random, fault.random.between(1, CHANGES_MAX), FILLING_MS);
     });
   }
 

@@ -4,7 +4,7 @@
  * the scenario `ballots` that voter restarts during the same election.
  */
 import type { Random } from "../../core/random.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -41,9 +41,9 @@ export class Hunt {
   /** Call this for every new leader. */
   elected(leaderName: string): void {
     if (this.#nemesis.isOver) return;
-    const misfortune = this.#stage.misfortunes.next();
-    if (misfortune === null) return;
-    const { random } = misfortune;
+    const fault = this.#stage.faults.next();
+    if (fault === null) return;
+    const { random } = fault;
     if (this.#isOfBallots || random.chance(AT_ONCE_CHANCE)) this.#catch(leaderName, random);
     else this.#prey = { name: leaderName, random };
   }

@@ -7,7 +7,7 @@ import { type BucketPlace, shardsOf } from "../../core/token-table.ts";
 import type { Move } from "../../record/system/move-format.ts";
 import type { SimNode } from "../sim-node.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 import type { Nemesis } from "./nemesis.ts";
 
 /** About a round, so that the fault meets any part of it. */
@@ -47,12 +47,12 @@ export class MoveHunt {
 
   /** Call this after every event. */
   look(): void {
-    const { nodes, misfortunes, scheduler } = this.#stage;
+    const { nodes, faults, scheduler } = this.#stage;
     for (const node of nodes) {
       const moves = node.running?.catalog.moves;
       if (moves === undefined || moves.version <= this.#version || this.#nemesis.isOver) continue;
       this.#version = moves.version;
-      const random = misfortunes.next()?.random;
+      const random = faults.next()?.random;
       if (random === undefined) continue;
       if (moves.move !== null) this.#strike(node, moves.move, random);
       else if (this.#heal !== null) scheduler.schedule(drawn(random, AFTER_MOVE_MS), null, this.#heal);

@@ -10,7 +10,7 @@ import type { Random } from "../../core/random.ts";
 import { Calendar, DAY_MS } from "./calendar.ts";
 import { stretched } from "./drawn-times.ts";
 import { Failovers } from "./failovers.ts";
-import { chanceOf, chooseMisfortune, type Misfortune, type Stage } from "./misfortunes.ts";
+import { chanceOf, chooseFault, type FaultKind, type Stage } from "./fault-kinds.ts";
 import { rot } from "./rot.ts";
 import { drawn, type Range, type SimProcess } from "../world/scheduler.ts";
 import { isStruck, type Scenario, type ScenarioOptions } from "./scenario.ts";
@@ -106,9 +106,9 @@ export class Nemesis {
   emptying(process: SimProcess, usedNodes: readonly SimNode[]): void {
     if (this.#scenario !== "renewals" || this.isOver) return;
     const node = this.#stage.nodes.find((one) => one.process === process);
-    const misfortune = this.#stage.misfortunes.next();
-    if (node === undefined || misfortune === null || !misfortune.random.chance(EMPTYING_LOST_CHANCE)) return;
-    const { random } = misfortune;
+    const fault = this.#stage.faults.next();
+    if (node === undefined || fault === null || !fault.random.chance(EMPTYING_LOST_CHANCE)) return;
+    const { random } = fault;
     const behind = random.pickIfAny(usedNodes.filter((one) => one !== node && one.isUp));
     if (behind !== undefined) this.#slow(behind, random);
     this.#stage.scheduler.schedule(drawn(random, EMPTYING_MS), null, () => {
@@ -118,8 +118,8 @@ export class Nemesis {
 
   /** Call this when the running node has acknowledged a commit. It stops before it tells the other shards. */
   acknowledged(): void {
-    const { scheduler, misfortunes, nodes } = this.#stage;
-    const random = this.isOver ? undefined : misfortunes.next()?.random;
+    const { scheduler, faults, nodes } = this.#stage;
+    const random = this.isOver ? undefined : faults.next()?.random;
     if (random !== undefined)
       nodes.find((one) => one.process === scheduler.running)?.pause(drawn(random, UNFINISHED_MS));
   }
@@ -175,22 +175,22 @@ export class Nemesis {
   #strikeLater(calmMs = 0): void {
     this.#stage.scheduler.schedule(calmMs + drawn(this.#random, this.#options.betweenMs), null, () => {
       if (this.isOver) return;
-      const misfortune = this.#stage.misfortunes.next();
-      if (misfortune !== null) this.#strike(misfortune.number, misfortune.random);
+      const fault = this.#stage.faults.next();
+      if (fault !== null) this.#strike(fault.number, fault.random);
       this.#strikeLater();
     });
   }
 
   #strike(number: number, random: Random): void {
-    const misfortune = chooseMisfortune(random, this.#scenario);
+    const fault = chooseFault(random, this.#scenario);
     const victim = random.pickIfAny(this.#running());
     if (victim === undefined) return;
-    this.#stage.trace.note(`nemesis: ${number} ${misfortune} ${victim.name}`);
-    this.#faults[misfortune](victim, random);
+    this.#stage.trace.note(`nemesis: ${number} ${fault} ${victim.name}`);
+    this.#actions[fault](victim, random);
   }
 
   /** Causes each kind of fault. `victim` is a random running node. */
-  readonly #faults: Readonly<Record<Misfortune, (victim: SimNode, random: Random) => void>> = {
+  readonly #actions: Readonly<Record<FaultKind, (victim: SimNode, random: Random) => void>> = {
     powerCut: (victim, random) => this.#cut([victim], random),
     powerCutOfAll: (_, random) => this.#cut(this.#running(), random),
     kill: (victim, random) => this.#kill(victim, random),

@@ -5,7 +5,7 @@
  */
 import type { Random } from "../../core/random.ts";
 import { stretched } from "./drawn-times.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { drawn, type Range } from "../world/scheduler.ts";
 
@@ -30,10 +30,10 @@ export class Schism {
   /** Call this when a leader has proposed a change of members. */
   changed(leaderName: string): void {
     if (this.#nemesis.isOver || this.#random !== null) return;
-    const misfortune = this.#stage.misfortunes.next();
-    if (misfortune === null || !misfortune.random.chance(PARTED_CHANCE)) return;
-    this.#random = misfortune.random;
-    this.#part(leaderName, misfortune.random, FOLLOWED_CHANCE);
+    const fault = this.#stage.faults.next();
+    if (fault === null || !fault.random.chance(PARTED_CHANCE)) return;
+    this.#random = fault.random;
+    this.#part(leaderName, fault.random, FOLLOWED_CHANCE);
   }
 
   /** Call this for every new leader. */

@@ -3,7 +3,7 @@
  * search for the smallest failing run (shrink.ts) changes it, and its result is replayed with it.
  */
 export interface Shortening {
-  /** Numbers of the omitted faults (misfortunes.ts). */
+  /** Numbers of the omitted faults (fault-kinds.ts). */
   readonly omitted: ReadonlySet<number>;
   readonly clientsMax: number;
   /** Faults and clients end at this time at the latest. */

@@ -54,7 +54,7 @@ function sizeOf(least: Least): number {
 }
 
 function remainingFaults({ shortening, run }: Least): number[] {
-  const numbers = Array.from({ length: run.misfortuneCount }, (_, i) => i + 1);
+  const numbers = Array.from({ length: run.faultCount }, (_, i) => i + 1);
   return numbers.filter((number) => !shortening.omitted.has(number));
 }
 

@@ -9,7 +9,7 @@ import type { Random } from "../../core/random.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { censusOf } from "./rest.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Stage } from "./misfortunes.ts";
+import type { Stage } from "./fault-kinds.ts";
 
 /** Limit of nodes at the same time. */
 const NODES_MAX = 6;

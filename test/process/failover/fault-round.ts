@@ -1,7 +1,7 @@
 /** One fault of a leader on a real cluster, with clients at all nodes, and the check of all that they were told. */
 import type { Random } from "../../../src/core/random.ts";
 import { until } from "../../server/http/served.ts";
-import { MISFORTUNES, type Misfortune } from "../faults/misfortune.ts";
+import { NODE_FAULTS, type NodeFault } from "../faults/node-faults.ts";
 import type { TestCluster } from "../test-cluster.ts";
 import { BucketLoad, type Fate } from "./bucket-load.ts";
 import type { Problem } from "./history.ts";
@@ -14,7 +14,7 @@ const HURRY_MS = 30;
 const OUTAGE_MS = 1_200;
 const REPLY_MS_MAX = 30_000;
 
-interface Fault extends Misfortune {
+interface Fault extends NodeFault {
   readonly fate: Fate;
   /** The time between its beginning and its end. Without one, it lasts until the other nodes answer again. */
   readonly lastsMs?: number;
@@ -23,17 +23,17 @@ interface Fault extends Misfortune {
 }
 
 export const FAULTS = {
-  kill: { ...MISFORTUNES.kill, fate: "killed" },
+  kill: { ...NODE_FAULTS.kill, fate: "killed" },
   /** SIGTERM, and a new start. */
   restart: { begin: stopInOrder, end: (cluster, victim) => cluster.restart(victim), fate: "stopped" },
-  pause: outage(MISFORTUNES.stop),
-  partition: outage(MISFORTUNES.partition),
-  hold: outage(MISFORTUNES.hold),
-  mute: outage(MISFORTUNES.mute),
-  deaf: outage(MISFORTUNES.deaf),
-  bridge: { ...outage(MISFORTUNES.bridge), hitsNext: true },
+  pause: outage(NODE_FAULTS.stop),
+  partition: outage(NODE_FAULTS.partition),
+  hold: outage(NODE_FAULTS.hold),
+  mute: outage(NODE_FAULTS.mute),
+  deaf: outage(NODE_FAULTS.deaf),
+  bridge: { ...outage(NODE_FAULTS.bridge), hitsNext: true },
   /** The connections break, and can be made again before an election begins. */
-  reset: { ...outage(MISFORTUNES.partition), lastsMs: 10 },
+  reset: { ...outage(NODE_FAULTS.partition), lastsMs: 10 },
   /** It shows the pauses that the load and the machine cause. */
   none: outage({ begin: async () => undefined, end: async () => undefined }),
 } as const satisfies Record<string, Fault>;
@@ -123,8 +123,8 @@ export async function untilWhole(cluster: TestCluster): Promise<void> {
   }
 }
 
-function outage(misfortune: Misfortune): Fault {
-  return { ...misfortune, fate: "survives", lastsMs: OUTAGE_MS };
+function outage(fault: NodeFault): Fault {
+  return { ...fault, fate: "survives", lastsMs: OUTAGE_MS };
 }
 
 async function stopInOrder(cluster: TestCluster, victim: number): Promise<void> {

@@ -1,7 +1,7 @@
 /**
- * As many misfortunes as there is time for: seasons in which a cluster of real nodes under load suffers a few of them, two
+ * As many faults as there is time for: seasons in which a cluster of real nodes under load suffers a few of them, two
  * at once now and then, and is judged at the end of each. Which ones, whom and for how long is drawn from the seed; what the
- * processes make of it is up to the machine, so a seed repeats the misfortunes, not the run.
+ * processes make of it is up to the machine, so a seed repeats the faults, not the run.
  *
  *   bun test/process/faults/campaign.ts [--seconds 600] [--seed 1] [--nodes 3] [--workers 1]
  *
@@ -10,7 +10,7 @@
  */
 import { parseArgs } from "node:util";
 import { Random } from "../../../src/core/random.ts";
-import { MISFORTUNES, type MisfortuneName } from "./misfortune.ts";
+import { NODE_FAULTS, type NodeFaultName } from "./node-faults.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -30,7 +30,7 @@ const { values } = parseArgs({
     workers: { type: "string", default: "1" },
   },
 });
-const NAMES = Object.keys(MISFORTUNES) as MisfortuneName[];
+const NAMES = Object.keys(NODE_FAULTS) as NodeFaultName[];
 const random = new Random(Number(values.seed));
 const until = performance.now() + Number(values.seconds) * 1000;
 const cluster = await TestCluster.start({
@@ -81,16 +81,16 @@ async function suffer(story: string[]): Promise<void> {
   for (let trouble = random.between(1, TROUBLES_MAX); trouble > 0; trouble--) story.push(await makeTrouble());
 }
 
-/** One misfortune, or two at once to different nodes; in words. */
+/** One fault, or two at once to different nodes; in words. */
 async function makeTrouble(): Promise<string> {
   const { nodes } = cluster;
   const first = random.chance(0.5) ? await cluster.leader() : random.below(nodes.length);
   const victims = random.chance(0.3) ? [first, (first + random.between(1, nodes.length - 1)) % nodes.length] : [first];
   const troubles = victims.map((victim) => ({ victim, name: NAMES[random.below(NAMES.length)]! }));
   const ms = random.between(100, 6 * ELECTION_MS);
-  for (const { victim, name } of troubles) await MISFORTUNES[name].begin(cluster, victim);
+  for (const { victim, name } of troubles) await NODE_FAULTS[name].begin(cluster, victim);
   await Bun.sleep(ms);
-  for (const { victim, name } of troubles) await MISFORTUNES[name].end(cluster, victim);
+  for (const { victim, name } of troubles) await NODE_FAULTS[name].end(cluster, victim);
   return `${troubles.map(({ victim, name }) => `${name} n${victim + 1}`).join(" and ")} for ${ms} ms`;
 }
 

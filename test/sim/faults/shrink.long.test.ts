@@ -15,11 +15,11 @@ function fragile(needed: readonly number[]) {
     const clientCount = Math.min(5, clientsMax);
     const troubledMs = Math.min(4000, troubledMsMax);
     const fails = needed.every((number) => !omitted.has(number)) && clientCount >= 2 && troubledMs >= 900;
-    return { ...CALM, violations: fails ? ["broken"] : [], misfortuneCount: 20, clientCount, troubledMs };
+    return { ...CALM, violations: fails ? ["broken"] : [], faultCount: 20, clientCount, troubledMs };
   };
 }
 
-test.each([[[7]], [[3, 17]], [[1, 2, 19, 20]]])("only misfortunes %j are left", async (needed) => {
+test.each([[[7]], [[3, 17]], [[1, 2, 19, 20]]])("only faults %j are left", async (needed) => {
   const run = fragile(needed);
   const least = await shrink(run, WHOLE, run(WHOLE), 1000);
   const left = Array.from({ length: 20 }, (_, i) => i + 1).filter((number) => !least.shortening.omitted.has(number));
@@ -35,7 +35,7 @@ test("it ends with what fails when its runs are used up", async () => {
   expect(run(least.shortening).violations).toEqual(["broken"]);
 });
 
-test("misfortunes that are left out do not change the others, and the rest of a run is shorter", async () => {
+test("faults that are left out do not change the others, and the rest of a run is shorter", async () => {
   const lines: string[] = [];
   const short = await runClusterSim(
     7,

@@ -1,16 +1,16 @@
 /**
  * Faults of real nodes: each one begins and is undone later. `victim` is a node chosen by the caller, who
- * lets each node suffer one misfortune at a time.
+ * lets each node suffer one fault at a time.
  */
 import type { PeerLink } from "../members/peer-links.ts";
 import type { TestCluster } from "../test-cluster.ts";
 
-export interface Misfortune {
+export interface NodeFault {
   begin(cluster: TestCluster, victim: number): Promise<void>;
   end(cluster: TestCluster, victim: number): Promise<void>;
 }
 
-export const MISFORTUNES = {
+export const NODE_FAULTS = {
   /** `kill -9`, and a restart. */
   kill: {
     begin: (cluster, victim) => cluster.kill(victim),
@@ -39,9 +39,9 @@ export const MISFORTUNES = {
     link.bytesPerSecond = 200_000;
     link.lossChance = 0.01;
   }),
-} as const satisfies Record<string, Misfortune>;
+} as const satisfies Record<string, NodeFault>;
 
-export type MisfortuneName = keyof typeof MISFORTUNES;
+export type NodeFaultName = keyof typeof NODE_FAULTS;
 
 type Choice = (cluster: TestCluster, victim: number) => readonly PeerLink[];
 
@@ -61,7 +61,7 @@ function toNext({ links, nodes }: TestCluster, victim: number): readonly PeerLin
   return links.both(victim, (victim + 1) % nodes.length);
 }
 
-function ofLinks(choose: Choice, spoil: (link: PeerLink) => void): Misfortune {
+function ofLinks(choose: Choice, spoil: (link: PeerLink) => void): NodeFault {
   return {
     begin: async (cluster, victim) => {
       for (const link of choose(cluster, victim)) spoil(link);

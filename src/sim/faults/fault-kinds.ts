@@ -11,7 +11,7 @@ import type { NodeWorld, SimNode } from "../sim-node.ts";
 /** The parts of a simulated run that every source of faults works with. */
 export interface Stage extends NodeWorld {
   readonly nodes: readonly SimNode[];
-  readonly misfortunes: Misfortunes;
+  readonly faults: FaultSequence;
 }
 
 /** The frequency of each fault, relative to the sum of its table. */
@@ -119,15 +119,15 @@ const RATES = {
 };
 
 type KeysOfEach<Table> = Table extends unknown ? keyof Table : never;
-export type Misfortune = KeysOfEach<(typeof RATES)[keyof typeof RATES]>;
+export type FaultKind = KeysOfEach<(typeof RATES)[keyof typeof RATES]>;
 
-export function chooseMisfortune(random: Random, scenario: Scenario): Misfortune {
+export function chooseFault(random: Random, scenario: Scenario): FaultKind {
   const rates = scenario in RATES ? RATES[scenario as keyof typeof RATES] : ORDINARY_RATES;
-  return random.weighted(Object.entries(rates).map(([misfortune, rate]) => [rate, misfortune as Misfortune]));
+  return random.weighted(Object.entries(rates).map(([fault, rate]) => [rate, fault as FaultKind]));
 }
 
 /** Creates the faults of one run, numbered in the order of their time. */
-export class Misfortunes {
+export class FaultSequence {
   readonly #seed: number;
   readonly #shortening: Shortening;
   #count = 0;

@@ -1,5 +1,5 @@
 /**
- * Three real nodes under load, and one misfortune after the other. After each of them clients write again without any
+ * Three real nodes under load, and one fault after the other. After each of them clients write again without any
  * help, all nodes reach the same index, every node has all acknowledged writes, and the history of the clients is
  * linearizable.
  */
@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 /** Lets something happen to the cluster, which it takes back itself, while clients work. */
-async function underLoad(misfortune: (clients: RecordedClients) => Promise<void>): Promise<void> {
+async function underLoad(fault: (clients: RecordedClients) => Promise<void>): Promise<void> {
   seed += 1;
   const clients = new RecordedClients(cluster, {
     clients: 9,
@@ -37,7 +37,7 @@ async function underLoad(misfortune: (clients: RecordedClients) => Promise<void>
   });
   try {
     await clients.written(WRITES);
-    await misfortune(clients);
+    await fault(clients);
     await clients.written(WRITES);
   } finally {
     // One failed test is not to make the others fail.
