@@ -6,7 +6,7 @@ import type { Witness } from "./checks/witness.ts";
 import { Auditor } from "./clients/auditor.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
-import { runHouseholds } from "./household.ts";
+import { runMoveWorkloads } from "./move-workload.ts";
 import { IndexClients } from "./clients/index-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
@@ -36,7 +36,7 @@ const EVERYTHING = {
   hasCollections: true,
   hasProofs: true,
   hasMoves: false,
-  hasHousehold: false,
+  hasMoveWorkload: false,
   isCrowded: true,
 };
 
@@ -57,7 +57,7 @@ const NO_TASKS: Cast = {
   hasCollections: false,
   hasProofs: false,
   hasMoves: false,
-  hasHousehold: false,
+  hasMoveWorkload: false,
   isCrowded: false,
 };
 
@@ -82,7 +82,7 @@ export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast
     hasCollections: weather === "collections",
     hasProofs: weather === "proofs" || seed % 11 === 0,
     hasMoves: false,
-    hasHousehold: false,
+    hasMoveWorkload: false,
     isCrowded: false,
   };
 }
@@ -104,16 +104,16 @@ function failoverCastOf(seed: number): Cast {
     hasCollections: turn === 0 || turn === 3,
     hasProofs: false,
     hasMoves: false,
-    hasHousehold: false,
+    hasMoveWorkload: false,
     isCrowded: turn === 0 || turn === 3 || turn === 7,
   };
 }
 
 /** Buckets move, and the clients take turns. A move ends stored changes and histories, so none uses those. */
 function movingCastOf(seed: number, scenario: Scenario): Cast {
-  // One move runs at a time, so the household takes the place of the other clients.
-  const hasHousehold = seed % 3 === 1;
-  const turn = hasHousehold ? 0 : seed % 8;
+  // One move runs at a time, so the move workload takes the place of the other clients.
+  const hasMoveWorkload = seed % 3 === 1;
+  const turn = hasMoveWorkload ? 0 : seed % 8;
   return {
     pipelinerCount: turn === 1 || turn === 7 ? 3 : 0,
     tellerCount: turn === 2 ? 6 : turn === 7 ? 2 : 0,
@@ -127,8 +127,8 @@ function movingCastOf(seed: number, scenario: Scenario): Cast {
     hasIndexes: turn === 4,
     hasCollections: turn === 5 || turn === 6,
     hasProofs: false,
-    hasMoves: !hasHousehold,
-    hasHousehold,
+    hasMoves: !hasMoveWorkload,
+    hasMoveWorkload,
     isCrowded: turn === 4 || turn === 5,
   };
 }
@@ -194,6 +194,6 @@ export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Pla
     tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
   startPipeliners(tasks, cast.pipelinerCount, SCENARIOS[scenario].giveUpMs);
   if (cast.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(cast)).tasks());
-  if (cast.hasHousehold) tasks.start("household", [runHouseholds(tasks)]);
+  if (cast.hasMoveWorkload) tasks.start("household", [runMoveWorkloads(tasks)]);
   return { books, quorum, collections };
 }

@@ -62,7 +62,7 @@ import {
   syncDelayOf,
   type ScenarioOptions,
   optionsOf,
-  optionsOfHousehold,
+  optionsOfMoveWorkload,
   wireOf,
   workloadOf,
 } from "./faults/scenario.ts";
@@ -145,7 +145,7 @@ class ClusterSim {
     const { options, stretch } =
       weather === "times"
         ? drawTimes(random, usualOptions)
-        : { options: cast.hasHousehold ? optionsOfHousehold(usualOptions, seed) : usualOptions, stretch: 1 };
+        : { options: cast.hasMoveWorkload ? optionsOfMoveWorkload(usualOptions, seed) : usualOptions, stretch: 1 };
     this.#options = options;
     this.#troubledMs = Math.min(options.troubledMs, shortening.troubledMsMax);
     const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, options);
@@ -202,7 +202,7 @@ class ClusterSim {
     this.#faults = new FaultSequence(seed, shortening);
     const stage = { ...world, nodes: this.#nodes, faults: this.#faults };
     this.#nemesis = this.#newNemesis(stage);
-    this.#moveHunt = cast.hasHousehold ? new MoveHunt(stage, this.#nemesis) : null;
+    this.#moveHunt = cast.hasMoveWorkload ? new MoveHunt(stage, this.#nemesis) : null;
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 

@@ -202,10 +202,10 @@ export function optionsOf(weather: Weather, scenario: Scenario): ScenarioOptions
 }
 
 /**
- * The steps of a household's moves bring faults of their own (move-hunt.ts), and with all the others few moves would
- * end. More of these runs have one node, because only a single voter may leave a write unsynced.
+ * The steps of a move workload's moves bring faults of their own (move-hunt.ts), and with all the others few moves
+ * would end. More of these runs have one node, because only a single voter may leave a write unsynced.
  */
-export function optionsOfHousehold(options: ScenarioOptions, seed: number): ScenarioOptions {
+export function optionsOfMoveWorkload(options: ScenarioOptions, seed: number): ScenarioOptions {
   const nodeCounts = seed % 4 === 2 && options.nodeCounts.includes(1) ? [1] : options.nodeCounts;
   return { ...options, nodeCounts, troubledMs: 3000, betweenMs: { min: 300, max: 2500 } };
 }

@@ -46,11 +46,11 @@ const LEASE_MS = 20_000;
 const CURSORS = new WeakMap<Coordinator, ScanCursors>();
 
 /** The application continues in a new bucket after each FLUSHDB, because that may take effect at any later time. */
-export function* runHouseholds(tasks: Tasks): Task {
-  for (let number = 0; !tasks.isClosing; number++) yield* new Household(tasks, `house${number}`).run();
+export function* runMoveWorkloads(tasks: Tasks): Task {
+  for (let number = 0; !tasks.isClosing; number++) yield* new MoveWorkload(tasks, `house${number}`).run();
 }
 
-class Household {
+class MoveWorkload {
   readonly #tasks: Tasks;
   readonly #name: string;
   readonly #pace: Pace;
@@ -162,7 +162,7 @@ class Household {
     const increment = writing(CommandType.increment, utf8(`${this.#name}/${this.#newKey()}`), i64Bytes(1n));
     const request = write(this.#name, increment, { once, isVersioned: false });
     if (!isError(opened)) yield request;
-    return function* (this: Household): Task {
+    return function* (this: MoveWorkload): Task {
       const again = isError(opened) ? opened : yield request;
       const result = again.kind === "written" ? again.result : again;
       if (result.kind === "integer" && result.value !== 1n) this.#complain("has executed a command of a session twice");
