@@ -36,11 +36,11 @@ import { Witness } from "./checks/witness.ts";
 import { FailoverPromise } from "./checks/failover-promise.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
-import { Hunt } from "./faults/hunt.ts";
+import { LeaderFaults } from "./faults/leader-faults.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
 import { MasterWatch } from "./checks/master-watch.ts";
 import { FaultSequence, type Stage } from "./faults/fault-kinds.ts";
-import { MoveHunt } from "./faults/move-hunt.ts";
+import { MoveFaults } from "./faults/move-faults.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import type { QuorumClients } from "./clients/quorum-clients.ts";
 import { QuorumEnd } from "./quorum-end.ts";
@@ -53,7 +53,7 @@ import {
   clientCountOf,
   clientOf,
   hasTurnover,
-  isHunted,
+  targetsLeaders,
   isPlaced,
   type Scenario,
   scenarioOf,
@@ -122,7 +122,7 @@ class ClusterSim {
   readonly #tasks: Tasks;
   readonly #players: Players;
   readonly #growth: GrowthClients | null = null;
-  readonly #moveHunt: MoveHunt | null;
+  readonly #moveFaults: MoveFaults | null;
   readonly #scenario: Scenario;
   readonly #options: ScenarioOptions;
   readonly #shape: SimClusterShape;
@@ -202,7 +202,7 @@ class ClusterSim {
     this.#faults = new FaultSequence(seed, shortening);
     const stage = { ...world, nodes: this.#nodes, faults: this.#faults };
     this.#nemesis = this.#newNemesis(stage);
-    this.#moveHunt = cast.hasMoveWorkload ? new MoveHunt(stage, this.#nemesis) : null;
+    this.#moveFaults = cast.hasMoveWorkload ? new MoveFaults(stage, this.#nemesis) : null;
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
@@ -213,9 +213,9 @@ class ClusterSim {
       this.#nodes.push(node);
       return node;
     });
-    if (scenario === "members") this.#watch.hunt = new Schism(stage, nemesis);
+    if (scenario === "members") this.#watch.targetedFaults = new Schism(stage, nemesis);
     if (scenario === "full") this.#observers.push(new FullDisks(stage, nemesis));
-    if (isHunted(scenario)) this.#watch.hunt = new Hunt(stage, nemesis, scenario === "ballots");
+    if (targetsLeaders(scenario)) this.#watch.targetedFaults = new LeaderFaults(stage, nemesis, scenario === "ballots");
     return nemesis;
   }
 
@@ -309,7 +309,7 @@ class ClusterSim {
       this.#watch.look(this.#scheduler.running, this.#scheduler.nowMs);
       this.#promise.look();
       this.#growth?.look();
-      this.#moveHunt?.look();
+      this.#moveFaults?.look();
       this.#divergence.look(this.#scheduler.nowMs);
       this.#masters.look(this.#scheduler.nowMs);
       this.#gatherViolations();

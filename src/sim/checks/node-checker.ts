@@ -41,7 +41,7 @@ interface Progress {
 }
 
 /** Is informed of moments at which a fault has the worst effect. */
-export interface Hunter {
+export interface TargetedFaults {
   elected(leaderName: string): void;
   /** A leader's commit index has risen. */
   committed(leaderName: string): void;
@@ -58,7 +58,7 @@ export class NodeChecker {
   readonly #progress = new Map<SimNode, Progress[]>();
   /** The last observed life of each node. */
   readonly #lives = new Map<SimNode, SimProcess | null>();
-  hunt: Hunter | null = null;
+  targetedFaults: TargetedFaults | null = null;
 
   constructor(nodes: readonly SimNode[], rules: RaftRules, states: StateWatch) {
     this.#nodes = nodes;
@@ -101,11 +101,11 @@ export class NodeChecker {
     if (role === "leader") {
       if (term !== last.ledTerm && this.#rules.elected(shard, term, node.name)) {
         last.checksLogOf = term;
-        this.hunt?.elected(node.name);
+        this.targetedFaults?.elected(node.name);
       }
       last.ledTerm = term;
-      if (commitIndex > (isSameLife ? last.commit : 0)) this.hunt?.committed(node.name);
-      if (changeCount > last.changes) this.hunt?.changed(node.name);
+      if (commitIndex > (isSameLife ? last.commit : 0)) this.targetedFaults?.committed(node.name);
+      if (changeCount > last.changes) this.targetedFaults?.changed(node.name);
     }
     this.#checkLeader(node, status, last);
     if (!isSameLife || appliedIndex > last.applied) this.#states.look(node, shard);

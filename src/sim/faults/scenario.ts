@@ -202,7 +202,7 @@ export function optionsOf(weather: Weather, scenario: Scenario): ScenarioOptions
 }
 
 /**
- * The steps of a move workload's moves bring faults of their own (move-hunt.ts), and with all the others few moves
+ * The steps of a move workload's moves bring faults of their own (move-faults.ts), and with all the others few moves
  * would end. More of these runs have one node, because only a single voter may leave a write unsynced.
  */
 export function optionsOfMoveWorkload(options: ScenarioOptions, seed: number): ScenarioOptions {
@@ -212,11 +212,11 @@ export function optionsOfMoveWorkload(options: ScenarioOptions, seed: number): S
 
 /** Whether faults occur at random times. Otherwise they follow from other events. */
 export function isStruck(scenario: Scenario): boolean {
-  return !isHunted(scenario) && scenario !== "full";
+  return !targetsLeaders(scenario) && scenario !== "full";
 }
 
 /** Whether leaders are isolated: one shard, and no other faults. */
-export function isHunted(scenario: Scenario): boolean {
+export function targetsLeaders(scenario: Scenario): boolean {
   return scenario === "hunt" || scenario === "ballots";
 }
 
@@ -256,7 +256,11 @@ export function shapeOf(
   const nodeCount = counts.length === 1 ? counts[0]! : random.pick(counts);
   return {
     memberNames: Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`),
-    shardCount: isHunted(scenario) ? 1 : scenario === "transfers" || scenario === "expiries" ? 3 : random.between(1, 2),
+    shardCount: targetsLeaders(scenario)
+      ? 1
+      : scenario === "transfers" || scenario === "expiries"
+        ? 3
+        : random.between(1, 2),
     replicationFactor: isPlaced(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
     ...options.timings,
@@ -353,13 +357,13 @@ export function syncDelayOf(random: Random, scenario: Scenario): Range {
 
 export function workloadOf(random: Random, scenario: Scenario, shardCount: number): WorkloadOptions {
   const isCrowded = scenario === "renewals";
-  const isMixed = !isCrowded && !isHunted(scenario);
+  const isMixed = !isCrowded && !targetsLeaders(scenario);
   const keyCount = random.between(6, 16);
   const named = keyCount % 2 === 0 ? SINGLE_BUCKET : "named";
   return {
     keyCount,
     paddingBytes: PADDING_BYTES,
-    paddingChance: isHunted(scenario) ? 0.7 : scenario === "rot" ? 0.8 : 0.2,
+    paddingChance: targetsLeaders(scenario) ? 0.7 : scenario === "rot" ? 0.8 : 0.2,
     otherBuckets: isCrowded ? [keyCount % 5 === 0 ? SINGLE_BUCKET : "1"] : random.chance(0.4) ? ["1", named] : [],
     otherBucketChance: isCrowded ? 1 : 0.5,
     adminChance: isCrowded ? 0.06 : 0.1,
@@ -382,7 +386,7 @@ export function clientOf(
     depthMax: isPipelining ? random.between(2, 8) : 1,
     thinkMs: { min: 0, max: options.thinkMsMax * (isPipelining ? 2 : 1) },
     giveUpMs: options.giveUpMs,
-    leaderChance: isHunted(scenario) ? 0.8 : scenario === "leases" ? 0.5 : 0.2,
+    leaderChance: targetsLeaders(scenario) ? 0.8 : scenario === "leases" ? 0.5 : 0.2,
     leaseChance: scenario === "leases" ? 0.4 : 0,
     sessionTtlMs: random.chance(SESSION_CHANCE) ? sessionTtlOf(random) : 0,
   };

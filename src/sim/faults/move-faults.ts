@@ -32,7 +32,7 @@ const RATES: Readonly<Record<Step, readonly (readonly [number, Fault | null])[]>
   switched:   [[2, "powerCut"], [8, null]],
 };
 
-export class MoveHunt {
+export class MoveFaults {
   readonly #stage: Stage;
   readonly #nemesis: Nemesis;
   /** The newest version of the record of moves that any node has applied. */

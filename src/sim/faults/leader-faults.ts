@@ -23,7 +23,7 @@ const BALLOTS_WAIT_MS = 1500;
 const FOUND_AGAIN_MS: Range = { min: 60, max: 200 };
 const VOTES_AGAIN_MS: Range = { min: 460, max: 600 };
 
-export class Hunt {
+export class LeaderFaults {
   readonly #stage: Stage;
   readonly #nemesis: Nemesis;
   readonly #isOfBallots: boolean;
