@@ -26,7 +26,7 @@
  */
 
 import { hasCommitRecords } from "./bank/bank.ts";
-import { type Cast, castOf, type Players, startCast } from "./cast.ts";
+import { type ClientMix, clientMixOf, type Players, startClientMix } from "./client-mix.ts";
 import type { ClusterRun } from "./cluster-run.ts";
 import { WatchClients } from "./clients/watch-clients.ts";
 import { Divergence } from "./faults/divergence.ts";
@@ -140,15 +140,15 @@ class ClusterSim {
     this.#divergence = new Divergence(this.#trace, this.#states);
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
-    const cast = castOf(seed, weather, scenario);
+    const mix = clientMixOf(seed, weather, scenario);
     const usualOptions = optionsOf(weather, scenario);
     const { options, stretch } =
       weather === "times"
         ? drawTimes(random, usualOptions)
-        : { options: cast.hasMoveWorkload ? optionsOfMoveWorkload(usualOptions, seed) : usualOptions, stretch: 1 };
+        : { options: mix.hasMoveWorkload ? optionsOfMoveWorkload(usualOptions, seed) : usualOptions, stretch: 1 };
     this.#options = options;
     this.#troubledMs = Math.min(options.troubledMs, shortening.troubledMsMax);
-    const shape = shapeOf(random, scenario, cast.quorumClientCount > 0, options);
+    const shape = shapeOf(random, scenario, mix.quorumClientCount > 0, options);
     this.#shape = {
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
@@ -173,10 +173,10 @@ class ClusterSim {
     for (const node of this.#nodes) node.start();
     const usedCount = options.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;
-    this.#clients = this.#newClients(weather, cast, usedNodes, shortening.clientsMax);
-    this.#tasks = new Tasks(this.#scheduler, this.#nodes, cast.isCrowded);
+    this.#clients = this.#newClients(weather, mix, usedNodes, shortening.clientsMax);
+    this.#tasks = new Tasks(this.#scheduler, this.#nodes, mix.isCrowded);
     this.witness = new Witness(hasTurnover(scenario) ? 1 : this.#shape.replicationFactor);
-    this.#players = startCast(cast, scenario, {
+    this.#players = startClientMix(mix, scenario, {
       scheduler: this.#scheduler,
       nodes: this.#nodes,
       tasks: this.#tasks,
@@ -186,7 +186,7 @@ class ClusterSim {
     });
     const { watched } = this.#rules.writes;
     this.#watchClients = new WatchClients(areClocksSet(scenario), this.#scheduler, this.#nodes, watched);
-    if (cast.hasWatches) this.#watchClients.start();
+    if (mix.hasWatches) this.#watchClients.start();
     this.#observers = [this.#rules, this.#watch, this.#states, this.#tasks, this.#watchClients, ...this.#clients];
     this.#observers.push(this.#divergence, this.#masters, this.#promise);
     const { finalShardCount } = this.#shape;
@@ -194,7 +194,7 @@ class ClusterSim {
       this.#growth = new GrowthClients(
         this.#tasks,
         this.#nodes,
-        { finalShardCount, widens: cast.hasMoves && seed % 3 === 0 },
+        { finalShardCount, widens: mix.hasMoves && seed % 3 === 0 },
         () => this.#nemesis.acknowledged(),
       );
       this.#observers.push(this.#growth);
@@ -202,7 +202,7 @@ class ClusterSim {
     this.#faults = new FaultSequence(seed, shortening);
     const stage = { ...world, nodes: this.#nodes, faults: this.#faults };
     this.#nemesis = this.#newNemesis(stage);
-    this.#moveFaults = cast.hasMoveWorkload ? new MoveFaults(stage, this.#nemesis) : null;
+    this.#moveFaults = mix.hasMoveWorkload ? new MoveFaults(stage, this.#nemesis) : null;
     for (const client of this.#clients) client.onRenewal = (process) => this.#nemesis.emptying(process, usedNodes);
   }
 
@@ -219,13 +219,13 @@ class ClusterSim {
     return nemesis;
   }
 
-  #newClients(weather: Weather, cast: Cast, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
+  #newClients(weather: Weather, mix: ClientMix, nodes: readonly SimNode[], countMax: number): readonly SimClient[] {
     const scenario = this.#scenario;
     const { random } = this.#scheduler;
     // The model of a set of keys is for one shard.
     const ofWorkload = {
       ...workloadOf(random, scenario, this.#shape.shardCount),
-      ...(cast.hasMoves && { setChance: 0 }),
+      ...(mix.hasMoves && { setChance: 0 }),
     };
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };
     const keys = new KeySpace();

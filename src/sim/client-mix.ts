@@ -40,10 +40,10 @@ const EVERYTHING = {
   isCrowded: true,
 };
 
-export type Cast = Readonly<typeof EVERYTHING>;
+export type ClientMix = Readonly<typeof EVERYTHING>;
 
 /** Tasks have their own pace, so their cost would grow with the drawn times. */
-const NO_TASKS: Cast = {
+const NO_TASKS: ClientMix = {
   pipelinerCount: 0,
   tellerCount: 0,
   branchTellerCount: 0,
@@ -62,11 +62,11 @@ const NO_TASKS: Cast = {
 };
 
 /** Most clients also take part in some runs of the other weathers. The seed decides, so no random number is drawn. */
-export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast {
+export function clientMixOf(seed: number, weather: Weather, scenario: Scenario): ClientMix {
   if (weather === "everything") return EVERYTHING;
   if (weather === "times") return NO_TASKS;
-  if (weather === "failover") return failoverCastOf(seed);
-  if (weather === "growth" && seed % 8 !== 0) return movingCastOf(seed, scenario);
+  if (weather === "failover") return failoverMixOf(seed);
+  if (weather === "growth" && seed % 8 !== 0) return movingMixOf(seed, scenario);
   return {
     pipelinerCount: seed % 7 === 5 ? 2 : 0,
     tellerCount: scenario === "transfers" ? 8 : seed % 3 === 0 ? 4 : 0,
@@ -88,7 +88,7 @@ export function castOf(seed: number, weather: Weather, scenario: Scenario): Cast
 }
 
 /** Every run has pipelines. The other clients take turns, which keeps a run cheap. */
-function failoverCastOf(seed: number): Cast {
+function failoverMixOf(seed: number): ClientMix {
   const turn = seed % 8;
   return {
     pipelinerCount: 4,
@@ -110,7 +110,7 @@ function failoverCastOf(seed: number): Cast {
 }
 
 /** Buckets move, and the clients take turns. A move ends stored changes and histories, so none uses those. */
-function movingCastOf(seed: number, scenario: Scenario): Cast {
+function movingMixOf(seed: number, scenario: Scenario): ClientMix {
   // One move runs at a time, so the move workload takes the place of the other clients.
   const hasMoveWorkload = seed % 3 === 1;
   const turn = hasMoveWorkload ? 0 : seed % 8;
@@ -133,10 +133,10 @@ function movingCastOf(seed: number, scenario: Scenario): Cast {
   };
 }
 
-/** The buckets of a cast that may be spread, and those that must stay in one shard. */
-function movedBucketsOf(cast: Cast): [spread: readonly string[], single: readonly string[]] {
+/** The buckets of a client mix that may be spread, and those that must stay in one shard. */
+function movedBucketsOf(mix: ClientMix): [spread: readonly string[], single: readonly string[]] {
   const named = (isPresent: boolean, ...names: string[]): readonly string[] => (isPresent ? names : []);
-  const { pipelinerCount, tellerCount, branchTellerCount, hasLoader, hasIndexes, hasCollections } = cast;
+  const { pipelinerCount, tellerCount, branchTellerCount, hasLoader, hasIndexes, hasCollections } = mix;
   const spread = [
     ...["0", "1"],
     ...named(pipelinerCount > 0, "8", "8"),
@@ -154,7 +154,7 @@ function movedBucketsOf(cast: Cast): [spread: readonly string[], single: readonl
   return [spread, single];
 }
 
-export interface CastWorld {
+export interface ClientWorld {
   readonly scheduler: Scheduler;
   readonly nodes: readonly SimNode[];
   readonly tasks: Tasks;
@@ -172,28 +172,28 @@ export interface Players {
 }
 
 /** Starts the clients that are tasks. They draw random numbers, so another order would change every run. */
-export function startCast(cast: Cast, scenario: Scenario, world: CastWorld): Players {
+export function startClientMix(mix: ClientMix, scenario: Scenario, world: ClientWorld): Players {
   const { scheduler, nodes, tasks, witness, divergence } = world;
-  const books = openBank(tasks, scheduler, cast.tellerCount, SCENARIOS[scenario].thinkMsMax);
-  if (cast.hasDoubter) openDoubter(tasks, books, world.acknowledged);
+  const books = openBank(tasks, scheduler, mix.tellerCount, SCENARIOS[scenario].thinkMsMax);
+  if (mix.hasDoubter) openDoubter(tasks, books, world.acknowledged);
   if (scenario === "expiries") tasks.start("expiries", new ExpiringKeys(tasks).tasks());
   // The watches expect no other writer in bucket 12.
-  if (cast.hasChronicle) tasks.start("chronicle", new Chronicle(tasks, cast.hasWatches ? "10" : "12").tasks());
-  if (cast.hasLoader) tasks.start("loader", [load(tasks)]);
-  const quorum = cast.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, cast.quorumClientCount);
-  if (cast.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
-  openBranch(tasks, scheduler, cast.branchTellerCount, cast.hasBranchHistory);
-  const collections = cast.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
-  if (cast.hasIndexes) collections?.indexHashes();
-  if (cast.hasProofs) {
+  if (mix.hasChronicle) tasks.start("chronicle", new Chronicle(tasks, mix.hasWatches ? "10" : "12").tasks());
+  if (mix.hasLoader) tasks.start("loader", [load(tasks)]);
+  const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
+  if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
+  openBranch(tasks, scheduler, mix.branchTellerCount, mix.hasBranchHistory);
+  const collections = mix.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
+  if (mix.hasIndexes) collections?.indexHashes();
+  if (mix.hasProofs) {
     const auditor = new Auditor(tasks, witness);
     const provers = [...new LedgerClients(auditor).tasks(), ...new StateClients(auditor).tasks()];
     if (scenario === "divergence") provers.push(divergence.inStateBucket(auditor, tasks.random.pick(nodes)));
     tasks.start("proofs", provers, auditor.pace);
   } else if (scenario === "divergence")
     tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
-  startPipeliners(tasks, cast.pipelinerCount, SCENARIOS[scenario].giveUpMs);
-  if (cast.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(cast)).tasks());
-  if (cast.hasMoveWorkload) tasks.start("household", [runMoveWorkloads(tasks)]);
+  startPipeliners(tasks, mix.pipelinerCount, SCENARIOS[scenario].giveUpMs);
+  if (mix.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(mix)).tasks());
+  if (mix.hasMoveWorkload) tasks.start("household", [runMoveWorkloads(tasks)]);
   return { books, quorum, collections };
 }
