@@ -47,7 +47,7 @@ import { QuorumEnd } from "./quorum-end.ts";
 import { RaftRules } from "./checks/raft-rules.ts";
 import { holds, isAtRest, isBuilding, isMoving, movedCountOf } from "./faults/rest.ts";
 import { Scheduler } from "./world/scheduler.ts";
-import { Schism } from "./faults/schism.ts";
+import { MemberSplit } from "./faults/member-split.ts";
 import {
   areClocksSet,
   clientCountOf,
@@ -213,7 +213,7 @@ class ClusterSim {
       this.#nodes.push(node);
       return node;
     });
-    if (scenario === "members") this.#watch.targetedFaults = new Schism(stage, nemesis);
+    if (scenario === "members") this.#watch.targetedFaults = new MemberSplit(stage, nemesis);
     if (scenario === "full") this.#observers.push(new FullDisks(stage, nemesis));
     if (targetsLeaders(scenario)) this.#watch.targetedFaults = new LeaderFaults(stage, nemesis, scenario === "ballots");
     return nemesis;

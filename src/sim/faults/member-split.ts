@@ -15,7 +15,7 @@ const FOLLOWED_CHANCE = 0.15;
 const ELECTED_WITH_CHANCE = 0.35;
 const WAIT_MS_MAX: Range = { min: 60, max: 300 };
 
-export class Schism {
+export class MemberSplit {
   readonly #stage: Stage;
   readonly #nemesis: Nemesis;
   /** The generator of the present partition; null if there is none. */
