@@ -92,7 +92,7 @@ export const SEGMENT = z.object({
 });
 
 export type StoredFile = z.infer<typeof FILE>;
-export type Part = z.infer<typeof PART>;
+export type BackupPart = z.infer<typeof PART>;
 export type Backup = z.infer<typeof BACKUP>;
 export type Segment = z.infer<typeof SEGMENT>;
 export type Span = Pick<Segment, "database" | "from" | "to">;
@@ -125,11 +125,11 @@ export function spanOf(name: string): Span | null {
   return database === undefined ? null : { database, from, to };
 }
 
-export function partsOf({ catalog, buckets }: Backup): readonly Part[] {
+export function partsOf({ catalog, buckets }: Backup): readonly BackupPart[] {
   return [...catalog, ...buckets.flatMap(({ parts, pages = [] }) => [...parts, ...pages])];
 }
 
-export function filesOf({ base, patch }: Part): readonly StoredFile[] {
+export function filesOf({ base, patch }: BackupPart): readonly StoredFile[] {
   return patch === undefined ? [base] : [base, patch];
 }
 

@@ -5,7 +5,7 @@
 import type { Row } from "../core/reports/backup-row-format.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { fileName, filesOf, Folder, type Part, sha256Of, type StoredFile } from "./manifest-format.ts";
+import { fileName, filesOf, Folder, type BackupPart, sha256Of, type StoredFile } from "./manifest-format.ts";
 import { overlapped } from "./overlapped.ts";
 import { joinRows, patchOf } from "./parts.ts";
 import { orDamage, type Repository } from "./repository.ts";
@@ -32,15 +32,15 @@ export class PartWriter {
   }
 
   /** `earlier`: the parts of the same bucket in the previous backup. */
-  write(parts: AsyncIterable<readonly Row[]>, earlier: readonly Part[]): Promise<Part[]> {
+  write(parts: AsyncIterable<readonly Row[]>, earlier: readonly BackupPart[]): Promise<BackupPart[]> {
     const byEnd = new Map(earlier.flatMap((part) => part.ends.map((end) => [end, part] as const)));
     return Array.fromAsync(overlapped(parts, (rows) => this.#part(rows, byEnd)));
   }
 
-  async #part(rows: readonly Row[], byEnd: ReadonlyMap<number, Part>): Promise<Part> {
+  async #part(rows: readonly Row[], byEnd: ReadonlyMap<number, BackupPart>): Promise<BackupPart> {
     const bytes = joinRows(rows);
     const sha256 = sha256Of(bytes);
-    const ends: Part["ends"] = [crc32(rows[0]!.key), crc32(rows.at(-1)!.key)];
+    const ends: BackupPart["ends"] = [crc32(rows[0]!.key), crc32(rows.at(-1)!.key)];
     const earlier = byEnd.get(ends[0]) ?? byEnd.get(ends[1]);
     if (earlier?.sha256 === sha256 && (await this.#areStored(filesOf(earlier)))) return earlier;
     if (earlier !== undefined && this.#present.has(fileName(earlier.base))) {

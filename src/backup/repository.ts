@@ -21,7 +21,7 @@ import {
   fileName,
   Folder,
   idMs,
-  type Part,
+  type BackupPart,
   SEGMENT,
   type Segment,
   segmentName,
@@ -139,7 +139,7 @@ export class Repository {
     return segment;
   }
 
-  async partRows({ sha256, base, patch }: Part): Promise<Row[]> {
+  async partRows({ sha256, base, patch }: BackupPart): Promise<Row[]> {
     if (patch === undefined) return this.rows(base);
     const rows = patched(await this.rows(base), await this.rows(patch));
     if (sha256Of(joinRows(rows)) === sha256) return rows;

@@ -14,7 +14,7 @@ import {
   MANIFEST,
   objectionTo,
   packageDirectory,
-  type Part,
+  type PrecompiledPart,
   PARTS,
   PRECOMPILED,
   type PrecompiledManifest,
@@ -22,7 +22,7 @@ import {
 import { nullOn } from "../env/system-error.ts";
 import { typedCommand } from "./own-command.ts";
 
-const PART_NAMES = Object.keys(PARTS) as Part[];
+const PART_NAMES = Object.keys(PARTS) as PrecompiledPart[];
 const DRAFT = "draft-";
 /** No build takes so long, so an older draft is that of a killed one. */
 const DRAFT_AGE_MS_MAX = 60 * 60 * 1000;
@@ -64,7 +64,7 @@ async function buildAll(root: string): Promise<void> {
     throw new EnvelopeError("IO", `cannot write to ${directory}; run this as the user who installed the package`);
   try {
     const sources = new Map<string, Fingerprint>();
-    const parts = {} as Record<Part, Fingerprint[]>;
+    const parts = {} as Record<PrecompiledPart, Fingerprint[]>;
     for (const part of PART_NAMES) {
       await build(root, part, draft, sources);
       parts[part] = [`${part}.cjs`, `${part}.cjs.jsc`].map((name) => {
@@ -97,7 +97,12 @@ function beginDraft(directory: string): string {
 }
 
 /** Builds one part, and adds the files that it contains to `sources`. */
-async function build(root: string, part: Part, outdir: string, sources: Map<string, Fingerprint>): Promise<void> {
+async function build(
+  root: string,
+  part: PrecompiledPart,
+  outdir: string,
+  sources: Map<string, Fingerprint>,
+): Promise<void> {
   const shared = PARTS[part].startsWith("workers/") ? [] : SHARED;
   const add = (path: string): void => {
     if (!sources.has(path)) sources.set(path, fingerprintOf(root, path));

@@ -23,7 +23,7 @@ export const PARTS = {
   graphs: "workers/graphs.worker.ts",
 } as const;
 
-export type Part = keyof typeof PARTS;
+export type PrecompiledPart = keyof typeof PARTS;
 
 export const PRECOMPILED = "precompiled";
 export const MANIFEST = "manifest.json";
@@ -34,7 +34,7 @@ export type Fingerprint = readonly [path: string, hash: string, byteCount: numbe
 export interface PrecompiledManifest {
   readonly bun: string;
   readonly sources: readonly Fingerprint[];
-  readonly parts: Readonly<Record<Part, readonly Fingerprint[]>>;
+  readonly parts: Readonly<Record<PrecompiledPart, readonly Fingerprint[]>>;
 }
 
 const CHUNK_BYTES = 128 * 1024;
@@ -52,19 +52,19 @@ export function packageDirectory(): string | null {
 }
 
 /** The exports of a part, or null if its source has to be loaded. */
-export function precompiled<Exports>(part: Part): Exports | null {
+export function precompiled<Exports>(part: PrecompiledPart): Exports | null {
   const file = precompiledFile(part);
   return file === null ? null : (require(file) as Exports);
 }
 
 /** The path of a part's bundle, or null if its source has to be loaded. */
-export function precompiledFile(part: Part): string | null {
+export function precompiledFile(part: PrecompiledPart): string | null {
   const root = packageDirectory();
   return root === null || objectionTo(root, part) !== null ? null : join(root, PRECOMPILED, `${part}.cjs`);
 }
 
 /** The reason why a part cannot be used, or null. */
-export function objectionTo(root: string, part: Part): string | null {
+export function objectionTo(root: string, part: PrecompiledPart): string | null {
   try {
     checked ??= checkedManifest(root);
     if (typeof checked === "string") return checked;

@@ -14,7 +14,7 @@ import {
   isWide,
   type KeyedDocument,
   keyStartOf,
-  type Part,
+  type IndexPart,
   partsOf,
   STRAY,
 } from "./entry-format.ts";
@@ -143,14 +143,14 @@ export function violationIn(
 }
 
 /** The entries of a write that no other key may have, without its key. Null if the document is wide. */
-function uniqueStarts(part: Part, write: KeyedDocument): readonly string[] | null {
+function uniqueStarts(part: IndexPart, write: KeyedDocument): readonly string[] | null {
   if (write.document === null || !hasAllFields(part.index, write.document)) return [];
   const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES] !== STRAY);
   return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
 }
 
 /** A key, apart from the ignored ones, whose value has an entry that begins with `start`. */
-function storedOwner(rows: Rows, part: Part, start: string, ignored: ReadonlySet<string>): string | null {
+function storedOwner(rows: Rows, part: IndexPart, start: string, ignored: ReadonlySet<string>): string | null {
   noteAllocated(WALK_GARBAGE_BYTES);
   let owner: string | null = null;
   rows.walk("entries", rangeOfPrefix(start), false, (entryKey, version) => {
@@ -162,7 +162,7 @@ function storedOwner(rows: Rows, part: Part, start: string, ignored: ReadonlySet
 }
 
 /** Whether the stored value of the key should have this entry. */
-function hasEntry(rows: Rows, part: Part, key: string, entryKey: string, budget: Budget | null): boolean {
+function hasEntry(rows: Rows, part: IndexPart, key: string, entryKey: string, budget: Budget | null): boolean {
   const version = rows.get("values", bytesOfString(key), 0);
   if (version === null) return false;
   budget?.read(version);

@@ -38,7 +38,7 @@ const REPEATED_KEY_BYTES_MAX = 64 * 1024;
 const ENTRY_GARBAGE_BYTES = 384;
 const MARKED_VALUE_BYTES = 10;
 
-export interface Part {
+export interface IndexPart {
   readonly index: IndexDefinition;
   readonly head: string;
   /** Ordered fields, or one vector. */
@@ -58,12 +58,12 @@ export interface KeyedDocument {
   readonly document: Document | null;
 }
 
-const PARTS = new WeakMap<IndexDefinition, readonly Part[]>();
+const PARTS = new WeakMap<IndexDefinition, readonly IndexPart[]>();
 const NO_ENTRIES: readonly Entry[] = [];
 /** The values of entries, by their u16. */
 const SHAPES: Uint8Array[] = [];
 
-export function partsOf(index: IndexDefinition): readonly Part[] {
+export function partsOf(index: IndexDefinition): readonly IndexPart[] {
   const known = PARTS.get(index);
   if (known !== undefined) return known;
   const ordered = index.fields.filter(isOrdered);
@@ -86,7 +86,10 @@ export function headOf(number: number): string {
   return String.fromCharCode(number >>> 24, (number >>> 16) & 0xff, (number >>> 8) & 0xff, number & 0xff);
 }
 
-export function entriesOf({ index, head, fields, read }: Part, { key, document }: KeyedDocument): readonly Entry[] {
+export function entriesOf(
+  { index, head, fields, read }: IndexPart,
+  { key, document }: KeyedDocument,
+): readonly Entry[] {
   if (document === null || !covers(index.prefixes, key)) return NO_ENTRIES;
   if (fields[0]!.type === "vector") {
     const floats = document.vectorOf(fields[0]!);

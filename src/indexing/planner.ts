@@ -24,7 +24,7 @@ import {
   pathText,
   quoted,
 } from "./definition.ts";
-import { type Part, partsOf, strayMark, tagOf } from "./entry-format.ts";
+import { type IndexPart, partsOf, strayMark, tagOf } from "./entry-format.ts";
 import { type Filter, hasSearch, type OrderField, type Within } from "./filter.ts";
 import type { HitFields } from "./hash-document.ts";
 import type { PageRequest } from "./query-run.ts";
@@ -235,7 +235,7 @@ function conditionOn(field: Field, filter: Filter): Within | undefined {
 }
 
 /** Null if the part is of no use. A higher score means fewer entries to visit. */
-function planOn({ index, head, fields }: Part, shape: QueryShape, mayScan: boolean): ScoredPlan | null {
+function planOn({ index, head, fields }: IndexPart, shape: QueryShape, mayScan: boolean): ScoredPlan | null {
   const { filter, order, isReverse, prefixes, hashFields } = shape;
   if (order === null && conditionOn(fields[0]!, filter) === undefined) return null;
   const walk = restrictions(fields, shape, index.listsStrays === true, mayScan);

@@ -6,7 +6,7 @@ import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { shownKey } from "../export/key-entry.ts";
 import {
   type Backup,
-  type Part,
+  type BackupPart,
   type Segment,
   stampMs,
   stampTime,
@@ -104,7 +104,7 @@ export class RestorePoint {
     }
   }
 
-  #parts(bucket: number): readonly Part[] {
+  #parts(bucket: number): readonly BackupPart[] {
     if (bucket === SYSTEM_BUCKET) return this.backup.catalog;
     const saved = this.backup.buckets.find(({ id }) => id === owningBucket(bucket));
     return (isPageSpace(bucket) ? saved?.pages : saved?.parts) ?? [];

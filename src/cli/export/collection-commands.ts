@@ -12,7 +12,7 @@ import {
   type StreamGroup,
   type StreamPart,
 } from "../../record/rdb/stream-value-format.ts";
-import { type ExpiringPart, hasExpiringFields, type Part } from "../../record/rdb/value-format.ts";
+import { type ExpiringPart, hasExpiringFields, type RdbPart } from "../../record/rdb/value-format.ts";
 import type { Request } from "../resp/connection.ts";
 import { entryOfPiece, PART_BYTES } from "./collection-parts.ts";
 import { idOfText, requestOf, scoreText } from "./collection-reader.ts";
@@ -29,7 +29,7 @@ export class CommandWriter {
   /** The groups that the current stream has. */
   readonly #groups = new Set<string>();
 
-  commandsOf(key: Uint8Array, expiryMs: number, { part, index, isLast }: Piece<Part>): Request[] {
+  commandsOf(key: Uint8Array, expiryMs: number, { part, index, isLast }: Piece<RdbPart>): Request[] {
     if (index === 0) this.#groups.clear();
     const first: Command[] = index === 0 ? [["DEL"]] : [];
     if (index === 0 && part.type === "stream" && part.entries.length === 0) first.push(["XADD", ...EMPTY_STREAM]);
@@ -37,7 +37,7 @@ export class CommandWriter {
     return [...first, ...this.#adding(part), ...last].map(([name, ...args]) => requestOf(name, key, args));
   }
 
-  #adding(part: Part): Command[] {
+  #adding(part: RdbPart): Command[] {
     if (part.type === "zset")
       return [["ZADD", ...part.members.flatMap(({ member, score }) => [scoreText(score), member])]];
     if (hasExpiringFields(part)) return [["HSET", ...part.words], ...expiring(part)];
@@ -99,7 +99,7 @@ type GrowingStream = Omit<StreamPart, "entries" | "groups"> & { entries: StreamE
 export class CollectionAssembler {
   #key: string | null = null;
   #index = 0;
-  #part: Exclude<Part, StreamPart> | GrowingStream | null = null;
+  #part: Exclude<RdbPart, StreamPart> | GrowingStream | null = null;
   #byteCount = 0;
   /** The positions of the fields in a part that has expiries. */
   #places: ReadonlyMap<string, number> = new Map();

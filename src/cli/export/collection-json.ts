@@ -15,7 +15,7 @@ import { pairsIn } from "../../core/pairs.ts";
 import { scoreOfText } from "../../core/text/scores.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
 import { ID_MIN, idText } from "../../record/collections/stream-format.ts";
-import type { Part } from "../../record/rdb/value-format.ts";
+import type { RdbPart } from "../../record/rdb/value-format.ts";
 import { idOfText, scoreText } from "./collection-reader.ts";
 import type { Piece } from "./key-entry.ts";
 
@@ -33,7 +33,7 @@ function countJson(count: bigint): unknown {
   return Number.isSafeInteger(Number(count)) ? Number(count) : `${count}`;
 }
 
-function partJson(part: Part): object {
+function partJson(part: RdbPart): object {
   if (part.type === "zset") {
     const scoreJson = (score: number): unknown => (Number.isFinite(score) ? score : scoreText(score));
     return { members: part.members.map(({ member, score }) => [wordJson(member), scoreJson(score)]) };
@@ -59,7 +59,7 @@ function partJson(part: Part): object {
   return { members, lastId, deletedIdMax, entriesAdded: countJson(part.entriesAdded), groups };
 }
 
-export function pieceJson({ part, index, isLast }: Piece<Part>): string {
+export function pieceJson({ part, index, isLast }: Piece<RdbPart>): string {
   const place = index === 0 && isLast ? {} : { part: index + 1, more: isLast ? undefined : true };
   return JSON.stringify({ type: part.type, ...place, ...partJson(part) });
 }
@@ -113,7 +113,7 @@ export function pieceOfJson(fields: unknown): Piece | string {
   const { data, error } = PIECE.safeParse(fields);
   if (data === undefined)
     return `the collection is invalid at "${error.issues[0]!.path.join(".")}": ${error.issues[0]!.message}`;
-  const piece = (part: Part): Piece => ({ part, index: data.part - 1, isLast: !data.more });
+  const piece = (part: RdbPart): Piece => ({ part, index: data.part - 1, isLast: !data.more });
   if (data.type === "zset")
     return piece({ type: "zset", members: data.members.map(([member, score]) => ({ member, score })) });
   if (data.type === "hash") {

@@ -4,7 +4,7 @@
  */
 import { bytesOfString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { entriesPart, type StreamPart } from "../../record/rdb/stream-value-format.ts";
-import { encodePayload, type Part, hasExpiringFields } from "../../record/rdb/value-format.ts";
+import { encodePayload, type RdbPart, hasExpiringFields } from "../../record/rdb/value-format.ts";
 import type { KeyEntry, Piece } from "./key-entry.ts";
 import { pairsIn } from "../../core/pairs.ts";
 
@@ -13,15 +13,15 @@ export const PART_BYTES = 32 * 1024;
 const WORD_BYTES = 16;
 
 /** A text among the parts is the reason why the collection cannot be read on. */
-export type Parts = Iterable<Part | string> | AsyncIterable<Part | string>;
+export type Parts = Iterable<RdbPart | string> | AsyncIterable<RdbPart | string>;
 
 /** Numbers the parts, cuts those that are too large, and joins small ones. */
 export async function* piecesOf(parts: Parts): AsyncGenerator<Piece> {
-  let [held, index] = [null as Part | null, 0];
+  let [held, index] = [null as RdbPart | null, 0];
   for await (const whole of parts) {
     if (typeof whole === "string") return yield { part: whole, index, isLast: true };
     for (const part of living(whole, Date.now()).flatMap(bounded)) {
-      const both: Part | null = held === null ? part : joined(held, part);
+      const both: RdbPart | null = held === null ? part : joined(held, part);
       if (both === null) yield { part: held!, index: index++, isLast: false };
       held = both ?? part;
     }
@@ -34,7 +34,7 @@ export function entryOfPiece(key: Uint8Array, expiryMs: number, piece: Piece): K
 }
 
 /** The part without the fields that have expired; nothing if none is left. */
-function living(part: Part, nowMs: number): Part[] {
+function living(part: RdbPart, nowMs: number): RdbPart[] {
   if (!hasExpiringFields(part)) return [part];
   const isAlive = (ms: number): boolean => ms === 0 || ms > nowMs;
   const words = part.words.filter((_, i) => isAlive(part.expiries[i >> 1]!));
@@ -42,12 +42,12 @@ function living(part: Part, nowMs: number): Part[] {
 }
 
 /** One time for each field of a hash, 0 for none. */
-function expiriesOf(part: Extract<Part, { words: string[] }>): number[] {
+function expiriesOf(part: Extract<RdbPart, { words: string[] }>): number[] {
   return hasExpiringFields(part) ? part.expiries : new Array<number>(part.words.length / 2).fill(0);
 }
 
 /** Null if the two parts of one collection must stay apart. */
-function joined(first: Part, second: Part): Part | null {
+function joined(first: RdbPart, second: RdbPart): RdbPart | null {
   if (bytesOfPart(first) + bytesOfPart(second) > PART_BYTES) return null;
   if ("words" in first && "words" in second) {
     const both = { type: first.type, words: [...first.words, ...second.words] };
@@ -58,11 +58,11 @@ function joined(first: Part, second: Part): Part | null {
   return { ...second, entries: [...first.entries, ...second.entries] };
 }
 
-function bounded(part: Part): Part[] {
+function bounded(part: RdbPart): RdbPart[] {
   return (bytesOfPart(part) > 2 * PART_BYTES ? halvesOf(part)?.flatMap(bounded) : null) ?? [part];
 }
 
-export function bytesOfPart(part: Part): number {
+export function bytesOfPart(part: RdbPart): number {
   const sum = (words: readonly string[]): number => words.reduce((all, { length }) => all + WORD_BYTES + length, 0);
   if (part.type === "zset") return sum(part.members.flatMap(({ member }) => [member, ""]));
   if (part.type !== "stream") return sum(part.words);
@@ -80,7 +80,7 @@ function halved<Item>(items: readonly Item[], width = 1): Item[][] {
 }
 
 /** Two parts with the effect of this one; null if it has only one member. */
-export function halvesOf(part: Part): Part[] | null {
+export function halvesOf(part: RdbPart): RdbPart[] | null {
   const { type } = part;
   if (type === "stream") return halvesOfStream(part);
   if (type === "zset")
@@ -120,7 +120,7 @@ export class CollectionDigest {
   readonly #facts = new Set<string>();
   #lastId = "";
 
-  add(part: Part): void {
+  add(part: RdbPart): void {
     this.#facts.add(part.type);
     if (part.type === "zset") for (const { member, score } of part.members) this.#mix(`${score}`, member);
     else if (part.type === "stream") this.#addStream(part);

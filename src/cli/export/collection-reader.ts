@@ -18,7 +18,7 @@ import {
   type StreamGroup,
   type StreamPart,
 } from "../../record/rdb/stream-value-format.ts";
-import type { Part } from "../../record/rdb/value-format.ts";
+import type { RdbPart } from "../../record/rdb/value-format.ts";
 import { type Reply, replyText } from "../resp/reply.ts";
 import type { Argument } from "../resp/request.ts";
 import { bytesOfPart, PART_BYTES } from "./collection-parts.ts";
@@ -64,7 +64,7 @@ export function requestOf(name: string, key: Uint8Array, args: readonly string[]
 }
 
 /** Nothing if the key is gone. A text ends the parts of a collection that cannot be read to its end. */
-export async function* readCollection(server: CollectionServer, type: string): AsyncGenerator<Part | string> {
+export async function* readCollection(server: CollectionServer, type: string): AsyncGenerator<RdbPart | string> {
   try {
     yield* type === "stream" ? streamParts(server) : memberParts(server, type as "hash" | "list" | "set" | "zset");
   } catch (cause) {
@@ -111,7 +111,7 @@ function bytesIn(answer: Answer): number {
     : (answer ?? []).reduce((sum: number, one) => sum + bytesIn(one), 1);
 }
 
-async function* memberParts(server: CollectionServer, type: "hash" | "list" | "set" | "zset"): AsyncGenerator<Part> {
+async function* memberParts(server: CollectionServer, type: "hash" | "list" | "set" | "zset"): AsyncGenerator<RdbPart> {
   const { ask } = server;
   let [cursor, rank] = ["0", 0];
   const pages = pagesOf(async (count) => {
@@ -133,7 +133,7 @@ async function* memberParts(server: CollectionServer, type: "hash" | "list" | "s
 }
 
 /** A field that has gone since its page was read gets a time that has passed. */
-async function withExpiries({ ask }: CollectionServer, words: string[]): Promise<Part> {
+async function withExpiries({ ask }: CollectionServer, words: string[]): Promise<RdbPart> {
   const fields = words.filter((_, i) => i % 2 === 0);
   const expiries: number[] = [];
   try {

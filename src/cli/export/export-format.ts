@@ -16,7 +16,7 @@
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
-import type { Part } from "../../record/rdb/value-format.ts";
+import type { RdbPart } from "../../record/rdb/value-format.ts";
 import { pieceJson, pieceOfJson, TEXT_BYTES_MAX } from "./collection-json.ts";
 import { entryOfPiece } from "./collection-parts.ts";
 import { escapeBytes, type KeyEntry, type Piece, unescapeBytes } from "./key-entry.ts";
@@ -40,12 +40,12 @@ export function jsonRow({ key, value, expiryMs }: KeyEntry): string {
   return `{${jsonField("key", key)},${jsonField("value", value)}${expiry}}\n`;
 }
 
-export function jsonPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<Part>): string {
+export function jsonPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<RdbPart>): string {
   const expiry = expiryMs === 0 ? "" : `,"expiresAtMs":${expiryMs}`;
   return `{${jsonField("key", key)},${visibleJson(pieceJson(piece)).slice(1, -1)}${expiry}}\n`;
 }
 
-export function csvPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<Part>): string {
+export function csvPieceRow(key: Uint8Array, expiryMs: number, piece: Piece<RdbPart>): string {
   const cell = visibleJson(pieceJson(piece)).replace(INNER_FORMULA, "\\u003b");
   return `${guarded(escapeBytes(key))},${quoted(cell)},${expiryCell(expiryMs)},collection\r\n`;
 }

@@ -2,10 +2,10 @@
 import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible } from "../../core/text/visible-text.ts";
 import { textIn } from "../../core/text/shown-bytes.ts";
-import type { Part } from "../../record/rdb/value-format.ts";
+import type { RdbPart } from "../../record/rdb/value-format.ts";
 
 /** A part of a collection and its place (collection-parts.ts). A text tells why the collection ends unfinished. */
-export interface Piece<Content = Part | string> {
+export interface Piece<Content = RdbPart | string> {
   readonly part: Content;
   readonly index: number;
   readonly isLast: boolean;

@@ -39,7 +39,7 @@ import { keptForm, longResultBytes } from "../../record/system/session-format.ts
 import { CallType, type ConnectionOrdering } from "../api/operation.ts";
 import { noteOwnLock } from "../locks/claims.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
-import { type Part, partBytes } from "./plan.ts";
+import { type CommitPart, partBytes } from "./plan.ts";
 import type { ReadAllowance } from "./read-allowance.ts";
 import { BULK_READ_BYTES_MAX, TOO_MUCH_READ } from "./read-results.ts";
 import {
@@ -127,9 +127,9 @@ export class Attempt {
   isClean = true;
   readonly #options: AttemptOptions;
   readonly #once: Once | undefined;
-  readonly #parts: Part[] = [];
+  readonly #parts: CommitPart[] = [];
   /** Parts that may have a lock. */
-  #locked: Part[] = [];
+  #locked: CommitPart[] = [];
   readonly #uniqueShards = new Set<number>();
   #finishes: readonly ShardWork[] | null = null;
   readonly #newest = new HybridClock();
@@ -172,7 +172,7 @@ export class Attempt {
   }
 
   /** Numbers the parts, locks them and fills in what they have found. */
-  *lock(parts: readonly Part[]): Waiting<Ending | null> {
+  *lock(parts: readonly CommitPart[]): Waiting<Ending | null> {
     if (this.#parts.length === 0) this.#setHome(parts[0]!);
     for (const part of parts) part.number = this.#parts.push(part) - 1;
     if (!this.fits(parts)) return done(TOO_LARGE);
@@ -207,7 +207,7 @@ export class Attempt {
   }
 
   /** Whether these parts and the decision fit into any memtable. A command that does not would stop its shard. */
-  fits(parts: readonly Part[]): boolean {
+  fits(parts: readonly CommitPart[]): boolean {
     if (this.isUnlogged) return true;
     const bytesMax = this.partBytesMax + SPARE_BYTES;
     const homeBytes = partBytes(this.#parts[0]!) + this.#parts.length * PART_ENTRY_BYTES;
@@ -215,7 +215,7 @@ export class Attempt {
   }
 
   /** Moves the writes of the parts into their locks. */
-  *stage(parts: readonly Part[]): Waiting<Ending | null> {
+  *stage(parts: readonly CommitPart[]): Waiting<Ending | null> {
     if (!this.fits(parts)) return done(TOO_LARGE);
     for (const part of parts.filter(({ writes }) => writes.length > 0)) {
       const work = stepCommand(
@@ -302,14 +302,14 @@ export class Attempt {
     return answer.kind === "ok" ? null : this.#refused(parts[0]!, answer);
   }
 
-  #setHome({ shard, keys: [first] }: Part): void {
+  #setHome({ shard, keys: [first] }: CommitPart): void {
     this.#home = shard;
     this.#epoch = this.#options.epochs[shard] ?? 0;
     // A client's retry must wait for its first request, to find that one's outcome.
     if (this.#once !== undefined && first !== undefined) first.isExclusive = true;
   }
 
-  #lockRequest(part: Part): ShardWork {
+  #lockRequest(part: CommitPart): ShardWork {
     const { id, ordering } = this.#options;
     const { shard, number, packed } = part;
     const lock = this.#lockOf(part);
@@ -320,13 +320,13 @@ export class Attempt {
     return { shard, ordering, work: stepCommand(CommandType.lockPart, id.stream, number, body, once) };
   }
 
-  #lockOf({ number: part, keys, ranges, waitPolicy, writes: staged, move }: Part): Lock {
+  #lockOf({ number: part, keys, ranges, waitPolicy, writes: staged, move }: CommitPart): Lock {
     const { stream, sequence } = this.#options.id;
     const leaseMs = this.#leaseMs;
     return { sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged, move };
   }
 
-  #takeAnswer(part: Part, result: Result): Ending | null {
+  #takeAnswer(part: CommitPart, result: Result): Ending | null {
     if (result.kind === "nil") return AGAIN;
     // An abort may use the reserve of a full disk, so a refused lock must not get one.
     if (this.isUnlogged || result.kind !== "error" || retryOf(result.code) !== "safe") this.#locked.push(part);
@@ -347,7 +347,7 @@ export class Attempt {
     return NEW_EPOCH;
   }
 
-  #refused({ shard }: Part, cause: Result): Ending {
+  #refused({ shard }: CommitPart, cause: Result): Ending {
     this.isClean = false;
     if (cause.kind !== "error") return AGAIN;
     if (cause.code === "FENCED") return { kind: "again", cause, fencedIn: shard };
@@ -357,7 +357,7 @@ export class Attempt {
   }
 
   /** Reads the values for which the answer to a hold had no room. */
-  *#readRest({ shard, keys, waitPolicy, found }: Part): Waiting {
+  *#readRest({ shard, keys, waitPolicy, found }: CommitPart): Waiting {
     const isLeft = (one: Result): boolean => one.kind === "error" && one.code === "TOO_LARGE";
     if (waitPolicy === WaitPolicy.sole && !found.some(isLeft)) this.#locked = [];
     for (const { bucket, key, wanted, position } of keys) {

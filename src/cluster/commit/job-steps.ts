@@ -19,7 +19,7 @@ import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
 import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
-import { type Part, partBytes, Plan, type PlannedKey } from "./plan.ts";
+import { type CommitPart, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import { valueOrigin } from "../writes/schema-gate.ts";
@@ -157,7 +157,7 @@ export function* evaluateJob(
  * after its evaluation. If it exceeds the announced one, the next attempt announces it, with a margin for values that
  * change meanwhile.
  */
-function outgrowsLocks({ growths }: Attempt, parts: readonly Part[]): boolean {
+function outgrowsLocks({ growths }: Attempt, parts: readonly CommitPart[]): boolean {
   let outgrows = false;
   for (const { keys, writes, found } of parts) {
     for (const { position, value, cause } of writes) {

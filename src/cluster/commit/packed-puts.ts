@@ -25,7 +25,7 @@ import { expiryBy } from "../routing/own-times.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { type CommitJob, transactionJob } from "./job.ts";
 import { LEFT_OUT } from "./merged-steps.ts";
-import { newPart, type Part } from "./plan.ts";
+import { newPart, type CommitPart } from "./plan.ts";
 
 type Put = Extract<TransactionOperation, { kind: "write" }>;
 
@@ -142,7 +142,7 @@ export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Wa
   return yield* attempt.decide({ kind: "results", results: members.map(allOk) });
 }
 
-function partOf(shard: number, members: readonly PackedPuts[], aheadMs: number): Part {
+function partOf(shard: number, members: readonly PackedPuts[], aheadMs: number): CommitPart {
   const { id } = members[0]!.bucket;
   const hashes: number[] = [];
   LISTS.begin(id);

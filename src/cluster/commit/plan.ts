@@ -30,7 +30,7 @@ export interface PlannedKey extends Mutable<LockedKey> {
   firstUser: object | null;
 }
 
-export interface Part {
+export interface CommitPart {
   /** The part's number within its attempt. */
   number: number;
   readonly shard: number;
@@ -58,13 +58,13 @@ interface PackedPart {
   readonly writes: EncodedList;
 }
 
-export function newPart(shard: number, ranges: readonly LockedRange[], waitPolicy: number): Part {
+export function newPart(shard: number, ranges: readonly LockedRange[], waitPolicy: number): CommitPart {
   return { number: 0, shard, keys: [], ranges, waitPolicy, byteCount: 0, found: [], writes: [], packed: null };
 }
 
 export class Plan {
   /** The first part is in the home shard. */
-  readonly parts: Part[] = [];
+  readonly parts: CommitPart[] = [];
   readonly #buckets = new Map<string, { readonly ref: BucketRef; readonly keys: Map<string, PlannedKey> }>();
   /** The id of a bucket was unknown. */
   lacksBucket = false;
@@ -111,7 +111,7 @@ export class Plan {
   cut(conditions: CommitJob["ranges"], partBytesMax: number): void {
     const ranges = conditions.map((range) => ({ ...range, bucket: this.#bucket(range.bucket).ref.id }));
     const bytesMax = Math.min(PART_BYTES_MAX, partBytesMax);
-    const open = new Map<number, Part>();
+    const open = new Map<number, CommitPart>();
     for (const planned of this.keys) {
       const byteCount = Math.max(planned.key.length, planned.addedBytes) + KEY_OVERHEAD_BYTES;
       let part = open.get(planned.shard) ?? this.#begin(planned.shard, ranges, WaitPolicy.patient);
@@ -134,7 +134,7 @@ export class Plan {
     return this.#buckets.get(bucket)?.keys.get(byteString(key));
   }
 
-  #begin(shard: number, ranges: readonly LockedRange[], waitPolicy: number): Part {
+  #begin(shard: number, ranges: readonly LockedRange[], waitPolicy: number): CommitPart {
     const part = newPart(shard, ranges, waitPolicy);
     part.number = this.parts.push(part) - 1;
     return part;
@@ -152,7 +152,7 @@ export class Plan {
 }
 
 /** The memtable bytes for a part's record, or for its versions. Every memtable has room for one more key. */
-export function partBytes({ keys, ranges, writes }: Part): number {
+export function partBytes({ keys, ranges, writes }: CommitPart): number {
   let byteCount = -(keys[0]?.key.length ?? 0);
   for (const { key } of keys) byteCount += key.length + KEY_OVERHEAD_BYTES;
   for (const { low, high } of ranges) byteCount += low.length + (high?.length ?? 0) + KEY_OVERHEAD_BYTES;

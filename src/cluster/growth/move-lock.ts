@@ -12,7 +12,7 @@ import { OK, orThrow } from "../../record/result.ts";
 import { KEEPS_ARCHIVE, newStream, WaitPolicy } from "../../record/system/commit-format.ts";
 import type { Move } from "../../record/system/move-format.ts";
 import { Attempt } from "../commit/attempt.ts";
-import { newPart, type Part } from "../commit/plan.ts";
+import { newPart, type CommitPart } from "../commit/plan.ts";
 import { deliver } from "../commit/steps.ts";
 import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 
@@ -68,7 +68,7 @@ export class MoveLock {
     return outcome;
   }
 
-  *#lockAndDecide(attempt: Attempt, parts: readonly Part[], work: Work): Waiting<LockEnding> {
+  *#lockAndDecide(attempt: Attempt, parts: readonly CommitPart[], work: Work): Waiting<LockEnding> {
     const refusal = yield* attempt.lock(parts);
     if (refusal?.kind === "done") orThrow(refusal.result);
     else if (refusal?.fencedIn !== undefined) orThrow(refusal.cause);

@@ -10,7 +10,7 @@ import {
   hasExpiringFields,
   isIntact,
   loggedPayload,
-  type Part,
+  type RdbPart,
   readPayload,
 } from "../../record/rdb/value-format.ts";
 import type { ErrorResult } from "../../record/result.ts";
@@ -45,7 +45,7 @@ function dump(keys: Keyspace, [, key = ""]: Args): Reply {
   return part === null ? null : byteString(encodePayload(part));
 }
 
-function wholeValue(keys: Keyspace, key: string): Part | null {
+function wholeValue(keys: Keyspace, key: string): RdbPart | null {
   const kind = keys.kindOf(key);
   if (kind === null) return null;
   if (kind === VersionKind.value) return { type: "string", words: [byteString(keys.string(key)!)] };
@@ -127,7 +127,7 @@ function optionsIn(args: Args): ReadonlySet<string> {
 }
 
 /** Gives an absent key the value of all parts. A member that is repeated gets its last value, as in `add`. */
-function build(keys: Keyspace, key: string, parts: Iterable<Part>): void {
+function build(keys: Keyspace, key: string, parts: Iterable<RdbPart>): void {
   const entries: Entry[] = [];
   const scored = new ScoredList();
   const expiries = new Map<string, number>();
@@ -162,7 +162,7 @@ function build(keys: Keyspace, key: string, parts: Iterable<Part>): void {
 }
 
 /** The fields of a part with their expiries; nothing if none of them expires. */
-function expiriesIn(keys: Keyspace, part: Part): (readonly [field: string, ms: number])[] {
+function expiriesIn(keys: Keyspace, part: RdbPart): (readonly [field: string, ms: number])[] {
   if (!hasExpiringFields(part)) return [];
   if (!keys.allowsFieldExpiry) throw EXPIRING_FIELDS;
   return part.expiries.map((ms, i) => {
@@ -171,7 +171,7 @@ function expiriesIn(keys: Keyspace, part: Part): (readonly [field: string, ms: n
   });
 }
 
-function add(keys: Keyspace, key: string, part: Part): void {
+function add(keys: Keyspace, key: string, part: RdbPart): void {
   if (part.type === "stream") addToStream(openStream(keys, key), part);
   else if (part.type === "zset") {
     const set = new SortedSet(keys.open(key, VersionKind.zset));

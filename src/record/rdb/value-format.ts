@@ -49,7 +49,7 @@ const Type = {
 } as const;
 const STREAM_TYPES: readonly number[] = [Type.stream, Type.stream2, Type.stream3, Type.stream4, Type.stream5];
 
-export type Part =
+export type RdbPart =
   /** A hash has fields and values in turn. `expiries` has the time of each of its fields, 0 for none, or is empty. */
   | { readonly type: "string" | "list" | "set" | "hash"; readonly words: string[]; readonly expiries?: number[] }
   | { readonly type: "zset"; readonly members: Scored[] }
@@ -61,7 +61,7 @@ export interface ExpiringPart {
   readonly expiries: number[];
 }
 
-export function hasExpiringFields(part: Part): part is ExpiringPart {
+export function hasExpiringFields(part: RdbPart): part is ExpiringPart {
   return part.type === "hash" && part.expiries?.some((ms) => ms !== 0) === true;
 }
 
@@ -75,7 +75,12 @@ export function isOfRedis8(version: number): boolean {
 }
 
 /** The parts of the value whose type byte has been read. Throws CORRUPTION, TOO_LARGE and NEWER_FORMAT. */
-export function* readValue(input: RdbInput, type: number, version: number, partBytes: number): Generator<Part, void> {
+export function* readValue(
+  input: RdbInput,
+  type: number,
+  version: number,
+  partBytes: number,
+): Generator<RdbPart, void> {
   if (STREAM_TYPES.includes(type) && (type < Type.stream4 || isOfRedis8(version)))
     return yield* readStream(input, STREAM_TYPES.indexOf(type) + 1, partBytes);
   const [name, width, words] = wordsOf(input, type, version);
@@ -91,7 +96,7 @@ export function* readValue(input: RdbInput, type: number, version: number, partB
   if (taken.length > 0) yield partOf(input, name, width, taken);
 }
 
-type Words = readonly [type: Exclude<Part["type"], "stream">, wordsOfMember: number, words: Iterable<string>];
+type Words = readonly [type: Exclude<RdbPart["type"], "stream">, wordsOfMember: number, words: Iterable<string>];
 
 function wordsOf(input: RdbInput, type: number, version: number): Words {
   const packed = (decode: (bytes: Buffer) => string[]): string[] => unpacked(input, decode);
@@ -135,7 +140,7 @@ function scoreText(input: RdbInput): string {
   return ["NaN", "inf", "-inf"][length - 253] ?? input.bytes(length).toString("latin1");
 }
 
-function partOf(input: RdbInput, type: Words[0], width: number, words: string[]): Part {
+function partOf(input: RdbInput, type: Words[0], width: number, words: string[]): RdbPart {
   if (width === 3) {
     const expiries = words.filter((_, i) => i % 3 === 2).map(Number);
     return { type: "hash", words: words.filter((_, i) => i % 3 !== 2), expiries };
@@ -167,7 +172,7 @@ function inputOf(body: Uint8Array, stringBytesMax: number): RdbInput {
 }
 
 /** The parts of an intact payload. Throws as `readValue`. */
-export function* readPayload(payload: Uint8Array, stringBytesMax: number, partBytes: number): Generator<Part, void> {
+export function* readPayload(payload: Uint8Array, stringBytesMax: number, partBytes: number): Generator<RdbPart, void> {
   const body = payload.subarray(0, -FOOTER_BYTES);
   const input = inputOf(body, stringBytesMax);
   yield* readValue(input, input.u8(), versionOf(payload), partBytes);
@@ -198,7 +203,7 @@ export function loggedPayload(payload: Uint8Array): Uint8Array {
 }
 
 /** The payload that Redis 7.0 and later restore. A hash with fields that expire needs Redis 7.4. */
-export function encodePayload(part: Part): Uint8Array {
+export function encodePayload(part: RdbPart): Uint8Array {
   if (hasExpiringFields(part)) return withFooter(encodeExpiringHash(part), EXPIRING_VERSION);
   return withFooter(encodeValue(part), OWN_VERSION);
 }
@@ -220,7 +225,7 @@ function encodeExpiringHash({ words, expiries }: ExpiringPart): string {
   );
 }
 
-function encodeValue(part: Part): string {
+function encodeValue(part: RdbPart): string {
   if (part.type === "stream") return String.fromCharCode(Type.stream2) + encodeStream(part);
   const type = String.fromCharCode(Type[part.type]);
   if (part.type !== "zset") {

@@ -8,7 +8,7 @@ import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { KEY_META, skipForeignValue, skipKeyMeta, skipModule } from "../../../record/rdb/foreign-format.ts";
 import { Crc64, RdbInput } from "../../../record/rdb/rdb-input.ts";
-import { isKnownVersion, isOfRedis8, type Part, readValue } from "../../../record/rdb/value-format.ts";
+import { isKnownVersion, isOfRedis8, type RdbPart, readValue } from "../../../record/rdb/value-format.ts";
 import { PART_BYTES } from "../../export/collection-parts.ts";
 import { whyTooLong } from "./key-source.ts";
 import type { SourceFile } from "./source-file.ts";
@@ -37,7 +37,7 @@ export interface RdbKey {
   /** Null: never. */
   readonly expiryMs: number | null;
   /** A string, the reason why the key cannot be imported, or parts, which must be read to their end. */
-  readonly value: Uint8Array | string | Generator<Part | string, void>;
+  readonly value: Uint8Array | string | Generator<RdbPart | string, void>;
 }
 
 export class RdbReader {
@@ -139,7 +139,7 @@ export class RdbReader {
     return new Uint8Array(input.stringBytes());
   }
 
-  *#parts(type: number): Generator<Part | string, void> {
+  *#parts(type: number): Generator<RdbPart | string, void> {
     yield* readValue(this.input, type, this.#version, PART_BYTES);
   }
 

@@ -10,7 +10,7 @@ import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { COLLECTION_TYPES } from "../../../core/key-types.ts";
 import { ARRAY_VALUE } from "../../../record/rdb/foreign-format.ts";
-import type { Part } from "../../../record/rdb/value-format.ts";
+import type { RdbPart } from "../../../record/rdb/value-format.ts";
 import { entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
 import {
   answerOf,
@@ -189,7 +189,7 @@ export class RedisSource implements KeySource {
       yield entryOfPiece(key, expiryMs, piece);
   }
 
-  async *#parts(key: Uint8Array, type: string): AsyncGenerator<Part | string> {
+  async *#parts(key: Uint8Array, type: string): AsyncGenerator<RdbPart | string> {
     if (type === "array") return yield `${ARRAY_VALUE}, which is not imported`;
     if (!COLLECTION_TYPES.some((name) => name === type))
       return yield type === "string" ? REPLACED : `a value of the module type ${type}, which is not imported`;

@@ -22,7 +22,7 @@ import {
   pathText,
   quoted,
 } from "../../../indexing/definition.ts";
-import { type Part, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
+import { type IndexPart, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
 import { compareHits, type NearestRequest, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
 import { LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
@@ -185,7 +185,7 @@ function planSearch(indexes: readonly IndexDefinition[], given: unknown, request
 }
 
 /** Of several indexes with the field, the first that covers all asked keys is taken. */
-function vectorPart(indexes: readonly IndexDefinition[], name: unknown, asked: readonly string[]): Part {
+function vectorPart(indexes: readonly IndexDefinition[], name: unknown, asked: readonly string[]): IndexPart {
   if (typeof name !== "string") throw invalidArgument("field is the name of a vector field of an index");
   const parts = indexes.flatMap(partsOf).filter(({ fields: [field] }) => {
     return field?.type === "vector" && (field.name === name || [name, `$.${name}`].includes(pathText(field.path)));

@@ -16,7 +16,7 @@ import {
   entriesOf,
   HAS_WIDE,
   isWide,
-  type Part,
+  type IndexPart,
   partsOf,
   VECTOR,
 } from "../../../indexing/entry-format.ts";
@@ -168,7 +168,7 @@ export function documentIn({ kind, valueBytes }: ShardVersion): Document | null 
   return kind === VersionKind.tombstone ? null : documentOf(valueBytes);
 }
 
-export function addEntry({ head }: Part, entry: Entry, of: Stamped, changes: EntryChange[]): void {
+export function addEntry({ head }: IndexPart, entry: Entry, of: Stamped, changes: EntryChange[]): void {
   changes.push({ key: entry.key, value: entry.value, of });
   if (!isWide(entry)) return;
   changes.push({

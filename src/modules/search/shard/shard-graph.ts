@@ -8,7 +8,7 @@
 import { unreachable } from "../../../core/assert.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../../core/errors.ts";
-import { HEAD_BYTES, type Part, VECTOR } from "../../../indexing/entry-format.ts";
+import { HEAD_BYTES, type IndexPart, VECTOR } from "../../../indexing/entry-format.ts";
 import { Budget, type Rows, rangeOfPrefix, walkStep } from "../../../indexing/rows.ts";
 import type { ShardEnvironment } from "../../../shard/shard-options.ts";
 import type { FileFate, GraphLink, GraphOrder, GraphReply } from "./graph-protocol.ts";
@@ -24,7 +24,7 @@ const PAUSE_FACTOR = 20;
 export interface GraphPlace {
   readonly shard: number;
   readonly bucket: number;
-  readonly part: Part;
+  readonly part: IndexPart;
   readonly path: string;
   readonly spareBytes: number;
 }
