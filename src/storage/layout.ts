@@ -25,14 +25,14 @@ export const LAST_LEVEL = LEVEL_COUNT - 1;
 export type Run = readonly Table[];
 
 /** The place of a table. Its own record may have an older one, because tables are moved. */
-export interface Place {
+export interface TablePlace {
   readonly level: number;
   readonly run: number;
 }
 
 export class Layout {
   readonly tables: readonly Table[];
-  readonly places: ReadonlyMap<Table, Place>;
+  readonly places: ReadonlyMap<Table, TablePlace>;
   /** The runs of each level; level 0 newest first. */
   readonly levels: readonly (readonly Run[])[];
   readonly levelBytes: readonly number[];
@@ -49,7 +49,7 @@ export class Layout {
   /** `records` contain the places; `open` contains all of these tables. */
   constructor(records: Iterable<TableRecord>, open: ReadonlyMap<FileNumber, Table>) {
     const tables: Table[] = [];
-    const places = new Map<Table, Place>();
+    const places = new Map<Table, TablePlace>();
     const runsOf: Map<number, Table[]>[] = Array.from({ length: LEVEL_COUNT }, () => new Map());
     for (const record of records) {
       const table = open.get(record.number);
@@ -71,7 +71,7 @@ export class Layout {
     this.tablesOfOneBucket = groupByOnlyBucket(tables);
   }
 
-  placeOf(table: Table): Place {
+  placeOf(table: Table): TablePlace {
     const place = this.places.get(table);
     assert(place !== undefined, "the table is part of the layout");
     return place;

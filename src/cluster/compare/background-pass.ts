@@ -2,7 +2,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { isError } from "../../record/result.ts";
-import { comparePlaces, type Place, SHARD_END, SHARD_START } from "../../record/system/compare-format.ts";
+import { comparePlaces, type KeyPlace, SHARD_END, SHARD_START } from "../../record/system/compare-format.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { KeyWalk } from "./key-walk.ts";
 import type { CompareParts } from "./replicas.ts";
@@ -16,7 +16,7 @@ const PAUSE_BYTES = 512 * 1024 * 1024;
 const UNCHANGED_MS = 24 * 3_600_000;
 
 interface Progress {
-  from: Place;
+  from: KeyPlace;
   unknown: readonly NodeId[];
   /** The end of the log and the time, when the last pass over the shard ended. */
   index: number;

@@ -7,7 +7,7 @@ import { compareBytes } from "../../core/bytes/bytes.ts";
 import { companionKindOf, owningBucket } from "../../core/companions.ts";
 import type { Difference } from "../../core/reports/comparison.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import { comparePlaces, type Place } from "../../record/system/compare-format.ts";
+import { comparePlaces, type KeyPlace } from "../../record/system/compare-format.ts";
 import type { ComparedPage, DifferingKeys } from "./page-comparison.ts";
 import type { CompareParts, Replicas } from "./replicas.ts";
 
@@ -45,7 +45,7 @@ export class Differences {
   }
 
   /** Takes the outcome of the page that begins at `from`. */
-  note(shard: number, from: Place, { next, differences, unknown }: ComparedPage): void {
+  note(shard: number, from: KeyPlace, { next, differences, unknown }: ComparedPage): void {
     for (const found of differences) this.#add(found);
     if (unknown.length > 0) return;
     for (const [name, open] of this.#open) {

@@ -5,7 +5,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type ErrorResult, isError } from "../../record/result.ts";
-import type { Place } from "../../record/system/compare-format.ts";
+import type { KeyPlace } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Differences } from "./differences.ts";
 import { type ComparedPage, type DifferingKeys, PageComparison } from "./page-comparison.ts";
@@ -45,7 +45,7 @@ export class KeyWalk {
   }
 
   /** Compares the first page from `from` on and below `to`. It does not wait for the `excused` replicas. */
-  *page(shard: number, from: Place, to: Place, excused: readonly NodeId[]): Waiting<WalkedPage | ErrorResult> {
+  *page(shard: number, from: KeyPlace, to: KeyPlace, excused: readonly NodeId[]): Waiting<WalkedPage | ErrorResult> {
     const { time, times, health } = this.#node;
     const untilMs = time.monotonicMs() + WAIT_MS_MAX * times.timeoutFactor;
     const found = new Map<number, DifferingKeys>();

@@ -21,7 +21,7 @@ import {
   type HashedPage,
   JUDGE_PAGE,
   type PagePart,
-  type Place,
+  type KeyPlace,
   partOf,
 } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
@@ -40,7 +40,7 @@ export interface DifferingKeys {
 }
 
 export interface ComparedPage {
-  readonly next: Place;
+  readonly next: KeyPlace;
   /** The parts on which all known replicas, or a majority of the voters, agree. */
   readonly parts: readonly PagePart[];
   readonly differences: readonly DifferingKeys[];
@@ -66,7 +66,7 @@ export class PageComparison {
   }
 
   /** Compares the first page of the keys from `from` on and below `limit`. */
-  *compare(shard: number, from: Place, limit: Place): Waiting<ComparedPage | ErrorResult> {
+  *compare(shard: number, from: KeyPlace, limit: KeyPlace): Waiting<ComparedPage | ErrorResult> {
     let to = limit;
     let isListed = false;
     for (let round = 0; round < ROUNDS_MAX; round++) {

@@ -35,7 +35,7 @@ import {
   skipSpace,
   writeJson,
 } from "../../core/bytes/json-text.ts";
-import { isDefinite, parseQuery, type PathQuery, PathSearch, type Place } from "./path-query.ts";
+import { isDefinite, parseQuery, type PathQuery, PathSearch, type JsonSpan } from "./path-query.ts";
 
 export const JSON_FEATURE = 28;
 
@@ -203,8 +203,8 @@ function put(context: KeyContext, value: Uint8Array, expiryMs: number, result: R
 }
 
 /** The places that lie in no other, each once and in the order of the document. */
-function outermost(places: readonly Place[]): readonly Place[] {
-  const kept: Place[] = [];
+function outermost(places: readonly JsonSpan[]): readonly JsonSpan[] {
+  const kept: JsonSpan[] = [];
   for (const place of places.toSorted((a, b) => a.start - b.start))
     if (place.start >= (kept.at(-1)?.end ?? 0)) kept.push(place);
   return kept;

@@ -39,7 +39,7 @@ export interface PathQuery {
 }
 
 /** A value at [start, end). `first` is the start of its name in an object, and otherwise `start`. */
-export interface Place {
+export interface JsonSpan {
   readonly first: number;
   readonly start: number;
   readonly end: number;
@@ -106,7 +106,7 @@ export function isDefinite(segments: readonly Segment[]): boolean {
 /** The searches of one command in a valid document. They share a budget, and throw TOO_LARGE beyond it. */
 export class PathSearch {
   readonly #bytes: Uint8Array;
-  readonly #root: Place;
+  readonly #root: JsonSpan;
   #bytesLeft: number;
 
   constructor(bytes: Uint8Array) {
@@ -120,17 +120,17 @@ export class PathSearch {
    * The matches, in the order of RFC 9535. If an object repeats a name, the last member counts, as in JSON.parse. With
    * `withHidden` the last segment matches the earlier ones too.
    */
-  find(segments: readonly Segment[], withHidden = false): readonly Place[] {
+  find(segments: readonly Segment[], withHidden = false): readonly JsonSpan[] {
     let places = [this.#root];
     for (const segment of segments) {
-      const found: Place[] = [];
+      const found: JsonSpan[] = [];
       for (const place of places) this.#select(place, segment, withHidden && segment === segments.at(-1), found);
       places = found;
     }
     return places;
   }
 
-  #select(parent: Place, segment: Segment, withHidden: boolean, found: Place[]): void {
+  #select(parent: JsonSpan, segment: Segment, withHidden: boolean, found: JsonSpan[]): void {
     const opening = this.#bytes[parent.start];
     if (opening !== OPEN_BRACE && opening !== OPEN_BRACKET) return;
     const members = this.#membersOf(parent);
@@ -143,9 +143,9 @@ export class PathSearch {
     if (segment.isDeep) for (const member of members) this.#select(member, segment, withHidden, found);
   }
 
-  #membersOf({ start: opening, end: after }: Place): Place[] {
+  #membersOf({ start: opening, end: after }: JsonSpan): JsonSpan[] {
     const bytes = this.#bytes;
-    const members: Place[] = [];
+    const members: JsonSpan[] = [];
     this.#spend(after - opening);
     const children = childrenOf(bytes, opening);
     for (let at = 0; at < children.length; at += 2)
@@ -153,7 +153,7 @@ export class PathSearch {
     return members;
   }
 
-  #ofObject(members: readonly Place[], selector: Selector): readonly Place[] {
+  #ofObject(members: readonly JsonSpan[], selector: Selector): readonly JsonSpan[] {
     if (selector.kind !== "name") return selector.kind === "all" ? members : [];
     return members.filter(({ first, start }) => {
       this.#spend(start - first);
@@ -169,7 +169,7 @@ export class PathSearch {
   }
 }
 
-function ofArray(members: readonly Place[], selector: Selector): readonly Place[] {
+function ofArray(members: readonly JsonSpan[], selector: Selector): readonly JsonSpan[] {
   if (selector.kind === "slice")
     return members.slice(selector.from, selector.to).filter((_, i) => i % selector.step === 0);
   if (selector.kind !== "index") return selector.kind === "all" ? members : [];

@@ -14,7 +14,7 @@ import { Right } from "../../record/system/access-format.ts";
 import { ALWAYS, type CommandWords, invalid, NEVER, SYNTAX_ERROR, type WriteRow } from "../command.ts";
 import type { KeyContext } from "../key-context.ts";
 import { checked, type Edit, orError, putEdited, spreadBytes, trimmedEnd } from "./documents.ts";
-import { isDefinite, parseQuery, type PathQuery, PathSearch, type Place } from "./path-query.ts";
+import { isDefinite, parseQuery, type PathQuery, PathSearch, type JsonSpan } from "./path-query.ts";
 import { CommandType } from "../../record/command-format.ts";
 
 export const JSON_UPDATES_FEATURE = 57;
@@ -87,7 +87,7 @@ function updating(update: Update): (context: KeyContext) => Result | null {
 }
 
 /** The outcome for each match, in the order of the path. A place that matches several times is changed once. */
-function outcomesOf<Outcome>(document: Uint8Array, path: PathQuery, change: (place: Place) => Outcome): Outcome[] {
+function outcomesOf<Outcome>(document: Uint8Array, path: PathQuery, change: (place: JsonSpan) => Outcome): Outcome[] {
   const known = new Map<number, Outcome>();
   return new PathSearch(document)
     .find(path.segments)

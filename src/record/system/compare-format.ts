@@ -18,16 +18,16 @@ import { EMPTY_BUCKET } from "../../core/ids.ts";
 
 /** A position in the keys of a shard, which are ordered by the id of their bucket first. */
 export const PLACE = record({ bucket: u32, key: blob });
-export type Place = ValueOf<typeof PLACE>;
+export type KeyPlace = ValueOf<typeof PLACE>;
 
-export function startOfBucket(bucket: number): Place {
+export function startOfBucket(bucket: number): KeyPlace {
   return { bucket, key: EMPTY_BYTES };
 }
 
 export const SHARD_START = startOfBucket(1);
 export const SHARD_END = startOfBucket(EMPTY_BUCKET);
 
-export function comparePlaces(a: Place, b: Place): number {
+export function comparePlaces(a: KeyPlace, b: KeyPlace): number {
   return a.bucket - b.bucket || compareBytes(a.key, b.key);
 }
 
@@ -54,7 +54,7 @@ export interface PagePart {
 export interface HashedPage {
   readonly parts: readonly PagePart[];
   /** All keys below this place are included. */
-  readonly next: Place;
+  readonly next: KeyPlace;
 }
 
 export function emptyPart(bucket: number): PagePart {

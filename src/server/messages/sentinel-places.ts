@@ -10,7 +10,7 @@ export const SERVICE = "mymaster";
 const SWITCH_CHANNEL = utf8("+switch-master");
 const THIS_MACHINE = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|::1?|)$/;
 
-export interface Place {
+export interface NodePlace {
   readonly id: number;
   readonly name: string;
   readonly host: string;
@@ -25,7 +25,7 @@ export interface ToldAddress {
 }
 
 /** The members whose port for clients is known. A node outside its cluster names none. */
-export function placesOf(coordinator: Coordinator, localHost: string | undefined): readonly Place[] {
+export function placesOf(coordinator: Coordinator, localHost: string | undefined): readonly NodePlace[] {
   const members = coordinator.exclusion.reason === null ? coordinator.members.list() : [];
   return members.flatMap((member) => {
     const { clientAddress: address = "", clientPort: port = 0 } = member.report ?? {};
@@ -34,7 +34,7 @@ export function placesOf(coordinator: Coordinator, localHost: string | undefined
 }
 
 /** The other connected members, which INFO and ROLE list as the replicas of this node. */
-export function replicasOf(coordinator: Coordinator, localHost: string | undefined): readonly Place[] {
+export function replicasOf(coordinator: Coordinator, localHost: string | undefined): readonly NodePlace[] {
   return placesOf(coordinator, localHost).filter(
     ({ name, isAlive }) => isAlive && name !== coordinator.status.nodeName,
   );
@@ -49,7 +49,7 @@ export function placeOf(
   { address, port }: ToldAddress,
   isAlone: boolean,
   localHost: string | undefined,
-): Place {
+): NodePlace {
   const known = { id, name, isAlive: connected && report?.isStopping !== true };
   if (address !== "") return { ...known, host: bareHost(address), port: portOf(address) };
   const peerHost = bareHost(peerAddress);

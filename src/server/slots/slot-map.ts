@@ -15,7 +15,7 @@ import { firstSlotOf, shardOfSlot, slotOf } from "../../core/token-table.ts";
 import { catching, type Waiting } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { RecentMap } from "../access/recent-map.ts";
-import { type Place, placeOf, type ToldAddress } from "../messages/sentinel-places.ts";
+import { type NodePlace, placeOf, type ToldAddress } from "../messages/sentinel-places.ts";
 
 /** An older map is not used even to decide that a command stays on this node. */
 const MAP_AGE_MS_MAX = 50;
@@ -110,7 +110,7 @@ export class SlotMap {
   }
 
   /** The address of a node for a client that has reached this one at `localHost`. */
-  placeOf({ member, isSelf }: SlotNode, localHost: string | undefined): Place {
+  placeOf({ member, isSelf }: SlotNode, localHost: string | undefined): NodePlace {
     const { redisClusterAddress: address = "", redisClusterPort: port = 0 } = member.report ?? {};
     return placeOf(member, isSelf ? this.#own : { address, port }, this.#memberCount <= 1, localHost);
   }

@@ -1,13 +1,13 @@
 /** Input and result of the choice of the next compaction. */
 import type { FileNumber } from "../../core/ids.ts";
 import type { Claims } from "./compaction-claims.ts";
-import type { Layout, Place, Run } from "../layout.ts";
+import type { Layout, TablePlace, Run } from "../layout.ts";
 import type { Table } from "../table/table.ts";
 import type { TreeOptions } from "../tree-options.ts";
 
 export type Pick =
-  | { readonly kind: "rewrite"; readonly inputs: readonly Run[]; readonly output: Place }
-  | { readonly kind: "move"; readonly tables: readonly Table[]; readonly output: Place }
+  | { readonly kind: "rewrite"; readonly inputs: readonly Run[]; readonly output: TablePlace }
+  | { readonly kind: "move"; readonly tables: readonly Table[]; readonly output: TablePlace }
   | { readonly kind: "remove"; readonly tables: readonly Table[] };
 
 /** The input of a pick. */

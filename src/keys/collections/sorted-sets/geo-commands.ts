@@ -10,7 +10,7 @@ import {
   distanceWithin,
   geohashText,
   isOnMap,
-  type Place,
+  type GeoPoint,
   placeOfScore,
   scoreOfPlace,
   scoreRangesAround,
@@ -64,8 +64,8 @@ const METRES = new Map(Object.entries({ m: 1, km: 1000, ft: 0.3048, mi: 1609.34 
 /** The work of computing a distance, counted as so many bytes read. */
 const DISTANCE_BYTES = 128;
 
-function placeAt(args: Args, at: number): Place {
-  const place: Place = [doubleOf(args[at]!), doubleOf(args[at + 1]!)];
+function placeAt(args: Args, at: number): GeoPoint {
+  const place: GeoPoint = [doubleOf(args[at]!), doubleOf(args[at + 1]!)];
   if (isOnMap(place)) return place;
   throw refusal(`invalid longitude,latitude pair ${fixedText(place[0], 6)},${fixedText(place[1], 6)}`);
 }
@@ -97,12 +97,12 @@ function add(keys: Keyspace, args: Args): Reply {
   return addScored(keys, scored, options);
 }
 
-function placesOf(keys: Keyspace, key: string, members: Args): (Place | null)[] {
+function placesOf(keys: Keyspace, key: string, members: Args): (GeoPoint | null)[] {
   const set = findSortedSet(keys, key);
   return members.map((member) => set?.scoreOf(member) ?? null).map((at) => (at === null ? null : placeOfScore(at)));
 }
 
-function placeReply(place: Place | null): Reply {
+function placeReply(place: GeoPoint | null): Reply {
   return place?.map((degrees) => formed("double", [trimmed(fixedText(degrees, 17))])) ?? NULL_ARRAY;
 }
 
@@ -131,7 +131,7 @@ function radiusKeys(start: number): Pick<CollectionCommand, "keys" | "target"> {
 }
 
 interface Search {
-  centre?: Place;
+  centre?: GeoPoint;
   area?: Area;
   target?: string;
   storesDistance?: boolean;
@@ -142,7 +142,7 @@ interface Search {
 }
 
 /** Any place serves as the centre of an absent set. */
-function centreOf(set: SortedSet | null, member: string): Place {
+function centreOf(set: SortedSet | null, member: string): GeoPoint {
   const score = set === null ? 0 : set.scoreOf(member);
   if (score === null) throw refusal("could not decode requested zset member");
   return placeOfScore(score);
@@ -208,7 +208,7 @@ interface Found extends Scored {
 }
 
 /** `limit` 0: all of them. */
-function placesWithin(keys: Keyspace, set: SortedSet, centre: Place, area: Area, limit: number): Found[] {
+function placesWithin(keys: Keyspace, set: SortedSet, centre: GeoPoint, area: Area, limit: number): Found[] {
   const found: Found[] = [];
   const ranges = scoreRangesAround(centre, area).map(
     ([from, to]) => [set.countBelow(from), set.countBelow(to)] as const,

@@ -5,7 +5,7 @@
  */
 import { arcSine, cosine, sine } from "./trigonometry.ts";
 
-export type Place = readonly [longitude: number, latitude: number];
+export type GeoPoint = readonly [longitude: number, latitude: number];
 
 /** A circle, or a box that extends so far from its centre in each direction. A circle has its radius in both fields. */
 export interface Area {
@@ -72,16 +72,16 @@ const ROWS = new GridAxis(LATITUDE_MAX, GRID_BITS);
 /** The standard geohash reaches the poles. */
 const STANDARD_ROWS = new GridAxis(90, GRID_BITS);
 
-export function isOnMap([longitude, latitude]: Place): boolean {
+export function isOnMap([longitude, latitude]: GeoPoint): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
-export function scoreOfPlace([longitude, latitude]: Place): number {
+export function scoreOfPlace([longitude, latitude]: GeoPoint): number {
   return interleaved(COLUMNS.cellOf(longitude), ROWS.cellOf(latitude));
 }
 
 /** ZADD can store any score. It is read as C on x86 converts a double to 64 bits without a sign. */
-export function placeOfScore(score: number): Place {
+export function placeOfScore(score: number): GeoPoint {
   const bits = score >= 2 ** 64 ? 0 : Math.max(Math.trunc(score), -(2 ** 63));
   const [high, low] = [Math.floor(bits / 2 ** 32) >>> 0, bits >>> 0];
   const cell = (shift: number): number => evenBits(high >>> shift) * 2 ** 16 + evenBits(low >>> shift);
@@ -89,14 +89,14 @@ export function placeOfScore(score: number): Place {
 }
 
 /** Eleven characters, of which the last is always 0. */
-export function geohashText([longitude, latitude]: Place): string {
+export function geohashText([longitude, latitude]: GeoPoint): string {
   const [column, row] = [COLUMNS.cellOf(longitude), STANDARD_ROWS.cellOf(latitude)];
   const bits = interleaved(column % 2 ** GRID_BITS, row);
   return `${Array.from({ length: 10 }, (_, i) => ALPHABET[Math.floor(bits / 2 ** (47 - 5 * i)) % 32]).join("")}0`;
 }
 
 /** In metres on a sphere, by the haversine formula. */
-export function distanceBetween(a: Place, b: Place): number {
+export function distanceBetween(a: GeoPoint, b: GeoPoint): number {
   const across = sine((b[0] * DEGREE - a[0] * DEGREE) / 2);
   const [from, to] = [a[1] * DEGREE, b[1] * DEGREE];
   if (across === 0) return EARTH_RADIUS_METRES * Math.abs(to - from);
@@ -105,19 +105,19 @@ export function distanceBetween(a: Place, b: Place): number {
 }
 
 /** The distance from the centre in metres, or null for a place outside the area. */
-export function distanceWithin(centre: Place, area: Area, place: Place): number | null {
+export function distanceWithin(centre: GeoPoint, area: Area, place: GeoPoint): number | null {
   const width = area.halfWidth * area.metresPerUnit;
   if (area.isCircle) {
     const distance = distanceBetween(centre, place);
     return distance > width ? null : distance;
   }
-  const corner: Place = [centre[0], place[1]];
+  const corner: GeoPoint = [centre[0], place[1]];
   if (distanceBetween(corner, centre) > area.halfHeight * area.metresPerUnit) return null;
   return distanceBetween(place, corner) > width ? null : distanceBetween(centre, place);
 }
 
 /** Up to nine ranges of scores, each without its end, that hold all places of the area. */
-export function scoreRangesAround([longitude, latitude]: Place, area: Area): [from: number, to: number][] {
+export function scoreRangesAround([longitude, latitude]: GeoPoint, area: Area): [from: number, to: number][] {
   const { halfWidth, halfHeight, metresPerUnit } = area;
   const height = (metresPerUnit * halfHeight) / EARTH_RADIUS_METRES / DEGREE;
   const polewards = latitude < 0 ? latitude - height : latitude + height;

@@ -11,7 +11,7 @@ import { LOGIN } from "../../command/command-rights.ts";
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
 import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command/replies.ts";
-import { type Place, placesOf, SERVICE } from "../../messages/sentinel-places.ts";
+import { type NodePlace, placesOf, SERVICE } from "../../messages/sentinel-places.ts";
 
 const NO_MASTER = "No such master with that name";
 
@@ -31,10 +31,10 @@ export const SENTINEL_COMMANDS: readonly CommandEntry[] = [
 
 /** The members, with the addresses that one client gets for them. */
 interface View {
-  readonly master: Place;
-  readonly replicas: readonly Place[];
+  readonly master: NodePlace;
+  readonly replicas: readonly NodePlace[];
   /** All but this node. */
-  readonly sentinels: readonly Place[];
+  readonly sentinels: readonly NodePlace[];
 }
 
 /** Returns null if this node knows no master. */
@@ -45,7 +45,7 @@ function* viewOf({ coordinator, localHost }: ConnectedClient): Waiting<View | nu
   const own = places.find(({ name }) => name === coordinator.status.nodeName);
   // A master that has just been restarted may not have opened its port yet.
   const master = places.find(({ id }) => id === masterId) ?? own;
-  const besides = (place: Place | undefined): readonly Place[] => places.filter((one) => one !== place);
+  const besides = (place: NodePlace | undefined): readonly NodePlace[] => places.filter((one) => one !== place);
   return master === undefined ? null : { master, replicas: besides(master), sentinels: besides(own) };
 }
 
@@ -93,7 +93,7 @@ function sentinels(view: View): ReplyValue {
   return view.sentinels.map((place) => fieldsOf(place, "sentinel"));
 }
 
-function fieldsOf({ name, host, port, isAlive }: Place, role: string): ReplyMap {
+function fieldsOf({ name, host, port, isAlive }: NodePlace, role: string): ReplyMap {
   const flags = isAlive ? role : `${role},s_down,disconnected`;
   return { name, ip: host, port, runid: name, flags, "role-reported": role };
 }
