@@ -23,7 +23,7 @@
  *                   1  the result follows
  *                   2  returned: it was not executed
  *                   3  lost (`forwardEpoch`): the receiver was deposed, and does not know whether it was executed
- *                   4  needs, for a read with a reservation: u32 bytes. The read is deferred, and its result comes later.
+ *                   4  needs, for a read with a reservation: u32 bytes. The read is deferred; its result comes later.
  *
  * A receiver that returns an operation returns all later ones of the same epoch (epoch.ts).
  */

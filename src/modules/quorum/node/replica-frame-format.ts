@@ -7,7 +7,8 @@
  *
  *   kind       body                answer
  *   1 merge    a version           that of the command `merge`
- *   2 get      u32 reservation, or none  version, whose value is the stored version; or nil; or integer, the length of a
+ *   2 get      u32 reservation, or none
+ *                                  version, whose value is the stored version; or nil; or integer, the length of a
  *                                  version that exceeds the reservation, or that the link has no room for now
  *   3 scan     SCAN                entries, whose values are stored versions. With `keysOnly` they are headers, and
  *                                  `expiryMs` is the length of the user's value. A page that is cut ends with the
