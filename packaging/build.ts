@@ -6,9 +6,9 @@
  *   console   lib/console.json the web console alone
  *   kernel    src/modules/search/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
  *   program   dist/envelopedb the program with everything inside
- *   client    dist/client/    the package @envelopedb/client: the client without the server
+ *   client    dist/client/    the package @envelopedb/client, with its tarball in dist/: the client and the verifier alone
  *
- * Committed files contain no code of other packages. Those in dist/ do, and have the licences beside them.
+ * Committed files contain no code of other packages. The program does, and has the licences beside it.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -49,18 +49,13 @@ const THREAD_FILES: Bun.BunPlugin = {
   },
 };
 
-/** The entry for resolvers that ignore the export condition "bun". Vitest's does, even when it runs on Bun. */
-const NEEDS_BUN = `if (typeof Bun === "undefined") {
-  throw new Error("envelopedb runs on Bun: https://bun.sh. On Node and Deno import envelopedb/client.");
-}
-export const {
-  ${Object.keys(embedded).sort().join(",\n  ")},
-} = await import("../src/embedded.ts");
-`;
+/** The packages that lib/client.js imports. */
+const CLIENT_DEPENDENCIES = ["@msgpack/msgpack", "crc-32"] as const;
 
 const CLIENT_README = `# @envelopedb/client
 
-The TypeScript client of EnvelopeDB, a durable, replicated key-value database. It runs on Bun, Node and Deno and has no dependencies.
+The TypeScript client of EnvelopeDB, a durable, replicated key-value database. It runs on Bun, Node 20 or later and Deno.
+\`@envelopedb/client/verify\` checks proofs, also in a browser.
 
 \`\`\`ts
 import { connect } from "@envelopedb/client";
@@ -128,7 +123,9 @@ async function buildLib(out: string): Promise<void> {
     });
   }
   await declarations(out, { client: "src/client.ts", embedded: "src/embedded.ts", verify: "src/verify.ts" });
-  writeFileSync(join(out, "needs-bun.js"), NEEDS_BUN);
+  const loader = readFileSync(join(ROOT, "packaging/needs-bun.js"), "utf8");
+  const names = Object.keys(embedded).sort().join(",\n  ");
+  writeFileSync(join(out, "needs-bun.js"), `${loader}\nexport const {\n  ${names},\n} = installed;\n`);
   await buildConsole(out);
 }
 
@@ -176,25 +173,31 @@ async function buildProgram(): Promise<void> {
   process.stdout.write(`${outfile}\n`);
 }
 
+/** Copies the files from lib/, so that both packages have the same client. */
 async function buildClient(): Promise<void> {
   const out = join(ROOT, "dist/client");
   rmSync(out, { recursive: true, force: true });
-  const client = await bundle("src/client.ts", { target: "node", outdir: out });
-  writeFileSync(join(out, "client.LICENSES"), licencesOf([client]));
-  await declarations(out, { client: "src/client.ts" });
+  for (const name of new Bun.Glob("{client.js,verify.js,*.d.ts}").scanSync(join(ROOT, "lib")))
+    if (name !== "embedded.d.ts") cpSync(join(ROOT, "lib", name), join(out, name));
   const { version, license, engines } = manifest;
   const described = {
     name: "@envelopedb/client",
     version,
-    description: "The TypeScript client of EnvelopeDB, for Bun, Node and Deno.",
+    description: "The TypeScript client of EnvelopeDB and its verifier of proofs, for Bun, Node and Deno.",
     license,
     type: "module",
-    exports: { ".": { types: "./client.d.ts", default: "./client.js" }, "./package.json": "./package.json" },
+    exports: {
+      ".": { types: "./client.d.ts", default: "./client.js" },
+      "./verify": { types: "./verify.d.ts", default: "./verify.js" },
+      "./package.json": "./package.json",
+    },
+    dependencies: Object.fromEntries(CLIENT_DEPENDENCIES.map((name) => [name, manifest.dependencies[name]])),
     engines: { node: engines.node },
   };
   writeFileSync(join(out, "package.json"), `${JSON.stringify(described, null, 2)}\n`);
   writeFileSync(join(out, "README.md"), CLIENT_README);
   cpSync(join(ROOT, "LICENSE"), join(out, "LICENSE"));
+  await Bun.$`${process.execPath} pm pack --quiet --destination ${join(ROOT, "dist")}`.cwd(out);
 }
 
 const BUILDS: Readonly<Record<string, () => Promise<void>>> = {

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { expectApplicationToBundle, expectCommandsToWork } from "./features.ts";
 import { expectExamplesToCompile, expectExamplesToRun } from "./examples.ts";
+import { expectNextToWork, expectViteToWork } from "./frameworks.ts";
 import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./installed-project.ts";
 
 const NPM = Bun.which("npm");
@@ -16,8 +17,11 @@ const PROGRAM = 'import { connect } from "envelopedb/client"; console.log(typeof
 const QUIET = ["--no-audit", "--no-fund", "--prefer-offline", "--engine-strict"];
 /** Folders in node_modules. A new dependency that brings many others should be noticed. */
 const PACKAGES_MAX = 90;
+/** The space on disk, of which small files take much more than their lengths. */
+const INSTALLED_BYTES_MAX = 90_000_000;
 
 let repository;
+let fromTarball;
 
 beforeAll(() => {
   if (!HAS_HISTORY) return;
@@ -41,15 +45,34 @@ async function expectUsable(project, bundleForms) {
   expectExamplesToCompile(project);
 }
 
+/** The project into which npm has installed the tarball. The first test that needs it installs it. */
+function projectOfTarball() {
+  if (fromTarball !== undefined) return fromTarball;
+  const project = temporaryProject({ "program.mjs": PROGRAM });
+  succeed([NPM, "install", ...QUIET, pack(ROOT, temporaryProject())], project);
+  fromTarball = project;
+  return project;
+}
+
 test.skipIf(NPM === null)(
-  "npm installs the tarball",
+  "npm installs the tarball, in under 90 MB",
   async () => {
-    const project = temporaryProject({ "program.mjs": PROGRAM });
-    succeed([NPM, "install", ...QUIET, pack(ROOT, temporaryProject())], project);
+    const project = projectOfTarball();
+    const kibibytes = Number.parseInt(succeed(["du", "-sk", "node_modules"], project), 10);
+    expect(kibibytes * 1024).toBeLessThan(INSTALLED_BYTES_MAX);
     await expectUsable(project, ["outdir", "outfile", "compile"]);
   },
   480_000,
 );
+
+test.skipIf(NPM === null)("the guide's Next.js application runs", () => expectNextToWork(projectOfTarball()), 480_000);
+
+test.skipIf(NPM === null)("the guide's Vite application runs", () => expectViteToWork(projectOfTarball()), 480_000);
+
+test("no script makes npm install the development dependencies for a user", () => {
+  const preparing = ["build", "prepare", "prepack", "preinstall", "install", "postinstall"];
+  expect(preparing.filter((name) => name in manifest.scripts)).toEqual([]);
+});
 
 test.skipIf(NPM === null || !HAS_HISTORY)(
   "npm installs from a git URL",

@@ -6,9 +6,11 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import pino from "pino";
+import manifest from "../../package.json" with { type: "json" };
 import threadLog from "../../packaging/thread-log.cjs";
 import { ledger, TRUST } from "../proofs/model.ts";
 import {
+  link,
   linkDependencies,
   pack,
   removeProjects,
@@ -47,13 +49,27 @@ process.stdout.write((await db.bucket("users").get("ann")).name);
 await db.close();
 `;
 
+const verifying = (client, verifier) => `
+Promise.all([import("${verifier}"), import("${client}")]).then(async ([own, client]) => {
+  const [proof, trust] = ${JSON.stringify([ledger(3).prove(1), TRUST])};
+  const { value } = await own.verifyProof(proof, trust);
+  const error = await own.verifyProof(proof, trust, { key: "other" }).catch((thrown) => thrown);
+  process.stdout.write(new TextDecoder().decode(value) + " " + (error instanceof client.ProofError));
+})`;
+
+const TYPED = `
+import { connect } from "@envelopedb/client";
+export { verifyProof } from "@envelopedb/client/verify";
+// @ts-expect-error a number is no address
+await connect({ nodes: [9001] });
+`;
+
 let project;
 
 beforeAll(() => {
   project = temporaryProject({
     "program.ts": PROGRAM,
     "far.mjs": far("envelopedb/client"),
-    "farther.mjs": far("@envelopedb/client"),
   });
   unpack(pack(ROOT, temporaryProject()), project, "envelopedb");
   linkDependencies(project);
@@ -67,34 +83,30 @@ test("a program uses it by its name: open, serve and connect, with threads", () 
   expect(JSON.parse(out)).toEqual({ name: "Ann", refused: true, node: HAS_NODE ? "Ann" : "" });
 });
 
-test("the client is a package without the server and without dependencies", () => {
+test("the client and the verifier are a package with two dependencies and with types", () => {
   succeed([BUN, "run", "build:client"], ROOT);
-  unpack(pack(join(ROOT, "dist/client"), temporaryProject()), project, "@envelopedb/client");
-  const home = join(project, "node_modules/@envelopedb/client");
-  expect(readdirSync(home).sort()).toEqual([
-    "LICENSE",
-    "README.md",
-    "client.LICENSES",
-    "client.d.ts",
-    "client.js",
-    "package.json",
-  ]);
-  expect(readFileSync(join(home, "client.LICENSES"), "utf8")).toMatch(
-    /^@msgpack.*Permission.*^crc-32.*Apache License/ms,
+  const alone = temporaryProject({ "far.mjs": far("@envelopedb/client"), "typed.ts": TYPED });
+  unpack(join(ROOT, `dist/envelopedb-client-${manifest.version}.tgz`), alone, "@envelopedb/client");
+  const { dependencies } = JSON.parse(
+    readFileSync(join(alone, "node_modules/@envelopedb/client/package.json"), "utf8"),
   );
-  if (HAS_NODE) expect(JSON.parse(succeed([BUN, "program.ts", "farther.mjs"], project)).node).toBe("Ann");
+  expect(Object.keys(dependencies)).toEqual(["@msgpack/msgpack", "crc-32"]);
+  for (const name of Object.keys(dependencies)) link(alone, name);
+  if (HAS_NODE) expect(JSON.parse(succeed([BUN, "program.ts", join(alone, "far.mjs")], project)).node).toBe("Ann");
+  expect(
+    succeed([HAS_NODE ? "node" : BUN, "-e", verifying("@envelopedb/client", "@envelopedb/client/verify")], alone),
+  ).toBe("v1 true");
+  link(alone, "types-node-20", "@types/node");
+  const compiler = [BUN, join(ROOT, "node_modules/typescript-7/bin/tsc")];
+  const options = ["--strict", "--noEmit", "--module", "nodenext", "--types", "node"];
+  expect(run([...compiler, ...options, "typed.ts"], alone)).toMatchObject({ code: 0, out: "" });
 });
 
 test("the verifier is one file under 10 KB without imports, and checks a proof on Bun and Node", () => {
   const file = readFileSync(join(project, "node_modules/envelopedb/lib/verify.js"));
   expect(file.length).toBeLessThan(10_000);
   expect(new Bun.Transpiler().scanImports(file)).toEqual([]);
-  const program = `Promise.all([import("envelopedb/verify"), import("envelopedb/client")]).then(async ([own, client]) => {
-    const [proof, trust] = ${JSON.stringify([ledger(3).prove(1), TRUST])};
-    const { value } = await own.verifyProof(proof, trust);
-    const error = await own.verifyProof(proof, trust, { key: "other" }).catch((thrown) => thrown);
-    process.stdout.write(new TextDecoder().decode(value) + " " + (error instanceof client.ProofError));
-  })`;
+  const program = verifying("envelopedb/client", "envelopedb/verify");
   for (const runtime of HAS_NODE ? [BUN, "node"] : [BUN])
     expect(succeed([runtime, "-e", program], project)).toBe("v1 true");
 });
