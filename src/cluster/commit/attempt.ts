@@ -17,6 +17,7 @@
  * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood
  * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { retryOf } from "../../core/errors.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
@@ -173,6 +174,7 @@ export class Attempt {
 
   /** Numbers the parts, locks them and fills in what they have found. */
   *lock(parts: readonly CommitPart[]): Waiting<Ending | null> {
+    assert(this.#leaseMs !== 0 && this.#finishes === null, "locks are taken with a lease, and before the end");
     if (this.#parts.length === 0) this.#setHome(parts[0]!);
     for (const part of parts) part.number = this.#parts.push(part) - 1;
     if (!this.fits(parts)) return done(TOO_LARGE);
@@ -237,7 +239,9 @@ export class Attempt {
   }
 
   *decide(result: Result, ofMove: Result | null = null): Waiting<Ending> {
+    assert(!this.isUnlogged && this.#finishes === null, "an attempt with locks is decided once");
     const { stream, sequence } = this.#options.id;
+    assert(this.#locked.length === this.#parts.length, "at the decision all parts are locked");
     // The check judges only the final state, so merged transactions could swap unique values.
     if (this.#uniqueShards.size > 0 && this.#options.ordering === null) return done(OUTLIVED);
     for (const shard of this.#uniqueShards) {
@@ -266,6 +270,7 @@ export class Attempt {
 
   /** Ends the holds. Null if all have lasted. */
   *release(): Waiting<Ending | null> {
+    assert(this.isUnlogged, "only holds end without a decision or an abort");
     const releases = this.close();
     for (let first = 0; first < releases.length; first += WAVE_PARTS_MAX) {
       const results = yield* askShards(this.dispatcher, releases.slice(first, first + WAVE_PARTS_MAX));
@@ -384,6 +389,7 @@ export class Attempt {
   }
 
   #committed(decision: Decision, stamp: Stamp, result: Result): Ending {
+    assert(this.#locked.length === decision.parts.length, "no part is aborted while a commit is possible");
     this.#finishes = finishesOf(decision, stamp, this.node.features);
     return done(writtenAt(stamp, result));
   }

@@ -9,6 +9,7 @@
  * leader, and it keeps the written keys of a commit's members distinct. Only transactions on the same buckets are
  * merged. If a merged commit is refused, each member runs again alone and so gets its own answer. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
@@ -192,6 +193,7 @@ export class MergeQueue {
   }
 
   #launch(members: readonly Queued[], mayMerge: boolean): void {
+    assert(mayMerge || members.length === 1, "a transaction that may not merge runs alone");
     const stallMs = STALL_SHARE * this.#node.settings.requestTimeoutMs;
     const timer = this.#node.time.after(stallMs, () => {
       for (const queued of members) this.#release(queued, mayMerge);
@@ -225,6 +227,7 @@ export class MergeQueue {
     if (release === null) return;
     queued.release = null;
     if (isCounted) group.runningCount -= 1;
+    assert(group.runningCount >= 0, "a transaction stops running once");
     release();
     this.#flushIfDue(group);
   }

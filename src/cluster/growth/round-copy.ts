@@ -2,6 +2,7 @@
  * Copies one round of a move: it reads a page from a source shard, and logs its rows in their targets before it reads
  * the next. So a move holds one page of memory, and clients get their turns in between. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole, type Field } from "../../core/bytes/message-fields.ts";
 import { type KeepingAccount, UNCHARGED } from "../../core/memory-pool.ts";
@@ -108,6 +109,7 @@ export class RoundCopy {
 
   /** The round of `move` has its pin. The copy continues where the targets are. */
   constructor(host: CopyHost, targets: Targets, move: Move) {
+    assert(move.pin !== null && move.newId === targets.bucket, "a round has its pin, and the targets of its move");
     this.move = move;
     this.beganMs = host.node.time.monotonicMs();
     this.#host = host;
@@ -127,6 +129,7 @@ export class RoundCopy {
    * the requests that hold it may be waiting for the lock.
    */
   *step(isLocked: boolean): Waiting {
+    assert(!this.isDone, "a complete round copies no further page");
     const { newId: bucket, round } = this.move;
     const part = this.#part;
     const { batches, next } = yield* this.#read(isLocked ? UNCHARGED : undefined);

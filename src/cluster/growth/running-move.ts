@@ -9,6 +9,7 @@
  * All progress is in the logs, and every step may be repeated. So after any error the caller simply makes a new object.
  * Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { MoveProgress } from "../../core/reports/growth-report.ts";
@@ -64,6 +65,8 @@ export class RunningMove {
   readonly #host: MoveHost;
   readonly #targets: Targets;
   #move: Move;
+  /** The latest round. */
+  #copy: RoundCopy | null = null;
   #isSwitching = false;
   #renewalMs = 0;
   /** Counts the rounds in a row that have not shrunk. Each halves the time in which the bucket's writers may work. */
@@ -158,6 +161,7 @@ export class RunningMove {
     yield* this.#proceed();
     this.#isSwitching = true;
     const ending = yield* this.#host.lock.during(this.#move, lastRound.bind(this), () => this.#keepsArchive);
+    assert(ending !== "switched" || copy?.isDone === true, "a bucket is switched after a whole round under the lock");
     if (ending === "switched") return ending;
     this.#isSwitching = false;
     return copy;
@@ -200,6 +204,7 @@ export class RunningMove {
 
   /** The pin also raises the clocks of the targets, so that their later writes are newer than every row. */
   *#nextRound(): Waiting<RoundCopy> {
+    assert(this.#copy?.isDone !== false, "a round begins after the one before is complete");
     const { moments, records } = this.#host;
     const { stamp, id } = yield* moments.take({ leaseMs: this.#leaseOf(FIRST_LEASE_MS), isDurable: true });
     const { round, pin: since } = this.#move;
@@ -220,7 +225,8 @@ export class RunningMove {
   }
 
   #newCopy(): RoundCopy {
-    return new RoundCopy(this.#host, this.#targets, this.#move);
+    this.#copy = new RoundCopy(this.#host, this.#targets, this.#move);
+    return this.#copy;
   }
 
   /** The pin that follows is newer than these tables, so the round after that pin skips them. */

@@ -8,6 +8,7 @@
  * has no cycle. Requests are served by age, and a transaction keeps its age when it is repeated, so none starves. No
  * I/O and no clock. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 
 export interface LockOwner {
   /** Unique in the cluster. */
@@ -181,6 +182,7 @@ export class WaitDieTable {
       const lock = this.#locks.get(name)!;
       lock.isExclusive ||= isExclusive;
       lock.holders.add(party);
+      assert(!lock.isExclusive || lock.holders.size === 1, "an exclusive lock has one holder");
       if (!party.held.has(name)) this.size += 1;
       party.held.add(name);
     }

@@ -3,6 +3,7 @@
  * claims on a key conflict unless both are shared. Keys are compared by their hashes, so a collision causes a needless
  * wait. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { HashTable } from "../../core/hash-table.ts";
@@ -128,7 +129,8 @@ export class ClaimTable<Owner extends { readonly claim: Claim }> {
 
   remove(owner: Owner): void {
     const { areExclusive, hashes } = owner.claim;
-    this.owners.delete(owner);
+    const wasListed = this.owners.delete(owner);
+    assert(wasListed, "a claim is removed once");
     this.#withRanges.delete(owner);
     for (let i = 0; i < hashes.length; i++) {
       const table = areExclusive[i] ? this.#exclusive : this.#shared;

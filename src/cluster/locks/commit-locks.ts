@@ -4,6 +4,7 @@
  * which are never logged. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { assert } from "../../core/assert.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import {
@@ -70,7 +71,8 @@ export class CommitLocks {
     return held;
   }
 
-  release({ lock }: HeldLock): void {
+  release({ lock, state }: HeldLock): void {
+    assert(state === "hold", "a logged lock ends only through the log");
     this.#remove(byteString(commitKey(lock.stream, lock.part)));
   }
 

@@ -16,6 +16,7 @@
  * following parts wait for holders only. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
+import { assert } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, CommandType } from "../../record/command-format.ts";
@@ -281,7 +282,9 @@ export class LockGate {
     const { blocked, claim } = parked;
     this.#parked.remove(parked);
     const ofSource = claim.lock === null ? this.#bySource.get(blocked.source) : undefined;
-    ofSource?.splice(ofSource.indexOf(parked), 1);
+    const place = ofSource?.indexOf(parked) ?? 0;
+    assert(place !== -1, "a parked operation is listed under its connection");
+    ofSource?.splice(place, 1);
     if (ofSource?.length === 0) this.#bySource.delete(blocked.source);
     this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
     return blocked;

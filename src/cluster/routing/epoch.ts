@@ -6,6 +6,7 @@
  * The requests of one connection form a *chain*, in the order in which the leader executes them. A chain keeps answered
  * requests while an earlier one is unanswered, because that one must not be repeated behind them. Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ConnectionOrdering } from "../api/operation.ts";
 import type { Chain, Request } from "./epoch-request.ts";
@@ -75,6 +76,7 @@ export class ForwardEpoch implements EpochIdentity {
   /** Takes a request out of the unanswered ones. */
   remove(request: Request): void {
     const { older, newer, chain } = request;
+    assert(request.state !== "answered", "a request is answered once");
     request.state = "answered";
     request.older = null;
     request.newer = null;

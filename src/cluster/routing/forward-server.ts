@@ -8,6 +8,7 @@
  * waits. Main thread only.
  */
 
+import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { NO_NODE, type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -235,6 +236,7 @@ export class ForwardServer {
   /** A leader of an earlier term cannot know what the epoch has logged. */
   #answerClosing(): void {
     const { head, closing } = this.#closing!;
+    assert(head.epoch <= this.#closedEpoch, "receipts are read only after their epoch is closed");
     const { admission, term } = this.#group;
     this.#closing = null;
     if (admission === null || term < head.term!) this.#answer(closing.requestId, "returned");
@@ -293,6 +295,7 @@ export class ForwardServer {
   }
 
   #admit(admission: Admission, taken: WaitingOperation): void {
+    assert(this.#isOpen(taken.head), "nothing of a closed epoch or of another term is admitted");
     const { requestId, work } = taken.operation;
     const outcome =
       work.kind === "write"

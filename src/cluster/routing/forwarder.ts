@@ -14,6 +14,7 @@
  *
  * Main thread only.
  */
+import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
@@ -279,6 +280,7 @@ export class Forwarder implements OwnResults {
 
   #beginEpoch(leader: NodeId, term: number): ForwardEpoch {
     const { self, session, transport } = this.#host;
+    assert(this.#epoch.count === 0, "an epoch begins after the last one is answered or held again");
     const number = (this.#epoch.number + 1) >>> 0;
     const id = transport.hasReceipts ? epochId(self, session, number) : 0;
     if (this.#lastNumber >= REQUEST_NUMBER_MAX) this.#lastNumber = 0;
@@ -394,10 +396,13 @@ export class Forwarder implements OwnResults {
   #settle(): void {
     const epoch = this.#epoch;
     const { failed, repeated } = settle(epoch);
+    for (const [{ isWrite, state }] of repeated)
+      assert(!isWrite || state === "returned", "only a write that has had no effect is sent again");
     for (const [request] of [...failed, ...repeated]) {
       if (request.isWrite && request.isAsked && request.state !== "returned") this.figures.receipt_gaps += 1;
       epoch.remove(request);
     }
+    assert(epoch.hasEnded && epoch.count === 0, "a settlement leaves no request of an ended epoch");
     this.#sent.clear();
     this.#reads.clear();
     this.figures.operations_resent += repeated.length;

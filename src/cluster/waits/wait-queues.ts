@@ -10,7 +10,7 @@
  * thread only.
  */
 import { WRITTEN_FIELDS, WriteEffect } from "../../bridge/shard-protocol.ts";
-import { unreachable } from "../../core/assert.ts";
+import { assert, unreachable } from "../../core/assert.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -174,6 +174,7 @@ export class WaitQueues {
     queue.woken = null;
     if (queue.isStale) this.#wake(queue);
     key.wokenCount -= 1;
+    assert(key.wokenCount >= 0, "a woken waiter rests once");
     if (key.wokenCount === 0) for (const run of key.onIdle.splice(0)) run();
   }
 

@@ -6,6 +6,7 @@
  *   key     u16 the owner, u32 the bucket, the user's key
  *   value   u64 the time at which the write was made, the version
  */
+import { assert } from "../../../core/assert.ts";
 import { decodeWhole, encodeWhole, nodeField, record, rest, u32, u64 } from "../../../core/bytes/message-fields.ts";
 import { OS_DECIDES } from "../../../core/durability.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -100,6 +101,7 @@ export class Hints {
 
   #subtract(node: NodeId, { count, bytes }: Pick<Account, "count" | "bytes">): void {
     const account = this.accounts.get(node)!;
+    assert(count <= account.count && bytes <= account.bytes, "only counted hints are subtracted");
     account.count -= count;
     account.bytes -= bytes;
     this.#byteCount -= bytes;

@@ -2,6 +2,7 @@
  * The unanswered requests to one peer, in the order of sending. Their ids are consecutive, so a request is found in a
  * circular array without hashing, and needs no object of its own. Main thread only.
  */
+import { assert } from "../../../core/assert.ts";
 import type { Result } from "../../../record/result.ts";
 import type { Waiter } from "../../../cluster/api/request.ts";
 
@@ -33,6 +34,7 @@ export class OpenAsks {
 
   /** Returns the id of the request. The tag is a u16. */
   add(waiter: Waiter, tag: number, byteCount: number, nowMs: number): number {
+    assert(this.#count < OPEN_COUNT_MAX, "a request never takes the slot of an unanswered one");
     const id = (this.#firstId + this.#count++) % IDS_END;
     const slot = id % OPEN_COUNT_MAX;
     this.#waiters[slot] = waiter;

@@ -3,6 +3,7 @@
  * again if the ring changes under it, and is answered once. The operations of one connection on one key run one after
  * another, because a write that is stamped again would otherwise overtake its successor. Main thread only.
  */
+import { assert } from "../../../core/assert.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Level } from "../../../core/levels.ts";
@@ -171,11 +172,13 @@ export class OperationRunner implements PollContext {
     this.#last.set(operation.queue, operation);
     if (earlier === undefined) return this.run(operation);
     this.openCount += 1;
+    assert(earlier.next === null, "an operation joins the end of its queue");
     earlier.next = operation;
   }
 
   /** Uses a loop, because recursion over a long queue of refused operations would overflow the stack. */
   ended({ next, queue, hasFailed }: Operation): void {
+    assert(this.openCount > 0, "an operation ends once");
     this.openCount -= 1;
     if (next === null) return void this.#last.delete(queue);
     if (!hasFailed) next.deadlineMs = this.nextDeadlineMs;

@@ -2,6 +2,7 @@
  * One request to the owners of some keys, until enough of them have answered for its level. A write goes to all owners.
  * A read goes to as few as the level needs, and to further ones when one of those fails or is slow. Main thread only.
  */
+import { assert } from "../../../core/assert.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { type ErrorResult, errorResult, type Result } from "../../../record/result.ts";
 import type { Waiter } from "../../../cluster/api/request.ts";
@@ -78,6 +79,7 @@ export abstract class Poll implements Waiter {
   }
 
   resolve(place: number, result: Result): void {
+    assert(this.#states[place] === State.asked, "an owner answers once, and only if it was asked");
     this.#openCount -= 1;
     if (result.kind === "error") {
       this.#fail(place, result);
@@ -160,6 +162,7 @@ export abstract class Poll implements Waiter {
 
   #refusal(state: number): Refusal {
     const { nodes, level } = this.quorum;
+    assert(this.#shortSet(state) !== null, "a poll fails only if too few owners are left for its level");
     const set = this.#shortSet(State.unasked) ?? this.#shortSet(state)!;
     const failures = set.places.flatMap((place) => {
       const failure = this.#failures?.[place];

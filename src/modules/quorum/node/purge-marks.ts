@@ -11,6 +11,7 @@
  *   question   [the requester's id, its mark, or 0 if it only asks]
  *   answer     the requester's mark as the peer has stored it, or false if the peer's local shard is not open yet
  */
+import { assert } from "../../../core/assert.ts";
 import { decodeWhole, encodeWhole, nodeField, u64 } from "../../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { LOCAL_SHARD, LOCAL_DIRECTORY, type NodeId } from "../../../core/ids.ts";
@@ -165,6 +166,7 @@ export class PurgeMarks {
     this.#isWriting = false;
     if (results.some(isError)) return;
     for (const [member, mark] of marks) {
+      assert(mark >= (this.#stored.get(member) ?? 0), "a mark never goes back");
       this.#stored.set(member, mark);
       if (this.#unstored.get(member) === mark) this.#unstored.delete(member);
     }
