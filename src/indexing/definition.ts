@@ -17,7 +17,7 @@ const FIELDS_MAX = 64;
 const PREFIXES_MAX = 16;
 const DIMENSIONS_MAX = 4096;
 
-const TYPES = ["string", "number", "boolean", "words", "text", "vector"] as const;
+const TYPES = ["string", "number", "boolean", "searchable", "words", "text", "vector"] as const;
 const KINDS = ["json", "hash"] as const;
 const METRICS = ["cosine", "l2", "ip"] as const;
 const ALGORITHMS = ["hnsw", "flat"] as const;
@@ -26,7 +26,7 @@ const ALGORITHMS = ["hnsw", "flat"] as const;
 export interface Field {
   /** In a hash it has one step, the name of the field. */
   readonly path: readonly PathStep[];
-  /** Values of other types are left out. Each word is a value of `words`. `text` is searched without entries. */
+  /** Other types are left out. Each word is a value of `searchable` and `words`. `text` is searched without entries. */
   readonly type: (typeof TYPES)[number] | "any";
   /** Upper-case letters count as lower-case ones. */
   readonly folds?: true | undefined;
@@ -102,9 +102,9 @@ export function parseDefinition(name: string, given: unknown): IndexDefinition {
   const wordsCount = fields.filter(hasWords).length;
   if (!isSeparate && wordsCount > 1)
     throw invalidArgument(
-      "an index has at most one field of the type words; to search several texts, copy them into one array",
+      "an index has at most one field of the type searchable or words; to search several texts, copy them into one array",
     );
-  if (on === "hash" && wordsCount > 0) throw invalidArgument("an index on hashes has no field of the type words");
+  if (on === "hash" && wordsCount > 0) throw invalidArgument("an index on hashes has no field of the type searchable or words");
   if (isUnique && (isSeparate || wordsCount > 0 || !fields.every(isOrdered)))
     throw invalidArgument("a unique index combines fields of the types string, number and boolean");
   if (on === "hash" && (isUnique || fields.some(({ type }) => type === "boolean")))
@@ -136,7 +136,7 @@ export function isOrdered({ type }: Field): boolean {
 }
 
 export function hasWords({ type }: Field): boolean {
-  return type === "words";
+  return type === "searchable" || type === "words";
 }
 
 /** Arrays are entered without being named, so the steps `[*]` and `.*` change nothing. Throws INVALID_ARGUMENT. */

@@ -7,6 +7,8 @@
  *   key                  value
  *   head, values, key    u16: twice the length of the values, plus 1 if the document has no other entry in the part
  *                        In a part with a field of the type `words`, two u32 follow: its marks (search-words.ts)
+ *                        With the type `searchable`, two u16 follow these: the bytes that the word of the entry shares
+ *                        with the document's next lower word, and with its next higher one
  *   head, 00, key        the vector as float32s
  *   head, F0, key        u16 2: a *wide* document, which would have too many entries. Every query of the part reads it
  *   head, F1             empty: the part has had a wide document
@@ -20,7 +22,7 @@ import { noteAllocated } from "../core/bytes/allocation.ts";
 import { covers, type Field, hasWords, type IndexDefinition, type IndexField, isOrdered } from "./definition.ts";
 import type { Document } from "./json-document.ts";
 import { type Marks, marksOf } from "./search-words.ts";
-import { cutValue, MISSING, TAGS } from "./value-format.ts";
+import { cutValue, endOfValue, MISSING, TAGS } from "./value-format.ts";
 
 export const HEAD_BYTES = 5;
 export const VECTOR = "\x00";
@@ -37,6 +39,7 @@ const REPEATED_KEY_BYTES_MAX = 64 * 1024;
 /** The objects that are made for an entry until it is stored, besides two copies of its key. */
 const ENTRY_GARBAGE_BYTES = 384;
 const MARKED_VALUE_BYTES = 10;
+const SEARCHABLE_VALUE_BYTES = 14;
 
 export interface IndexPart {
   readonly index: IndexDefinition;
@@ -98,7 +101,7 @@ export function entriesOf(
   }
   let rows = [""];
   let strays = NO_ENTRIES;
-  let marks: Marks | null = null;
+  let words: readonly string[] = [];
   for (let at = 0; at < fields.length; at++) {
     let found = document.fewValuesOf(read[at]!, ENTRIES_MAX);
     if (found === null) return [wideEntry(head, key)];
@@ -108,7 +111,7 @@ export function entriesOf(
       strays = [...strays, { key: head + strayMark(at) + key, value: shapeOf(strayMark(at).length, false) }];
     }
     if (found.length === 0 && at === 0) return strays;
-    if (hasWords(fields[at]!)) marks = marksOf(found);
+    if (hasWords(fields[at]!)) words = found;
     if (found.length <= 1) {
       for (let i = 0; i < rows.length; i++) rows[i] += cutValue(found[0] ?? MISSING);
       continue;
@@ -120,13 +123,14 @@ export function entriesOf(
   }
   noteAllocated(rows.length * (ENTRY_GARBAGE_BYTES + 2 * (rows[0]!.length + key.length)));
   const isOnly = rows.length + strays.length === 1;
-  const entries = rows.map((row) => ({ key: head + row + key, value: withMarks(shapeOf(row.length, isOnly), marks) }));
+  const valueFor = entryValues(fields, words, isOnly);
+  const entries = rows.map((row) => ({ key: head + row + key, value: valueFor(row) }));
   return strays.length === 0 ? entries : [...entries, ...strays];
 }
 
 /** The first byte of the field's values; null unless they have one type. */
 export function tagOf({ type }: Field): string | null {
-  if (type === "words") return TAGS.string;
+  if (type === "searchable" || type === "words") return TAGS.string;
   return type === "string" || type === "number" || type === "boolean" ? TAGS[type] : null;
 }
 
@@ -147,10 +151,16 @@ export function isOnlyEntry(value: Uint8Array): boolean {
 
 /** Whether the value of an entry shows that its document lacks a word for one of the terms with these marks. */
 export function lacksMarks(value: Uint8Array, marks: Marks): boolean {
-  if (value.length !== MARKED_VALUE_BYTES) return false;
+  if (value.length < MARKED_VALUE_BYTES) return false;
   const first = value[2]! | (value[3]! << 8) | (value[4]! << 16) | (value[5]! << 24);
   const later = value[6]! | (value[7]! << 8) | (value[8]! << 16) | (value[9]! << 24);
   return ((marks[0] & ~first) | (marks[1] & ~later)) !== 0;
+}
+
+/** Whether a walk over the words with a start of so many bytes meets another entry of the document before this one. */
+export function isLaterEntry(value: Uint8Array, startBytes: number, isReverse: boolean): boolean {
+  const at = MARKED_VALUE_BYTES + (isReverse ? 2 : 0);
+  return value.length === SEARCHABLE_VALUE_BYTES && (value[at]! | (value[at + 1]! << 8)) >= startBytes;
 }
 
 export function isWide({ key }: Entry): boolean {
@@ -161,9 +171,35 @@ function wideEntry(head: string, key: string): Entry {
   return { key: head + WIDE + key, value: shapeOf(WIDE.length, false) };
 }
 
-function withMarks(shape: Uint8Array, marks: Marks | null): Uint8Array {
-  if (marks === null) return shape;
-  const value = new Uint8Array(MARKED_VALUE_BYTES);
+/** Gives the value of the entry with these values of the fields. `words` are those of the document in the part. */
+function entryValues(fields: readonly Field[], words: readonly string[], isOnly: boolean): (row: string) => Uint8Array {
+  const place = fields.findIndex(hasWords);
+  if (place < 0) return (row) => shapeOf(row.length, isOnly);
+  const marks = marksOf(words);
+  if (fields[place]!.type === "words") return (row) => withMarks(shapeOf(row.length, isOnly), marks, MARKED_VALUE_BYTES);
+  const sorted = [...new Set(words)].sort();
+  const ranks = new Map(sorted.map((word, rank) => [word, rank]));
+  return (row) => {
+    const value = withMarks(shapeOf(row.length, isOnly), marks, SEARCHABLE_VALUE_BYTES);
+    let start = 0;
+    for (let passed = 0; passed < place; passed++) start = endOfValue(row, start);
+    const word = row.slice(start, endOfValue(row, start));
+    const rank = ranks.get(word) ?? 0;
+    // No word has 256 bytes, so the high bytes stay 0.
+    value[MARKED_VALUE_BYTES] = sharedBytes(word, sorted[rank - 1] ?? "");
+    value[MARKED_VALUE_BYTES + 2] = sharedBytes(word, sorted[rank + 1] ?? "");
+    return value;
+  };
+}
+
+function sharedBytes(word: string, other: string): number {
+  let count = 0;
+  while (count < other.length && word[count] === other[count]) count++;
+  return count;
+}
+
+function withMarks(shape: Uint8Array, marks: Marks, byteCount: number): Uint8Array {
+  const value = new Uint8Array(byteCount);
   value.set(shape);
   for (let i = 0; i < 8; i++) value[2 + i] = marks[i >>> 2]! >>> (8 * (i & 3));
   return value;

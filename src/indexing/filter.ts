@@ -71,10 +71,11 @@ export function comesBefore(position: string, other: string, isReverse: boolean)
   return isReverse ? position > other : position < other;
 }
 
-/** Whether the filter has the condition `search`. */
-export function hasSearch(filter: Filter): boolean {
-  if (filter.kind === "not") return hasSearch(filter.of);
-  return "of" in filter ? filter.of.some(hasSearch) : hasWords(filter.field);
+/** Whether the filter has the condition `search`, with the rules of this type or of any. */
+export function hasSearch(filter: Filter, type?: Field["type"]): boolean {
+  if (filter.kind === "not") return hasSearch(filter.of, type);
+  if ("of" in filter) return filter.of.some((one) => hasSearch(one, type));
+  return type === undefined ? hasWords(filter.field) : filter.field.type === type;
 }
 
 /** The conditions in a filter. */

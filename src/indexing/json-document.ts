@@ -24,8 +24,9 @@ import {
   valueEnd,
   visitChildren,
 } from "../core/bytes/json-text.ts";
-import type { Field, IndexField } from "./definition.ts";
+import { type Field, hasWords, type IndexField } from "./definition.ts";
 import { distinctWords, eachWord } from "./search-words.ts";
+import { distinctSearchableWords, searchableWords } from "./searchable-words.ts";
 import { FALSE, foldCase, numberValue, OBJECT, plainStringValue, stringValue, TRUE, wordsOf } from "./value-format.ts";
 
 /** All conditions of a query together test so many values of one document. No step can end inside a document. */
@@ -109,7 +110,7 @@ class JsonDocument implements Document {
   #elementsLeft = 0;
   readonly #tested = new TestedValues();
   /** A search reads the same text for each of its terms, and again for its position. */
-  #lastWords: { readonly at: number; readonly words: readonly string[] } | null = null;
+  #lastWords: { readonly at: number; readonly type: Field["type"]; readonly words: readonly string[] } | null = null;
 
   constructor(bytes: Uint8Array, start: number, children: Children) {
     this.#bytes = bytes;
@@ -198,7 +199,7 @@ class JsonDocument implements Document {
     if (bytes[at] === OPEN_BRACKET && (typeof step === "string" || depth === field.path.length)) {
       for (let element = skipSpace(bytes, at + 1); bytes[element] !== CLOSE_BRACKET; ) {
         this.#tested.add(1);
-        if (step !== undefined || field.separator !== undefined || field.type === "words")
+        if (step !== undefined || field.separator !== undefined || hasWords(field))
           yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
         else this.#addValue(element, field, values);
         if (values.length > 0) yield values.pop()!;
@@ -213,6 +214,11 @@ class JsonDocument implements Document {
       for (const value of eachWord(stringAt(bytes, at))) {
         this.#tested.add(1);
         yield value;
+      }
+    } else if (bytes[at] === QUOTE && field.type === "searchable") {
+      for (const some of searchableWords(stringAt(bytes, at))) {
+        this.#tested.add(some.length);
+        yield* some;
       }
     } else if (bytes[at] === QUOTE && field.separator !== undefined) {
       yield* this.#tested.piecesOf(stringAt(bytes, at), field);
@@ -252,7 +258,7 @@ class JsonDocument implements Document {
     noteAllocated(VALUE_BYTES);
     if (first === QUOTE) {
       if (type === "text") values.push(wordsOf(stringAt(bytes, at)));
-      else if (type === "words") this.#addWords(at, values);
+      else if (hasWords(field)) this.#addWords(at, field, values);
       else if (type === "string" || type === "any") this.#addString(at, field, values);
     } else if (first === LETTER_T || first === LETTER_F) {
       if (type === "boolean" || type === "any") values.push(first === LETTER_T ? TRUE : FALSE);
@@ -265,13 +271,14 @@ class JsonDocument implements Document {
   }
 
   /** Each distinct word after the first counts as an element. */
-  #addWords(at: number, values: string[]): void {
+  #addWords(at: number, { type }: Field, values: string[]): void {
+    const distinct = type === "words" ? distinctWords : distinctSearchableWords;
     const words =
-      this.#lastWords?.at === at
+      this.#lastWords?.at === at && this.#lastWords.type === type
         ? this.#lastWords.words
-        : distinctWords(stringAt(this.#bytes, at), this.#elementsLeft + 2);
+        : distinct(stringAt(this.#bytes, at), this.#elementsLeft + 2);
     this.#elementsLeft -= Math.max(0, words.length - 1);
-    if (this.#elementsLeft >= 0) this.#lastWords = { at, words };
+    if (this.#elementsLeft >= 0) this.#lastWords = { at, type, words };
     for (const value of words) values.push(value);
   }
 

@@ -32,7 +32,7 @@ import type { Grouping, Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
 import { type Marks, marksOf } from "./search-words.ts";
 import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, unionOf } from "./value-format.ts";
-import { conjunctsOf, isSameField, parseWhere } from "./where.ts";
+import { conjunctsOf, isSameField, parseWhere, withFoldedConditions } from "./where.ts";
 
 export const LIMIT_MAX = 10_000;
 const DEFAULT_LIMIT = 100;
@@ -42,6 +42,8 @@ export const NO_CURSOR = "after is not a cursor of this query, or its index has 
 /** A race begins with short steps, because one of its plans often needs very few visits. */
 export const RACE_VISITS_FIRST = 256;
 const SIGNATURE_LENGTH = 8;
+/** Of a plan that finds at most one document for each of its ranges. */
+const SINGLE_SCORE = 100;
 // biome-ignore format: a list
 const OPTIONS = ["where", "orderBy", "reverse", "includeMissing", "limit", "after", "keysOnly", "prefix", "index", "scan"];
 
@@ -56,6 +58,8 @@ export interface Query extends PageRequest {
   readonly plans: readonly IndexPlan[];
   /** One of the later plans. */
   readonly rival: IndexPlan | undefined;
+  /** Gives a plan that counts the same documents by reading the keys. Absent if the best plan walks no words. */
+  readonly recount?: (() => IndexPlan) | undefined;
 }
 
 interface ScoredPlan extends IndexPlan {
@@ -118,11 +122,13 @@ export function planQuery(
     throw invalidArgument(`the index ${quoted(String(name))} is on hashes; give the option keysOnly, or use FT.SEARCH`);
   const asked = commonPrefixes(parsePrefixes(options["prefix"]), readable);
   const prefixes = name === undefined ? asked : commonPrefixes(asked, indexes[0]!.prefixes);
-  const filter = parseWhere(options["where"], (fieldName) => {
+  const covering = indexes.filter((index) => prefixes.every((prefix) => covers(index.prefixes, prefix)));
+  const fieldOf = (fieldName: string): Field => {
     const field = fieldNamed(named, fieldName);
     // The bytes in a hash do not tell their type.
     return hashFields === undefined && field.type !== "any" ? { ...field, type: "any" } : field;
-  });
+  };
+  const filter = parseWhere(options["where"], fieldOf, fieldsWith(covering, ({ type }) => type === "searchable"));
   const isReverse = flagOf(options, "reverse");
   if (hashFields !== undefined && hasSearch(filter)) throw invalidArgument("search reads JSON values, not hashes");
   // A value without the field is in no group, so an index that sorts by the field can list all groups.
@@ -131,11 +137,17 @@ export function planQuery(
   const order = orderOf(named, sorting, filter, isReverse);
   const shape = { filter, order, isReverse, prefixes, hashFields, grouped };
   const mayScan = flagOf(options, "scan");
-  const scored = plansOn(indexes, shape, mayScan);
+  const scored = plansWithFolded(covering, shape, mayScan);
   const mayRace = name === undefined && scored.some(({ walksWords }) => walksWords);
   // An index that only gives the order soon fills a page if the search has many matches.
   if (mayRace && order !== null && !mayScan)
-    scored.push(...plansOn(indexes, shape, true).filter(({ isRestricted }) => !isRestricted));
+    scored.push(...plansOn(covering, shape, true).filter(({ isRestricted }) => !isRestricted));
+  const ownCount = scored.length;
+  // An index of the type `words` answers until the one of the type `searchable` that replaces it is ready.
+  if (hasSearch(filter, "searchable") && fieldsWith(covering, ({ type }) => type === "words").length > 0) {
+    const older = plansOn(covering, { ...shape, filter: parseWhere(options["where"], fieldOf) }, mayScan);
+    scored.push(...older.filter(({ walksWords }) => walksWords));
+  }
   const scans: readonly IndexPlan[] = mayScan ? [{ plan: scanPlan(shape), index: null }] : [];
   if (scored.length + scans.length === 0) throw noPlan(indexes, shape);
   const limit = countOf(options, "limit", [1, LIMIT_MAX], DEFAULT_LIMIT);
@@ -145,19 +157,50 @@ export function planQuery(
   const fitting = scored.filter(fits);
   const plans = mayScan ? [...fitting, ...scans.filter(fits)] : fitting;
   if (plans.length === 0) throw invalidArgument(NO_CURSOR);
-  const rival = mayRace ? rivalAmong(fitting, shape) : undefined;
-  return { plans, rival, after: cursor?.slice(SIGNATURE_LENGTH) ?? null, limit, keysOnly };
+  const rival = mayRace ? rivalAmong(scored.slice(0, ownCount).filter(fits), shape) : undefined;
+  const recount = cursor === null ? recountOf(scored[0], shape) : undefined;
+  return { plans, rival, recount, after: cursor?.slice(SIGNATURE_LENGTH) ?? null, limit, keysOnly };
 }
 
 function cursorText(after: unknown): string {
   return typeof after === "string" ? byteString(Buffer.from(after, "base64url")) : "";
 }
 
-/** The best plan comes first. */
+function fieldsWith(indexes: readonly IndexDefinition[], test: (field: Field) => boolean): readonly Field[] {
+  const found: Field[] = [];
+  for (const { fields } of indexes) for (const field of fields) if (test(field)) found.push(field);
+  return found;
+}
+
+/**
+ * Also uses the fields that ignore case for exact comparisons. If another index serves the query, its order of the hits
+ * stays: only a plan on the same entries, or on a unique index, goes before it.
+ */
+function plansWithFolded(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan: boolean): ScoredPlan[] {
+  const plain = plansOn(indexes, shape, mayScan);
+  const folded = shape.hashFields === undefined ? fieldsWith(indexes, ({ folds }) => folds === true) : [];
+  const filter = folded.length === 0 ? shape.filter : withFoldedConditions(shape.filter, folded);
+  if (filter === shape.filter) return plain;
+  const [best] = plain;
+  const isBetter = ({ score, plan }: ScoredPlan): boolean =>
+    best === undefined || (score > best.score && (score >= SINGLE_SCORE || plan.head === best.plan.head));
+  return [...plansOn(indexes, { ...shape, filter }, mayScan).filter(isBetter), ...plain];
+}
+
+function recountOf(best: ScoredPlan | undefined, shape: QueryShape): Query["recount"] {
+  if (best?.walksWords !== true || !isComplete(best, shape)) return undefined;
+  return () => ({ plan: scanPlan({ ...shape, filter: best.plan.filter }), index: best.index });
+}
+
+/** An index without strays may leave out other values when it sorts. */
+function isComplete({ index }: IndexPlan, { order }: QueryShape): boolean {
+  return order === null || index!.listsStrays === true;
+}
+
+/** The indexes cover the keys of the query. The best plan comes first. */
 function plansOn(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan: boolean): ScoredPlan[] {
   const scored: ScoredPlan[] = [];
   for (const index of indexes) {
-    if (!shape.prefixes.every((prefix) => covers(index.prefixes, prefix))) continue;
     for (const part of partsOf(index)) {
       const planned = planOn(part, shape, mayScan);
       if (planned !== null) scored.push(planned);
@@ -167,15 +210,14 @@ function plansOn(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan
 }
 
 /**
- * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. An index
- * without strays may leave out other values when it sorts, and the winner must not decide the result.
+ * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. The winner
+ * must not decide the result, so both are complete.
  */
-function rivalAmong(plans: readonly ScoredPlan[], { order, grouped }: QueryShape): ScoredPlan | undefined {
+function rivalAmong(plans: readonly ScoredPlan[], shape: QueryShape): ScoredPlan | undefined {
   const [best] = plans;
-  const isComplete = ({ index }: ScoredPlan): boolean => order === null || index!.listsStrays === true;
-  if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best)) return undefined;
+  if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best, terms)) return undefined;
   return plans.find(
-    (other) => other.walksWords !== best.walksWords && (other.isRestricted || grouped === null) && isComplete(other),
+    (other) => other.walksWords !== best.walksWords && (other.isRestricted || terms.grouped === null) && isComplete(other, terms),
   );
 }
 
@@ -250,7 +292,7 @@ function planOn({ index, head, fields }: IndexPart, shape: QueryShape, mayScan: 
   const sorted = isInOrder ? null : [order!];
   const isSingle = index.isUnique && pointCount === fields.length;
   const score =
-    (isSingle ? 100 : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : merge ? 1 : 0) - fields.length / 100;
+    (isSingle ? SINGLE_SCORE : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : merge ? 1 : 0) - fields.length / 100;
   // The range of the only condition needs no marks.
   const marks = conditionCount === 1 && usedCount === 1 ? undefined : marksFor(fields, filter);
   // An older index does not tell that a document has further values of another type.
@@ -340,9 +382,9 @@ function restrictions(
     const hasAllValues = used !== null || order?.field.type === field.type;
     // A later field would break ties, and an older index lacks other types. A query that may scan accepts neither.
     const isLikeScan = at === fields.length - 1 && (hasAllValues || listsStrays);
-    const isComplete = order?.field.type === "any" ? isLikeScan || !mayScan : hasAllValues;
+    const hasAllHits = order?.field.type === "any" ? isLikeScan || !mayScan : hasAllValues;
     // The walk is in the order of this field if all fields before it have one value.
-    const givesOrder = isOpen && isOrder && isComplete && rangeCount <= 1;
+    const givesOrder = isOpen && isOrder && hasAllHits && rangeCount <= 1;
     const isMerged = isOpen && isOrder && rangeCount > 1 && (hasAllValues || listsStrays) && !walk.isInOrder;
     if (isMerged) walk.mergedField = at;
     if ((givesOrder || isMerged) && !hasAllValues) walk.strayField = at;
@@ -367,7 +409,7 @@ function scanPlan(shape: QueryShape): Plan {
 function signatureOf({ walked, sorted, isReverse }: Plan): string {
   let hash = Number(isReverse);
   for (const { field } of sorted ?? walked) {
-    for (const step of [...field.path, field.folds ? "folded" : hasWords(field) ? "words" : ""]) {
+    for (const step of [...field.path, field.folds ? "folded" : hasWords(field) ? field.type : ""]) {
       const bytes = bytesOfString(String(step));
       hash = murmur3(bytes, 0, bytes.length, hash);
     }
@@ -376,7 +418,7 @@ function signatureOf({ walked, sorted, isReverse }: Plan): string {
 }
 
 function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): EnvelopeError {
-  const partial = indexes.find((index) => partsOf(index).some((part) => planOn(part, shape, false) !== null));
+  const partial = indexes.find((index) => plansWithFolded([index], shape, false).length > 0);
   const restricted = conjunctsOf(shape.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
   const first = restricted[0] ?? shape.order?.field;
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
@@ -393,7 +435,7 @@ function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): Envelop
   if (special !== undefined)
     why = `the index ${quoted(special.name)} reads ${pathText(first!.path)} in a way of its own; name it in the option index`;
   if (first !== undefined && hasWords(first))
-    why = `no index begins with ${pathText(first.path)} as a field of the type words`;
+    why = `no index begins with ${pathText(first.path)} as a field of the type searchable or words`;
   if (partial !== undefined)
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
   else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, shape.filter) !== undefined)

@@ -4,8 +4,8 @@
  */
 import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { willCopy } from "../core/read-meter.ts";
-import { covers, type Field } from "./definition.ts";
-import { HAS_WIDE, HEAD_BYTES, isOnlyEntry, keyStartOf, lacksMarks } from "./entry-format.ts";
+import { covers, type Field, hasWords } from "./definition.ts";
+import { HAS_WIDE, HEAD_BYTES, isLaterEntry, isOnlyEntry, keyStartOf, lacksMarks } from "./entry-format.ts";
 import { comesBefore, conditionCount, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
 import { type Group, Groups } from "./groups.ts";
 import { type HitFields, hitValue, queriedDocumentAt } from "./hash-document.ts";
@@ -91,6 +91,8 @@ export interface QueryAnswer {
   /** The same for the strays of the plan. */
   readonly hasStrays?: boolean;
   readonly groups?: readonly Group[];
+  /** How often a count has read a value again, at a further word of its text. */
+  readonly repeatCount?: number;
 }
 
 /** An entry whose key the query may return. */
@@ -107,10 +109,10 @@ interface Batch {
 }
 
 export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
-  const { head, ranges, isReverse, sorted, strays, marks, merge } = step.plan;
+  const { head, ranges, isReverse, sorted, strays, merge } = step.plan;
   const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
   const found = new StepHits(rows, step);
-  const skips = marks && ((value: Uint8Array): boolean => lacksMarks(value, marks));
+  const skips = skipsOf(step.plan);
   const reached =
     head === ""
       ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found)
@@ -118,8 +120,16 @@ export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
   const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
   const hasStrays = !!strays && step.from === null && !rows.walk("entries", strays.range, false, () => false);
   const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
-  const answer = { hits, matchCount: found.matchCount, reached, hasWide, hasStrays };
+  const answer = { hits, matchCount: found.matchCount, repeatCount: found.repeatCount, reached, hasWide, hasStrays };
   return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+}
+
+/** Tells by their values which entries of words cannot give a hit. */
+function skipsOf({ walked, marks, isReverse }: Plan): Walk["skips"] {
+  const intervals = walked.find(({ field }) => field.type === "searchable")?.intervals;
+  if (!intervals) return marks && ((value) => lacksMarks(value, marks));
+  const startBytes = intervals.reduce((most, { low }) => Math.max(most, low.length), 0);
+  return (value) => isLaterEntry(value, startBytes, isReverse) || (marks !== undefined && lacksMarks(value, marks));
 }
 
 /** The hits of a step. When there are enough, it uses up the step's budget. */
@@ -129,6 +139,7 @@ class StepHits {
   readonly weight: number;
   readonly groups: Groups | null;
   matchCount = 0;
+  repeatCount = 0;
   /** Entries have a budget of their own, because they are collected before their values are read. */
   entryVisitsLeft: number;
   readonly #step: QueryStep;
@@ -158,10 +169,12 @@ class StepHits {
 
   /** Returns the position of the value if the step takes it, and then counts it in its groups. */
   test(key: string, version: Version, met: string | null): string | null {
-    const { plan } = this.#step;
+    const { plan, limit } = this.#step;
     const document = this.#documentOf(version);
     const position = positionOf(plan, key, document, met);
     if (position !== null) this.groups?.addDocument(document!, plan.grouping!.field);
+    else if (limit === 0 && document !== null && plan.walked.some(({ field }) => hasWords(field)))
+      this.repeatCount += Number(sortedBy(plan.walked, plan.isReverse, document)?.concat(key) !== met);
     return position;
   }
 

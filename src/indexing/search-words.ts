@@ -12,8 +12,8 @@ import { TAGS } from "./value-format.ts";
 import TABLE from "./word-table.json" with { type: "json" };
 
 /** The rest of a longer word or term is ignored. */
-const WORD_BYTES_MAX = 128;
-const WORD_GARBAGE_BYTES = 128;
+export const WORD_BYTES_MAX = 128;
+export const WORD_GARBAGE_BYTES = 128;
 const MARKED_BYTES_MAX = 4;
 /** The characters below this are looked up only once. */
 const REMEMBERED_CODES = 0x2000;
@@ -87,11 +87,17 @@ function foldedBytes(code: number): string | null {
 }
 
 function lookUp(code: number): string | null {
+  const plain = plainCharacter(code);
+  return plain && byteString(utf8(plain));
+}
+
+/** The text that a character adds to a word; null if it separates words. */
+export function plainCharacter(code: number): string | null {
   rules ??= readRules();
   if (isInRuns(rules.separators, code)) return null;
   if (isInRuns(rules.ignored, code)) return "";
   const character = String.fromCodePoint(code);
-  return byteString(utf8(rules.folds.get(character) ?? character));
+  return rules.folds.get(character) ?? character;
 }
 
 function readRules(): Rules {

@@ -11,6 +11,7 @@ import { isRawNumber } from "../core/text/exact-json.ts";
 import { type Field, hasWords, isRecord, quoted } from "./definition.ts";
 import { EVERYTHING, type Filter, type Within } from "./filter.ts";
 import { distinctWords } from "./search-words.ts";
+import { searchableTerms } from "./searchable-words.ts";
 import {
   ABOVE_ALL,
   endOf,
@@ -18,6 +19,7 @@ import {
   foldCase,
   type Interval,
   intervalOf,
+  jsonOfValue,
   numberValue,
   pointOf,
   stringStart,
@@ -38,19 +40,24 @@ const ANY_VALUE: readonly Interval[] = [{ low: "", high: ABOVE_ALL, isPoint: fal
 /** Below and above all numbers. */
 const [MINUS_INFINITY, INFINITY] = [`${TAGS.number}\x00`, `${TAGS.number}\x04`];
 
-/** `fieldOf` gives the field with a name, which has the type `any`. Throws INVALID_ARGUMENT and TOO_LARGE. */
-export function parseWhere(where: unknown, fieldOf: (name: string) => Field): Filter {
-  return where === undefined ? EVERYTHING : new WhereParser(fieldOf).where(where, "where", 0);
+/**
+ * `fieldOf` gives the field with a name, which has the type `any`. A search follows the rules of the type `words`, unless
+ * its field is among the `searchable` ones. Throws INVALID_ARGUMENT and TOO_LARGE.
+ */
+export function parseWhere(where: unknown, fieldOf: (name: string) => Field, searchable: readonly Field[] = []): Filter {
+  return where === undefined ? EVERYTHING : new WhereParser(fieldOf, searchable).where(where, "where", 0);
 }
 
 class WhereParser {
   readonly #fieldOf: (name: string) => Field;
+  readonly #searchable: readonly Field[];
   #conditionCount = 0;
   #operandCount = 0;
   #operandBytes = 0;
 
-  constructor(fieldOf: (name: string) => Field) {
+  constructor(fieldOf: (name: string) => Field, searchable: readonly Field[]) {
     this.#fieldOf = fieldOf;
+    this.#searchable = searchable;
   }
 
   where(where: unknown, place: string, depth: number): Filter {
@@ -118,7 +125,7 @@ class WhereParser {
         if (typeof operand !== "boolean") throw invalidArgument(`${place} is true or false`);
         return operand ? exists() : { kind: "not", of: exists() };
       case "search":
-        return this.#search({ path: field.path, type: "words" }, operand, place);
+        return this.#search(field, operand, place);
       case "words":
         return allOf(
           this.#text(field, operand, place)
@@ -133,11 +140,16 @@ class WhereParser {
   }
 
   /** The longest term comes first. An index walks its range, which is probably the shortest. */
-  #search(field: Field, operand: unknown, place: string): Filter {
-    const starts = distinctWords(this.#text(field, operand, place), CONDITIONS_MAX + 1).map((one) => one.slice(0, -1));
-    for (let further = 1; further < starts.length; further++) this.#count(place);
-    if (starts.length <= 1) return within(field, starts.map(intervalOf));
-    return allOf(starts.sort((a, b) => b.length - a.length).map((start) => within(field, [intervalOf(start)])));
+  #search({ path }: Field, operand: unknown, place: string): Filter {
+    const isSearchable = this.#searchable.some((one) => isSameField(one, { path, type: "searchable" }));
+    const field: Field = { path, type: isSearchable ? "searchable" : "words" };
+    const search = this.#text(field, operand, place);
+    const terms = isSearchable
+      ? searchableTerms(search, CONDITIONS_MAX + 1)
+      : distinctWords(search, CONDITIONS_MAX + 1).map((word) => [intervalOf(word.slice(0, -1))]);
+    for (let further = 1; further < terms.length; further++) this.#count(place);
+    if (terms.length <= 1) return within(field, terms[0] ?? []);
+    return allOf(terms.toSorted((a, b) => b[0]!.low.length - a[0]!.low.length).map((term) => within(field, term)));
   }
 
   /** A star at the end stands for the rest of the last word. */
@@ -184,7 +196,25 @@ class WhereParser {
 export function isSameField(field: Field, other: Field): boolean {
   const { path, folds, separator } = other;
   if (field.path.length !== path.length || field.folds !== folds || field.separator !== separator) return false;
-  return hasWords(field) === hasWords(other) && field.path.every((step, at) => step === path[at]);
+  if (field.type !== other.type && (hasWords(field) || hasWords(other))) return false;
+  return field.path.every((step, at) => step === path[at]);
+}
+
+/**
+ * Strings that are equal are also equal without regard to case. Adds that condition for each of the `folded` fields that
+ * the filter compares with strings, so that an index on the field can serve it. The matches stay the same.
+ */
+export function withFoldedConditions(filter: Filter, folded: readonly Field[]): Filter {
+  const added = conjunctsOf(filter).flatMap((one) => {
+    if (one.kind !== "within" || one.field.folds) return [];
+    const field: Field = { ...one.field, folds: true };
+    const isUsable =
+      folded.some((other) => isSameField(other, field)) &&
+      one.intervals.every(({ low, isPoint }) => isPoint && low[0] === TAGS.string);
+    const foldedPoint = ({ low }: Interval): Interval => pointOf(stringValue(foldCase(JSON.parse(jsonOfValue(low)))));
+    return isUsable ? [within(field, one.intervals.map(foldedPoint))] : [];
+  });
+  return added.length === 0 ? filter : allOf([filter, ...added]);
 }
 
 function within(field: Field, intervals: readonly Interval[]): Within {

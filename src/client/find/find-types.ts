@@ -133,7 +133,7 @@ type Typed<Name extends string, More = unknown> = Name | `${Name}[]` | ({ readon
 
 /** A date is stored as a string. */
 export type FieldType<Value> = Value extends string | Date
-  ? Typed<"string", { readonly caseSensitive?: boolean; readonly separator?: string }> | Typed<"words">
+  ? Typed<"string", { readonly caseSensitive?: boolean; readonly separator?: string }> | Typed<"searchable" | "words">
   : Value extends number
     ? Typed<"number"> | VectorField
     : Value extends boolean

@@ -101,6 +101,8 @@ export const Feature = {
   jsonUpdates: JSON_UPDATES_FEATURE,
   /** Index fields of the type `words`, and the condition `search`. */
   words: 60,
+  /** Index fields of the type `searchable`, and searches by their rules. */
+  searchable: 78,
   /** A shard counts the matches of a query by groups, and samples the types of the fields of an index. */
   groups: 61,
   /** The first number of replicas does not replace one that an operator has set meanwhile. */

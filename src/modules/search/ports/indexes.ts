@@ -61,6 +61,8 @@ export function createIndex(
 ): Waiting<IndexStatus> {
   return performing(requester, indexAct(requester, "index|create", name), function* (bucket) {
     const definition = parseDefinition(name, given);
+    if (definition.fields.some(({ type }) => type === "searchable"))
+      requireFeature(requester, Feature.searchable, "a field of the type searchable");
     if (definition.fields.some(hasWords)) requireFeature(requester, Feature.words, "a field of the type words");
     const { features } = requester.actor.coordinator.status;
     const listsStrays = definition.on === "json" && features.isAgreed(Feature.strays);

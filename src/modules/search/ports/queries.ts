@@ -23,6 +23,10 @@ import {
 import { shardsOf } from "../../../core/token-table.ts";
 import { NodeIndexes } from "../node.ts";
 
+/** A count also tries the keys when it has read values again this often for each match, and at least the minimum. */
+const REPEATS_PER_MATCH_MAX = 3;
+const REPEATS_MIN = 256;
+
 export interface Found {
   /** They own their bytes. */
   readonly entries: ScanEntry[];
@@ -56,6 +60,8 @@ interface Run {
   next: IteratorResult<readonly ShardStep[], Page>;
   /** Bounds the next step, besides the node's own bound. */
   visitsMax: number;
+  /** Above 0, the run has read too many values again. */
+  excessRepeats: number;
 }
 
 /** One page. indexing/planner.ts checks the options. */
@@ -108,7 +114,8 @@ function answer(
 
 /**
  * The best plan and its rival take one round of steps in turn. If some shard cannot use their indexes, the other plans
- * follow one after the other. Returns an error if none is usable.
+ * follow one after the other. Returns an error if none is usable. Entries of the type `words` make a count read a text
+ * once for each of its words that match. If that happens often, a walk over the keys joins the race.
  */
 function* tryPlans(
   requester: Requester,
@@ -120,8 +127,10 @@ function* tryPlans(
   checkFilter(requester, plans[0]!.plan.filter);
   const begin = (planned: IndexPlan): Run => {
     const steps = runQuery(planned.plan, shardsOf(bucket), counts ? { ...query, limit: 0 } : query);
-    return { planned, steps, next: steps.next([]), visitsMax: rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY };
+    const visitsMax = rival ? RACE_VISITS_FIRST : Number.POSITIVE_INFINITY;
+    return { planned, steps, next: steps.next([]), visitsMax, excessRepeats: -REPEATS_MIN };
   };
+  let { recount } = query;
   const [best, ...spare] = plans.filter((one) => one !== rival);
   const runs = rival === undefined ? [begin(best!)] : [begin(best!), begin(rival)];
   let error: EnvelopeError | null = null;
@@ -131,6 +140,10 @@ function* tryPlans(
     if (run.next.done === true) return { page: run.next.value, plan, index: index?.name ?? null };
     if (unready === undefined) runs.push(run);
     else error ??= unreadyError(index!, unready);
+    if (recount !== undefined && run.excessRepeats > 0) {
+      runs.unshift(begin(recount()));
+      recount = undefined;
+    }
     if (runs.length === 0 && spare.length > 0) runs.push(begin(spare.shift()!));
   }
   return error!;
@@ -147,6 +160,9 @@ function* advance(requester: Requester, bucket: BucketRef, run: Run, runCount: n
   }));
   const answers = yield* readShards(requester, bucket, queries, runCount);
   const unready = answers.find(isUnready);
-  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);
-  return unready;
+  if (unready !== undefined) return unready;
+  for (const { repeatCount = 0, matchCount } of answers as readonly QueryAnswer[])
+    run.excessRepeats += repeatCount - REPEATS_PER_MATCH_MAX * matchCount;
+  run.next = run.steps.next(answers as readonly QueryAnswer[]);
+  return undefined;
 }

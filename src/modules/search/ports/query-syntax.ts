@@ -71,7 +71,7 @@ export function parseSearchQuery(query: string, context: QueryContext): SearchQu
 
 /** The type of a field in the words of Redis. */
 export function typeName({ type }: IndexField): string {
-  if (type === "text" || type === "words") return "TEXT";
+  if (type === "text" || type === "searchable" || type === "words") return "TEXT";
   return type === "number" ? "NUMERIC" : type === "vector" ? "VECTOR" : "TAG";
 }
 

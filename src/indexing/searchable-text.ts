@@ -1,0 +1,95 @@
+/**
+ * The *plain form* of a text for fields of the type `searchable`, in which the ways to type a word are equal. It folds
+ * as the type `words` does, and searchable-table.json has the differences. Stored entries depend on these rules, so they
+ * never change, and use no Unicode data of the runtime. Besides letters and digits, the plain form has four characters:
+ *
+ *   space   separates words
+ *   -       a hyphen or an apostrophe
+ *   .       a dot
+ *   +       an invisible border, or the border of a symbol that stands for letters, such as ㎏
+ *
+ * Any thread.
+ */
+import { noteAllocated } from "../core/bytes/allocation.ts";
+import { plainCharacter } from "./search-words.ts";
+import TABLE from "./searchable-table.json" with { type: "json" };
+
+/** The characters below this are looked up only once. */
+const REMEMBERED_CODES = 0x3100;
+/** No script below Devanagari has marks or letters that are composed here. */
+const COMPOSED_CODE_MIN = 0x700;
+const CHARACTER_GARBAGE_BYTES = 48;
+/** The numbers of Unicode's composition of Hangul. */
+const HANGUL = { syllable: 0xac00, lead: 0x1100, vowel: 0x1161, tail: 0x11a7, vowelCount: 21, tailCount: 28 };
+const JAMO = /[\u1100-\u1112][\u1161-\u1175][\u11a8-\u11c2]?|[\uac00-\ud7a3][\u11a8-\u11c2]/g;
+
+interface Rules {
+  readonly folds: ReadonlyMap<string, string>;
+  /** Adjacent marks are sorted by these numbers. */
+  readonly ranks: ReadonlyMap<string, number>;
+  readonly marks: RegExp;
+  /** Two characters that become one. */
+  readonly pairs: ReadonlyMap<string, string>;
+  readonly pair: RegExp;
+}
+
+let rules: Rules | undefined;
+const REMEMBERED = new Array<string | undefined>(REMEMBERED_CODES);
+
+/** The plain form of a text, after that of the text before it. Without `readsSymbols`, symbols only separate words. */
+export function plainForm(text: string, before = "", readsSymbols = true): string {
+  let plain = before;
+  let isSimple = before === "";
+  for (let at = 0; at < text.length; at++) {
+    const code = text.codePointAt(at)!;
+    if (code > 0xffff) at++;
+    if (code >= COMPOSED_CODE_MIN) isSimple = false;
+    const folded = foldedCharacter(code);
+    plain += !readsSymbols && folded.length > 1 && folded[0] === "+" ? " " : folded;
+  }
+  noteAllocated(CHARACTER_GARBAGE_BYTES * text.length);
+  return isSimple ? plain : composed(plain);
+}
+
+function foldedCharacter(code: number): string {
+  if (code >= REMEMBERED_CODES) return lookUp(code);
+  REMEMBERED[code] ??= lookUp(code);
+  return REMEMBERED[code];
+}
+
+function lookUp(code: number): string {
+  rules ??= readRules();
+  return rules.folds.get(String.fromCodePoint(code)) ?? plainCharacter(code) ?? " ";
+}
+
+/** A voiced kana and a syllable of Hangul become one character, so that a search for their start does not find them. */
+function composed(plain: string): string {
+  const { ranks, marks, pairs, pair } = rules!;
+  return plain
+    .replace(/\+\++/g, "+")
+    .replace(/\+?([-.])\+?/g, "$1")
+    .replace(marks, (run) => [...run].sort((a, b) => ranks.get(a)! - ranks.get(b)!).join(""))
+    .replace(pair, (two) => pairs.get(two)!)
+    .replace(JAMO, syllableOf);
+}
+
+function syllableOf(jamo: string): string {
+  const { syllable, lead, vowel, tail, vowelCount, tailCount } = HANGUL;
+  const first = jamo.charCodeAt(0);
+  const tailNumber = Math.max(0, jamo.charCodeAt(jamo.length - 1) - tail);
+  if (first >= syllable) return (first - syllable) % tailCount === 0 ? String.fromCharCode(first + tailNumber) : jamo;
+  const open = (first - lead) * vowelCount + jamo.charCodeAt(1) - vowel;
+  return String.fromCharCode(syllable + open * tailCount + tailNumber);
+}
+
+function readRules(): Rules {
+  const folds = new Map<string, string>();
+  for (const fold of TABLE.folds.split(",")) {
+    const [plain, characters] = fold.split("=");
+    for (const character of characters!) folds.set(character, plain!);
+  }
+  const ranks = new Map(TABLE.marks.split(" ").flatMap((marks, rank) => [...marks].map((mark) => [mark, rank])));
+  const pairs = new Map(TABLE.pairs.split(" ").map((three) => [three.slice(0, 2), three[2]!]));
+  const marks = new RegExp(`[${[...ranks.keys()].join("")}]{2,8}`, "gu");
+  return { folds, ranks, marks, pairs, pair: new RegExp([...pairs.keys()].join("|"), "g") };
+}

@@ -1,0 +1,178 @@
+/**
+ * The words of a field of the type `searchable`, and the terms that find them. Both come from the plain form of a text
+ * (searchable-text.ts). A term finds the words that begin with it, as in the type `words`.
+ *
+ *   text           words                 because
+ *   Wi-Fi          wifi, fi              a word begins at each part, and continues through the later ones
+ *   图书馆         图书馆, 书馆, 馆      in a script without spaces, a word begins at each character
+ *   新款Tablet     新款, 款, tablet      a change between such a script and another ends a word
+ *
+ * Stored entries depend on the words, so their rules never change. Any thread.
+ */
+import { noteAllocated } from "../core/bytes/allocation.ts";
+import { WORD_BYTES_MAX, WORD_GARBAGE_BYTES } from "./search-words.ts";
+import { plainForm } from "./searchable-text.ts";
+import { type Interval, intervalOf, pointOf, stringStart } from "./value-format.ts";
+
+/** The length of a word in a script without spaces. A longer term is searched as pieces that overlap by half. */
+const UNSPACED_LENGTH_MAX = 16;
+/** A long text is read in pieces. A word depends on only so many characters around its start. */
+const PIECE_LENGTH = 2048;
+const LENGTH_BEFORE = 8;
+const LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
+
+/** Thai, Lao, Myanmar, Khmer, Hangul, kana, Bopomofo and Han. Korean has spaces, but writes compounds without them. */
+const UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
+/** No word begins at a vowel sign or a tone mark, or after a vowel that is written before its consonant. */
+const WITHIN_SYLLABLE =
+  /[\u0e30-\u0e3a\u0e45\u0e47-\u0e4e\u0eb0-\u0ebc\u0ec8-\u0ece\u102b-\u103e\u17b4-\u17d3]|(?<=[\u0e40-\u0e44\u0ec0-\u0ec4\u1039\u17d2])/y;
+/** 3.5 is not 35, and 2-4 is not 24. Longer numbers with hyphens, such as those of telephones, are joined. */
+const BETWEEN_NUMBERS = /(?<=\d)\.(?=\d)|(?<=(?<![\d-])\d\d?)-(?=\d\d?(?![\d-]))/y;
+/** Korean compounds are written with and without a space. */
+const BETWEEN_HANGUL = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])/y;
+/** The article of Arabic, alone or after a particle. */
+const ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})/;
+/** Hindi writes a nasal before a consonant of its own group either as a letter or as a dot. */
+const NASAL = /ङ्(?=[क-घ])|ञ्(?=[च-झ])|ण्(?=[ट-ढ])|न्(?=[ट-ढत-ध])|म्(?=[प-भ])/g;
+const ANUSVARA = "\u0902";
+
+type Kind = "gap" | "spaced" | "unspaced";
+
+/** All words as the values of strings (value-format.ts), some at a time. They may repeat. */
+export function* searchableWords(text: string): Generator<readonly string[]> {
+  let plain = "";
+  let from = 0;
+  for (let start = 0; start < text.length; ) {
+    const end = start + PIECE_LENGTH + Number(isLowSurrogate(text.charCodeAt(start + PIECE_LENGTH)));
+    plain = plainForm(text.slice(start, end), plain);
+    const to = end >= text.length ? plain.length : Math.max(from, plain.length - LENGTH_AFTER);
+    yield wordsBetween(plain, from, to);
+    from = Math.min(to, LENGTH_BEFORE);
+    plain = plain.slice(to - from);
+    start = end;
+  }
+}
+
+/** The first distinct words, at most `countMax` of them. */
+export function distinctSearchableWords(text: string, countMax: number): readonly string[] {
+  const words = new Set<string>();
+  for (const some of searchableWords(text)) for (const word of some) if (words.add(word).size >= countMax) return [...words];
+  return [...words];
+}
+
+/** For each of the first `countMax` distinct terms of a search, the words of which a text must have one. */
+export function searchableTerms(search: string, countMax: number): readonly (readonly Interval[])[] {
+  // "Acme™" must find "Acme", so symbols count only in a search that has nothing else.
+  const terms = termsIn(plainForm(search, "", false), countMax);
+  return terms.length > 0 ? terms : termsIn(plainForm(search), countMax);
+}
+
+function wordsBetween(plain: string, from: number, to: number): string[] {
+  const values: string[] = [];
+  let before = kindAt(plain, from - 1);
+  for (let at = from; at < to; at++) {
+    const kind = kindAt(plain, at);
+    const beginsPart = kind !== before;
+    before = kind;
+    if (kind === "gap" || !(beginsPart || (kind === "unspaced" && beginsSyllable(plain, at)))) continue;
+    const word = wordAt(plain, at, beginsPart);
+    for (const spelling of spellingsOf(word)) values.push(`${startOf(spelling)}\x00`);
+    if (word.charCodeAt(0) >= 0x600 && ARTICLE.test(word)) values.push(`${startOf(word.replace(ARTICLE, ""))}\x00`);
+    noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
+  }
+  return values;
+}
+
+/** A word that begins within a part crosses only invisible borders. */
+function wordAt(plain: string, start: number, beginsPart: boolean): string {
+  const lengthMax = kindAt(plain, start) === "spaced" ? WORD_BYTES_MAX : UNSPACED_LENGTH_MAX;
+  let word = "";
+  for (let at = start; ; ) {
+    const end = endOfPart(plain, at, lengthMax - word.length);
+    word += plain.slice(at, end);
+    const continues = joinsAt(plain, end) ? beginsPart || plain[end] === "+" : beginsPart && isAt(BETWEEN_HANGUL, plain, end);
+    if (!continues || word.length === lengthMax) return word;
+    at = end + 1;
+  }
+}
+
+/** `wi-fi` has the terms `wi`, and `fi` or `wifi`. So it finds "Wi Fi" as well as "WiFi". */
+function termsIn(plain: string, countMax: number): (readonly Interval[])[] {
+  const terms = new Map<string, readonly Interval[]>();
+  const add = (spellings: readonly string[], isWhole: boolean): void => {
+    const starts = spellings.map(startOf);
+    const intervals = starts.map((start) => (isWhole ? pointOf(`${start}\x00`) : intervalOf(start)));
+    terms.set(`${starts}${isWhole ? " " : ""}`, intervals);
+  };
+  let joined = "";
+  for (let at = 0; at < plain.length && terms.size < countMax; ) {
+    const kind = kindAt(plain, at);
+    const end = endOfPart(plain, at, plain.length);
+    const part = plain.slice(at, Math.min(end, at + WORD_BYTES_MAX));
+    if (kind === "unspaced") for (const piece of piecesOf(part)) add([piece], false);
+    else if (kind === "spaced") {
+      joined = joinsAt(plain, at - 1) ? (joined + part).slice(0, WORD_BYTES_MAX) : part;
+      // The number in 1号线 is complete, and must not find 10号线.
+      const isWhole = kindAt(plain, end) === "unspaced" && /\d$/.test(part);
+      add(joined === part ? spellingsOf(part) : [part, joined].flatMap(spellingsOf), isWhole);
+    }
+    at = end;
+  }
+  return [...terms.values()];
+}
+
+function piecesOf(part: string): string[] {
+  const pieces: string[] = [];
+  for (let at = 0; at < part.length; ) {
+    pieces.push(part.slice(at, at + UNSPACED_LENGTH_MAX));
+    if (at + UNSPACED_LENGTH_MAX >= part.length) break;
+    at += UNSPACED_LENGTH_MAX / 2;
+    while (at < part.length && !beginsSyllable(part, at)) at++;
+  }
+  return pieces;
+}
+
+function spellingsOf(word: string): readonly string[] {
+  const other = word.charCodeAt(0) >>> 7 === ANUSVARA.charCodeAt(0) >>> 7 ? word.replace(NASAL, ANUSVARA) : word;
+  return other === word ? [word] : [word, other];
+}
+
+function startOf(word: string): string {
+  return stringStart(word).slice(0, 1 + WORD_BYTES_MAX);
+}
+
+/** A *part* is a run of characters of one kind. */
+function endOfPart(plain: string, start: number, lengthMax: number): number {
+  const kind = kindAt(plain, start);
+  const limit = Math.min(plain.length, start + lengthMax);
+  let end = start + 1;
+  while (end < limit && kindAt(plain, end) === kind) end++;
+  return end;
+}
+
+/** Whether this character joins the parts on both of its sides. */
+function joinsAt(plain: string, at: number): boolean {
+  if (plain[at] !== "-" && plain[at] !== "." && plain[at] !== "+") return false;
+  const kind = kindAt(plain, at + 1);
+  return kind !== "gap" && kind === kindAt(plain, at - 1) && !isAt(BETWEEN_NUMBERS, plain, at);
+}
+
+function beginsSyllable(plain: string, at: number): boolean {
+  return !isLowSurrogate(plain.charCodeAt(at)) && !isAt(WITHIN_SYLLABLE, plain, at);
+}
+
+/** Outside the text there are gaps. */
+function kindAt(plain: string, at: number): Kind {
+  const code = at >= 0 && at < plain.length ? plain.charCodeAt(at) : 0;
+  if (code < 0xe00) return code < 0x30 ? "gap" : "spaced";
+  return isAt(UNSPACED, plain, isLowSurrogate(code) ? at - 1 : at) ? "unspaced" : "spaced";
+}
+
+function isAt(pattern: RegExp, plain: string, at: number): boolean {
+  pattern.lastIndex = at;
+  return pattern.test(plain);
+}
+
+function isLowSurrogate(code: number): boolean {
+  return code >= 0xdc00 && code <= 0xdfff;
+}
