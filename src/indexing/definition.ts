@@ -102,9 +102,10 @@ export function parseDefinition(name: string, given: unknown): IndexDefinition {
   const wordsCount = fields.filter(hasWords).length;
   if (!isSeparate && wordsCount > 1)
     throw invalidArgument(
-      "an index has at most one field of the type searchable or words; to search several texts, copy them into one array",
+      "an index has at most one field of the type words or searchable; to search several texts, copy them into one array",
     );
-  if (on === "hash" && wordsCount > 0) throw invalidArgument("an index on hashes has no field of the type searchable or words");
+  if (on === "hash" && wordsCount > 0)
+    throw invalidArgument("an index on hashes has no field of the type words or searchable");
   if (isUnique && (isSeparate || wordsCount > 0 || !fields.every(isOrdered)))
     throw invalidArgument("a unique index combines fields of the types string, number and boolean");
   if (on === "hash" && (isUnique || fields.some(({ type }) => type === "boolean")))

@@ -176,7 +176,8 @@ function entryValues(fields: readonly Field[], words: readonly string[], isOnly:
   const place = fields.findIndex(hasWords);
   if (place < 0) return (row) => shapeOf(row.length, isOnly);
   const marks = marksOf(words);
-  if (fields[place]!.type === "words") return (row) => withMarks(shapeOf(row.length, isOnly), marks, MARKED_VALUE_BYTES);
+  if (fields[place]!.type === "words")
+    return (row) => withMarks(shapeOf(row.length, isOnly), marks, MARKED_VALUE_BYTES);
   const sorted = [...new Set(words)].sort();
   const ranks = new Map(sorted.map((word, rank) => [word, rank]));
   return (row) => {

@@ -10,6 +10,8 @@ export interface NearestRequest {
   /** Its float32s in base 64. */
   readonly vector: string;
   readonly k: number;
+  /** Farther hits are not wanted. A build that ignores it returns them too. */
+  readonly radius?: number | undefined;
   /** Null if every document passes. */
   readonly filter: Filter | null;
   readonly prefixes: readonly string[];

@@ -128,7 +128,11 @@ export function planQuery(
     // The bytes in a hash do not tell their type.
     return hashFields === undefined && field.type !== "any" ? { ...field, type: "any" } : field;
   };
-  const filter = parseWhere(options["where"], fieldOf, fieldsWith(covering, ({ type }) => type === "searchable"));
+  const filter = parseWhere(
+    options["where"],
+    fieldOf,
+    fieldsWith(covering, ({ type }) => type === "searchable"),
+  );
   const isReverse = flagOf(options, "reverse");
   if (hashFields !== undefined && hasSearch(filter)) throw invalidArgument("search reads JSON values, not hashes");
   // A value without the field is in no group, so an index that sorts by the field can list all groups.
@@ -215,9 +219,13 @@ function plansOn(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan
  */
 function rivalAmong(plans: readonly ScoredPlan[], shape: QueryShape): ScoredPlan | undefined {
   const [best] = plans;
-  if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best, terms)) return undefined;
+  if (best === undefined || (best.plan.isExact && best.plan.sorted === null) || !isComplete(best, shape))
+    return undefined;
   return plans.find(
-    (other) => other.walksWords !== best.walksWords && (other.isRestricted || terms.grouped === null) && isComplete(other, terms),
+    (other) =>
+      other.walksWords !== best.walksWords &&
+      (other.isRestricted || shape.grouped === null) &&
+      isComplete(other, shape),
   );
 }
 
@@ -292,7 +300,10 @@ function planOn({ index, head, fields }: IndexPart, shape: QueryShape, mayScan: 
   const sorted = isInOrder ? null : [order!];
   const isSingle = index.isUnique && pointCount === fields.length;
   const score =
-    (isSingle ? SINGLE_SCORE : 0) + 4 * (usedCount + pointCount) + (isInOrder ? 2 : merge ? 1 : 0) - fields.length / 100;
+    (isSingle ? SINGLE_SCORE : 0) +
+    4 * (usedCount + pointCount) +
+    (isInOrder ? 2 : merge ? 1 : 0) -
+    fields.length / 100;
   // The range of the only condition needs no marks.
   const marks = conditionCount === 1 && usedCount === 1 ? undefined : marksFor(fields, filter);
   // An older index does not tell that a document has further values of another type.
@@ -435,7 +446,7 @@ function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): Envelop
   if (special !== undefined)
     why = `the index ${quoted(special.name)} reads ${pathText(first!.path)} in a way of its own; name it in the option index`;
   if (first !== undefined && hasWords(first))
-    why = `no index begins with ${pathText(first.path)} as a field of the type searchable or words`;
+    why = `no index begins with ${pathText(first.path)} as a field of the type words or searchable`;
   if (partial !== undefined)
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
   else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, shape.filter) !== undefined)

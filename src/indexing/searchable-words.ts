@@ -22,7 +22,8 @@ const LENGTH_BEFORE = 8;
 const LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
 
 /** Thai, Lao, Myanmar, Khmer, Hangul, kana, Bopomofo and Han. Korean has spaces, but writes compounds without them. */
-const UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
+const UNSPACED =
+  /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
 /** No word begins at a vowel sign or a tone mark, or after a vowel that is written before its consonant. */
 const WITHIN_SYLLABLE =
   /[\u0e30-\u0e3a\u0e45\u0e47-\u0e4e\u0eb0-\u0ebc\u0ec8-\u0ece\u102b-\u103e\u17b4-\u17d3]|(?<=[\u0e40-\u0e44\u0ec0-\u0ec4\u1039\u17d2])/y;
@@ -56,7 +57,8 @@ export function* searchableWords(text: string): Generator<readonly string[]> {
 /** The first distinct words, at most `countMax` of them. */
 export function distinctSearchableWords(text: string, countMax: number): readonly string[] {
   const words = new Set<string>();
-  for (const some of searchableWords(text)) for (const word of some) if (words.add(word).size >= countMax) return [...words];
+  for (const some of searchableWords(text))
+    for (const word of some) if (words.add(word).size >= countMax) return [...words];
   return [...words];
 }
 
@@ -90,7 +92,9 @@ function wordAt(plain: string, start: number, beginsPart: boolean): string {
   for (let at = start; ; ) {
     const end = endOfPart(plain, at, lengthMax - word.length);
     word += plain.slice(at, end);
-    const continues = joinsAt(plain, end) ? beginsPart || plain[end] === "+" : beginsPart && isAt(BETWEEN_HANGUL, plain, end);
+    const continues = joinsAt(plain, end)
+      ? beginsPart || plain[end] === "+"
+      : beginsPart && isAt(BETWEEN_HANGUL, plain, end);
     if (!continues || word.length === lengthMax) return word;
     at = end + 1;
   }

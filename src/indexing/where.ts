@@ -44,7 +44,11 @@ const [MINUS_INFINITY, INFINITY] = [`${TAGS.number}\x00`, `${TAGS.number}\x04`];
  * `fieldOf` gives the field with a name, which has the type `any`. A search follows the rules of the type `words`, unless
  * its field is among the `searchable` ones. Throws INVALID_ARGUMENT and TOO_LARGE.
  */
-export function parseWhere(where: unknown, fieldOf: (name: string) => Field, searchable: readonly Field[] = []): Filter {
+export function parseWhere(
+  where: unknown,
+  fieldOf: (name: string) => Field,
+  searchable: readonly Field[] = [],
+): Filter {
   return where === undefined ? EVERYTHING : new WhereParser(fieldOf, searchable).where(where, "where", 0);
 }
 

@@ -22,6 +22,7 @@ import { JSON_READS, JSON_WRITES } from "./json/documents.ts";
 import { TRANSFER_WRITES } from "./strings/transfers.ts";
 import { BIT_FIELD_READS, BIT_FIELD_WRITES } from "./strings/bit-fields.ts";
 import { BIT_READS, BIT_WRITES } from "./strings/bits.ts";
+import { COMPARING_WRITES, COMPARISONS_FEATURE } from "./strings/comparisons.ts";
 import { LEDGER_WRITES } from "./strings/ledger.ts";
 import { MERGE_WRITES } from "./strings/merge.ts";
 import { PART_READS, PART_WRITES } from "./strings/parts.ts";
@@ -29,11 +30,12 @@ import { EXPIRY_WRITES } from "./strings/expiry.ts";
 import { COUNTER_WRITES } from "./strings/counters.ts";
 import { VALUE_READS, VALUE_WRITES } from "./strings/values.ts";
 import { FIELD_EXPIRY_FEATURE } from "../record/collections/field-expiry-format.ts";
-import { decodeCall, needsFieldExpiry } from "./collections/commands.ts";
+import { decodeCall, laterFeatureOf } from "./collections/commands.ts";
 import { JSON_UPDATE_WRITES } from "./json/updates.ts";
 
 const WRITES = [
   ...VALUE_WRITES,
+  ...COMPARING_WRITES,
   ...COUNTER_WRITES,
   ...EXPIRY_WRITES,
   ...PART_WRITES,
@@ -105,8 +107,10 @@ export function isCommandAgreed(type: number, features: AgreedFeatures): boolean
 
 /** Whether all members know an encoded command on collections with its options. True for any other bytes. */
 export function isCallAgreed(encoded: ByteRange, features: AgreedFeatures): boolean {
-  const call = features.isAgreed(FIELD_EXPIRY_FEATURE) ? null : decodeCall(encoded);
-  return call === null || !needsFieldExpiry(call);
+  if (features.isAgreed(FIELD_EXPIRY_FEATURE) && features.isAgreed(COMPARISONS_FEATURE)) return true;
+  const call = decodeCall(encoded);
+  const feature = call && laterFeatureOf(call);
+  return feature === null || features.isAgreed(feature);
 }
 
 /** Whether all members know a write, including the command on collections that its value may encode. */

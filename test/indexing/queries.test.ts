@@ -28,6 +28,8 @@ const INDEXES = [
   { fields: { t: "words" } },
   { fields: { b: "boolean", t: "words", n: "number" } },
   { fields: { s: "string", n: "number", b: "boolean" } },
+  { fields: { t: "searchable" } },
+  { fields: { b: "boolean", t: "searchable", n: "number" } },
 ].map((given, at) => ({ ...parseDefinition(`index${at}`, given), number: at + 1, listsStrays: true }));
 const OPERANDS = {
   s: fc.constantFrom("", "a", "ab", "b", "é", `${LONG}a`, `${LONG}b`),

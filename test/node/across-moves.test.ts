@@ -131,6 +131,7 @@ test("search and countBy wait for their features, and an index of words follows 
   const { features } = server.node.coordinator.status;
   const calls = [
     [Feature.words, () => remote.find({ ...search, scan: true }).count()],
+    [Feature.searchable, () => remote.indexes.create("other", { fields: { other: "searchable" } })],
     [Feature.groups, () => remote.find({ scan: true }).countBy("n")],
     [Feature.words, () => remote.indexes.create("names", { fields: { name: "words" } })],
   ];

@@ -17,7 +17,17 @@ afterAll(() => cluster.stop());
 /** Commands of another client between WATCH and EXEC, and whether EXEC is carried out then. `k` is watched and absent. */
 const CASES: readonly (readonly [carriedOut: boolean, ...commands: string[]])[] = [
   [true],
-  [true, "DEL k", "EXPIRE k 10", "SET k 1 XX", "GETDEL k", "SETRANGE k 0 ''", "SET other 1"],
+  [
+    true,
+    "DEL k",
+    "EXPIRE k 10",
+    "SET k 1 XX",
+    "SET k 1 IFEQ 1",
+    "DELIFEQ k 1",
+    "GETDEL k",
+    "SETRANGE k 0 ''",
+    "SET other 1",
+  ],
   [false, "SET k 1", "DEL k"],
   [false, "SET k 1 PX 1", "PING"],
   [false, "INCR k", "GETDEL k"],

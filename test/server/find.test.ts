@@ -209,3 +209,20 @@ test("a migration keeps the digits of long numbers, and new calls refuse what th
   await expect(bucket.count({ where: { z: 3 } })).rejects.toThrow("count has no option 'where'");
   await expect(bucket.setPath("a", "", 5)).rejects.toThrow("invalid path");
 });
+
+test("an exact value is found through an index that ignores case, and other indexes keep their queries", async () => {
+  await using db = await open({ path: ":memory:" });
+  const members = db.bucket("0");
+  const mail = { type: "string", caseSensitive: false };
+  await members.indexes.create("byMail", { fields: { mail } });
+  await members.putMany(["Änn@x", "änn@x", "Bob@x"].map((mail, at) => [`k${at}`, { mail, team: "a", rank: -at }]));
+  const found = async (where) => {
+    const { index, entries } = await members.find({ where });
+    return `${index} ${entries.map(({ key }) => key)}`;
+  };
+  expect([await found({ mail: { eq: "Änn@x" } }), await found({ mail: "bob@x" })]).toEqual(["byMail k0", "byMail "]);
+  expect(await members.find({ where: { mail: { in: ["änn@x", "Bob@x"] } } }).count()).toBe(2);
+  await expect(found({ mail: { startsWith: "B" } })).rejects.toThrow("name it in the option index");
+  await members.indexes.create("byTeam", { fields: { team: "string", rank: "number" } });
+  expect(await found({ mail: { in: ["Änn@x", "änn@x"] }, team: { gte: "a" } })).toBe("byTeam k1,k0");
+});

@@ -53,6 +53,7 @@ test.each(["in memory", "in a table"])("no command changes a key that is %s", as
   for (const command of [
     "SET a 1", "ADD a 2", "SET a 2 XX", "GETSET a 2", "DEL a", "DEL absent", "UNLINK a", "GETDEL a", "APPEND a 1",
     "INCR a", "SETRANGE a 0 2", "SETBIT a 0 1", "EXPIRE a 9", "GETEX a EX 9", "SET n 1 EX 9", "SETEX n 9 1", "RENAME a n",
+    "SET a 2 IFEQ 1", "DELIFEQ a 1", "MSETEX 2 n 1 a 2", "MSETEX 1 n 1 EX 9",
     "MSET n 1 a 2", "DEL n a", "MOVE a 1", "BITOP NOT a a", "FLUSHDB", ...scripts.map((script) => `EVAL ${script} 0`),
   ])
     expect(`${command}: ${await resp.ask(command)}`).toStartWith(`${command}: ${RULE}`);

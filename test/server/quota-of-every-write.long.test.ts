@@ -36,6 +36,7 @@ const GROWING = [
   ...all("zunionstore zinterstore zdiffstore", "k% 1 set"),
   ...[
     "bitfield k% set u8 20000 1",
+    "msetex 1 LONG 1 ex 900",
     "bitop not LONG text",
     "json.set LONG $ 1",
     "json.arrappend json $.list QUOTED",
@@ -67,6 +68,7 @@ const FREE = [
   ...all("zrem zpopmin zpopmax bzpopmin bzpopmax", "zset 1"),
   ...all("zremrangebyrank zremrangebyscore", "zset 0 1"),
   ...[
+    "delifeq text 1",
     "hdel hash 1",
     "hgetdel hash fields 1 2",
     "hpersist hash fields 1 3",

@@ -43,6 +43,7 @@ test.each(["spread", "single"])("no command leaves a refused value in a %s bucke
   const lines = [
     ...[`SET a ${BAD}`, `SET a ${BAD} XX`, `SETEX a 9 ${BAD}`, `GETSET a ${BAD}`, "SET a text", `MSET ${many}`],
     ...[`MSET x ${GOOD} y ${BAD} z ${GOOD}`, `MSETNX x ${GOOD} y ${BAD}`, `MSET x ${BAD}`, "APPEND a x", "INCR n"],
+    ...[`SET a ${BAD} IFEQ ${GOOD}`, `MSETEX 2 x ${GOOD} y ${BAD} EX 9`, `MSETEX 1 a ${BAD} KEEPTTL`],
     ...["INCRBYFLOAT n 1", "SETRANGE a 7 x", "SETBIT a 0 1", "BITFIELD a SET u8 0 1", "BITOP NOT x a", "COPY old x"],
     ...["RENAME old x", `JSON.SET a $ ${BAD}`, "JSON.SET a $.age -1", "JSON.SET a $.more 1", "JSON.DEL a $.age"],
   ];

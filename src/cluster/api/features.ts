@@ -14,6 +14,7 @@ import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { JSON_FEATURE } from "../../keys/json/documents.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
+import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
 import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
 import { FRAME_FEATURES } from "../../wire/peer-frame-format.ts";
 import { CALL_FEATURES } from "./operation.ts";
@@ -103,6 +104,8 @@ export const Feature = {
   words: 60,
   /** Index fields of the type `searchable`, and searches by their rules. */
   searchable: 78,
+  /** SET with IFEQ, DELIFEQ, and ZSCAN with NOSCORES. */
+  comparisons: COMPARISONS_FEATURE,
   /** A shard counts the matches of a query by groups, and samples the types of the fields of an index. */
   groups: 61,
   /** The first number of replicas does not replace one that an operator has set meanwhile. */

@@ -148,6 +148,7 @@ export class WatchedKeys {
 /** Whether a command may create an absent key. */
 function mayCreate({ type, modifiers, value }: Command): boolean {
   const growth = writeRow(type)?.growth ?? "none";
+  if (type === CommandType.putIfEqual) return false;
   if (growth === "maySet") return (modifiers & MODIFIER_XX) === 0;
   return typeof growth === "function" ? growth(value) >= 0 : growth !== "none";
 }

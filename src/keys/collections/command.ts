@@ -51,6 +51,8 @@ export interface CollectionCommand {
   readonly showsContents?: (args: Args) => boolean;
   /** Whether the command, or this use of it, needs FIELD_EXPIRY_FEATURE because older members would refuse it. */
   readonly needsFieldExpiry?: true | ((args: Args) => boolean);
+  /** Another feature that an option among these arguments needs, or null. */
+  readonly optionFeature?: (args: Args) => number | null;
   /** Rewrites arguments that replicas of an earlier release would refuse. The node that gets the request calls it. */
   readonly beforeLog?: (args: Args) => Args | ErrorResult;
   /**

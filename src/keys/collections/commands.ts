@@ -1,4 +1,5 @@
 /** The table of all commands on collections, and the running of one. Any thread. */
+import { FIELD_EXPIRY_FEATURE } from "../../record/collections/field-expiry-format.ts";
 import { assert } from "../../core/assert.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { noteDefect } from "../../core/defects.ts";
@@ -86,8 +87,10 @@ export function decodeCall(encoded: ByteRange): Call | null {
   return args !== null && hasArity({ count: args.length }, known!.row.arity) ? { row: known!.row, args } : null;
 }
 
-export function needsFieldExpiry({ row, args }: Call): boolean {
-  return row.needsFieldExpiry === true || row.needsFieldExpiry?.(args) === true;
+/** The feature that a call needs besides that of all collections, or null. */
+export function laterFeatureOf({ row, args }: Call): number | null {
+  if (row.needsFieldExpiry === true || row.needsFieldExpiry?.(args) === true) return FIELD_EXPIRY_FEATURE;
+  return row.optionFeature?.(args) ?? null;
 }
 
 /** The keys of an encoded call, in the order of its arguments. */

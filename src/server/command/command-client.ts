@@ -76,12 +76,13 @@ export interface CommandClient {
     expiryMs: number,
     shape: ReplyShape,
   ): void;
+  /** The same with a value that is no argument. */
   writeValue(
     type: CommandType,
     request: RequestArguments,
     keyIndex: number,
     value: ByteRange,
-    shape?: ReplyShape,
+    options?: ValueWrite,
   ): void;
   /** Reads one of several keys for a waiter, which replies when it has them all. */
   readFor(request: RequestArguments, keyIndex: number, metadataOnly: boolean, waiter: Waiter, tag: number): void;
@@ -92,6 +93,12 @@ export interface CommandClient {
   numberedBucket?(number: string): string;
   /** How a command on many keys takes turns with other clients. */
   portions(): Portions;
+}
+
+export interface ValueWrite {
+  readonly shape?: ReplyShape | undefined;
+  readonly modifiers?: number;
+  readonly expiryMs?: number;
 }
 
 /** A command on very many keys asks for a portion of them at a time, so that others get their turns between. */

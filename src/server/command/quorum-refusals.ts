@@ -14,7 +14,8 @@ import type { CommandInfo } from "./command-info.ts";
 /** The writes that need no earlier value. The coordinator refuses those of their options that do. */
 // biome-ignore format: a list
 const PLAIN_WRITES: ReadonlySet<string> = new Set([
-  "set", "setex", "psetex", "mset", "del", "unlink", "expire", "pexpire", "expireat", "pexpireat", "persist", "getex",
+  "set", "setex", "psetex", "mset", "msetex", "del", "unlink", "expire", "pexpire", "expireat", "pexpireat", "persist",
+  "getex",
 ]);
 const NOTIFICATION_CHANNEL = /^__key(?:space|event)@(.*?)__:/s;
 

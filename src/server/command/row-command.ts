@@ -28,12 +28,13 @@ export function rowCommand(
 /** `shape` is that of the reply to a write. */
 export function rowHandler(name: string, shape?: ReplyShape): KeyHandler {
   const row = rowNamed(name);
+  const options = { shape };
   return (client, request) => {
     const parsed = parseCall(row, request, client.limits.valueBytesMax);
     if ("kind" in parsed) replyFailure(client, parsed);
     else if ("run" in parsed) client.query(request, parsed);
     else if (!isCommandAgreed(row.number, client)) replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
-    else client.writeValue(row.number as CommandType, request, 1, rangeOf(parsed), shape);
+    else client.writeValue(row.number as CommandType, request, 1, rangeOf(parsed), options);
   };
 }
 

@@ -27,7 +27,7 @@ import { RespWriter } from "../../wire/resp-writer.ts";
 import { ValueReply } from "../command/row-command.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
-import type { ConnectedClient, ShownClient } from "../command/command-client.ts";
+import type { ConnectedClient, ShownClient, ValueWrite } from "../command/command-client.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
 import type { Message } from "../messages/push.ts";
@@ -414,10 +414,11 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     request: RequestArguments,
     keyIndex: number,
     value: ByteRange,
-    shape?: ReplyShape,
+    options?: ValueWrite,
   ): void {
-    const tag = this.#open(shape ?? ReplyShape.plain, answersValue(type, 0));
-    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value), this, tag);
+    const modifiers = options?.modifiers ?? 0;
+    const tag = this.#open(options?.shape ?? ReplyShape.plain, answersValue(type, modifiers));
+    this.writeFor(WRITE.set(type, KEY.point(request, keyIndex), value, modifiers, options?.expiryMs), this, tag);
   }
 
   readFor(

@@ -111,7 +111,8 @@ export class Tap implements WriteObserver {
     const events = eventsOf(version);
     const event = events.at(-1)!;
     const isNew = wasAbsent && version.kind !== VersionKind.tombstone;
-    const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
+    const mayKeepExpiry = command.type === CommandType.conditionalPut || command.type === CommandType.putIfEqual;
+    const keepsExpiry = mayKeepExpiry && (command.flags & FLAG_EXPIRY) === 0;
     const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
     const lastFlags = (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);
     for (let i = 0; i < events.length; i++) {

@@ -4,7 +4,7 @@ import { Feature } from "../../../src/cluster/api/features.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
-import { isCallAgreed, NOT_UPGRADED_FOR_COMMAND } from "../../../src/keys/command-table.ts";
+import { isCallAgreed, isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../../../src/keys/command-table.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import {
   CommandReader,
@@ -61,4 +61,15 @@ test("commands and options that came with expiring fields wait for all members",
   expect(
     ["httl k fields 1 a", "hgetdel k fields 1 a", "zrank k a withscore", "hscan k 0 NOVALUES"].some(isAgreed),
   ).toBe(false);
+});
+
+test("comparing writes and NOSCORES wait for all members", () => {
+  const features = { isAgreed: (feature) => feature !== Feature.comparisons };
+  const row = COLLECTION_ROWS.get("zscan");
+  const isAgreed = (line: string) =>
+    isCallAgreed(rangeOf(encodeArgs(row.number, row.beforeLog(line.split(" ")))), features);
+  expect(["zscan k 0 MATCH noscores", "zscan k 0 COUNT 1 NOSCORES"].map(isAgreed)).toEqual([true, false]);
+  expect([CommandType.putIfEqual, CommandType.deleteIfEqual].some((type) => isCommandAgreed(type, features))).toBe(
+    false,
+  );
 });

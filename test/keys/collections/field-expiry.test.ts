@@ -1,7 +1,7 @@
 /** The expiry of hash fields against a model, with a clock that the test moves. */
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { needsFieldExpiry, runCall } from "../../../src/keys/collections/commands.ts";
+import { laterFeatureOf, runCall } from "../../../src/keys/collections/commands.ts";
 import { SWEEP_COMMAND } from "../../../src/keys/collections/field-expiry/expiry-commands.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
 import { newStore, ROWS, times } from "./memory-store.ts";
@@ -110,6 +110,6 @@ test("a command that was logged without the feature has the result of earlier re
 });
 
 test("HSCAN needs the feature only if NOVALUES is an option", () => {
-  const needs = (line: string) => needsFieldExpiry({ row: ROWS.get("hscan"), args: line.split(" ") });
+  const needs = (line: string) => laterFeatureOf({ row: ROWS.get("hscan"), args: line.split(" ") }) !== null;
   expect([needs("hscan h 0 MATCH novalues"), needs("hscan h 0 COUNT 5 NOVALUES MATCH a")]).toEqual([false, true]);
 });

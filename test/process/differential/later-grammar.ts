@@ -25,6 +25,7 @@ function time(words: Words, unit: string): Word {
 }
 
 const UNITS = { hexpire: "EX", hpexpire: "PX", hexpireat: "EXAT", hpexpireat: "PXAT" };
+const setOptions = (words: Words) => [() => [words.pick(["NX", "XX", "GET", "KEEPTTL"])], () => ["IFEQ", field(words)]];
 const timeOptions = (words: Words) => Object.values(UNITS).map((unit) => () => [unit, time(words, unit)]);
 
 /**
@@ -33,7 +34,7 @@ const timeOptions = (words: Words) => Object.values(UNITS).map((unit) => () => [
  */
 export function differsInValkey(step: Step, inTransaction: boolean): boolean {
   if (nameOf(step) === "multi") return inTransaction;
-  if (nameOf(step) === "hscan") return step.args[2]?.length === 0;
+  if (/^[hz]scan$/.test(nameOf(step))) return step.args[2]?.length === 0;
   if (nameOf(step) in UNITS && step.args.some((word) => word.some((byte) => byte > 127))) return true;
   return /^h(p?ttl|p?expiretime|persist|getdel)$/.test(nameOf(step)) && wordAt(step, 2) !== "fields";
 }
@@ -62,6 +63,18 @@ export const LATER_GRAMMAR: readonly Production[] = [
   hash(2, "expireat", (words) => [words.pick(["4500000000", "3900000000"]), words.pick(["NX", "XX", "GT", "LT"])]),
   production(2, "copy", (words) => [words.keyOf("h"), words.keyOf("h"), "REPLACE"]),
   hash(3, "hscan", (words) => ["0", ...words.options(3, [() => ["NOVALUES"], () => ["MATCH", "[a-c]"]])]),
+  sorted(2, "zscan", (words) => ["0", ...words.options(3, [() => ["NOSCORES"], () => ["MATCH", "[a-c]"]])]),
+  production(6, "set", (words) => [
+    words.key(),
+    field(words),
+    ...words.options(3, [...timeOptions(words), ...setOptions(words)]),
+  ]),
+  production(3, "delifeq", (words) => [words.key(), field(words)]),
+  production(4, "msetex", (words) => [
+    ...counted(words, () => [words.key(), field(words)]).slice(1),
+    ...words.options(2, [...timeOptions(words), ...setOptions(words)]),
+  ]),
+  ...["get", "ttl"].map((name) => production(2, name, (words) => [words.key()])),
   sorted(2, "zadd", (words) => [words.pick(["1", "2.5", "inf"]), field(words)]),
   ...["zrank", "zrevrank"].map((name) => sorted(2, name, (words) => [field(words), words.pick(["WITHSCORE", "FOO"])])),
 ];

@@ -130,7 +130,17 @@ test("every key of a command counts, and whoever gets the old value has to be al
     "key",
     "key",
   ]);
-  for (const line of ["SET a:1 x GET", "GETSET a:1 x", "GETDEL a:1", "INCR a:1", "GETEX a:1 PERSIST"]) {
+  const several = ["MSETEX 2 a:1 b a:2 b EX 5", "MSETEX 2 a:1 b b a:2"];
+  expect(several.map((line) => verdict(writer, "0", line))).toEqual(["allowed", "key"]);
+  for (const line of [
+    "SET a:1 x GET",
+    "SET a:1 x IFEQ y",
+    "DELIFEQ a:1 x",
+    "GETSET a:1 x",
+    "GETDEL a:1",
+    "INCR a:1",
+    "GETEX a:1 PERSIST",
+  ]) {
     expect([line, verdict(writer, "0", line), verdict(reader, "0", line), verdict(both, "0", line)]).toEqual([
       line,
       "key",

@@ -128,6 +128,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
     incrbyfloat: "k 0",
     mset: "k 7",
     msetnx: "k 7",
+    msetex: "1 k 7",
+    delifeq: "k 7",
   },
   ...{
     rename: "k k",

@@ -1,4 +1,5 @@
 /** The commands that add, read, remove and pop single members of a sorted set. */
+import { COMPARISONS_FEATURE } from "../../strings/comparisons.ts";
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import { decodeScore, decodeScored, type Scored } from "../../../record/collections/sorted-set-format.ts";
 import { VersionKind } from "../../../record/version.ts";
@@ -9,6 +10,9 @@ import { multiPopOf, popCountOf, timeoutMsOf } from "../popping.ts";
 import { sampleReply, scannedTree, scanReply, findMembers } from "../sampling.ts";
 import { doubleOf, scoreReply, scoreText } from "./scores.ts";
 import { findSortedSet, flatScored, SortedSet } from "./sorted-set.ts";
+
+/** An older member may have logged NOSCORES in a transaction, and there it must remain a syntax error. */
+const LOGGED_NO_SCORES = "\0noscores";
 
 // biome-ignore format: a table
 export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
@@ -37,9 +41,10 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
   { number: 78, syntax: "zrandmember <key> [<count> [WITHSCORES]]", arity: -2,
     summary: "Returns random members of a sorted set", flags: "readonly @sortedset", docs: "sorted-set 6.2.0 O(N)",
     tips: "nondeterministic_output", run: randomMembers },
-  { number: 79, syntax: "zscan <key> <cursor> [MATCH <pattern>] [COUNT <count>]", arity: -3,
+  { number: 79, syntax: "zscan <key> <cursor> [MATCH <pattern>] [COUNT <count>] [NOSCORES]", arity: -3,
     summary: "Returns the next members of a sorted set, with their scores", flags: "readonly @sortedset",
-    docs: "sorted-set 2.8.0 O(1)", tips: "nondeterministic_output", run: scan },
+    docs: "sorted-set 2.8.0 O(1)", tips: "nondeterministic_output", beforeLog: withLoggedNoScores,
+    optionFeature: (args) => (placesOfNoScores(args).length > 0 ? COMPARISONS_FEATURE : null), run: scan },
   { number: 80, syntax: "zpopmin <key> [<count>]", arity: -2,
     summary: "Removes and returns the members with the lowest scores", flags: "write fast @sortedset",
     docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, false) },
@@ -178,11 +183,29 @@ function randomMembers(keys: Keyspace, args: Args): Reply {
 }
 
 /** As in Redis, a small set comes in its order, and its whole scores up to 2^62 have no exponent. */
+/** The other options of ZSCAN are pairs, whose second word may be anything. */
+function placesOfNoScores(args: Args): number[] {
+  const places: number[] = [];
+  for (let at = 3; at < args.length; at++) {
+    if (args[at] === LOGGED_NO_SCORES || wordAt(args, at) === "noscores") places.push(at);
+    else at += 1;
+  }
+  return places;
+}
+
+function withLoggedNoScores(args: Args): Args {
+  const logged = [...args];
+  for (const at of placesOfNoScores(args)) logged[at] = LOGGED_NO_SCORES;
+  return logged;
+}
+
 function scan(keys: Keyspace, args: Args): Reply {
+  const places = new Set(placesOfNoScores(args).filter((at) => args[at] === LOGGED_NO_SCORES));
+  const others = args.filter((_, at) => !places.has(at));
   const tree = scannedTree(keys, args, VersionKind.zset);
-  const [cursor, found] = scanReply(tree, args, ({ key, value }) => [value + key]);
+  const [cursor, found] = scanReply(tree, others, ({ key, value }) => [value + key]);
   const isWhole = (score: number) => tree!.count <= SMALL_MEMBERS_MAX && score % 1 === 0 && Math.abs(score) <= 2 ** 62;
   const textOf = (score: number): string => (isWhole(score) ? String(BigInt(score)) : scoreText(score));
   const members = found.sort().map(decodeScored);
-  return [cursor, members.flatMap(({ member, score }) => [member, textOf(score)])];
+  return [cursor, members.flatMap(({ member, score }) => (places.size > 0 ? [member] : [member, textOf(score)]))];
 }

@@ -292,6 +292,7 @@ const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
     CommandType.conditionalPut,
     "a put with a condition, the old value or a kept expiry (SET with NX, XX, GET or KEEPTTL)",
   ],
+  [CommandType.putIfEqual, "SET with IFEQ"],
   [CommandType.expire, "EXPIRE with NX, XX, GT or LT"],
   [CommandType.getExpire, "GETEX"],
   [CommandType.increment, "a counter (INCR)"],

@@ -12,7 +12,7 @@ import { allocate, spendOnBytes } from "../lua/meter.ts";
 import type { Value } from "../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../../record/command-format.ts";
 import { keyPositions } from "../../../keys/collections/command.ts";
-import { type Call, needsFieldExpiry } from "../../../keys/collections/commands.ts";
+import { type Call, laterFeatureOf } from "../../../keys/collections/commands.ts";
 import { NOT_UPGRADED_FOR_COMMAND } from "../../../keys/command-table.ts";
 import { COLLECTIONS_FEATURE, onlyCall } from "../../../record/collections/call-format.ts";
 import type { Result } from "../../../record/result.ts";
@@ -20,7 +20,7 @@ import { encodeTransaction, type Transaction } from "../../../record/transaction
 import { BufferPool } from "../../../wire/buffer-pool.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../../wire/resp-writer.ts";
-import type { CommandClient, Portions } from "../../../server/command/command-client.ts";
+import type { CommandClient, Portions, ValueWrite } from "../../../server/command/command-client.ts";
 import { fieldOf, ReplyShape, writeResult } from "../../../server/command/reply-shape.ts";
 import { luaString, luaValue, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./scheduler.ts";
@@ -28,7 +28,6 @@ import type { KeyView } from "./key-view.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import type { Program, Request } from "../lua/functions.ts";
 import type { Caller } from "../../../server/command/scripting.ts";
-import { FIELD_EXPIRY_FEATURE } from "../../../record/collections/field-expiry-format.ts";
 
 const POOL = new BufferPool();
 const WRITER = new RespWriter(POOL);
@@ -114,7 +113,7 @@ export class ScriptClient implements CommandClient {
 
   /** Runs a command on collections without encoding it. */
   call(call: Call): void {
-    const feature = needsFieldExpiry(call) ? FIELD_EXPIRY_FEATURE : COLLECTIONS_FEATURE;
+    const feature = laterFeatureOf(call) ?? COLLECTIONS_FEATURE;
     if (!this.isAgreed(feature)) return this.#reply(ReplyShape.plain, NOT_UPGRADED_FOR_COMMAND);
     const { view, bucketName } = this;
     const { row, args } = call;
@@ -148,9 +147,9 @@ export class ScriptClient implements CommandClient {
     request: RequestArguments,
     keyIndex: number,
     value: ByteRange,
-    shape?: ReplyShape,
+    { shape = ReplyShape.plain, modifiers, expiryMs }: ValueWrite = {},
   ): void {
-    this.#reply(shape ?? ReplyShape.plain, this.#write(type, keyAt(request, keyIndex), bytesIn(value)));
+    this.#reply(shape, this.#write(type, keyAt(request, keyIndex), bytesIn(value), modifiers, expiryMs));
   }
 
   writeFor({ type, key, value, modifiers, expiryMs }: Write, waiter: Waiter, tag: number): void {

@@ -50,7 +50,7 @@ export class ScriptRun extends Machine implements ScriptProgram {
 
   constructor(stage: Stage, invocation: Invocation, caller: Caller) {
     const { host, random } = stage.scheduler;
-    sandbox ??= newEnvironment({ redis: REDIS });
+    sandbox ??= newSandbox();
     super(sandbox, host.settings.scriptMemoryBytes, random.u32());
     this.client = new ScriptClient(host, stage.view, invocation.bucket);
     this.caller = caller;
@@ -129,4 +129,11 @@ function errorText({ value, place }: LuaError, { sha }: Script): string {
   const plain = toText(error) ?? (typeof error === "boolean" ? error : typeOf(error));
   const message = error instanceof LuaTable ? (toText(error.get("err")) ?? "ERR unknown error") : `ERR ${plain}`;
   return place === null ? message : `${oneLine(message)} script: ${sha}, on @${place.chunk}:${place.line}.`;
+}
+
+/** Valkey calls the same table `server`. */
+function newSandbox(): Environment {
+  const environment = newEnvironment({ redis: REDIS });
+  setGlobal(environment, "server", environment.globals.get("redis"));
+  return environment;
 }

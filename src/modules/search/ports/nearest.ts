@@ -37,6 +37,7 @@ import { NodeIndexes } from "../node.ts";
 const OPTIONS = ["field", "vector", "k", "where", "prefix", "index", "keysOnly", "efSearch"];
 const DEFAULT_K = 10;
 const EF_SEARCH_MAX = 4096;
+const RADIUS_CANDIDATES_FIRST = 16;
 const CANDIDATES_MAX = 16_384;
 /** Testing so many candidates takes about as long as one step of a walk. */
 const CANDIDATES_PER_WALK_STEP = 256;
@@ -57,9 +58,10 @@ interface Search {
 
 type Asking<Value> = Generator<(visitsMax: number) => NearestQuery, Value, unknown>;
 
-export function nearest(requester: Requester, options: unknown): Waiting<Nearest> {
+/** With a radius, only the hits up to that distance are returned. */
+export function nearest(requester: Requester, options: unknown, radius?: number): Waiting<Nearest> {
   return performing(requester, readingTask(requester, "find|nearest"), function* (bucket) {
-    const plan = (): Search => planSearch(bucket.indexes, options, requester);
+    const plan = (): Search => planSearch(bucket.indexes, options, requester, radius);
     return yield* withDefinitions(requester, bucket, plan, (search) => runSearch(requester, bucket, search));
   });
 }
@@ -67,6 +69,7 @@ export function nearest(requester: Requester, options: unknown): Waiting<Nearest
 /** Returns an error if some shard cannot use the index. */
 function* runSearch(requester: Requester, bucket: BucketRef, search: Search): Waiting<Nearest | EnvelopeError> {
   const found: NearHit[] = [];
+  const { radius = Number.POSITIVE_INFINITY } = search.terms;
   let open = shardsOf(bucket).map((shard) => {
     const steps = searchShard(search);
     return { shard, steps, query: steps.next().value as (visitsMax: number) => NearestQuery };
@@ -79,7 +82,7 @@ function* runSearch(requester: Requester, bucket: BucketRef, search: Search): Wa
       const next = steps.next(answers[at]);
       if (next.done !== true) open.push({ shard, steps, query: next.value });
       else if (next.value instanceof EnvelopeError) return next.value;
-      else for (const hit of next.value) found.push(hit);
+      else for (const hit of next.value) if (hit[0] <= radius) found.push(hit);
     }
   }
   const indexes = requester.actor.coordinator.partOf(NodeIndexes);
@@ -92,7 +95,9 @@ function* runSearch(requester: Requester, bucket: BucketRef, search: Search): Wa
 
 function* searchShard({ index, terms, efSearch, walks }: Search): Asking<readonly NearHit[] | EnvelopeError> {
   const hasPrefixes = !index.prefixes.every((prefix) => covers(terms.prefixes, prefix));
-  const firstCount = terms.filter === null && !hasPrefixes ? terms.k : Math.min(4 * terms.k, CANDIDATES_MAX);
+  // A radius usually holds far fewer vectors than k.
+  const wantedCount = terms.radius === undefined ? terms.k : Math.min(terms.k, RADIUS_CANDIDATES_FIRST);
+  const firstCount = terms.filter === null && !hasPrefixes ? wantedCount : Math.min(4 * wantedCount, CANDIDATES_MAX);
   const walk = walkShard(index, terms, walks);
   let walked = walk.next();
   for (let candidateCount = firstCount; ; candidateCount *= 4) {
@@ -145,7 +150,7 @@ function bestOf(hits: NearHit[], k: number): NearHit[] {
 }
 
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
-function planSearch(indexes: readonly IndexDefinition[], given: unknown, requester: Requester): Search {
+function planSearch(indexes: readonly IndexDefinition[], given: unknown, requester: Requester, radius?: number): Search {
   const options = optionsOf(given, "a search for the nearest", OPTIONS);
   const { where, keysOnly, prefix, index: name } = options;
   const asked = commonPrefixes(parsePrefixes(prefix), requester.actor.principal.readablePrefixes(requester.bucket));
@@ -174,6 +179,7 @@ function planSearch(indexes: readonly IndexDefinition[], given: unknown, request
       head,
       vector,
       k,
+      radius,
       filter: hasFilter ? filter : null,
       prefixes,
       keysOnly: query.keysOnly,

@@ -6,12 +6,14 @@
  *   all     one one …
  *   one     -one   (any)   *   word   word*   "a phrase"   ismissing(@field)   @field >= number
  *           @field:{tag | tag*}   @field:({tag} | {tag})   @field:[low high]   @field|field:one
+ *           @field:[VECTOR_RANGE radius $vector] [ => {$option: value; …} ]
  *
  * `$name` stands for a parameter, whose value is never read as syntax. A refusal names its offset in bytes.
  */
 import { text, viewOf } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
+import { LIMIT_MAX } from "../../../indexing/planner.ts";
 import { type IndexField, quoted } from "../../../indexing/definition.ts";
 
 const DEPTH_MAX = 64;
@@ -31,6 +33,8 @@ const PARAMETER = /\$(\w+)/y;
 const PHRASE = /"((?:[^"\\]|\\.)*)"/sy;
 const TAG = /(?:[^\\|{}*]|\\.)+/sy;
 const TAG_GROUP = /\((?=\s*\{)/y;
+const VECTOR_RANGE = /\[\s*VECTOR_RANGE(?=\s)/iy;
+const ATTRIBUTES = /=>\s*\{/y;
 const OPERAND = /[^\s,;\]})|]+/y;
 const COMPARISON = /==|!=|>=|<=|>|</y;
 const NUMBER = /^([+-]?)(?:(inf(?:inity)?)|(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d{1,4})?)$/i;
@@ -50,10 +54,12 @@ export interface QueryContext {
   readonly parameters: ReadonlyMap<string, Uint8Array>;
 }
 
+/** A search for the k nearest vectors, or for all within a radius. */
 export interface Knn {
   readonly field: string;
   readonly vector: Float32Array;
   readonly k: number;
+  readonly radius?: number;
   efSearch?: number;
   /** The name of the distance in replies. */
   distanceName: string;
@@ -90,6 +96,8 @@ class QueryParser {
   #start = 0;
   #conditionCount = 0;
   #parameterBytes = 0;
+  /** The VECTOR_RANGE so far. It is no condition, so it must apply to every match. */
+  #vectorRange: Knn | null = null;
 
   constructor(query: string, context: QueryContext) {
     this.#query = query;
@@ -98,28 +106,32 @@ class QueryParser {
 
   query(): SearchQuery {
     const where = this.#any(this.#context.textFields, 0);
-    const knn = this.#takes("=>") ? this.#knn() : null;
+    const knn = this.#takes("=>") ? this.#knn() : this.#vectorRange;
     if (this.#next() !== "") this.#fail("the query should end here");
     return { where, knn };
   }
 
   #any(scope: readonly IndexField[], depth: number): Where {
     const alternatives: Where[] = [];
+    const rangeBefore = this.#vectorRange;
     do {
       const all: Where[] = [];
       this.#match(SEPARATORS);
       do {
         all.push(this.#one(scope, depth));
+        if (this.#vectorRange !== null && this.#match(ATTRIBUTES) !== null) this.#attributes(this.#vectorRange);
         this.#match(SEPARATORS);
       } while (!"|)=".includes(this.#next()));
       alternatives.push(joined("$and", all));
     } while (this.#takes("|"));
+    if (alternatives.length > 1 && this.#vectorRange !== rangeBefore)
+      this.#fail("VECTOR_RANGE cannot be one side of |");
     return joined("$or", alternatives);
   }
 
   #one(scope: readonly IndexField[], depth: number): Where {
     if (depth > DEPTH_MAX) this.#fail(`the query is nested deeper than ${DEPTH_MAX}`);
-    if (this.#takes("-")) return { $not: this.#one(scope, depth + 1) };
+    if (this.#takes("-")) return this.#negated(scope, depth + 1);
     if (this.#takes("(")) return this.#closed(this.#any(scope, depth + 1), ")");
     this.#countCondition();
     if (this.#takes("ismissing(")) return this.#closed({ [this.#field("@").name]: null }, ")");
@@ -129,6 +141,12 @@ class QueryParser {
       this.#fail("a star may only end a word");
     }
     return this.#takes("'") ? this.#allWords(scope) : this.#inFields(scope);
+  }
+
+  #negated(scope: readonly IndexField[], depth: number): Where {
+    const rangeBefore = this.#vectorRange;
+    const where = this.#one(scope, depth);
+    return this.#vectorRange === rangeBefore ? { $not: where } : this.#fail("VECTOR_RANGE cannot be negated");
   }
 
   /** redis-om puts the words for a field in single quotes. Each of them must be in the field. */
@@ -168,11 +186,10 @@ class QueryParser {
       if (fields.push(this.#field("")) > this.#context.fields.length) this.#fail("a field is repeated");
     const comparison = this.#match(COMPARISON)?.[0] as keyof typeof OPERATORS | undefined;
     if (comparison === undefined) this.#expect(":");
+    if (comparison === undefined && this.#match(VECTOR_RANGE) !== null) return this.#withinRadius(fields);
     const opening = comparison === undefined ? this.#next() : "[";
     const isGroup = this.#match(TAG_GROUP) !== null;
     const expected = isGroup || opening === "{" ? "TAG" : opening === "[" ? "NUMERIC" : "TEXT";
-    if (this.#query.slice(this.#at, this.#at + 13).toUpperCase() === "[VECTOR_RANGE")
-      this.#fail("VECTOR_RANGE is not supported");
     const other = fields.find((field) => typeName(field) !== expected);
     if (other !== undefined)
       this.#fail(`${quoted(other.name)} is a ${typeName(other)} field, and this needs a ${expected} field`, start);
@@ -222,12 +239,31 @@ class QueryParser {
     return this.#closed({ ...low, ...high }, "]");
   }
 
+  #withinRadius(fields: readonly IndexField[]): Where {
+    if (this.#vectorRange !== null || fields.length > 1)
+      this.#fail("a query has at most one VECTOR_RANGE, on one field");
+    const radius = this.#distance("the radius");
+    // JSON carries the radius to the shards, and has no infinity.
+    const range = { ...this.#vectorOf(fields[0]!), k: LIMIT_MAX, radius: Math.min(radius, Number.MAX_VALUE) };
+    this.#vectorRange = this.#closed(range, "]");
+    return {};
+  }
+
   #knn(): Knn {
-    if (this.#next() === "{") this.#fail("attributes are supported only after KNN");
+    if (this.#next() === "{") this.#fail("attributes are supported only after KNN and VECTOR_RANGE");
+    if (this.#vectorRange !== null) this.#fail("KNN cannot be combined with VECTOR_RANGE");
     this.#expect("[");
     if (this.#operand().toUpperCase() !== "KNN") this.#fail("KNN is expected");
     const k = this.#count();
-    const { name, vector: terms } = this.#field("@");
+    const knn: Knn = { ...this.#vectorOf(this.#field("@")), k };
+    while (!this.#takes("]")) this.#knnOption(knn, this.#match(NAME)?.[0] ?? this.#fail("] is expected"));
+    if (!this.#takes("=>")) return knn;
+    this.#expect("{");
+    this.#attributes(knn);
+    return knn;
+  }
+
+  #vectorOf({ name, vector: terms }: IndexField): Omit<Knn, "k"> {
     if (terms === undefined) this.#fail(`${quoted(name)} is no VECTOR field`);
     const bytes = this.#parameter() ?? this.#fail("the vector is expected as a parameter, such as $vector");
     const { dimensions } = terms;
@@ -235,12 +271,12 @@ class QueryParser {
       this.#fail(`the vector has ${bytes.length} bytes, and ${dimensions} numbers of FLOAT32 have ${4 * dimensions}`);
     const view = viewOf(bytes);
     const vector = Float32Array.from({ length: dimensions }, (_, i) => view.getFloat32(4 * i, true));
-    const knn: Knn = { field: name, vector, k, distanceName: `__${name}_score` };
-    while (!this.#takes("]")) this.#knnOption(knn, this.#match(NAME)?.[0] ?? this.#fail("] is expected"));
-    if (!this.#takes("=>")) return knn;
-    for (this.#expect("{"); !this.#takes("}"); this.#takes(";"))
+    return { field: name, vector, distanceName: `__${name}_score` };
+  }
+
+  #attributes(knn: Knn): void {
+    for (; !this.#takes("}"); this.#takes(";"))
       this.#knnOption(knn, this.#closed(this.#match(PARAMETER)?.[1] ?? this.#fail("$ or } is expected"), ":"));
-    return knn;
   }
 
   #knnOption(knn: Knn, name: string): void {
@@ -249,7 +285,15 @@ class QueryParser {
     else if (option === "EF_RUNTIME") knn.efSearch = this.#count();
     // These only choose how Redis applies a filter.
     else if (option === "HYBRID_POLICY" || option === "BATCH_SIZE") this.#operand();
-    else this.#fail(`KNN has no option ${quoted(name)}`);
+    // The search widens by itself until its candidates pass the radius.
+    else if (option === "EPSILON" && knn.radius !== undefined) this.#distance("EPSILON");
+    else this.#fail(`${knn.radius === undefined ? "KNN" : "VECTOR_RANGE"} has no option ${quoted(name)}`);
+  }
+
+  #distance(what: string): number {
+    const given = this.#operand();
+    const distance = NUMBER.test(given) ? Number(given.replace(/inf.*/i, "Infinity")) : -1;
+    return distance >= 0 ? distance : this.#fail(`${what} is a number from 0 on`);
   }
 
   #field(mark: string): IndexField {

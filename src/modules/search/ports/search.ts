@@ -114,23 +114,39 @@ export class SearchRun {
     return (yield* countFound(this.#requester, query)).count;
   }
 
-  *#findNearest({ field, vector, k, efSearch }: Knn): Waiting<number> {
-    if (k === 0) return 0;
+  *#findNearest(knn: Knn): Waiting<number> {
+    if (knn.k === 0) return 0;
     const { offset, count, isDescending } = this.#given;
     const isOnlyDistance =
       this.#requester.hashFields !== "all" && this.#columns.every(([, read]) => read === distanceOf);
     const keysOnly = this.#sortField === null && isOnlyDistance;
+    const isNearestFirst = this.#sortField === null && !isDescending;
+    // A range is counted without its values, of which a page may need only a few.
+    let hits = yield* this.#nearest(knn, keysOnly || knn.radius !== undefined);
+    const total = hits.length;
+    if (count === 0) return total;
+    if (knn.radius !== undefined) {
+      if (total === knn.k && !(isNearestFirst && offset + count <= total))
+        throw new EnvelopeError(
+          "TOO_LARGE",
+          `VECTOR_RANGE finds only the nearest ${total} documents; lower the radius`,
+        );
+      const k = isNearestFirst ? Math.min(total, offset + count) : total;
+      if (offset >= total) return total;
+      if (!keysOnly) hits = yield* this.#nearest({ ...knn, k }, false);
+    }
+    const sorted = this.#sortField === null ? hits : sortedHits(hits, this.#sortField, isDescending, this.#index.on);
+    yield* this.#addAll((isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count));
+    return total;
+  }
+
+  *#nearest({ field, vector, k, efSearch, radius }: Knn, keysOnly: boolean): Waiting<readonly Hit[]> {
     const options = { index: this.#index.name, field, vector, k, efSearch, where: this.#where, keysOnly };
     const { clock } = this.#client.port;
     const deadlineMs = clock.monotonicMs() + BUILD_WAIT_MS;
     for (;;) {
-      const found = yield* catching(nearest(this.#requester, options));
-      if (!(found instanceof EnvelopeError)) {
-        const sorted =
-          this.#sortField === null ? found.hits : sortedHits(found.hits, this.#sortField, isDescending, this.#index.on);
-        yield* this.#addAll((isDescending ? sorted.toReversed() : sorted).slice(offset, offset + count));
-        return sorted.length;
-      }
+      const found = yield* catching(nearest(this.#requester, options, radius));
+      if (!(found instanceof EnvelopeError)) return found.hits;
       if (found.code !== "UNAVAILABLE" || clock.monotonicMs() > deadlineMs) throw found;
       yield (resume) => clock.after(BUILD_POLL_MS, resume);
     }

@@ -26,12 +26,13 @@ export class Ranking {
   readonly vector: Uint8Array;
   readonly #terms: NearestRequest;
   readonly #field: IndexField;
-  #distanceMax = Number.POSITIVE_INFINITY;
+  #distanceMax: number;
   #hitBytes = 0;
 
   constructor(terms: NearestRequest, field: IndexField) {
     this.#terms = terms;
     this.#field = field;
+    this.#distanceMax = terms.radius ?? Number.POSITIVE_INFINITY;
     this.vector = Uint8Array.fromBase64(terms.vector);
   }
 
@@ -48,7 +49,7 @@ export class Ranking {
     const budget = new Budget(visitsMax);
     // A document with an array has several entries.
     const met = new Set<string>();
-    this.#distanceMax = distanceMax ?? Number.POSITIVE_INFINITY;
+    this.#distanceMax = Math.min(this.#distanceMax, distanceMax ?? Number.POSITIVE_INFINITY);
     const walk = { space: "entries", ranges, isReverse: false, from } as const;
     const reached = walkStep(rows, walk, budget, (whole, entry, entryKey) => {
       const key = whole.slice(keyStartOf(entry.value));

@@ -256,7 +256,7 @@ export class ShardVectors implements ShardService {
       yield;
     }
     // If candidates have failed the filter or have changed, a vector that is no candidate may be among the best.
-    const farthest = ranking.hits[terms.k - 1]?.[0] ?? Number.POSITIVE_INFINITY;
+    const farthest = ranking.hits[terms.k - 1]?.[0] ?? terms.radius ?? Number.POSITIVE_INFINITY;
     return { hits: farthest <= near.reach ? ranking.hits : null, isUsable: true };
   }
 }

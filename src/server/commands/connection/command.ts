@@ -191,10 +191,10 @@ const afterWord = (keyword: string, startfrom: number) => ({ type: "keyword", sp
 const inRange = (lastkey = 0, keystep = 1, limit = 0) => ({ type: "range", spec: { lastkey, keystep, limit } });
 
 /** The search of a specification of a command with movable keys, which follows from the command's usage. */
-function movableSearch({ name, usage, arity }: CommandInfo, place: number, isLast: boolean): KeySearch {
+function movableSearch({ name, usage, arity, keys }: CommandInfo, place: number, isLast: boolean): KeySearch {
   const countAt = 1 + usage.split(" ").findIndex((word) => word === "<key-count>" || word === "<numkeys>");
   if (countAt > 0 && isLast)
-    return [atIndex(countAt), { type: "keynum", spec: { keynumidx: 0, firstkey: 1, keystep: 1 } }];
+    return [atIndex(countAt), { type: "keynum", spec: { keynumidx: 0, firstkey: 1, keystep: Math.max(1, keys[2]) } }];
   // The word comes before at least one key and its id.
   if (usage.includes("STREAMS")) return [afterWord("STREAMS", -arity - 3), inRange(-1, 1, 2)];
   if (place === 0) return [atIndex(1), inRange()];

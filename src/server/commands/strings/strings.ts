@@ -2,6 +2,9 @@
 import { encodeAmount } from "../../../keys/strings/counters.ts";
 import { I64_MIN } from "../../../core/text/integer.ts";
 import { invalid } from "../../../keys/command.ts";
+import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../../../keys/command-table.ts";
+import { encodeComparedPut, LENGTH_BYTES } from "../../../keys/strings/comparisons.ts";
+import { TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import {
   CommandType,
   MODIFIER_GET,
@@ -11,28 +14,35 @@ import {
   MODIFIER_XX,
   rangeOf,
 } from "../../../record/command-format.ts";
-import { NIL } from "../../../record/result.ts";
+import { errorResult, NIL } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
 import type { CommandClient } from "../../command/command-client.ts";
 import type { Need } from "../../command/command-info.ts";
 import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
-import { rowCommand } from "../../command/row-command.ts";
+import { replyFailure, rowCommand } from "../../command/row-command.ts";
 import { ReplyShape } from "../../command/reply-shape.ts";
-import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
 import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry.ts";
 
 const EXPIRY = "EX <seconds>|PX <ms>|EXAT <unix-seconds>|PXAT <unix-ms>";
 
 // biome-ignore format: a table
 export const STRING_COMMANDS: readonly KeyCommand[] = [
-  keyCommand(`set <key> <value> [NX|XX] [GET] [${EXPIRY}|KEEPTTL]`, -3, "Sets a key to a value", set,
+  keyCommand(`set <key> <value> [NX|XX|IFEQ <old-value>] [GET] [${EXPIRY}|KEEPTTL]`, -3, "Sets a key to a value", set,
     { rights: setRights, flags: "write denyoom @string", docs: "string 1.0.0 O(1)",
       keySpecs: "RW access update variable_flags (RW and ACCESS due to the optional `GET` argument)" }),
   keyCommand("get <key>", 2, "The value of a key", (client, request) => client.read(request, 1, ReplyShape.plain),
     { rights: READ_KEYS, flags: "readonly fast @string", docs: "string 1.0.0 O(1)" }),
   rowCommand("getdel", "The value of a key, which is removed",
     { flags: "write fast @string", docs: "string 6.2.0 O(1)", keySpecs: "RW access delete" }),
+  rowCommand("delifeq", "Removes a key if it has this value",
+    { flags: "write fast @string", docs: "string 9.0.0 O(1)", keySpecs: "RM delete" }),
+  keyCommand(`msetex <numkeys> <key> <value> [<key> <value> ...] [NX|XX] [${EXPIRY}|KEEPTTL]`, -4,
+    "Sets several keys, with one expiry", setSeveral,
+    { rights: onKeys("put"), flags: "write denyoom movablekeys @string", keys: [2, -1, 2], findKeys: countedKeys,
+      docs: "string 9.1.0 O(N)", keySpecs: "OW update",
+      tips: "request_policy:multi_shard response_policy:all_succeeded" }),
   keyCommand(`getex <key> [${EXPIRY}|PERSIST]`, -2, "The value of a key, whose expiry may change", getex,
     { rights: onKeys("getExpire"), flags: "write fast @string", docs: "string 6.2.0 O(1)",
       keySpecs: "RW access update (RW and UPDATE because it changes the TTL)" }),
@@ -70,21 +80,25 @@ const SET_MODIFIERS: Modifiers = new Map([
   ["get", MODIFIER_GET],
   ["keepttl", MODIFIER_KEEPTTL],
 ]);
+const MSETEX_MODIFIERS: Modifiers = new Map([...SET_MODIFIERS].filter(([option]) => option !== "get"));
 const GETEX_MODIFIERS: Modifiers = new Map([["persist", MODIFIER_PERSIST]]);
 
-/** Options of SET and GETEX. */
+/** Options of SET, MSETEX and GETEX. */
 interface ValueOptions {
   readonly modifiers: number;
   readonly expiry: ExpiryOption | null;
   /** The argument with the time. */
   readonly expiryIndex: number;
+  /** The argument after IFEQ; 0 if there is none. */
+  readonly expectedIndex: number;
 }
 
-/** The options from an argument on, or null. As in Redis each may be repeated, and the last expiry applies. */
+/** The options from an argument on, or null. All but IFEQ may be repeated, and the last expiry applies. */
 function optionsFrom(request: RequestArguments, first: number, known: Modifiers): ValueOptions | null {
   let modifiers = 0;
   let expiry: ExpiryOption | null = null;
   let expiryIndex = 0;
+  let expectedIndex = 0;
   for (let i = first; i < request.count; i++) {
     const option = request.word(i);
     const modifier = known.get(option);
@@ -93,9 +107,13 @@ function optionsFrom(request: RequestArguments, first: number, known: Modifiers)
       expiry = option;
       i += 1;
       expiryIndex = i;
+    } else if (option === "ifeq" && known === SET_MODIFIERS && expectedIndex === 0 && i + 1 < request.count) {
+      i += 1;
+      expectedIndex = i;
     } else return null;
   }
-  return contradicts(modifiers, expiry !== null) ? null : { modifiers, expiry, expiryIndex };
+  if (expectedIndex > 0 && (modifiers & (MODIFIER_NX | MODIFIER_XX)) !== 0) return null;
+  return contradicts(modifiers, expiry !== null) ? null : { modifiers, expiry, expiryIndex, expectedIndex };
 }
 
 function contradicts(modifiers: number, hasExpiry: boolean): boolean {
@@ -105,9 +123,11 @@ function contradicts(modifiers: number, hasExpiry: boolean): boolean {
 
 const [PUT, PUT_AND_GET] = [onKeys("put"), onKeys("put", true)];
 
+/** The reply to IFEQ tells something about the value too. */
 function setRights(request: RequestArguments): Need {
   for (let i = 3; i < request.count; i++) {
     if (request.byteCount(i) === 3 && request.word(i) === "get") return PUT_AND_GET;
+    if (request.byteCount(i) === 4 && request.word(i) === "ifeq") return PUT_AND_GET;
   }
   return PUT;
 }
@@ -116,11 +136,52 @@ function set(client: CommandClient, request: RequestArguments): void {
   if (request.count === 3) return client.write(CommandType.put, 0, request, 1, 2, 0, ReplyShape.plain);
   const options = optionsFrom(request, 3, SET_MODIFIERS);
   if (options === null) return client.replyError(SYNTAX);
-  const { modifiers, expiry, expiryIndex } = options;
+  const { modifiers, expiry, expiryIndex, expectedIndex } = options;
   const expiryMs = expiry === null ? 0 : expiryFor(client, request, expiryIndex, expiry, "set");
   if (typeof expiryMs === "string") return client.replyError(expiryMs);
+  if (expectedIndex > 0) return setIfEqual(client, request, options, expiryMs);
   const type = modifiers === 0 ? CommandType.put : CommandType.conditionalPut;
   client.write(type, modifiers, request, 1, 2, expiryMs, ReplyShape.plain);
+}
+
+function setIfEqual(client: CommandClient, request: RequestArguments, options: ValueOptions, expiryMs: number): void {
+  const { modifiers, expectedIndex } = options;
+  if (!isCommandAgreed(CommandType.putIfEqual, client)) return replyFailure(client, NOT_UPGRADED_FOR_COMMAND);
+  const bytesMax = client.limits.valueBytesMax - LENGTH_BYTES;
+  if (request.byteCount(2) + request.byteCount(expectedIndex) > bytesMax)
+    return replyFailure(client, errorResult("TOO_LARGE", `the two values together are longer than ${bytesMax} bytes`));
+  const value = rangeOf(encodeComparedPut(request.view(expectedIndex), request.view(2)));
+  client.writeValue(CommandType.putIfEqual, request, 1, value, { modifiers, expiryMs });
+}
+
+/** The positions of the keys of MSETEX; none if their number is invalid. */
+function countedKeys(request: RequestArguments): readonly number[] {
+  const count = Number(request.integer(1) ?? 0);
+  return 2 + 2 * count > request.count ? [] : Array.from({ length: count }, (_, place) => 2 + 2 * place);
+}
+
+function setSeveral(client: CommandClient, request: RequestArguments): void {
+  const count = request.integer(1) ?? 0n;
+  if (count < 1n || count >= 2n ** 31n) return client.replyError("ERR invalid numkeys value or out of range");
+  const positions = countedKeys(request);
+  const options = positions.length === 0 ? null : optionsFrom(request, 2 + 2 * positions.length, MSETEX_MODIFIERS);
+  if (options === null) return client.replyError(SYNTAX);
+  const { expiry, expiryIndex } = options;
+  const expiryMs =
+    expiry === null
+      ? 0
+      : absoluteExpiry(request.integer(expiryIndex), expiry, client.timeOf(request, 2), "msetex", true);
+  if (typeof expiryMs === "string") return client.replyError(expiryMs);
+  if (positions.length > TRANSACTION_OPERATIONS_MAX && client.portions().areWhole)
+    return client.replyError(manyKeysAtOnce("msetex"));
+  const modifiers = options.modifiers & MODIFIER_KEEPTTL;
+  const type = modifiers === 0 ? CommandType.put : CommandType.conditionalPut;
+  const operations = positions.map(
+    (at) => ({ kind: "write", type, modifiers, key: request.copy(at), value: request.copy(at + 1), expiryMs }) as const,
+  );
+  const kind = (options.modifiers & MODIFIER_NX) !== 0 ? "absent" : "present";
+  const conditions = options.modifiers === modifiers ? [] : operations.map(({ key }) => ({ kind, key }) as const);
+  client.transact({ conditions, operations, isBulk: modifiers === 0 }, ReplyShape.allOrNone);
 }
 
 function getex(client: CommandClient, request: RequestArguments): void {

@@ -52,6 +52,27 @@ describe.each([2, 3])("RESP%d", (RESP) => {
   });
   afterAll(() => redis.destroy());
 
+  test("VECTOR_RANGE finds the documents within a distance, as semantic caches ask for them", async () => {
+    const range = "@v:[VECTOR_RANGE $r $v]";
+    const within = (r, query, more) => found(query, { PARAMS: { r: String(r), v: vector(5.25, 0) }, ...more });
+    const named = `${range}=>{$YIELD_DISTANCE_AS: d; $EPSILON: 0.01}`;
+    expect(await within(1.5625, range)).toEqual([3, keys(5, 6, 4)]);
+    expect(await within(0.01, range)).toEqual([0, []]);
+    expect(await within(9, `(${named} (@tags:{t0}))`, { SORTBY: "d" })).toEqual([2, keys(6, 3)]);
+    expect(
+      await within(9, `(@price:[5 9] ${range})=>{$yield_distance_as: d}`, { SORTBY: { BY: "d", DIRECTION: "DESC" } }),
+    ).toEqual([4, keys(8, 7, 6, 5)]);
+    expect(await within(9, `${range} -@tags:{t0}`, { SORTBY: "price", LIMIT: { from: 1, size: 2 } })).toEqual([
+      4,
+      keys(5, 7),
+    ]);
+    expect(await within("inf", range, { LIMIT: { from: 1, size: 2 } })).toEqual([COUNT, keys(6, 4)]);
+    expect(await within(1, range, { LIMIT: { from: 0, size: 0 } })).toEqual([2, []]);
+    const PARAMS = { r: "0.1", v: vector(5.25, 0) };
+    const { documents } = await redis.ft.search("items", named, { PARAMS, RETURN: ["d", "price"] });
+    expect({ ...documents[0].value }).toEqual({ d: "0.0625", price: "5" });
+  });
+
   test("a search directly behind FT.CREATE finds the stored documents", async () => {
     using own = await filled(RESP, 4 + RESP);
     const { redis, found } = own;

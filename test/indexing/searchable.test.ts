@@ -1,0 +1,151 @@
+/** The type `searchable` finds what people type, and the planner chooses its rules and counts its hits once. */
+import { expect, spyOn, test } from "bun:test";
+import fc from "fast-check";
+import { utf8 } from "../../src/core/bytes/bytes.ts";
+import { open } from "../../src/embedded.ts";
+import { parseDefinition } from "../../src/indexing/definition.ts";
+import { matches } from "../../src/indexing/filter.ts";
+import { documentOf } from "../../src/indexing/json-document.ts";
+import { planQuery } from "../../src/indexing/planner.ts";
+import { searchableWords } from "../../src/indexing/searchable-words.ts";
+import { parseWhere } from "../../src/indexing/where.ts";
+import { StoreRows } from "../../src/modules/search/shard/store-rows.ts";
+import { longTest, scaled } from "../scale.ts";
+import { newSeed } from "../seed.ts";
+
+function isFound(value: unknown, search: string, type = "searchable"): boolean {
+  const filter = parseWhere({ value: { search } }, (name) => ({ path: [name], type: "any" }), [
+    { path: ["value"], type },
+  ]);
+  return matches(filter, documentOf(utf8(JSON.stringify({ value }))));
+}
+
+/** A text, the searches that find it, and those that do not. */
+// biome-ignore format: a table
+const CASES = [
+  ["Women's T-Shirt, made in the U.S.A.", "womens|women’s|women|tshirt|t shirt|shirt|usa|u.s.a|u.s.|ＴＳＨＩＲＴ", "men|hirt|sts|shirtmade"],
+  ["WiFi at Bakers", "wi-fi|wi‑f|baker's|Bakers™", "fi|wi-re|wifiat"],
+  ["Wi Fi", "wi-fi|fi-wi", "wifi"],
+  ["Col·legi Zürich 𝐁𝐨𝐥𝐝 Acme™ ⓒⓐⓕⓔ 5㎏", "collegi|zurich|bold|acme|cafe|5kg|㎏|ⓒⓐⓕⓔ", "rich|old"],
+  ["3.5 mm, 2-4 players, 555-0199, ½", "3.5|2-4|5550199|0199|1/2", "35|24|12"],
+  ["Tiếng Việt", "tieng viet|việ", "ieng"],
+  ["新款Tablet电脑，北京-上海", "tablet|tab|电脑|脑|新款tab|Ｔａｂｌｅｔ电|北京上海|上海 北京", "电话|脑电|脑北|京上|let|新电"],
+  ["地铁10号线 𠮷野家 ⽇本 \uf900", "10号线|号线|１０号|10|𠮷|野家|日本|\u8c48", "1号线|𠮟"],
+  ["中华人民共和国国务院新闻办公室今天上午举行发布会", "共和国国务院新闻办公室今天上午举行发布|会", "共和国国务院新闻办公室今天上午举行音乐"],
+  ["新しいカードとラーメン、ジョン・スミス", "カード|ｶｰﾄﾞ|かーど|らーめん|ト゛|ジョンスミス|スミス|しい", "カート|ハン|ンジ"],
+  ["ﾊﾟﾝ屋のがっこう", "パン|パン屋|がっこう", "ハン|バン|かっこう"],
+  ["서울대학교에서 사관학교", "서울|대학교|학|서울 대학교|사관", "부산|사과|서우|학생"],
+  ["서울 대학교, 이 사람", "서울대학교|서울대", "이사|울대"],
+  ["ร้านอาหารริมน้ำ ข้าวแกง ที่เกาะ ๑๒", "อาหาร|น้ำ|น\u0e4d\u0e49า|ข้าว|เเกง|ท\u0e48\u0e35|เกาะ|12", "ขาว|ข่าว|กาะ|เกง|าหา"],
+  ["ภาษา\u200bไทย ភាសាខ្មែរ ພາສາລາວ မြန်မာစာ", "ภาษาไทย|ษาไทย|ไทย|ខ្មែរ|ລາວ|စာ", "មែរ"],
+  ["المَكْتَبَة الوطنيـــة في أحمد مصطفى ٢٠٢٤", "المكتبة|مكتبه|الوطنية|وطني|احمد|مصطفي|2024|۲۰۲۴|ﺃﺣﻤﺪ", "كتبة|حمد"],
+  ["کتاب\u200cهای ایران", "كتاب|کتابهای|کتاب های|ايران", "تاب"],
+  ['שָׁלוֹם צה״ל תל־אביב', 'שלום|שלומ|צה"ל|צהל|תל אביב|אביב', "לום"],
+  ["हिन्दी ज़िंदगी हँसी क्\u200dषमा २०", "हिंदी|हिन|जिंदगी|\u095bिन्दगी|हंसी|क्षमा|20", "हद|दगी|हुन"],
+  ["বাংলাদেশ কোলকাতা বা\u09dcি উৎসব", "বাংলা|কোল|বাড\u09bcি|উত্\u200dসব", "বিং|লকা"],
+  ["தமிழ்நாடு கொடி తెలుగు హైదరాబాద్", "தமிழ்|கொடி|తెలు|హైద", "தமழ|குடி|తలుగు"],
+  ["Ёлка в Санкт-Петербурге, м’ясо", "елка|ЁЛ|петербург|санктпетербург|мясо|м'ясо", "бург"],
+  ["ΟΔΌΣ Ἀθῆναι", "οδος|οδός|αθηνα", "θηνα"],
+];
+
+test.each(CASES)("%s", (text, found, missed) => {
+  for (const [textForm, searchForm] of [
+    ["NFC", "NFD"],
+    ["NFD", "NFC"],
+    [undefined, undefined],
+  ]) {
+    const inForm = (given: string, form?: string) => (form === undefined ? given : given.normalize(form));
+    const finds = (search: string) => isFound(inForm(text, textForm), inForm(search, searchForm));
+    expect(`${found}|${text}`.split("|").filter((search) => !finds(search))).toEqual([]);
+    expect(missed.split("|").filter(finds)).toEqual([]);
+  }
+});
+
+test("a search that finds a text by the rules of words also finds it by those of searchable", () => {
+  const unit = fc.constantFrom(..."ab1é-'. ,™\u200c\u200b図書の서울กเाहनالم𠮷");
+  const property = fc.property(fc.string({ unit, size: "medium" }), fc.nat(9), fc.nat(40), (text, start, length) => {
+    const search = [...text].slice(start, start + length).join("");
+    // Two of these are one letter.
+    return text.includes("เ") || !isFound(text, search, "words") || isFound(text, search);
+  });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(4000) });
+});
+
+test("a long text has the same words wherever its pieces end", () => {
+  const end = `Wi-Fi 3.5 ${"서울대학교".normalize("NFD")} 𠮷野家のｶﾞｽ ${"x-".repeat(200)}`;
+  const words = (text: string) => [...searchableWords(text)].flat();
+  for (let length = 1760; length < 2050; length += length < 1800 || length > 2010 ? 1 : 50)
+    expect(words(" ".repeat(length) + end)).toEqual(words(end));
+});
+
+longTest("the words of each character never change, because stored entries depend on them", () => {
+  const hash = new Bun.CryptoHasher("sha256");
+  const add = (text: string) => hash.update([...searchableWords(text)].join());
+  for (let code = 0; code < 0x30000; code++) add(`a${String.fromCodePoint(code)}b`);
+  for (const [text] of CASES) add(text);
+  expect(hash.digest("hex").slice(0, 16)).toBe("HASH");
+});
+
+longTest("a character finds each text that Unicode calls equivalent to it, and is found by it", () => {
+  const missed = [];
+  for (let code = 0; code < 0x30000; code++) {
+    const text = String.fromCodePoint(code);
+    const other = text.normalize("NFKD");
+    if (other !== text && isFound(other, other) && !(isFound(text, other) && isFound(other, text))) missed.push(text);
+  }
+  expect(missed).toEqual([]);
+});
+
+longTest("a text with more words than a list may have is searched to its end", () => {
+  const long = `${Array.from({ length: 100_100 }, (_, n) => `w${n}`).join(" ")} 图书馆`;
+  expect([isFound([long], "书馆 w7"), isFound(long, "馆书")]).toEqual([true, false]);
+});
+
+test("an index of words answers only while none of the type searchable can", () => {
+  const indexes = [{ t: "words" }, { t: "searchable" }, { n: "number" }].map((fields, at) => ({
+    ...parseDefinition(`${Object.values(fields)}`, { fields }),
+    number: at + 1,
+  }));
+  const plans = (options, all = indexes) =>
+    planQuery(all, { where: { t: { search: "a" } }, ...options }, [""]).plans.map(
+      ({ index, plan }) => `${index?.name} ${plan.filter.field.type}`,
+    );
+  expect(plans({})).toEqual(["searchable searchable", "words words"]);
+  expect(plans({ index: "words", scan: true })).toEqual(["words words", "undefined words"]);
+  expect(plans({ scan: true }, indexes.slice(2))).toEqual(["undefined words"]);
+});
+
+test("entries follow a changed text, and pages in both directions have each hit once", async () => {
+  await using db = await open({ path: ":memory:" });
+  const places = db.bucket("0");
+  await places.indexes.create("by", { fields: { kind: "string", name: "searchable" } });
+  const names = { a: "大学大楼 wi-fi", b: "城南大学", c: "医院 wide wind", d: "大".repeat(20) + "一二三".repeat(99) };
+  await places.putMany(Object.entries(names).map(([key, name]) => [key, { kind: ["x", "y"], name }]));
+  const found = async (search: string, reverse: boolean) => {
+    const hits = await Array.fromAsync(places.find({ where: { kind: "y", name: { search } }, limit: 1, reverse }));
+    return hits
+      .map(({ key }) => key)
+      .sort()
+      .join("");
+  };
+  const all = () =>
+    Promise.all(["大", "wi", "wifi 楼"].flatMap((search) => [found(search, false), found(search, true)]));
+  expect(await all()).toEqual(["abd", "abd", "ac", "ac", "a", "a"]);
+  await places.put("c", { kind: ["x", "y"], name: "医院 wind" });
+  expect(await all()).toEqual(["abd", "abd", "ac", "ac", "a", "a"]);
+  expect(await places.indexes.verify("by")).toMatchObject({ ok: true });
+});
+
+test.each([
+  ["searchable", 40],
+  ["words", 2000],
+])("a count on a field of the type %s does not read a text for each of its words", async (type, readsMax) => {
+  await using db = await open({ path: ":memory:" });
+  const texts = db.bucket("0");
+  await texts.indexes.create("by", { fields: { text: type } });
+  const text = Array.from({ length: 150 }, (_, n) => `w${n}`).join(" ");
+  await texts.putMany(Array.from({ length: 40 }, (_, n) => [`k${n}`, { text }]));
+  using values = spyOn(StoreRows.prototype, "values");
+  expect(await texts.find({ where: { text: { search: "w" } } }).count()).toBe(40);
+  expect(values.mock.calls.flatMap(([keys]) => keys).length).toBeWithin(40, readsMax + 1);
+});
