@@ -43,7 +43,7 @@ export async function openStore(db: Database) {
   await members.indexes.create("byEmail", { fields: { email: "string" }, unique: true });
   await members.indexes.create("byJoined", { fields: { joinedMs: "number" } });
   await members.indexes.create("byCountry", { fields: { country: "string", joinedMs: "number" } });
-  await members.indexes.create("byName", { fields: { name: "words" } });
+  await members.indexes.create("byName", { fields: { name: "searchable" } });
   await senders.create();
 
   /** Returns the id of the new member, or undefined if the address is taken. */

@@ -122,9 +122,11 @@ test("entries follow a changed text, and pages in both directions have each hit 
   const names = { a: "大学大楼 wi-fi", b: "城南大学", c: "医院 wide wind", d: "大".repeat(20) + "一二三".repeat(99) };
   await places.putMany(Object.entries(names).map(([key, name]) => [key, { kind: ["x", "y"], name }]));
   const found = async (search: string, reverse: boolean) => {
-    const hits = await Array.fromAsync(places.find({ where: { kind: "y", name: { search } }, limit: 1, reverse }));
-    return hits
-      .map(({ key }) => key)
+    const query = { where: { kind: "y", name: { search } }, limit: 1, reverse };
+    const pages = [await places.find(query)];
+    while (pages.at(-1).cursor !== null) pages.push(await places.find({ ...query, after: pages.at(-1).cursor }));
+    return pages
+      .flatMap(({ entries }) => entries.map(({ key }) => key))
       .sort()
       .join("");
   };

@@ -84,7 +84,7 @@ const READS = list(`
   XPENDING stream readers - + $count
   EVAL $script 1 list, EVAL_RO $script 1 list, SCRIPT LOAD $script; EVALSHA $sha 1 list
   SCRIPT LOAD $script; EVALSHA_RO $sha 1 list
-  FT.SEARCH docs * LIMIT 0 $count, USE ledger; LEDGER RECORDS 0 1000, USE ledger; PROVE long
+  ZSCAN zset 0 COUNT 10000 NOSCORES, FT.SEARCH docs * LIMIT 0 $count, USE ledger; LEDGER RECORDS 0 1000, USE ledger; PROVE long
   BACKUP READ $pin - $bucketShard $bucketId
 `);
 
@@ -94,6 +94,8 @@ const WORK = [
     LPOS list none, SINTERCARD 2 set set, ZINTERCARD 1 zset, SET a $short; LCS a a IDX, PUBLISH a $long, SPUBLISH a $long
     MEMBER CHECK, MEMBER REPAIR, SET copy $long, SETEX copy 999 $long, PSETEX copy 999999 $long
     USE ledger; ADD $fresh $long
+    MSETEX $count $pairs EX 999, MSETEX $count $pairs XX KEEPTTL, SET copy $long; DELIFEQ copy $long
+    SET copy $long; SET copy $long IFEQ $long
     MSET $pairs, DEL $copies; MSETNX $pairs, MSET $pairs; DEL $copies, MSET $pairs; UNLINK $copies
     BITOP NOT copy long, COPY zset copy REPLACE, RESTORE copy 0 $dump REPLACE, BEGIN; SET copy $long; COMMIT
     SINTERSTORE copy set set, SUNIONSTORE copy set set, SDIFFSTORE copy set none, ZRANGESTORE copy zset 0 -1
@@ -131,7 +133,7 @@ const TAKES = [
   ...list("GEORADIUS zset -180 -85 99 km, GEORADIUSBYMEMBER zset $value 99 km, SORT list ALPHA"),
   ...onCopy(
     "long",
-    "JSON.NUMINCRBY copy $.n 1, JSON.SET copy $.n []; JSON.ARRAPPEND copy $.n 1, GETDEL copy, GETEX copy EX 999, GETSET copy a, SET copy a GET",
+    "JSON.NUMINCRBY copy $.n 1, JSON.SET copy $.n []; JSON.ARRAPPEND copy $.n 1, GETDEL copy, GETEX copy EX 999, GETSET copy a, SET copy a GET, SET copy a IFEQ $long GET",
   ),
   ...onCopy(
     "list",

@@ -164,7 +164,7 @@ test("an index with an alias or without case changes only the queries that name 
   const count = (mail: string, options) => bucket.find({ where: { mail }, ...options }).count();
   expect([await count("Ann@x", { scan: true }), await count("ann@x", { scan: true })]).toEqual([1, 0]);
   expect([await count("ANN@x", { index: "loose" }), await count("b", { index: "alias" })]).toEqual([1, 1]);
-  await expect(count("ann@x", {})).rejects.toThrow("name it in the option index");
+  expect([await count("Ann@x", {}), await count("ann@x", {})]).toEqual([1, 0]);
 });
 
 longTest("the event loop runs during a long query, and a query cannot test one value without end", async () => {

@@ -82,7 +82,7 @@ test.each(RESP_REFUSALS)("RESP refuses %s, and does nothing", async (commands, n
 test("the table has every write on keys that a quorum bucket does not execute", () => {
   const tried = new Set(RESP_REFUSALS.map(([, name]) => name.toLowerCase()));
   const others = COMMANDS_ON_KEYS.filter(({ isWrite, name }) => isWrite && !tried.has(name)).map(({ name }) => name);
-  expect(others.sort().join(" ")).toBe("del expireat mset persist pexpire pexpireat psetex set setex unlink");
+  expect(others.sort().join(" ")).toBe("del expireat mset msetex persist pexpire pexpireat psetex set setex unlink");
 });
 
 // biome-ignore format: a table

@@ -35,7 +35,7 @@ test.each(Object.keys(WAYS))("the replies %s", async (way) => {
   await using served = await serve();
   using peer = new RespPeer(Number(served.address.split(":")[1]));
   for (const [line, reply] of STEPS)
-    expect(`${line}: ${await WAYS[way](peer, line)}`).toBe(`${line}: ${reply ?? (way === "in MULTI" ? "" : null)}`);
+    expect(`${line}: ${await WAYS[way](peer, line)}`).toBe(`${line}: ${reply ?? "nil"}`);
 });
 
 test("a quorum bucket takes MSETEX without a condition", async () => {

@@ -150,7 +150,12 @@ function bestOf(hits: NearHit[], k: number): NearHit[] {
 }
 
 /** Throws INVALID_ARGUMENT, TOO_LARGE and NO_INDEX. */
-function planSearch(indexes: readonly IndexDefinition[], given: unknown, requester: Requester, radius?: number): Search {
+function planSearch(
+  indexes: readonly IndexDefinition[],
+  given: unknown,
+  requester: Requester,
+  radius?: number,
+): Search {
   const options = optionsOf(given, "a search for the nearest", OPTIONS);
   const { where, keysOnly, prefix, index: name } = options;
   const asked = commonPrefixes(parsePrefixes(prefix), requester.actor.principal.readablePrefixes(requester.bucket));

@@ -14,7 +14,7 @@ const OBJECT = z.unknown().meta({ type: "object", additionalProperties: true });
 const FIELD = z
   .strictObject({
     name: z.string(),
-    type: z.string().describe("string, number, boolean, words, text or vector."),
+    type: z.string().describe("string, number, boolean, searchable, words, text or vector."),
     path: z.string().optional().describe("Default: the name, such as `address.city`."),
     caseSensitive: z.boolean().optional(),
     separator: z.string().optional().describe("Splits a string into several values."),
