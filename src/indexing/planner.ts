@@ -214,8 +214,8 @@ function plansOn(indexes: readonly IndexDefinition[], shape: QueryShape, mayScan
 }
 
 /**
- * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. The winner
- * must not decide the result, so both are complete.
+ * Of the best plan and its rival, exactly one walks the words. A count of groups gains nothing from an order. The
+ * winner must not decide the result, so both are complete.
  */
 function rivalAmong(plans: readonly ScoredPlan[], shape: QueryShape): ScoredPlan | undefined {
   const [best] = plans;

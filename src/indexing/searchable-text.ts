@@ -1,7 +1,7 @@
 /**
  * The *plain form* of a text for fields of the type `searchable`, in which the ways to type a word are equal. It folds
- * as the type `words` does, and searchable-table.json has the differences. Stored entries depend on these rules, so they
- * never change, and use no Unicode data of the runtime. Besides letters and digits, the plain form has four characters:
+ * as the type `words` does, and searchable-table.json has the differences. Stored entries depend on these rules, so
+ * they never change, and use no Unicode data of the runtime. Besides letters and digits, the form has four characters:
  *
  *   space   separates words
  *   -       a hyphen or an apostrophe
@@ -36,7 +36,7 @@ interface Rules {
 let rules: Rules | undefined;
 const REMEMBERED = new Array<string | undefined>(REMEMBERED_CODES);
 
-/** The plain form of a text, after that of the text before it. Without `readsSymbols`, symbols only separate words. */
+/** `before` is the plain form of the preceding text. Without `readsSymbols`, symbols only separate words. */
 export function plainForm(text: string, before = "", readsSymbols = true): string {
   let plain = before;
   let isSimple = before === "";

@@ -108,17 +108,21 @@ function termsIn(plain: string, countMax: number): (readonly Interval[])[] {
     const intervals = starts.map((start) => (isWhole ? pointOf(`${start}\x00`) : intervalOf(start)));
     terms.set(`${starts}${isWhole ? " " : ""}`, intervals);
   };
+  // The parts so far, from the start of the word and from its last visible joint.
   let joined = "";
+  let visible = "";
   for (let at = 0; at < plain.length && terms.size < countMax; ) {
     const kind = kindAt(plain, at);
     const end = endOfPart(plain, at, plain.length);
     const part = plain.slice(at, Math.min(end, at + WORD_BYTES_MAX));
     if (kind === "unspaced") for (const piece of piecesOf(part)) add([piece], false);
     else if (kind === "spaced") {
-      joined = joinsAt(plain, at - 1) ? (joined + part).slice(0, WORD_BYTES_MAX) : part;
+      const isJoined = joinsAt(plain, at - 1);
+      joined = isJoined ? (joined + part).slice(0, WORD_BYTES_MAX) : part;
+      visible = isJoined && plain[at - 1] === "+" ? (visible + part).slice(0, WORD_BYTES_MAX) : part;
       // The number in 1号线 is complete, and must not find 10号线.
       const isWhole = kindAt(plain, end) === "unspaced" && /\d$/.test(part);
-      add(joined === part ? spellingsOf(part) : [part, joined].flatMap(spellingsOf), isWhole);
+      add(isJoined ? [part, visible, joined].flatMap(spellingsOf) : spellingsOf(part), isWhole);
     }
     at = end;
   }

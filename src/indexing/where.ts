@@ -41,8 +41,8 @@ const ANY_VALUE: readonly Interval[] = [{ low: "", high: ABOVE_ALL, isPoint: fal
 const [MINUS_INFINITY, INFINITY] = [`${TAGS.number}\x00`, `${TAGS.number}\x04`];
 
 /**
- * `fieldOf` gives the field with a name, which has the type `any`. A search follows the rules of the type `words`, unless
- * its field is among the `searchable` ones. Throws INVALID_ARGUMENT and TOO_LARGE.
+ * `fieldOf` gives the field with a name, which has the type `any`. A search follows the rules of the type `words`,
+ * unless its field is among the `searchable` ones. Throws INVALID_ARGUMENT and TOO_LARGE.
  */
 export function parseWhere(
   where: unknown,
@@ -205,8 +205,8 @@ export function isSameField(field: Field, other: Field): boolean {
 }
 
 /**
- * Strings that are equal are also equal without regard to case. Adds that condition for each of the `folded` fields that
- * the filter compares with strings, so that an index on the field can serve it. The matches stay the same.
+ * Strings that are equal are also equal without regard to case. Adds that condition for each of the `folded` fields
+ * that the filter compares with strings, so that an index on the field can serve it. The matches stay the same.
  */
 export function withFoldedConditions(filter: Filter, folded: readonly Field[]): Filter {
   const added = conjunctsOf(filter).flatMap((one) => {

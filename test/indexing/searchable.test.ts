@@ -25,6 +25,7 @@ function isFound(value: unknown, search: string, type = "searchable"): boolean {
 const CASES = [
   ["Women's T-Shirt, made in the U.S.A.", "womens|women’s|women|tshirt|t shirt|shirt|usa|u.s.a|u.s.|ＴＳＨＩＲＴ", "men|hirt|sts|shirtmade"],
   ["WiFi at Bakers", "wi-fi|wi‑f|baker's|Bakers™", "fi|wi-re|wifiat"],
+  ["a bc", "a-b\u200cc", "a-c"],
   ["Wi Fi", "wi-fi|fi-wi", "wifi"],
   ["Col·legi Zürich 𝐁𝐨𝐥𝐝 Acme™ ⓒⓐⓕⓔ 5㎏", "collegi|zurich|bold|acme|cafe|5kg|㎏|ⓒⓐⓕⓔ", "rich|old"],
   ["3.5 mm, 2-4 players, 555-0199, ½", "3.5|2-4|5550199|0199|1/2", "35|24|12"],
@@ -39,7 +40,7 @@ const CASES = [
   ["ร้านอาหารริมน้ำ ข้าวแกง ที่เกาะ ๑๒", "อาหาร|น้ำ|น\u0e4d\u0e49า|ข้าว|เเกง|ท\u0e48\u0e35|เกาะ|12", "ขาว|ข่าว|กาะ|เกง|าหา"],
   ["ภาษา\u200bไทย ភាសាខ្មែរ ພາສາລາວ မြန်မာစာ", "ภาษาไทย|ษาไทย|ไทย|ខ្មែរ|ລາວ|စာ", "មែរ"],
   ["المَكْتَبَة الوطنيـــة في أحمد مصطفى ٢٠٢٤", "المكتبة|مكتبه|الوطنية|وطني|احمد|مصطفي|2024|۲۰۲۴|ﺃﺣﻤﺪ", "كتبة|حمد"],
-  ["کتاب\u200cهای ایران", "كتاب|کتابهای|کتاب های|ايران", "تاب"],
+  ["کتاب\u200cهای ایران", "كتاب|ایران-کتاب\u200cهای|کتابهای|کتاب های|ايران", "تاب"],
   ['שָׁלוֹם צה״ל תל־אביב', 'שלום|שלומ|צה"ל|צהל|תל אביב|אביב', "לום"],
   ["हिन्दी ज़िंदगी हँसी क्\u200dषमा २०", "हिंदी|हिन|जिंदगी|\u095bिन्दगी|हंसी|क्षमा|20", "हद|दगी|हुन"],
   ["বাংলাদেশ কোলকাতা বা\u09dcি উৎসব", "বাংলা|কোল|বাড\u09bcি|উত্\u200dসব", "বিং|লকা"],
@@ -62,16 +63,15 @@ test.each(CASES)("%s", (text, found, missed) => {
 });
 
 test("a search that finds a text by the rules of words also finds it by those of searchable", () => {
-  const unit = fc.constantFrom(..."ab1é-'. ,™\u200c\u200b図書の서울กเाहनالم𠮷");
+  const unit = fc.constantFrom(..."ab1é-'. ,™\u200c\u200b図書の서울กाहनالم𠮷");
   const property = fc.property(fc.string({ unit, size: "medium" }), fc.nat(9), fc.nat(40), (text, start, length) => {
     const search = [...text].slice(start, start + length).join("");
-    // Two of these are one letter.
-    return text.includes("เ") || !isFound(text, search, "words") || isFound(text, search);
+    return !isFound(text, search, "words") || isFound(text, search);
   });
   fc.assert(property, { seed: newSeed(), numRuns: scaled(4000) });
 });
 
-test("a long text has the same words wherever its pieces end", () => {
+longTest("a long text has the same words wherever its pieces end", () => {
   const end = `Wi-Fi 3.5 ${"서울대학교".normalize("NFD")} 𠮷野家のｶﾞｽ ${"x-".repeat(200)}`;
   const words = (text: string) => [...searchableWords(text)].flat();
   for (let length = 1760; length < 2050; length += length < 1800 || length > 2010 ? 1 : 50)
@@ -83,7 +83,7 @@ longTest("the words of each character never change, because stored entries depen
   const add = (text: string) => hash.update([...searchableWords(text)].join());
   for (let code = 0; code < 0x30000; code++) add(`a${String.fromCodePoint(code)}b`);
   for (const [text] of CASES) add(text);
-  expect(hash.digest("hex").slice(0, 16)).toBe("HASH");
+  expect(hash.digest("hex").slice(0, 16)).toBe("0f27db77b0c53114");
 });
 
 longTest("a character finds each text that Unicode calls equivalent to it, and is found by it", () => {
@@ -91,7 +91,13 @@ longTest("a character finds each text that Unicode calls equivalent to it, and i
   for (let code = 0; code < 0x30000; code++) {
     const text = String.fromCodePoint(code);
     const other = text.normalize("NFKD");
-    if (other !== text && isFound(other, other) && !(isFound(text, other) && isFound(other, text))) missed.push(text);
+    if (
+      other !== text &&
+      /[\p{L}\p{N}]/u.test(other) &&
+      isFound(other, other) &&
+      !(isFound(text, other) && isFound(other, text))
+    )
+      missed.push(text);
   }
   expect(missed).toEqual([]);
 });

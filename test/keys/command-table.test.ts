@@ -22,7 +22,9 @@ function versionOf(value: Uint8Array) {
 test(`a write stays within the growth, expiry and proof of its row (seed ${SEED})`, () => {
   const random = new Random(SEED);
   const writers = new Set<string>();
-  for (let i = 0; i < 8000; i++) {
+  // Random words are no head of a collection.
+  const writerCount = [...NAMED_ROWS.values()].filter((row) => !isReadRow(row) && row.place === "keys").length;
+  for (let i = 0; i < 8000 || (i < 100_000 && writers.size < writerCount); i++) {
     const call = randomCall(random);
     const value = parsedCall(call, VALUE_BYTES_MAX);
     if (!(value instanceof Uint8Array)) continue;
@@ -43,8 +45,7 @@ test(`a write stays within the growth, expiry and proof of its row (seed ${SEED}
     expect(added, call.name).toBeLessThanOrEqual(byteCount);
     expect(written.expiryMs, call.name).toBe(row.expiry === "kept" && old !== null ? EXPIRY_MS : 0);
   }
-  // Random words are no head of a collection.
-  expect(writers.size).toBe([...NAMED_ROWS.values()].filter((row) => !isReadRow(row) && row.place === "keys").length);
+  expect(writers.size).toBe(writerCount);
 });
 
 test(`a query gives the same result at the shard as at the asker (seed ${SEED})`, () => {

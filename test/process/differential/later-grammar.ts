@@ -30,11 +30,11 @@ const timeOptions = (words: Words) => Object.values(UNITS).map((unit) => () => [
 
 /**
  * Valkey words a nested MULTI in another way, and quotes an unknown option byte for byte. Some of its commands accept any
- * word in the place of FIELDS. It refuses an empty cursor, which Redis 7.0 reads as 0.
+ * word in the place of FIELDS. It refuses an empty or negative cursor, which Redis 7.0 accepts.
  */
 export function differsInValkey(step: Step, inTransaction: boolean): boolean {
   if (nameOf(step) === "multi") return inTransaction;
-  if (/^[hz]scan$/.test(nameOf(step))) return step.args[2]?.length === 0;
+  if (/^[hz]scan$/.test(nameOf(step))) return /^(-|$)/.test(wordAt(step, 2));
   if (nameOf(step) in UNITS && step.args.some((word) => word.some((byte) => byte > 127))) return true;
   return /^h(p?ttl|p?expiretime|persist|getdel)$/.test(nameOf(step)) && wordAt(step, 2) !== "fields";
 }

@@ -160,9 +160,8 @@ function* advance(requester: Requester, bucket: BucketRef, run: Run, runCount: n
   }));
   const answers = yield* readShards(requester, bucket, queries, runCount);
   const unready = answers.find(isUnready);
-  if (unready !== undefined) return unready;
-  for (const { repeatCount = 0, matchCount } of answers as readonly QueryAnswer[])
-    run.excessRepeats += repeatCount - REPEATS_PER_MATCH_MAX * matchCount;
-  run.next = run.steps.next(answers as readonly QueryAnswer[]);
-  return undefined;
+  if (unready === undefined) run.next = run.steps.next(answers as readonly QueryAnswer[]);
+  for (const answer of answers)
+    if (!isUnready(answer)) run.excessRepeats += (answer.repeatCount ?? 0) - REPEATS_PER_MATCH_MAX * answer.matchCount;
+  return unready;
 }
