@@ -99,7 +99,8 @@ export interface QueryAnswer {
 interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {
   readonly entryKey: string;
   readonly key: string;
-  readonly isOnly: boolean;
+  /** The walk meets no other entry of the document before it, unless the value has changed since. */
+  readonly isFirst: boolean;
 }
 
 interface Batch {
@@ -130,6 +131,12 @@ function skipsOf({ walked, marks, isReverse }: Plan): Walk["skips"] {
   if (!intervals) return marks && ((value) => lacksMarks(value, marks));
   const startBytes = intervals.reduce((most, { low }) => Math.max(most, low.length), 0);
   return (value) => isLaterEntry(value, startBytes, isReverse) || (marks !== undefined && lacksMarks(value, marks));
+}
+
+/** The length of the term, if the walk covers one range of a part that has only a `searchable` field; otherwise 0. */
+function onlyTermBytes({ walked }: Plan): number {
+  const intervals = walked.length === 1 && walked[0]!.field.type === "searchable" ? walked[0]!.intervals : null;
+  return intervals?.length === 1 ? intervals[0]!.low.length : 0;
 }
 
 /** The hits of a step. When there are enough, it uses up the step's budget. */
@@ -269,6 +276,7 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
   const { isExact, prefixes, grouping } = plan;
   const { wantedCount, positionStart } = batch;
   const mayProve = isExact && positionStart >= 0 && !grouping;
+  const termBytes = onlyTermBytes(plan);
   const budget = new Budget(found.entryVisitsLeft);
   const candidates: Candidate[] = [];
   const keys: Uint8Array[] = [];
@@ -277,7 +285,8 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
     const key = entryKey.slice(keyStartOf(value));
     const isOnly = isOnlyEntry(value);
     if (!covers(prefixes, key) || (isOnly && found.countEntry(entryKey))) return;
-    candidates.push({ entryKey, key, isOnly, stampHigh, stampLow });
+    const isFirst = isOnly || (termBytes > 0 && !isLaterEntry(value, termBytes, plan.isReverse));
+    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow });
     if (keys.push(bytesOfString(key)) < wantedCount) return;
     unusedVisits = budget.left;
     budget.left = 0;
@@ -286,13 +295,13 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
   if (keys.length === 0) return reached;
   const versions = rows.values(keys);
   for (let at = 0; at < candidates.length; at++) {
-    const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at]!;
+    const { entryKey, key, isFirst, stampHigh, stampLow } = candidates[at]!;
     const version = versions.next().value;
     if (!version) continue;
     found.budget.read(version, found.weight);
     // This version has written the entry, so its value need not be parsed.
     const isProven =
-      isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
+      isFirst && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
     const position =
       mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES));
     if (position !== null) found.add(position, keys[at]!, version, true);

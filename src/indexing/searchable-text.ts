@@ -18,6 +18,7 @@ import TABLE from "./searchable-table.json" with { type: "json" };
 const REMEMBERED_CODES = 0x3100;
 /** No script below Devanagari has marks or letters that are composed here. */
 const COMPOSED_CODE_MIN = 0x700;
+const PLAIN_BUT_FOR_CASE = /^[-. 0-9A-Za-z]*$/;
 const CHARACTER_GARBAGE_BYTES = 48;
 /** The numbers of Unicode's composition of Hangul. */
 const HANGUL = { syllable: 0xac00, lead: 0x1100, vowel: 0x1161, tail: 0x11a7, vowelCount: 21, tailCount: 28 };
@@ -38,6 +39,7 @@ const REMEMBERED = new Array<string | undefined>(REMEMBERED_CODES);
 
 /** `before` is the plain form of the preceding text. Without `readsSymbols`, symbols only separate words. */
 export function plainForm(text: string, before = "", readsSymbols = true): string {
+  if (before === "" && PLAIN_BUT_FOR_CASE.test(text)) return text.toLowerCase();
   let plain = before;
   let isSimple = before === "";
   for (let at = 0; at < text.length; at++) {

@@ -10,9 +10,10 @@
  * Stored entries depend on the words, so their rules never change. Any thread.
  */
 import { noteAllocated } from "../core/bytes/allocation.ts";
+import { byteString, utf8 } from "../core/bytes/bytes.ts";
 import { WORD_BYTES_MAX, WORD_GARBAGE_BYTES } from "./search-words.ts";
 import { plainForm } from "./searchable-text.ts";
-import { type Interval, intervalOf, pointOf, stringStart } from "./value-format.ts";
+import { type Interval, intervalOf, pointOf, TAGS } from "./value-format.ts";
 
 /** The length of a word in a script without spaces. A longer term is searched as pieces that overlap by half. */
 const UNSPACED_LENGTH_MAX = 16;
@@ -35,6 +36,7 @@ const BETWEEN_HANGUL = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])/y;
 const ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})/;
 /** Hindi writes a nasal before a consonant of its own group either as a letter or as a dot. */
 const NASAL = /ङ्(?=[क-घ])|ञ्(?=[च-झ])|ण्(?=[ट-ढ])|न्(?=[ट-ढत-ध])|म्(?=[प-भ])/g;
+const ASCII = /^[ -~]*$/;
 const ANUSVARA = "\u0902";
 
 type Kind = "gap" | "spaced" | "unspaced";
@@ -57,7 +59,9 @@ export function* searchableWords(text: string): Generator<readonly string[]> {
 /** The first distinct words, at most `countMax` of them. */
 export function distinctSearchableWords(text: string, countMax: number): readonly string[] {
   const words = new Set<string>();
-  for (const some of searchableWords(text))
+  // Most texts are short, and a generator would take as long as their words.
+  const plain = text.length <= PIECE_LENGTH ? plainForm(text) : null;
+  for (const some of plain === null ? searchableWords(text) : [wordsBetween(plain, 0, plain.length)])
     for (const word of some) if (words.add(word).size >= countMax) return [...words];
   return [...words];
 }
@@ -71,6 +75,7 @@ export function searchableTerms(search: string, countMax: number): readonly (rea
 
 function wordsBetween(plain: string, from: number, to: number): string[] {
   const values: string[] = [];
+  const isAscii = ASCII.test(plain);
   let before = kindAt(plain, from - 1);
   for (let at = from; at < to; at++) {
     const kind = kindAt(plain, at);
@@ -78,9 +83,13 @@ function wordsBetween(plain: string, from: number, to: number): string[] {
     before = kind;
     if (kind === "gap" || !(beginsPart || (kind === "unspaced" && beginsSyllable(plain, at)))) continue;
     const word = wordAt(plain, at, beginsPart);
-    for (const spelling of spellingsOf(word)) values.push(`${startOf(spelling)}\x00`);
-    if (word.charCodeAt(0) >= 0x600 && ARTICLE.test(word)) values.push(`${startOf(word.replace(ARTICLE, ""))}\x00`);
     noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
+    if (isAscii) {
+      values.push(`${TAGS.string}${word}\x00`);
+      continue;
+    }
+    for (const spelling of spellingsOf(word)) values.push(`${startOf(spelling)}\x00`);
+    if (ARTICLE.test(word)) values.push(`${startOf(word.replace(ARTICLE, ""))}\x00`);
   }
   return values;
 }
@@ -94,7 +103,7 @@ function wordAt(plain: string, start: number, beginsPart: boolean): string {
     word += plain.slice(at, end);
     const continues = joinsAt(plain, end)
       ? beginsPart || plain[end] === "+"
-      : beginsPart && isAt(BETWEEN_HANGUL, plain, end);
+      : beginsPart && lengthMax === UNSPACED_LENGTH_MAX && isAt(BETWEEN_HANGUL, plain, end);
     if (!continues || word.length === lengthMax) return word;
     at = end + 1;
   }
@@ -146,7 +155,9 @@ function spellingsOf(word: string): readonly string[] {
 }
 
 function startOf(word: string): string {
-  return stringStart(word).slice(0, 1 + WORD_BYTES_MAX);
+  if (ASCII.test(word)) return TAGS.string + word;
+  // The plain form has no control character that would need an escape.
+  return TAGS.string + byteString(utf8(word)).slice(0, WORD_BYTES_MAX);
 }
 
 /** A *part* is a run of characters of one kind. */
@@ -160,7 +171,7 @@ function endOfPart(plain: string, start: number, lengthMax: number): number {
 
 /** Whether this character joins the parts on both of its sides. */
 function joinsAt(plain: string, at: number): boolean {
-  if (plain[at] !== "-" && plain[at] !== "." && plain[at] !== "+") return false;
+  if (kindAt(plain, at) !== "gap" || at < 0 || at >= plain.length || plain[at] === " ") return false;
   const kind = kindAt(plain, at + 1);
   return kind !== "gap" && kind === kindAt(plain, at - 1) && !isAt(BETWEEN_NUMBERS, plain, at);
 }

@@ -38,7 +38,7 @@ const DATA_FACTORS: Readonly<Record<Claim, number>> = { control: 0, small: 0, re
  * it learns the size of its values only under its locks.
  */
 /** A search for the nearest vectors learns the size of its result only after it has ranked a page of hits. */
-const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batch|nearest /;
+const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batch|nearest |\$range/;
 /**
  * Reads that do not wait, like writes. A read of several collections in MULTI goes through the log, and a follower
  * learns only from the leader's answer that a script has a long reply.

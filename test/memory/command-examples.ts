@@ -85,7 +85,7 @@ const READS = list(`
   EVAL $script 1 list, EVAL_RO $script 1 list, SCRIPT LOAD $script; EVALSHA $sha 1 list
   SCRIPT LOAD $script; EVALSHA_RO $sha 1 list
   ZSCAN zset 0 COUNT 10000 NOSCORES, FT.SEARCH docs * LIMIT 0 $count, USE ledger; LEDGER RECORDS 0 1000, USE ledger; PROVE long
-  BACKUP READ $pin - $bucketShard $bucketId
+  FT.SEARCH docs $range LIMIT 0 $count, BACKUP READ $pin - $bucketShard $bucketId
 `);
 
 const WORK = [

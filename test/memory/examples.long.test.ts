@@ -109,7 +109,7 @@ function runsOf(claim: Claim, example: string): (readonly [Shape, Way])[] {
   const needsOwnBucket = /\b(hash|list|set|zset|stream|ledger|docs|FT|VERSIONS)\b|\$bucket|\$dump/.test(example);
   const wrapped = /BEGIN|MULTI/.test(example) ? [] : [MULTI, SCRIPTED];
   const ways = [FOLLOWER, ...wrapped, ...(needsOwnBucket || row.collection ? [] : [SPREAD, QUORUM])];
-  const shapes = /long|ledger/.test(example) ? [WIDE] : [WIDE, MANY];
+  const shapes = /long|ledger|\$range/.test(example) ? [WIDE] : [WIDE, MANY];
   const isCheap = claim === "small" || claim === "read";
   const turn = Bun.hash.crc32(example);
   const one = isCheap || (turn >>> 16) % 3 === 0 ? [ways[turn % ways.length]] : [];

@@ -61,6 +61,7 @@ export function argumentsFor(word: string, shape: Shape): Argument[] {
   if (word in LISTS) return shape.names.flatMap((_, i) => LISTS[word](shape, i));
   if (word === "$long") return [LONG];
   if (word === "$script") return [SCRIPT];
+  if (word === "$range") return ["@v:[VECTOR_RANGE inf $v]", "PARAMS", "2", "v", new Uint8Array(8)];
   if (word === "$short") return ["ab".repeat(500)];
   const texts = { $name: shape.names[0], $value: shape.values[0], $count: shape.names.length, $bucket: shape.bucket };
   return [word.replace(/\$[a-z]+/, (name) => texts[name])];
