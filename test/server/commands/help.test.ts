@@ -6,7 +6,7 @@ import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 test("HELP lists the commands, and gives the syntax of each that takes arguments", async () => {
   await using server = await serve({ shards: 1 });
   expect((await server.ask("HELP")).join(" ").split(" ")).toContainValues(["SET", "BUCKET", "HELP"]);
-  expect((await server.ask("help", "set"))[0]).toStartWith("SET <key> <value> [NX|XX]");
+  expect((await server.ask("help", "set"))[0]).toStartWith("SET <key> <value> [NX|XX|IFEQ");
   expect(await server.ask("HELP", "bucket", "drop")).toEqual([
     "BUCKET DROP <name> [FORCE] [CONFIRMED]",
     expect.any(String),
