@@ -81,6 +81,7 @@ export class NodeCoordinator implements Coordinator {
     this.moments = new NodeMoments(node, dispatcher);
     this.interactive = new NodeTransactions({ node, dispatcher, coordinator: this }, node.groups.calls);
     this.modules = modules.map((module) => module.start({ node, dispatcher, keyUse, interactive: this.interactive }));
+    for (const { group } of node.lanes) this.addGates(group);
     this.inRing = this.modules.find(({ inRing }) => inRing !== undefined)?.inRing ?? null;
     this.signing = this.modules.find(({ signing }) => signing !== undefined)?.signing ?? null;
     this.buckets = bucketsOf(node, dispatcher, this.inRing?.keeper);
@@ -89,6 +90,10 @@ export class NodeCoordinator implements Coordinator {
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
     this.growth = new NodeGrowth(node, this);
+  }
+
+  addGates(group: ShardGroup): void {
+    group.gates.push(...this.modules.flatMap((part) => part.gate?.(group) ?? []));
   }
 
   get exclusion(): Coordinator["exclusion"] {

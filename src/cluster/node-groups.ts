@@ -60,7 +60,11 @@ export interface GroupsParts extends RoutingParts {
 
 /** `coordinator` is made after the first groups too. */
 type GroupsNode = GroupsParts & {
-  readonly coordinator: { readonly dispatcher: Dispatcher; readonly changes: { shardsReached(): void } };
+  readonly coordinator: {
+    readonly dispatcher: Dispatcher;
+    readonly changes: { shardsReached(): void };
+    addGates(group: ShardGroup): void;
+  };
 };
 
 export class NodeGroups implements Subsystem {
@@ -145,6 +149,7 @@ export class NodeGroups implements Subsystem {
       const lane = caught(() => this.#newLane(lanes.length));
       if (lane instanceof EnvelopeError) return this.failed(lanes.length, lane);
       this.lanes.push(lane);
+      this.#node.coordinator.addGates(lane.group);
       turns.add(lane.group);
       subsystems.addShard(lane.group);
     }

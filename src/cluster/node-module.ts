@@ -4,6 +4,8 @@ import type { KeyUse } from "./key-use/key-use.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
 import type { Subsystem } from "./subsystem.ts";
+import type { Gate } from "./group/group-state.ts";
+import type { ShardGroup } from "./group/shard-group.ts";
 import type { Keys } from "./coordinator.ts";
 import type { Operation } from "./api/operation.ts";
 import type { BucketRef } from "./api/request.ts";
@@ -27,6 +29,8 @@ export interface ModuleHost {
 }
 
 export interface NodePart extends Subsystem {
+  /** Makes the module's rule for the leader of a shard. Called once for each shard, before its first operation. */
+  gate?(group: ShardGroup): Gate;
   readonly inRing?: RingBuckets;
   readonly signing?: Signing;
 }

@@ -48,6 +48,7 @@ const CAPABILITIES = {
   syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
   collections: { refusedBy: ["quorum", "ledger", "state"], what: "a collection", because: "holds only strings",
     instead: orRaft("strings only") },
+  caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
   removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
   proofs: { refusedBy: ["plain", "single", "quorum"], what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
     because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",

@@ -59,6 +59,7 @@ export interface BucketSetting<Field extends string = keyof BucketSettings> {
 export const HISTORY_FEATURE = 11;
 export const PLACEMENT_FEATURE = 22;
 export const INTEGRITY_FEATURE = 24;
+export const CACHE_FEATURE = 80;
 /** The records in a block of a ledger that was created without `batch`. */
 export const DEFAULT_BATCH = 1000;
 
@@ -116,6 +117,12 @@ const REPLICAS: SettingType<number> = {
 };
 
 const LEVEL: SettingType<Level> = { ...choice(LEVELS), parse: parseLevel };
+
+// biome-ignore format: a list
+const MAXMEMORY_POLICY = choice([
+  "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
+  "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
+]);
 
 /** The first word is the default. */
 function choice<const Word extends string>(words: readonly [Word, ...Word[]]): SettingType<Word> {
@@ -287,6 +294,54 @@ const TABLE = [
     isChangeable: true,
     isCopiedToShards: false,
   },
+  {
+    field: "evict",
+    name: "evict",
+    word: "evict",
+    label: "Eviction",
+    description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
+    type: choice(["none", "lru", "expiring"]),
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "defaultTtlMs",
+    name: "defaultTtl",
+    word: "ttl",
+    label: "Default expiry",
+    description: "The time to live of each put and each new key that names no expiry.",
+    type: RETENTION,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: true,
+  },
+  {
+    field: "maxmemory",
+    name: "maxmemory",
+    word: "maxmemory",
+    label: "Redis's maxmemory",
+    description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
+    type: BYTE_LIMIT,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
+  {
+    field: "maxmemoryPolicy",
+    name: "maxmemoryPolicy",
+    word: "maxmemory-policy",
+    label: "Redis's maxmemory-policy",
+    description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
+    type: MAXMEMORY_POLICY,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false,
+  },
 ] as const satisfies readonly BucketSetting<string>[];
 
 type Row = (typeof TABLE)[number];
@@ -309,6 +364,7 @@ export const CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => 
 export const UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset])) as BucketSettings;
 
 const QUORUM_FIELDS: readonly (keyof BucketSettings)[] = ["replicas", "readLevel", "writeLevel"];
+const CACHE_FIELDS: typeof QUORUM_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
 /** The settings that a quorum bucket cannot have. */
 const ORDERED_FIELDS: typeof QUORUM_FIELDS = [
   "quotaBytes",
@@ -317,6 +373,7 @@ const ORDERED_FIELDS: typeof QUORUM_FIELDS = [
   "changesMs",
   "placement",
   "integrity",
+  ...CACHE_FIELDS,
 ];
 
 export function isLimit({ right }: BucketSetting): boolean {
@@ -345,15 +402,25 @@ export function parseSettings(given: GivenSettings): Partial<BucketSettings> | s
 /** Why a bucket cannot be created with these settings together, or null. */
 export function contradictionIn(settings: Partial<BucketSettings>): string | null {
   const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
-  const conflict = quorumConflictIn(settings);
+  const conflict = kindConflictIn(settings) ?? evictionConflictIn(settings);
   if (conflict !== null) return conflict;
   if (integrity !== "ledger" && batch !== 0) return "only a ledger has a batch";
   if (integrity === "ledger" && durability !== SYNC) return "the durability of a ledger is sync";
   return integrity !== "none" && placement === "spread" ? "a bucket with integrity lies in a single shard" : null;
 }
 
-/** Why these settings do not fit the consistency among them, or null. It also applies to later changes. */
-export function quorumConflictIn(settings: Partial<BucketSettings>): string | null {
+/** Why `evict` cannot be set together with these settings, or null. */
+export function evictionConflictIn({ evict = "none", quotaBytes, quotaKeys }: Partial<BucketSettings>): string | null {
+  return evict === "none" || quotaBytes || quotaKeys ? null : "evict needs a quota of bytes or keys";
+}
+
+/** Why these settings do not fit the kind of bucket that they describe, or null. It also applies to later changes. */
+export function kindConflictIn(settings: Partial<BucketSettings>): string | null {
+  const ofCache = BUCKET_SETTINGS.find(
+    (row) => CACHE_FIELDS.includes(row.field) && isSet(row, settings[row.field] ?? row.type.unset),
+  );
+  const refusal = ofCache === undefined ? null : kindRefusal(settings, "caching", `the setting ${ofCache.name}`);
+  if (refusal !== null) return refusal;
   const [unfit] = Object.keys(
     settingsWhere(settings, (row, value) => isSet(row, value) && !fitsKind(row.field, isQuorum(settings))),
   );
@@ -399,6 +466,37 @@ export function fitsKind(field: keyof BucketSettings, isQuorum: boolean): boolea
   return !(isQuorum ? ORDERED_FIELDS : QUORUM_FIELDS).includes(field);
 }
 
-export function hasSizeQuota({ quotaBytes, quotaKeys }: BucketSettings): boolean {
-  return quotaBytes > 0 || quotaKeys > 0;
+/** The bytes beyond which writes are refused; 0 means no limit. A limit under which keys are evicted refuses none. */
+export function refusingBytes({ quotaBytes, evict, maxmemory, maxmemoryPolicy }: BucketSettings): number {
+  return evict === "none" ? tighter(quotaBytes, maxmemoryPolicy === "noeviction" ? maxmemory : 0) : 0;
+}
+
+/** The same for the number of keys. */
+export function refusingKeys({ quotaKeys, evict }: BucketSettings): number {
+  return evict === "none" ? quotaKeys : 0;
+}
+
+/** Whether writes are refused beyond some size. */
+export function hasSizeQuota(settings: BucketSettings): boolean {
+  return refusingBytes(settings) > 0 || refusingKeys(settings) > 0;
+}
+
+/** The limits under which a bucket evicts keys; 0 means no limit. */
+export interface CacheLimit {
+  readonly bytes: number;
+  readonly keys: number;
+  readonly evict: "lru" | "expiring";
+}
+
+/** Null if the bucket evicts nothing. Redis's policy never evicts under the quota, which belongs to the operator. */
+export function cacheLimitOf(settings: BucketSettings): CacheLimit | null {
+  const { quotaBytes, quotaKeys: keys, evict, maxmemory, maxmemoryPolicy: policy } = settings;
+  const bytes = tighter(quotaBytes, maxmemory);
+  if (evict !== "none") return bytes > 0 || keys > 0 ? { bytes, keys, evict } : null;
+  if (maxmemory === 0 || policy === "noeviction") return null;
+  return { bytes: maxmemory, keys: 0, evict: policy.startsWith("allkeys") ? "lru" : "expiring" };
+}
+
+function tighter(limit: number, other: number): number {
+  return Math.min(limit || other, other || limit);
 }

@@ -337,6 +337,9 @@ export class MemoryPool {
   smallBytes = 0;
   readonly #clock: PoolClock;
   #capacityBytes = 0;
+  /** The capacity together with the bytes that are set aside. */
+  #wholeBytes = 0;
+  #asideBytes = 0;
   #movingBytes = 0;
   /** The bytes of the accounts that hold little. */
   #reserveUsedBytes = 0;
@@ -381,10 +384,17 @@ export class MemoryPool {
 
   resize(capacityBytes: number): void {
     const scale = Math.min(1, capacityBytes / FULL_SCALE_BYTES);
-    this.#capacityBytes = capacityBytes;
+    this.#capacityBytes = Math.max(capacityBytes - this.#asideBytes, capacityBytes / 2);
+    this.#wholeBytes = capacityBytes;
     this.freeBytes = Math.ceil(FREE_BYTES * scale);
     this.smallBytes = Math.ceil(SMALL_BYTES * scale);
     if (this.#queue.size > 0) this.serveSoon();
+  }
+
+  /** Takes bytes out of the pool for a table that stays. A negative number gives them back. */
+  setAside(byteCount: number): void {
+    this.#asideBytes += byteCount;
+    this.resize(this.#wholeBytes);
   }
 
   open(kind: AccountKind): MemoryAccount {

@@ -76,7 +76,7 @@ interface WriteFacts extends Row {
   readonly copied: number | "given" | "whole" | "source" | "sources";
   /** Whether the new version keeps the key's expiry, gets the command's, or exists only to change the expiry. */
   readonly expiry: "kept" | "given" | "changed";
-  /** The keyspace event of a new version, which a function chooses by its expiry. A removal is always `del`. */
+  /** The keyspace event of a new version, which a function chooses by its expiry. A removal is `del` or `evicted`. */
   readonly event: KeyEvent | ((expiryMs: number) => KeyEvent);
   /** Whether a result other than an error proves that a version was written. CLIENT TRACKING NOLOOP relies on it. */
   readonly provesWrite: (result: Result, modifiers: number) => boolean;

@@ -2,7 +2,7 @@
  * The state that a command reads and writes: that of the shard (command-context.ts), or that of a transaction in
  * progress (transaction-context.ts). A write returns false if there is no room; then nothing was written. Any thread.
  */
-import type { CommandReader } from "../record/command-format.ts";
+import { type CommandReader, MODIFIER_PERSIST } from "../record/command-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
 import type { KeyVersions } from "./collections/versions.ts";
 import { type ErrorResult, errorResult } from "../record/result.ts";
@@ -26,6 +26,8 @@ export interface KeyContext {
   readonly valueBytesMax: number;
   /** Milliseconds of the command's stamp: the only time there is. */
   readonly nowMs: number;
+  /** The expiry of a put or a new key that names none, by the `defaultTtl` of its bucket; 0: never. */
+  readonly defaultExpiryMs: number;
   /** The last result of `isPresent`: always the same object. */
   readonly store: FoundValue;
   /** Looks the command's key up: true when it is there, and then `store` describes it. Refuses a collection. */
@@ -34,6 +36,8 @@ export interface KeyContext {
   exists(): boolean;
   /** Whether `exists` has failed for damage that no other replica can repair, so that the key may be deleted unread. */
   mayDeleteUnread?(cause: unknown): boolean;
+  /** Whether the found version has this stamp. */
+  hasStamp(high: number, low: number): boolean;
   /** The value that `isPresent` found, as a copy. */
   presentValue(): Uint8Array;
   /** Writes a value for the command's key. */
@@ -52,12 +56,17 @@ export interface KeyContext {
 }
 
 /** The state inside a transaction, where a command may use other keys than its own. */
-export interface SeveralKeysContext extends KeyContext, KeyVersions {
+export interface SeveralKeysContext extends KeyContext, Omit<KeyVersions, "defaultExpiryMs"> {
   /** For a key of any type. `presentValue` refuses a collection. */
   isPresentAt(key: Uint8Array): boolean;
   /** Writes the version of the command's key under another key, too. `isMove`: the caller then removes the first. */
   copyTo(key: Uint8Array, isMove: boolean): void;
   patch(patch: Patch): void;
+}
+
+/** The expiry that a put gives its key. With MODIFIER_PERSIST it is the command's, even if that is none. */
+export function expiryOfPut({ expiryMs, modifiers }: CommandReader, context: KeyContext): number {
+  return expiryMs !== 0 || (modifiers & MODIFIER_PERSIST) !== 0 ? expiryMs : context.defaultExpiryMs;
 }
 
 /** Thrown to end a command that has written nothing. It is no Error, because a stack trace would cost more. */

@@ -15,6 +15,8 @@ export interface Surroundings {
   /** Whether two keys of a bucket lie in one shard. */
   areTogether(bucket: string, key: Uint8Array, other: Uint8Array): boolean;
   onlyStrings(bucket: string): OnlyStrings | null;
+  /** 0 if the bucket has no default expiry. */
+  defaultTtlMs(bucket: string): number;
   /** See `KeyVersions`. */
   allowsBulk(): boolean;
   allowsFieldExpiry(): boolean;
@@ -76,6 +78,11 @@ export class LoadedKeys implements KeyState {
 
   get clockMs(): number | undefined {
     return this.#options.surroundings.clockMs?.();
+  }
+
+  get defaultExpiryMs(): number {
+    const ttlMs = this.#options.surroundings.defaultTtlMs(this.#bucket);
+    return ttlMs === 0 ? 0 : Math.floor(this.clockMs ?? this.nowMs) + ttlMs;
   }
 
   get allowsFieldExpiry(): boolean {

@@ -6,7 +6,7 @@
 import { byteString, compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { withKeyType } from "../core/key-types.ts";
 import { isPatch, measurePatch } from "../record/collections/patch-format.ts";
-import { CommandType, MODIFIER_XX, rangeOf } from "../record/command-format.ts";
+import { CommandType, MODIFIER_PERSIST, MODIFIER_XX, rangeOf } from "../record/command-format.ts";
 import type { ScanEntry, StampedResult } from "../record/result.ts";
 import type { Condition, TransactionOperation } from "../record/transaction-format.ts";
 import { keyTypeOf } from "../record/version.ts";
@@ -57,7 +57,8 @@ export class Overlay extends Workspace {
   plainWrites(): (TransactionOperation & BucketKey)[] {
     return Array.from(this.writes(), ({ bucket, key, value, expiryMs, cause }) => {
       const type = value === null ? CommandType.delete : isPatch(cause) ? CommandType.patch : CommandType.put;
-      const modifiers = type === CommandType.patch && !this.#grows(bucket, key, value!) ? MODIFIER_XX : 0;
+      let modifiers = type === CommandType.patch && !this.#grows(bucket, key, value!) ? MODIFIER_XX : 0;
+      if (type === CommandType.put && expiryMs === 0 && this.hasDefaultExpiry(bucket)) modifiers = MODIFIER_PERSIST;
       return { kind: "write", type, modifiers, bucket, key, value: value ?? EMPTY_BYTES, expiryMs };
     });
   }

@@ -24,7 +24,7 @@ import { keyExpiryOf, withKeyExpiry } from "../record/collections/field-expiry-f
 export const KEY_OVERHEAD_BYTES = 256;
 
 /** The keys of one bucket before a transaction: in a shard, or loaded from several (workspace.ts). */
-export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "presentValue"> {
+export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "defaultExpiryMs" | "presentValue"> {
   /** The version that `isPresentAt` has found. */
   readonly store: FoundValue & {
     readonly kind: VersionKind;
@@ -94,6 +94,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   get nowMs(): number {
     return this.#outer.nowMs;
+  }
+
+  get defaultExpiryMs(): number {
+    return this.#outer.defaultExpiryMs;
   }
 
   get store(): FoundValue {
@@ -176,7 +180,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
     const value = isPresent ? this.#foundValue() : ChangingValue.of(bytes, 0, 0);
     value.write(offset, bytes, start, end);
-    this.#change(null, value, isPresent ? this.expiryMs : 0);
+    this.#change(null, value, isPresent ? this.expiryMs : this.defaultExpiryMs);
     return true;
   }
 

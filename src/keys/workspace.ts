@@ -36,6 +36,7 @@ const NOWHERE: Surroundings = {
   random: new Random(1),
   areTogether: () => false,
   onlyStrings: () => null,
+  defaultTtlMs: () => 0,
   allowsBulk: () => false,
   allowsFieldExpiry: () => false,
 };
@@ -232,6 +233,10 @@ export class Workspace {
       for (const { collection } of evaluation.changes.versions.values())
         if (collection?.pages) byId.set(idOf(collection.head), collection.pages);
     return byId;
+  }
+
+  protected hasDefaultExpiry(bucket: string): boolean {
+    return this.#of(bucket).loaded.defaultExpiryMs !== 0;
   }
 
   protected changesIn(bucket: string): ReadonlyMap<string, PendingVersion> {

@@ -70,8 +70,9 @@ export class LocalReads {
     if (this.#isOutdated(bucket)) return NOT_NOW;
     const { id } = bucket;
     const shard = this.#node.tokens.shardOf(bucket, key, 0, keyEnd);
-    const { locks } = this.#node.lanes[shard]!.group;
-    if (locks.any && locks.blocksRead(id, { bytes: key, start: 0, end: keyEnd }, 0)) return NOT_NOW;
+    const { group } = this.#node.lanes[shard]!;
+    if (group.locks.any && group.locks.blocksRead(id, { bytes: key, start: 0, end: keyEnd }, 0)) return NOT_NOW;
+    if (this.#node.catalog.caches.size > 0) group.noteRead(id, { bytes: key, start: 0, end: keyEnd });
     const parts = this.#shards[shard]!.currentParts;
     return parts === null ? NOT_NOW : readValue(parts, id, key, keyEnd, this.#node.time);
   }

@@ -12,8 +12,9 @@ import { INTEGRITY } from "../modules/integrity/node.ts";
 import { INTEGRITY_HANDLERS } from "../modules/integrity/ports/binary.ts";
 import { SCHEMAS } from "../modules/schemas/node.ts";
 import { SCHEMA_HANDLERS } from "../modules/schemas/ports/binary.ts";
+import { CACHE } from "../modules/cache/node.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
-export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS];
+export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS, CACHE];
 
 export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS, ...INTEGRITY_HANDLERS, ...SCHEMA_HANDLERS };

@@ -33,6 +33,8 @@ const KEY_EVENTS = [
   "changed" as const,
   // These need Feature.fieldExpiry.
   ...(["hexpire", "hpersist", "hexpired"] as const),
+  // This needs Feature.cache.
+  "evicted" as const,
 ];
 export type KeyEvent = (typeof KEY_EVENTS)[number];
 

@@ -21,7 +21,7 @@ import { decodePatch, isPatch, type Patch } from "../record/collections/patch-fo
 import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
-import { type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
+import { expiryOfPut, type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
 import type { TransactionContext } from "../keys/transaction-context.ts";
 import type { Result } from "../record/result.ts";
 import { storedPage, writePatch } from "./collection-versions.ts";
@@ -80,6 +80,12 @@ export class CommandContext implements KeyContext {
     return stampMilliseconds(this.command.stampHigh, this.command.stampLow);
   }
 
+  get defaultExpiryMs(): number {
+    const { defaultTtlsMs } = this.store.settings;
+    const ttlMs = defaultTtlsMs.size === 0 ? undefined : defaultTtlsMs.get(this.command.bucket);
+    return ttlMs === undefined ? 0 : this.nowMs + ttlMs;
+  }
+
   get allowsBulk(): boolean {
     return (this.command.modifiers & MODIFIER_BULK) !== 0;
   }
@@ -131,16 +137,20 @@ export class CommandContext implements KeyContext {
     return onlyStringsIn(this.store.settings.of(this.command.bucket)?.more.integrity, false);
   }
 
+  hasStamp(high: number, low: number): boolean {
+    return this.store.stampHigh === high && this.store.stampLow === low;
+  }
+
   presentValue(): Uint8Array {
     return this.store.valueBytes.slice(this.store.valueStart, this.store.valueEnd);
   }
 
   /** Writes the key and value of the command, or of a put within it. */
   putCommand(keyHash: number, put = this.command): boolean {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiryMs } = put;
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd } = put;
     const version = this.#versionOf(this.command.bucket, bytes, keyStart, keyEnd, keyHash);
     version.cause = put.type;
-    return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryMs));
+    return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryOfPut(put, this)));
   }
 
   put(bytes: Uint8Array, start: number, end: number, expiryMs: number): boolean {
@@ -154,7 +164,7 @@ export class CommandContext implements KeyContext {
   overwrite(isPresent: boolean, offset: number, bytes: Uint8Array, start: number, end: number): boolean {
     const { store, command } = this;
     const oldBytes = isPresent ? store.valueEnd - store.valueStart : 0;
-    const expiryMs = isPresent ? store.expiryMs : 0;
+    const expiryMs = isPresent ? store.expiryMs : this.defaultExpiryMs;
     const byteCount = Math.max(oldBytes, offset + end - start);
     if (byteCount < store.longBytes) {
       const whole = new Uint8Array(byteCount);

@@ -9,6 +9,8 @@ import { type Served, serve } from "./http/served.ts";
 
 /** A valid value of each setting that is a text. */
 const TEXTS = { durability: "interval:250", placement: "single", integrity: "state", consistency: "quorum" };
+/** Two values of each changeable setting that is a text. `evict` needs a quota. */
+const CHANGED_TEXTS = { evict: ["lru", "expiring"], maxmemoryPolicy: ["allkeys-lru", "volatile-ttl"] };
 /** The settings that only a quorum bucket has. */
 const OF_QUORUM = { replicas: 5, readLevel: "one", writeLevel: "local_quorum" };
 
@@ -77,9 +79,10 @@ test.each(Object.keys(PORTS))("%s sets and shows every setting", async (port) =>
   // A batch needs a ledger, and some settings a quorum bucket, so other tests set them.
   for (const row of BUCKET_SETTINGS.filter(({ name }) => name !== "batch" && !(name in OF_QUORUM))) {
     const bucket = `${port}-${row.name}`;
-    const values = row.isChangeable ? [70_000, 80_000] : [TEXTS[row.name] ?? 70_000];
+    const values = row.isChangeable ? (CHANGED_TEXTS[row.name] ?? [70_000, 80_000]) : [TEXTS[row.name] ?? 70_000];
+    if (row.name === "evict") await client.buckets.create(bucket, { quotaKeys: 5 });
     for (const [at, value] of values.entries()) {
-      await PORTS[port].set(bucket, row, value, at === 0);
+      await PORTS[port].set(bucket, row, value, at === 0 && row.name !== "evict");
       expect(await resp.ask("BUCKET LIST")).toContain(bucket);
       for (const { get } of [PORTS.resp, PORTS[port]])
         expect(`${bucket} ${await get(bucket, row)}`).toBe(`${bucket} ${value}`);

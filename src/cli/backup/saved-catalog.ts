@@ -78,9 +78,9 @@ export async function resetNumbered(link: ClusterLink, name: string): Promise<vo
   await alter(link, name, differing);
 }
 
-/** Sets those of the settings that are changeable. */
+/** Sets those of the settings that are changeable. The quota comes first, because `evict` needs it. */
 async function alter(link: ClusterLink, name: string, settings: Partial<BucketSettings>): Promise<void> {
-  for (const action of ["ALTER", "QUOTA"]) {
+  for (const action of ["QUOTA", "ALTER"]) {
     const words = optionWords(
       settingsWhere(settings, (row) => row.isChangeable && isLimit(row) === (action === "QUOTA")),
     );

@@ -8,7 +8,13 @@
  * receiving, because another node may have agreed earlier.
  */
 import { READ_FEATURES } from "../../bridge/read-request-format.ts";
-import { BUCKET_SETTINGS, HISTORY_FEATURE, INTEGRITY_FEATURE, PLACEMENT_FEATURE } from "../../core/bucket-settings.ts";
+import {
+  BUCKET_SETTINGS,
+  CACHE_FEATURE,
+  HISTORY_FEATURE,
+  INTEGRITY_FEATURE,
+  PLACEMENT_FEATURE,
+} from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
@@ -112,6 +118,8 @@ export const Feature = {
   firstReplicas: 70,
   /** The targets of a move are told its position, and the switch of an empty bucket keeps the pins of the archive. */
   moveMarks: 71,
+  /** Buckets evict keys and have a default expiry: their settings, the command evict, and its event. */
+  cache: CACHE_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

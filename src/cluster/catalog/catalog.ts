@@ -8,7 +8,15 @@
  */
 import { isLedger, isQuorum, isState } from "../../core/bucket-kinds.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
-import { BUCKET_SETTINGS, type BucketSettings, settingsWhere, UNSET } from "../../core/bucket-settings.ts";
+import {
+  BUCKET_SETTINGS,
+  type BucketSettings,
+  cacheLimitOf,
+  refusingBytes,
+  refusingKeys,
+  settingsWhere,
+  UNSET,
+} from "../../core/bucket-settings.ts";
 import { SYNC } from "../../core/durability.ts";
 import { equalBytes, readU32, text } from "../../core/bytes/bytes.ts";
 import {
@@ -64,6 +72,8 @@ export class Catalog {
   readonly #quotas = new Map<number, BucketQuota>();
   /** The ids of the state buckets. */
   readonly states = new Set<number>();
+  /** The buckets that evict keys or have a default expiry, by their ids. */
+  readonly caches = new Map<number, BucketRef>();
   /** Dropped or emptied buckets whose fence may not be everywhere: id → name. */
   readonly #pending = new Map<number, string>();
   /** The same ids, by name. */
@@ -218,7 +228,7 @@ export class Catalog {
     return this.#quotas.size > 0;
   }
 
-  /** The quota of the bucket with this id; null if it has none of bytes or keys. */
+  /** The quota of the bucket with this id; null if it refuses no writes for their bytes or keys. */
   quotaOf(bucket: number): BucketQuota | null {
     return this.#quotas.get(bucket) ?? null;
   }
@@ -251,8 +261,7 @@ export class Catalog {
     if (ref === undefined || NUMBERED_BUCKETS.includes(name) || ref.id > id) return;
     this.#live.delete(name);
     this.#dropCounts.set(ref, this.dropCountOf(ref) + 1);
-    this.#quotas.delete(ref.id);
-    this.states.delete(ref.id);
+    this.#unlist(ref.id);
     ref.id = 0;
     Object.assign(ref, this.#unknownPlace);
     ref.indexes = [];
@@ -262,6 +271,12 @@ export class Catalog {
 
   get #unknownPlace(): Omit<BucketPlace, "seed"> & Pick<BucketRef, "moveCount"> {
     return { shard: null, width: this.#birth.shardCount, hasSlots: false, moveCount: 0 };
+  }
+
+  #unlist(id: number): void {
+    this.#quotas.delete(id);
+    this.states.delete(id);
+    this.caches.delete(id);
   }
 
   #retired(id: number, name: string): void {
@@ -278,8 +293,7 @@ export class Catalog {
     this.#live.set(name, ref);
     const isNew = ref.id !== id;
     if (moveCount !== ref.moveCount) this.#idsAfterMoves.set(ref, id);
-    this.#quotas.delete(ref.id);
-    this.states.delete(ref.id);
+    this.#unlist(ref.id);
     const placement = this.#singleShardOf(name, profile) === null || isQuorum(profile) ? "spread" : "single";
     const settings = { ...this.#defaults, ...settingsWhere(profile, () => true), placement };
     // A node signs the records that it has applied, so it must never lose one.
@@ -297,9 +311,11 @@ export class Catalog {
     });
     ref.schema = profile.schema ?? null;
     ref.movedAt = profile.movedAt;
-    const { quotaBytes: bytes, quotaKeys: keys } = settings;
+    const bytes = refusingBytes(ref.settings);
+    const keys = refusingKeys(ref.settings);
     if (bytes > 0 || keys > 0) this.#quotas.set(id, { bytes, keys, width: place.width });
     if (isState(settings)) this.states.add(id);
+    if (settings.defaultTtlMs > 0 || cacheLimitOf(ref.settings) !== null) this.caches.set(id, ref);
     if (isNew) this.onNewId(ref);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
  */
-import { hasSizeQuota } from "../../core/bucket-settings.ts";
+import { hasSizeQuota, refusingBytes } from "../../core/bucket-settings.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
 import { assert } from "../../core/assert.ts";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
@@ -165,7 +165,7 @@ function outgrowsLocks({ growths }: Attempt, parts: readonly CommitPart[]): bool
       if (!hasSizeQuota(ref.settings) || value === null) continue;
       const before = found[position];
       const isUnannouncedKey = addedBytes === 0 && before?.kind === "nil";
-      if (ref.settings.quotaBytes === 0 && !isUnannouncedKey) continue;
+      if (refusingBytes(ref.settings) === 0 && !isUnannouncedKey) continue;
       const valueBytes = isPatch(cause) ? measurePatch(rangeOf(value)).valueBytes : value.length;
       const byteCount = valueBytes + (before !== undefined && "valueBytes" in before ? -before.valueBytes : key.length);
       if (byteCount <= addedBytes) continue;

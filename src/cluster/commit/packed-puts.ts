@@ -61,6 +61,7 @@ export class PackedPuts {
     for (const one of operations) {
       if (one.kind !== "write" || one.type !== CommandType.put || (one.bucket ?? bucket.name) !== bucket.name)
         return null;
+      if (one.modifiers !== 0) return null;
       length += one.key.length + one.value.length;
       if (firstShard < 0) firstShard = tokens.shardOf(bucket, one.key, 0, one.key.length);
       else isSpread ||= tokens.shardOf(bucket, one.key, 0, one.key.length) !== firstShard;
@@ -135,22 +136,24 @@ export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Wa
   if (!fits || !takesPackedPuts(bucket) || !isPlaced) return done(LEFT_OUT);
   const shards = new Set<number>();
   for (const member of members) for (const shard of member.shards) shards.add(shard);
-  const parts = [...shards].map((shard) => partOf(shard, members, attempt.node.time.aheadMs));
+  const parts = [...shards].map((shard) => partOf(shard, members, attempt.node.time));
   attempt.allowFor(parts.length, 0);
   const refusal = yield* attempt.lock(parts);
   if (refusal !== null) return refusal;
   return yield* attempt.decide({ kind: "results", results: members.map(allOk) });
 }
 
-function partOf(shard: number, members: readonly PackedPuts[], aheadMs: number): CommitPart {
-  const { id } = members[0]!.bucket;
+function partOf(shard: number, members: readonly PackedPuts[], time: Attempt["node"]["time"]): CommitPart {
+  const { id, settings } = members[0]!.bucket;
+  const { aheadMs } = time;
+  const defaultMs = settings.defaultTtlMs === 0 ? 0 : Math.floor(time.wallMs()) + settings.defaultTtlMs;
   const hashes: number[] = [];
   LISTS.begin(id);
   for (const { words, shardOfPut, expiries } of members) {
     for (let place = 0; place < shardOfPut.length; place++) {
       if (shardOfPut[place] !== shard) continue;
       const at = 1 + 2 * place;
-      LISTS.add(words, at, expiries.length === 0 ? 0 : expiryBy(expiries[place] ?? 0, aheadMs));
+      LISTS.add(words, at, (expiries.length === 0 ? 0 : expiryBy(expiries[place] ?? 0, aheadMs)) || defaultMs);
       hashes.push(murmur3(words.bytes, words.starts[at]!, words.ends[at]!, id) | 0);
     }
   }

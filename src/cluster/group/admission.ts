@@ -5,7 +5,7 @@
  *
  *   mustWait, isTooHeavy    the caller queues the operation and asks again in a later turn
  *   locks.blocks            the caller parks the operation (cluster/locks/lock-gate.ts)
- *   #refusal                fence, term, disk room, size, backlog, ledger, schema, quota; the caller delivers the error
+ *   #refusal                fence, term, disk room, size, backlog, ledger, schema, gates, quota; the caller delivers it
  *
  * A group hands this object out only while it accepts operations (`ShardGroup.admission`). Main thread only.
  */
@@ -28,18 +28,16 @@ import { endsMove } from "../../record/system/arrival-format.ts";
 import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
 import { markIn } from "../../record/system/mark-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
-import { RECOUNT } from "../../record/system/prove-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
 import { ApplyLoad, indexingBytes, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
-import { StateRoom } from "../writes/state-room.ts";
 import { StepAdmission } from "./step-admission.ts";
 import { Feature } from "../api/features.ts";
 import { type Waiter, waiterOf } from "../api/request.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext, GroupEvents, GroupOptions } from "./group-events.ts";
-import type { GroupState } from "./group-state.ts";
+import type { Gate, GroupState } from "./group-state.ts";
 import { bucketOf, type Work } from "../api/operation.ts";
 import type { ShardLimits } from "../members/log-limits.ts";
 import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
@@ -72,7 +70,6 @@ export class Admission implements UsageGroup, CollectingLeader {
   readonly #events: GroupEvents;
   readonly #features: GroupOptions["features"];
   readonly #usage: BucketUsage;
-  readonly #stateRoom: StateRoom;
   readonly #load: ApplyLoad;
   readonly #memory: GroupContext["options"]["memory"];
   readonly #watched: WatchedKeys;
@@ -97,17 +94,15 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#usage = new BucketUsage(this, clock, options.usage);
     this.#commitSteps = new StepAdmission(group, core.proposer.clock, this.#usage, this.#watched);
     this.#load = new ApplyLoad(group.port.memtables);
-    const forRoom = {
-      states: options.catalog?.states ?? new Set<number>(),
-      appliedIndex: () => group.appliedIndex,
-      nextIndex: () => core.raft.lastIndex + 1,
-      proposeRecount: () => this.#proposeRecount(),
-    };
-    this.#stateRoom = new StateRoom(forRoom, group.port.state, clock);
   }
 
   get term(): number {
     return this.#core.raft.term;
+  }
+
+  /** The index of the entry that takes the next write. */
+  get nextIndex(): number {
+    return this.#core.raft.lastIndex + 1;
   }
 
   /**
@@ -126,7 +121,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
-    if (this.#stateRoom.mustWait(work)) return true;
+    for (const gate of this.#group.gates) if (concerns(gate, work) && gate.mustWait(work)) return true;
     const { indexed } = this.#group.indexes;
     const entryBytes = indexed.size > 0 && indexed.has(work.bucket) ? indexingBytes(work) : 0;
     this.#isWeighed = entryBytes > 0 || (!work.isLight && mayBeHeavy(work));
@@ -191,6 +186,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   get(read: KeyRead, options: ReplicaReadOptions, waiter: Waiter, tag: number): Result | null {
     const refusal = this.#refusal(read.bucket, null);
     if (refusal !== null) return refusal;
+    this.#group.noteRead(read.bucket, read.key);
     const isLocal = options.requester === this.#group.self;
     if (options.minIndex > this.#group.appliedIndex)
       options.minIndex = this.#closedAt(this.#core.proposer.awaitedIndex(options.minIndex));
@@ -252,9 +248,22 @@ export class Admission implements UsageGroup, CollectingLeader {
   proposeOwn(type: CommandType, value: Uint8Array, done: Done): boolean {
     const { accepting, isPaused, congested } = this.#group;
     if (accepting && (isPaused || congested)) return false;
-    const index = accepting ? this.#propose(type, value, done) : OVERLOADED;
+    const index = accepting ? this.proposeNow(type, value, done) : OVERLOADED;
     if (typeof index !== "number") done(index);
     return true;
+  }
+
+  /** Adds a command of the system bucket before the writes that wait. Returns what `write` returns. */
+  proposeNow(type: CommandType, value: Uint8Array, done: Done): number | Result {
+    return this.writeOwn(new Write().set(type, NO_BYTES, rangeOf(value)), waiterOf(done));
+  }
+
+  /** The same for any light write of the leader itself. The caller has checked the locks. */
+  writeOwn(write: Write, waiter: Waiter): number | Result {
+    this.#isWeighed = false;
+    const index = this.write(write, waiter, 0);
+    this.#events.wake();
+    return index;
   }
 
   changeCollection(bucket: number, key: Uint8Array, call: Uint8Array, done: Done): boolean {
@@ -323,7 +332,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#group.fences.forgetExpected();
     this.#core.reader.leaderLost(requestTimeoutMs);
     this.#load.forget();
-    this.#stateRoom.forget();
+    for (const gate of this.#group.gates) gate.forget();
     this.#group.locks.forgetProposed();
     this.#transactionIndex = 0;
   }
@@ -332,18 +341,6 @@ export class Admission implements UsageGroup, CollectingLeader {
   #isWithinLimit({ value, putCount }: Write): boolean {
     const byteCount = value.end - value.start + putCount * KEY_OVERHEAD_BYTES;
     return this.#limitsIndex <= this.#group.appliedIndex && byteCount <= this.#limits.valueBytesMax;
-  }
-
-  #proposeRecount(): number {
-    const index = this.#propose(CommandType.prove, RECOUNT, () => this.#events.wake());
-    return typeof index === "number" ? index : 0;
-  }
-
-  #propose(type: CommandType, value: Uint8Array, done: Done): number | Result {
-    this.#isWeighed = false;
-    const index = this.write(new Write().set(type, NO_BYTES, rangeOf(value)), waiterOf(done), 0);
-    this.#events.wake();
-    return index;
   }
 
   #awaitsQuota(write: Write): boolean {
@@ -370,8 +367,9 @@ export class Admission implements UsageGroup, CollectingLeader {
       return TOO_LARGE;
     const { proposer } = this.#core;
     if (proposer.entryIsFull && proposer.openBytes > OPEN_BYTES_MAX) return OVERLOADED;
-    const breach = ledgers.admit(write, port.memtables) ?? schemas.admit(write);
-    return breach ?? this.#stateRoom.refusal(write) ?? this.#usage.refusal(write);
+    let breach = ledgers.admit(write, port.memtables) ?? schemas.admit(write);
+    for (const gate of this.#group.gates) if (concerns(gate, write)) breach ??= gate.admit(write);
+    return breach ?? this.#usage.refusal(write);
   }
 
   /** A read that waits for the open entry closes it, so that later writes do not come before the read. */
@@ -393,4 +391,8 @@ export class Admission implements UsageGroup, CollectingLeader {
       },
     };
   }
+}
+
+function concerns({ buckets }: Gate, { type, bucket }: Write): boolean {
+  return buckets.size > 0 && (type === CommandType.lockPart || buckets.has(bucket));
 }

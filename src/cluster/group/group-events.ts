@@ -30,7 +30,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly features: Pick<Features, "isAgreed">;
   readonly memory?: Pick<MemoryPool, "isOverdrawn">;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
-  readonly catalog?: Pick<Catalog, "isSameBucket" | "states">;
+  readonly catalog?: Pick<Catalog, "isSameBucket">;
 };
 
 export interface GroupEvents {

@@ -21,9 +21,27 @@ import type { ShardPort } from "../link/shard-port.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { SchemaGate } from "../writes/schema-gate.ts";
+import type { Result } from "../../record/result.ts";
+import type { Write } from "../api/write.ts";
 import { PageCollector } from "./page-collector.ts";
 
 const NO_READS = { memoryCount: 0, shardCount: 0 };
+
+/**
+ * A module's rule for the writes that a leader admits. It is asked about the writes to its buckets and, while it has
+ * any, about the locks of two-phase commits.
+ */
+export interface Gate {
+  readonly buckets: Pick<ReadonlySet<number>, "size" | "has">;
+  /** Whether the write has to stay queued. Later operations may wait behind it, so the wait must end soon. */
+  mustWait(write: Write): boolean;
+  /** Returns the error that refuses the write. If it returns null, the write has been counted. */
+  admit(write: Write): Result | null;
+  /** A key of one of its buckets is read. */
+  read?(bucket: number, key: ByteRange): void;
+  /** This node has lost the leadership. */
+  forget(): void;
+}
 
 export abstract class GroupState {
   readonly shard: number;
@@ -35,6 +53,8 @@ export abstract class GroupState {
   readonly schemas = new SchemaGate();
   readonly indexes = new IndexGate();
   readonly locks = new LockGate(this, this.indexes.unique);
+  /** In the order of the list of modules. */
+  readonly gates: Gate[] = [];
   readonly collector: PageCollector;
   readonly electionCounts = new ElectionCounts();
   appliedIndex = 0;
@@ -69,7 +89,7 @@ export abstract class GroupState {
   }
 
   /** The parts that follow the shard's system bucket. */
-  protected get gates() {
+  protected get learners() {
     return [this.fences, this.ledgers, this.indexes, this.schemas] as const;
   }
 
@@ -183,6 +203,11 @@ export abstract class GroupState {
   /** Whether the bucket's fence is applied in this shard, or has been proposed. */
   isFenced(bucket: number): boolean {
     return this.fences.has(bucket);
+  }
+
+  /** A client reads this key here. */
+  noteRead(bucket: number, key: ByteRange): void {
+    for (const gate of this.gates) if (gate.buckets.size > 0 && gate.buckets.has(bucket)) gate.read?.(bucket, key);
   }
 
   /** Whether an undecided or unfinished transaction may change the key. */

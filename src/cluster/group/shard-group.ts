@@ -430,7 +430,7 @@ export class ShardGroup extends GroupState {
     if (all.length === 0 && !isWhole) return;
     const changes = this.locks.learn(all, isWhole, isOld);
     if (changes.length === 0 && !isWhole) return;
-    for (const change of changes) for (const gate of this.gates) gate.learn(change);
+    for (const change of changes) for (const learner of this.learners) learner.learn(change);
     this.#events.wake();
     this.hasFeeds ||= changes.some(({ key, value }) => settingsIn(key, value) !== null);
     this.#events.systemChanged(this.shard, changes, isWhole);

@@ -2,7 +2,7 @@
  * Checks a transaction before anything is proposed, and tells whether it fits into one command of one log. Main thread
  * only.
  */
-import { hasSizeQuota } from "../../core/bucket-settings.ts";
+import { hasSizeQuota, refusingBytes } from "../../core/bucket-settings.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodedKeys, plainCommands, transactionKeys } from "../../keys/command-keys.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
@@ -49,7 +49,7 @@ export function isEncodable(bucket: string, { conditions, operations, ranges = [
  * run. Such a command runs as a two-phase commit.
  */
 export function isCheckedLate({ schema, settings }: BucketRef, type: number, value: ByteRange): boolean {
-  if (settings.quotaBytes > 0 && hasUnknownGrowth(type, value)) return true;
+  if (refusingBytes(settings) > 0 && hasUnknownGrowth(type, value)) return true;
   if (hasSizeQuota(settings) && movesMember(type, value)) return true;
   return schema !== null && schema.text !== null && valueOrigin(type) === "computed";
 }

@@ -133,10 +133,10 @@ export class Keyspace implements CollectionHost {
     return this.find(key, kind) ?? this.replace(key, kind);
   }
 
-  /** Gives the key a new, empty collection and no expiry. The old collection can still be read. */
+  /** Gives the key a new, empty collection and the default expiry. The old collection can still be read. */
   replace(key: string, kind: CollectionKind): Collection {
     const collection = new Collection(key, kind, null, this);
-    this.#set(key, collection, 0);
+    this.#set(key, collection, this.#versions.defaultExpiryMs ?? 0);
     return collection;
   }
 
@@ -157,10 +157,10 @@ export class Keyspace implements CollectionHost {
     return bytes;
   }
 
-  /** The key keeps its expiry. */
+  /** A present key keeps its expiry. */
   setString(key: string, value: Uint8Array): void {
     if (value.length > this.valueBytesMax) throw new Refusal(this.#excess.writing);
-    this.#set(key, value, this.expiryOf(key));
+    this.#set(key, value, this.kindOf(key) === null ? (this.#versions.defaultExpiryMs ?? 0) : this.expiryOf(key));
   }
 
   /** Milliseconds since 1970, 0: never. */

@@ -121,7 +121,7 @@ function applySet(context: KeyContext): Result | null {
   const { condition, path, json } = command;
   const { segments } = parseQuery(text(path));
   const isPresent = context.isPresent();
-  const expiryMs = isPresent ? context.store.expiryMs : 0;
+  const expiryMs = isPresent ? context.store.expiryMs : context.defaultExpiryMs;
   if (segments.length === 0) {
     if (condition === (isPresent ? MODIFIER_NX : MODIFIER_XX)) return NIL;
     return json.length > context.valueBytesMax ? VALUE_TOO_LONG : put(context, json, expiryMs, OK);

@@ -67,7 +67,7 @@ function parseFloatAmount(words: CommandWords): Uint8Array | ErrorResult {
 function applyIncrement(context: KeyContext): Result | null {
   const { command, store } = context;
   let old: bigint | null = 0n;
-  let expiryMs = 0;
+  let expiryMs = context.defaultExpiryMs;
   if (context.isPresent()) {
     // A long text is no integer. It is not examined, because that may require reading or copying its bytes.
     const isLong = store.valueEnd - store.valueStart > TEXT_BYTES_MAX;
@@ -95,7 +95,9 @@ function applyIncrementFloat(context: KeyContext): Result | null {
   if (sum === INFINITE) return NOT_FINITE;
   const bytes = utf8(formatExtendedFloat(sum));
   if (bytes.length > context.valueBytesMax) return VALUE_TOO_LONG;
-  return context.put(bytes, 0, bytes.length, isPresent ? store.expiryMs : 0) ? { kind: "bytes", bytes } : null;
+  return context.put(bytes, 0, bytes.length, isPresent ? store.expiryMs : context.defaultExpiryMs)
+    ? { kind: "bytes", bytes }
+    : null;
 }
 
 /** An amount with an exponent may give a long text: 1e300 has three hundred digits. */

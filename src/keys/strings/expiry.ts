@@ -1,8 +1,9 @@
 /**
- * EXPIRE and its relatives, PERSIST and GETEX. A command contains the absolute time, and its stamp is the present. A
- * time that has passed deletes the key. For GT and LT a key without an expiry counts as infinitely late, as in Redis 7.
- * Any thread.
+ * EXPIRE and its relatives, PERSIST, GETEX and eviction. A command contains the absolute time, and its stamp is the
+ * present. A time that has passed deletes the key. For GT and LT a key without an expiry counts as infinitely late, as
+ * in Redis 7. Any thread.
  */
+import { CACHE_FEATURE } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import {
   CommandType,
@@ -36,6 +37,10 @@ export const EXPIRY_WRITES: readonly WriteRow[] = [
   { number: CommandType.noteExpiry, place: "keys", feature: null, keys: "own", rights: Right.write, reads: "metadata",
     growth: "none", copied: 0, expiry: "kept", event: "expired", answersValue: NEVER, provesWrite: NEVER,
     apply: () => OK, call: null },
+  // Removes the key if it still has the stamp in the value (u32 high, u32 low). Result: 1 if it was removed, else 0.
+  { number: CommandType.evict, place: "keys", feature: CACHE_FEATURE, keys: "own", rights: Right.cluster,
+    reads: "metadata", growth: "none", copied: 0, expiry: "kept", event: "evicted", answersValue: NEVER,
+    provesWrite: NEVER, apply: applyEvict, call: null },
 ];
 
 function applyExpire(context: KeyContext): Result | null {
@@ -58,6 +63,14 @@ function applyGetExpire(context: KeyContext): Result | null {
   if ((flags & FLAG_EXPIRY) !== 0) isDone = setExpiry(context, expiryMs);
   else if ((modifiers & MODIFIER_PERSIST) !== 0 && context.store.expiryMs !== 0) isDone = context.rewrite(0);
   return isDone ? { kind: "bytes", bytes } : null;
+}
+
+function applyEvict(context: KeyContext): Result | null {
+  const { view, valueStart, valueEnd } = context.command;
+  if (valueEnd - valueStart !== 8 || !context.exists()) return integerResult(0);
+  if (!context.hasStamp(view.getUint32(valueStart, true), view.getUint32(valueStart + 4, true)))
+    return integerResult(0);
+  return context.remove() ? integerResult(1) : null;
 }
 
 function setExpiry(context: KeyContext, expiryMs: number): boolean {

@@ -68,7 +68,7 @@ function combineBits(changes: SeveralKeysContext): Result {
   const values = keys.map((key) => (changes.isPresentAt(key) ? changes.presentValue() : EMPTY_BYTES));
   const result = combinedBits(combination, values);
   if (result.length > changes.valueBytesMax) return TOO_LARGE;
-  if (result.length > 0) changes.put(result, 0, result.length, 0);
+  if (result.length > 0) changes.put(result, 0, result.length, changes.defaultExpiryMs);
   else if (changes.exists()) changes.remove();
   return integerResult(result.length);
 }

@@ -15,7 +15,7 @@ import {
   VALUE_TOO_LONG,
   type WriteRow,
 } from "../command.ts";
-import type { KeyContext } from "../key-context.ts";
+import { expiryOfPut, type KeyContext } from "../key-context.ts";
 
 // biome-ignore format: a table
 export const VALUE_WRITES: readonly WriteRow[] = [
@@ -54,8 +54,8 @@ export const VALUE_READS: readonly ReadRow[] = [
 ];
 
 function applyPut(context: KeyContext): Result | null {
-  const { bytes, valueStart, valueEnd, expiryMs } = context.command;
-  return context.put(bytes, valueStart, valueEnd, expiryMs) ? OK : null;
+  const { bytes, valueStart, valueEnd } = context.command;
+  return context.put(bytes, valueStart, valueEnd, expiryOfPut(context.command, context)) ? OK : null;
 }
 
 function applyConditionalPut(context: KeyContext): Result | null {
@@ -66,8 +66,8 @@ function applyConditionalPut(context: KeyContext): Result | null {
   const old = wantsOld && isPresent ? ({ kind: "bytes", bytes: context.presentValue() } as const) : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0) return old;
-  let expiryMs = context.command.expiryMs;
-  if ((modifiers & MODIFIER_KEEPTTL) !== 0) expiryMs = isPresent ? context.keyExpiryMs() : 0;
+  let expiryMs = expiryOfPut(context.command, context);
+  if ((modifiers & MODIFIER_KEEPTTL) !== 0) expiryMs = isPresent ? context.keyExpiryMs() : context.defaultExpiryMs;
   if (!context.put(bytes, valueStart, valueEnd, expiryMs)) return null;
   return wantsOld ? old : OK;
 }

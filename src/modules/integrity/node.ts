@@ -18,11 +18,13 @@ import { HeadTimes } from "./node/head-times.ts";
 import { readAtLeader, shardWithIntegrity } from "../../cluster/compare/integrity-reads.ts";
 import { KeyLists, trustOf } from "./node/key-lists.ts";
 import { type HeadAsk, ownHeadText } from "./node/own-heads.ts";
-import { type Judge, Signatures, type SigningParts } from "./node/signatures.ts";
+import { type Judge, Signatures } from "./node/signatures.ts";
 import { StateProofs, type UnsignedProof } from "./node/state-proofs.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
 import type { ModuleHost, NodeModule, NodePart, Signing } from "../../cluster/node-module.ts";
 import { LedgerWaits } from "./node/ledger-waits.ts";
+import { StateRoom } from "./node/state-room.ts";
+import type { ShardGroup } from "../../cluster/group/shard-group.ts";
 
 const REQUESTS_MAX = 16_384;
 /** The limits of what waits for signatures: different heads, and the values of their proofs. */
@@ -64,7 +66,7 @@ export class NodeIntegrity implements NodePart, Signing {
   readonly signing = this;
   readonly ledgerWaits: LedgerWaits;
   readonly keyLists: KeyLists;
-  readonly #node: SigningParts;
+  readonly #node: ModuleHost["node"];
   readonly #dispatcher: Dispatcher;
   readonly #signatures: Signatures;
   readonly #times: HeadTimes;
@@ -83,6 +85,10 @@ export class NodeIntegrity implements NodePart, Signing {
     this.keyLists = new KeyLists(node, dispatcher, this.#signatures);
     this.#states = new StateProofs(dispatcher, node.environment.clock, node.settings);
     this.ledgerWaits = new LedgerWaits(node, dispatcher);
+  }
+
+  gate(group: ShardGroup): StateRoom {
+    return new StateRoom(group, this.#node);
   }
 
   *trust(): Waiting<Trust> {

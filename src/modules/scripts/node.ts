@@ -190,6 +190,7 @@ export class Peeks {
     const { keyUse } = this.#host;
     if (keyUse.isOn) keyUse.count(name, rangeOf(key), false);
     if (found === null || found.kind === VersionKind.tombstone) return "absent";
+    group.noteRead(id, rangeOf(key));
     const { stampHigh, stampLow, valueStart, valueEnd } = found;
     if (found.expiryMs !== 0 && found.expiryMs <= admission.readingMs())
       return found.expiryMs <= settledMs ? "absent" : null;

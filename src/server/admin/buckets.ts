@@ -6,8 +6,10 @@ import type { BucketRef } from "../../cluster/api/request.ts";
 import {
   BUCKET_SETTINGS,
   contradictionIn,
+  evictionConflictIn,
   type GivenSettings,
   isLimit,
+  kindConflictIn,
   parseSettings,
   settingsWhere,
   whyFixed,
@@ -67,6 +69,11 @@ export function* alterBucket(actor: Actor, name: string, given: GivenSettings): 
     const fixed = rows.find(({ isChangeable }) => !isChangeable);
     if (typeof changes === "string") throw invalidArgument(changes);
     if (fixed !== undefined) throw invalidArgument(whyFixed(fixed));
+    if ((changes.evict ?? "none") !== "none") {
+      const settings = { ...(yield* lookUp(actor, name)).settings, ...changes };
+      const conflict = kindConflictIn(settings) ?? evictionConflictIn(settings);
+      if (conflict !== null) throw invalidArgument(conflict);
+    }
     yield* actor.coordinator.buckets.alter(name, changes);
   }
   if (!rows.some(isLimit)) return yield* onBucket(actor, name, alter, work);

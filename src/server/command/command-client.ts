@@ -275,7 +275,7 @@ export interface CommandPort {
   readonly commandCount: number;
   /** Settings of Redis that change nothing here, as clients have set them. */
   readonly tuning: Map<string, string>;
-  /** Redis's `maxmemory`. Any value but 0 counts as exceeded (commands/admin/live-settings.ts). */
+  /** A tiny `maxmemory`. Any value but 0 counts as exceeded (commands/admin/live-settings.ts). */
   maxMemoryBytes: number;
   readonly operations: Operations;
   connections(): readonly ListedClient[];

@@ -26,6 +26,7 @@ const CLASSES = {
   g: ["del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"],
   // Redis counts hexpired among the events of hashes, and Valkey among those of expiry.
   x: ["expired", "hexpired"],
+  e: ["evicted"],
   n: ["new"],
   h: ["hset", "hdel", "hincrby", "hincrbyfloat", "hexpire", "hpersist", "hexpired"],
   l: ["lpush", "rpush", "lpop", "rpop", "linsert", "lset", "lrem", "ltrim", "sortstore"],
@@ -61,7 +62,7 @@ export class KeyspaceNotifications implements KeyEventSink {
 
   configure(setting: string): void {
     const flags = expandedFlags(setting);
-    const isOn = /[KE]/.test(flags) && /[g$xnlshzt]/.test(flags);
+    const isOn = /[KE]/.test(flags) && /[g$xenlshzt]/.test(flags);
     const wants = Want.writes | (/[xh]/.test(flags) ? Want.expiry : 0) | (flags.includes("n") ? Want.newKeys : 0);
     this.#flags = flags;
     this.#wanted = new Set(

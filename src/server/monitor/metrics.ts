@@ -67,6 +67,8 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["index_builds_unfinished", "Buckets in the replicas of this node whose indexes are being built or removed.", (n) => n.figures["index_builds_unfinished"]],
   ["index_build_steps_total", "Steps of that work which this node has logged.", (n) => n.figures["index_build_steps"]],
   ["index_reads_total", "Steps of queries and checks that this node has asked of shards.", (n) => n.figures["index_reads"]],
+  ["keys_evicted_total", "Keys of caches that this node has evicted as a leader.", (n) => n.figures["keys_evicted"]],
+  ["cache_waits_total", "Rounds of eviction for which writes have waited.", (n) => n.figures["cache_waits"]],
   ["pages_collected_total", "Pages of deleted or trimmed collections that this node has freed as a leader.", (n) => n.figures["pages_collected"]],
   ["page_collector_passes_total", "Searches of a whole shard for such pages.", (n) => n.figures["page_collector_passes"]],
   ["keys", "Estimated keys of a bucket in the whole cluster.", (n) => n.keys?.map(({ bucket, keys }) => [{ bucket }, keys])],

@@ -6,7 +6,7 @@
  */
 import { isLedger, isQuorum, type KindSettings } from "../../core/bucket-kinds.ts";
 import { decode, encode } from "@msgpack/msgpack";
-import { BUCKET_SETTINGS, isLimit, quorumConflictIn, settingsWhere } from "../../core/bucket-settings.ts";
+import { BUCKET_SETTINGS, isLimit, kindConflictIn, settingsWhere } from "../../core/bucket-settings.ts";
 import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
@@ -122,7 +122,7 @@ function replaceBucket(context: CommandContext, name: string, given: Readonly<Re
   if (known === null) return noBucket(name);
   if (known.profile?.isArriving === true) return CAUSED.switching;
   if (known.id !== replacedId) return OTHER_ID;
-  const conflict = quorumConflictIn(profile);
+  const conflict = kindConflictIn(profile);
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const id = nextId(context);
   const entry = bucketEntry(id, null, profile, 0);
@@ -226,7 +226,7 @@ function knownBucket(context: CommandContext, name: string): (BucketEntry & { re
  * write. Unless it returns ok, it has written nothing.
  */
 function setBucket(context: CommandContext, name: string, profile: unknown, entry: Uint8Array | null): Result | null {
-  const conflict = entry !== null && isRecord(profile) ? quorumConflictIn(profile) : null;
+  const conflict = entry !== null && isRecord(profile) ? kindConflictIn(profile) : null;
   if (conflict !== null) return errorResult("INVALID_ARGUMENT", conflict);
   const own = { byteCount: FIXED_BYTES + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
   const outcome = isQuorum(profile as KindSettings) ? putIntoRing(context, name, entry, own) : OK;

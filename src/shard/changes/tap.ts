@@ -180,6 +180,7 @@ function eventOf(version: NewVersion): KeyEvent {
   const { kind, expiryMs } = version;
   const cause = version.cause & ~Cause.withExpiry;
   const row = writeRow(cause);
+  if (cause === CommandType.evict) return "evicted";
   if (kind === VersionKind.tombstone) return row?.growth === "moves" ? "rename_from" : "del";
   const event = row?.event ?? "set";
   return typeof event === "function" ? event(expiryMs) : event;

@@ -129,7 +129,8 @@ export class ReadRequests {
     if (read.type === "integrity" && read.query.kind === "hashedPage") {
       const { index, id } = read.query;
       this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
-    } else if (read.type === "index" || read.type === "integrity") this.#askModule(task, read.type, read, nowMs);
+    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache")
+      this.#askModule(task, read.type, read, nowMs);
     else this.#run(task, () => answerRead(this.#parts, read, nowMs));
   }
 

@@ -13,6 +13,8 @@ export class AppliedSettings {
   readonly withHistory = new Set<number>();
   /** The buckets with a unique index; modules/search/shard/shard-indexes.ts keeps the set. */
   readonly withUnique = new Set<number>();
+  /** Only the buckets that have a default expiry. */
+  readonly defaultTtlsMs = new Map<number, number>();
   readonly #buckets = new Map<number, ShardSettings>();
   readonly #listeners: Listener[] = [];
 
@@ -31,6 +33,9 @@ export class AppliedSettings {
       if (settings.historyMs > 0) this.withHistory.add(id);
       else this.withHistory.delete(id);
     }
+    const { defaultTtlMs = 0 } = settings.more;
+    if (defaultTtlMs > 0) this.defaultTtlsMs.set(settings.bucket, defaultTtlMs);
+    else this.defaultTtlsMs.delete(settings.bucket);
     for (const listener of this.#listeners) listener(settings.bucket, settings);
   }
 

@@ -194,6 +194,13 @@ export class VersionStore implements FoundValue {
     this.#observedBits |= 1 << bucket;
   }
 
+  unobserve(bucket: number, observer: WriteObserver): void {
+    const others = this.#observers.get(bucket)?.filter((other) => other !== observer) ?? [];
+    if (others.length > 0) this.#observers.set(bucket, others);
+    else this.#observers.delete(bucket);
+    this.observeAll(this.#observerOfAll?.[0] ?? null);
+  }
+
   /** Sets the one observer of all users' buckets; null removes it. */
   observeAll(observer: WriteObserver | null): void {
     this.writeOpen();
@@ -254,6 +261,7 @@ export class VersionStore implements FoundValue {
   #writeObserved(version: ShardVersion, observers: readonly WriteObserver[]): boolean {
     const isNew =
       observers.some(({ needsIsNew }) => needsIsNew) && caught(() => this.#replacesValue(version)) === false;
+    for (const observer of observers) observer.willWrite?.(version);
     if (!this.#active.insert(version)) return false;
     for (const observer of observers) observer.written(version, isNew);
     return true;

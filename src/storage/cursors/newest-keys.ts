@@ -111,6 +111,14 @@ export class NewestKeys {
     return this.#sources.at(-1)!.cursor.key;
   }
 
+  get stampHigh(): number {
+    return this.#sources.at(-1)!.cursor.stampHigh;
+  }
+
+  get stampLow(): number {
+    return this.#sources.at(-1)!.cursor.stampLow;
+  }
+
   next(): void {
     const sources = this.#sources;
     const top = sources[sources.length - 1]!;

@@ -5,9 +5,9 @@
  * have been refused here that others have applied, so it has no trie. A `prove` writes nothing, which is why replicas
  * may answer it differently.
  *
- * The leader keeps the tries within `stateBytes` (cluster/writes/state-room.ts). They may still outgrow it, for example
- * on a member with a lower setting. At a quarter more, the trie that grows is dropped and tried again later. Shard
- * thread.
+ * The leader keeps the tries within `stateBytes` (modules/integrity/node/state-room.ts). They may still outgrow it, for
+ * example on a member with a lower setting. At a quarter more, the trie that grows is dropped and tried again later.
+ * Shard thread.
  */
 import { isState } from "../../../core/bucket-kinds.ts";
 import type { IntegrityAnswers, StateStatus } from "../../../bridge/integrity-read-format.ts";

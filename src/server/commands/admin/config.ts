@@ -11,10 +11,12 @@ import { type CommandEntry, type CommandHandler, containerCommand, subcommand } 
 import { ANYBODY } from "../../access/principal.ts";
 import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
 import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
-import { type Change, changeOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
+import { type Change, changesOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
 import { ACT_NOT_RECORDED, echo, noPermission } from "../../command/texts.ts";
 import { mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
 import { actorOf, errorText, replyOutcome } from "../../admin/login-actor.ts";
+import { alterBucket } from "../../admin/buckets.ts";
+import { UNSET } from "../../../core/bucket-settings.ts";
 import { putUser } from "../../admin/users.ts";
 import type { RecordedAct } from "../../access/audit-log.ts";
 
@@ -50,7 +52,7 @@ function rewrite(): never {
 
 function configGet(client: ConnectedClient, request: RequestArguments): ReplyValue {
   const patterns = request.texts(2).map((pattern) => utf8(pattern.toLowerCase()));
-  const chosen = settingTexts(client.port).filter(([name]) =>
+  const chosen = settingTexts(client.port, client.bucketName).filter(([name]) =>
     patterns.some((pattern) => globMatches(pattern, utf8(name.toLowerCase()))),
   );
   return mapOf(chosen);
@@ -64,16 +66,29 @@ function configSet(client: ConnectedClient, request: RequestArguments): Waiting 
   if (problem !== null) throw invalidArgument(problem);
   const changes: Change[] = [];
   for (let i = 2; i < request.count; i += 2) {
-    const change = changeOf(client.port, request.word(i), request.text(i + 1));
-    if (typeof change === "string") throw invalidArgument(failed(request, i, change));
-    if (change !== null) changes.push(change);
+    const ofName = changesOf(client.port, request.word(i), request.text(i + 1));
+    if (typeof ofName === "string") throw invalidArgument(failed(request, i, ofName));
+    changes.push(...ofName);
   }
-  for (const { isTuning, name, text } of changes) {
-    if (name === "maxmemory") client.port.maxMemoryBytes = Number(text);
-    else if (isTuning) client.port.tuning.set(name, text);
+  return applyChanges(client, changes);
+}
+
+/** The bucket comes first, because its kind or the user's rights may refuse the change. */
+function* applyChanges(client: ConnectedClient, changes: readonly Change[]): Waiting {
+  const { port, bucketName } = client;
+  const textsOf = (owner: Change["of"]) =>
+    new Map(changes.filter(({ of }) => of === owner).map(({ name, text }) => [name, text]));
+  // Programs send the defaults at their start. That needs no right on the bucket, and no newer build.
+  const { settings } = port.coordinator.buckets.ref(bucketName);
+  const isIdle = ([name, text]: [string, string]): boolean =>
+    [settings, UNSET].every((known) => String(Reflect.get(known, name)) === text);
+  const ofBucket = [...textsOf("bucket")].filter((change) => !isIdle(change));
+  if (ofBucket.length > 0) yield* alterBucket(actorOf(client), bucketName, Object.fromEntries(ofBucket));
+  for (const [name, text] of textsOf("port")) {
+    if (name === "maxmemory") port.maxMemoryBytes = Number(text);
+    else port.tuning.set(name, text);
   }
-  const ours = changes.filter(({ isTuning }) => !isTuning).map(({ name, text }) => [name, text] as const);
-  return changeSettings(client, new Map(ours));
+  yield* changeSettings(client, textsOf("node"));
 }
 
 function configUnset(client: ConnectedClient, request: RequestArguments): Waiting {

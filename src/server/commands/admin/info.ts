@@ -17,6 +17,7 @@ import { verbatim, replyLater } from "../../command/replies.ts";
 import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import { countBucket } from "../../scan/key-walk.ts";
 import { numberedBucket } from "../../access/bucket-name.ts";
+import { memorySettings } from "./live-settings.ts";
 import { portOf } from "../../access/access.ts";
 import { replicasOf } from "../../messages/sentinel-places.ts";
 
@@ -123,7 +124,8 @@ function clientsFields(port: CommandPort): Fields {
   ];
 }
 
-function memoryFields(port: CommandPort): Fields {
+function memoryFields(port: CommandPort, { bucketName }: ReportingClient): Fields {
+  const { bytes, policy } = memorySettings(port, bucketName);
   const { rss, heapUsed } = process.memoryUsage();
   const peak = Math.max(rss, process.resourceUsage().maxRSS * 1024);
   return [
@@ -138,9 +140,9 @@ function memoryFields(port: CommandPort): Fields {
     ["active_defrag_running", 0],
     ["used_memory_scripts", port.scripts.cache.byteCount],
     ["number_of_cached_scripts", port.scripts.cache.count],
-    ["maxmemory", port.maxMemoryBytes],
-    ["maxmemory_human", sizeText(port.maxMemoryBytes)],
-    ["maxmemory_policy", "noeviction"],
+    ["maxmemory", bytes],
+    ["maxmemory_human", sizeText(bytes)],
+    ["maxmemory_policy", policy],
     ...(port.control.reports === null ? [] : partFields(port.control.reports.memory())),
   ];
 }
@@ -186,7 +188,7 @@ function statsFields(port: CommandPort): Fields {
     ["total_connections_received", port.traffic.acceptedCount],
     ["rejected_connections", port.traffic.refusedCount],
     ["evicted_clients", port.memory.cutOffCount],
-    ["evicted_keys", 0],
+    ["evicted_keys", port.coordinator.status.figures()["keys_evicted"] ?? 0],
     ["keyspace_hits", port.traffic.hitCount],
     ["keyspace_misses", port.traffic.missCount],
     ["latest_fork_usec", 0],

@@ -2,6 +2,7 @@
  * The settings that clients see and, where that is possible, change while the node runs (CONFIG GET, CONFIG SET): under
  * the names that settings files have, and under Redis's where Redis has one.
  */
+import { parseSettings } from "../../../core/bucket-settings.ts";
 import type { CommandPort } from "../../command/command-client.ts";
 import { shownFlags } from "../../messages/keyspace-notifications.ts";
 import { hostOf, portOf } from "../../access/access.ts";
@@ -56,23 +57,25 @@ const FIXED: ReadonlyMap<string, string> = new Map([
   ["appendonly", "yes"],
   ["appendfsync", "always"],
   ["databases", "16"],
-  ["maxmemory-policy", "noeviction"],
   ["timeout", "0"],
   ["cluster-enabled", "no"],
   ["replicaof", ""],
   ["slaveof", ""],
 ]);
 
+const MEMORY_NAMES = ["maxmemory", "maxmemory-policy"];
 const NOT_A_NUMBER = "argument couldn't be parsed into an integer";
 
-/** All names and values, in order. */
-export function settingTexts(port: CommandPort): readonly (readonly [string, string])[] {
+/** All names and values, in order. Two of them depend on the selected bucket. */
+export function settingTexts(port: CommandPort, bucket = "0"): readonly (readonly [string, string])[] {
   const own = port.control.settings.texts();
   const aliases = Object.entries(ALIASES).map(([alias, { name, shown = String }]): [string, string] => {
     return [alias, shown(own.get(name) ?? String(Reflect.get(port.settings, name) ?? ""))];
   });
+  const { bytes, policy } = memorySettings(port, bucket);
   const others: readonly [string, string][] = [
-    ["maxmemory", String(port.maxMemoryBytes)],
+    ["maxmemory", String(bytes)],
+    ["maxmemory-policy", policy],
     ["proto-max-bulk-len", String(port.settings.valueBytesMax)],
     ["bind", hostOf(port.listeners.address).replace(/[[\]]/g, "")],
     ["port", portOf(port.listeners.address)],
@@ -95,46 +98,69 @@ export function liveName({ control: { settings } }: CommandPort, name: string): 
 }
 
 export interface Change {
-  /** True for `maxmemory` and REDIS_TUNING, which are not settings of ours. */
-  readonly isTuning: boolean;
+  /** The port keeps a tiny `maxmemory` and REDIS_TUNING, which are not settings of ours. */
+  readonly of: "port" | "node" | "bucket";
   readonly name: string;
   readonly text: string;
 }
 
-/** The change that sets `name` (lower case) to `text`, or Redis's error text; null: nothing changes. */
-export function changeOf(port: CommandPort, name: string, text: string): Change | string | null {
-  if (name === "maxmemory") return maxMemoryProblem(text) ?? { isTuning: true, name, text };
-  if (REDIS_TUNING.has(name)) return { isTuning: true, name, text };
+/** The changes that set `name` (lower case) to `text`, or Redis's error text. */
+export function changesOf(port: CommandPort, name: string, text: string): readonly Change[] | string {
+  if (MEMORY_NAMES.includes(name)) return memoryChanges(name, text);
+  if (REDIS_TUNING.has(name)) return [{ of: "port", name, text }];
   const { settings } = port.control;
   const own = liveName(port, name);
   // Other nodes may have started with another value.
   const concernsOthers =
     own !== null && settings.scopeOf(own) === "cluster" && port.coordinator.members.list().length > 1;
-  if (settingText(port, name) === text && !concernsOthers) return null;
+  if (settingText(port, name) === text && !concernsOthers) return [];
   if (own === null) return "can't set immutable config";
   const alias = ALIASES[name];
   const meant = alias === undefined ? text : alias.meant(text);
   if (meant === null) return /^(maxclients|slowlog)/.test(name) ? NOT_A_NUMBER : "argument is not understood";
   const problem = settings.problemOf(own, meant);
-  return problem === null ? { isTuning: false, name: own, text: meant } : `argument ${problem}`;
+  return problem === null ? [{ of: "node", name: own, text: meant }] : `argument ${problem}`;
 }
 
 /**
- * The data is on disk, so Redis's `maxmemory` cannot limit it, and a realistic value is refused. A value below this,
- * which every process exceeds, makes commands that add data fail as in Redis. Programs test their handling of OOM so.
+ * Redis's `maxmemory` limits the selected bucket. But a value below this, which every process exceeds, makes commands
+ * that add data fail on this node, as in Redis. Programs test their handling of OOM so.
  */
 const ALWAYS_EXCEEDED_BYTES = 1024 * 1024;
 
-function maxMemoryProblem(text: string): string | null {
-  const isAccepted = /^\d+$/.test(text) && Number(text) < ALWAYS_EXCEEDED_BYTES;
-  return isAccepted ? null : "the data is on disk: limit it with BUCKET QUOTA";
+/** The changes for `maxmemory` or `maxmemory-policy`, or Redis's error text. */
+function memoryChanges(name: string, text: string): readonly Change[] | string {
+  if (name === "maxmemory-policy") {
+    const parsed = parseSettings({ maxmemoryPolicy: text });
+    if (typeof parsed === "string") return parsed.replace("maxmemoryPolicy is", "argument must be");
+    return [{ of: "bucket", name: "maxmemoryPolicy", text: text.toLowerCase() }];
+  }
+  const [, digits, prefix = "", isBinary] = /^(\d{1,15})([kmg]?)(b?)$/.exec(text.toLowerCase()) ?? [];
+  const bytes = Number(digits) * (isBinary ? 1024 : 1000) ** (prefix === "" ? 0 : 1 + "kmg".indexOf(prefix));
+  if (!(bytes < 10 ** 15)) return "argument must be a memory value";
+  if (bytes > 0 && bytes < ALWAYS_EXCEEDED_BYTES) return [{ of: "port", name, text: String(bytes) }];
+  return [
+    { of: "port", name, text: "0" },
+    { of: "bucket", name, text: String(bytes) },
+  ];
+}
+
+/** Redis's `maxmemory` and `maxmemory-policy` for a client in this bucket. */
+export function memorySettings(port: CommandPort, bucket: string): { bytes: number; policy: string } {
+  const { maxmemory, maxmemoryPolicy, evict } = port.coordinator.buckets.ref(bucket).settings;
+  // Job queues refuse to run where keys are evicted, so the policy must not hide `evict`.
+  const policy = { none: maxmemoryPolicy, lru: "allkeys-lru", expiring: "volatile-lru" }[evict];
+  return {
+    bytes: port.maxMemoryBytes || maxmemory,
+    policy: maxmemoryPolicy === "noeviction" ? policy : maxmemoryPolicy,
+  };
 }
 
 /**
  * Whether the setting is fixed. Its current value is accepted, because programs write back the result of CONFIG GET.
  */
 export function isRefused(port: CommandPort, name: string, text: string): boolean {
-  const isLive = name === "maxmemory" || liveName(port, name) !== null;
+  const isLive = MEMORY_NAMES.includes(name) || liveName(port, name) !== null;
   return !isLive && !FIXED.has(name) && !REDIS_TUNING.has(name) && settingText(port, name) !== text;
 }
 
