@@ -73,8 +73,9 @@ export async function expectNextToWork(project) {
   const folder = await application(project, {
     "app/layout.tsx": "export default ({ children }) => <html><body>{children}</body></html>;",
     "pages/api/conflict.ts": API_ROUTE,
-    // The type check would take longer than the build.
-    "next.config.js": "export default { typescript: { ignoreBuildErrors: true } };",
+    // The type check would take longer than the build, and the check for upgrades would use the network.
+    "next.config.js":
+      "export default { typescript: { ignoreBuildErrors: true }, experimental: { agentUpgrade: false } };",
   });
   succeed(typed("bun --bun next build"), folder, ENVIRONMENT);
   expect(existsSync(join(folder, "data"))).toBe(false);
