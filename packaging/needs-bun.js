@@ -10,7 +10,7 @@ if (typeof Bun === "undefined") {
 }
 
 // Bundlers rewrite or trace the calls of these modules if they are imported.
-const [files, modules, paths] = ["fs", "module", "path"].map((name) => process.getBuiltinModule(name));
+const [files, paths] = ["fs", "path"].map((name) => process.getBuiltinModule(name));
 
 /** The package as each directory from this one upwards would have it installed. */
 function placesFrom(directory) {
@@ -30,8 +30,9 @@ function loadInstalled() {
   if (entry === undefined) {
     throw new Error(`this build needs the package envelopedb when it runs: install it in ${process.cwd()}`);
   }
-  return modules.createRequire(entry)(entry);
+  // Bundlers rewrite an `import()` that they can see. A `require` fails at times, while Next.js loads other routes.
+  return new Function("url", "return import(url)")(Bun.pathToFileURL(entry).href);
 }
 
 // biome-ignore lint/correctness/noUnusedVariables: the appended exports use it
-const installed = loadInstalled();
+const installed = await loadInstalled();
