@@ -8,11 +8,21 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import { locatedBatchConflict, locatedConflict } from "./conflicts.ts";
-import type { Batch, CallOptions, CommitOptions, Condition, Expiry, Key, StepResult, Version } from "./database.ts";
+import type {
+  Batch,
+  CallOptions,
+  CommitOptions,
+  Condition,
+  Expiry,
+  Key,
+  Lifetime,
+  StepResult,
+  Version,
+} from "./database.ts";
 import { InvalidArgumentError, ProtocolError } from "./errors.ts";
 import { inParallel } from "./in-parallel.ts";
 import type { KeyCalls } from "./key-calls.ts";
-import { integer, keyBytes, pieceBytes, sumLike, wireCondition, wireExpiry } from "./keys.ts";
+import { keyBytes, pieceBytes, sumLike, wireCondition, wireExpiry, wireIncrement } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { errorFrom, judge } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
@@ -58,9 +68,9 @@ export class WriteBatch<T> implements Batch<T> {
     return this.#add(operation);
   }
 
-  increment(key: Key, by: number | bigint = 1): this {
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
-    return this.#add(operation, by);
+  increment(key: Key, by: number | bigint = 1, options: Lifetime = {}): this {
+    checkOptions("batch.increment", options);
+    return this.#add(wireIncrement(key, by, options), by);
   }
 
   append(key: Key, piece: string | Uint8Array): this {

@@ -25,6 +25,7 @@ import type {
   KeyOptions,
   KeyVersion,
   Ledger,
+  Lifetime,
   Metadata,
   MigrateOptions,
   Migration,
@@ -61,19 +62,19 @@ import {
   checkedList,
   copiedKey,
   dateOf,
-  integer,
   keyBytes,
   pieceBytes,
   sumLike,
   wireCondition,
   wireEnd,
   wireExpiry,
+  wireIncrement,
 } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { differences, keyVersions } from "./past/history.ts";
 import { pastBucket } from "./past/past-bucket.ts";
 import { PastCalls, pointOf } from "./past/past-calls.ts";
-import { countKeys, scanEntries, scanPage, versionedPages } from "./ranges.ts";
+import { clearKeys, countKeys, scanEntries, scanPage, versionedPages } from "./ranges.ts";
 import { readMany } from "./read-many.ts";
 import { scanPages } from "./scan.ts";
 import { BucketSchemas } from "./schemas/bucket-schemas.ts";
@@ -314,22 +315,25 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     return count;
   }
 
+  async clear(options: CountOptions = {}): Promise<number> {
+    return await clearKeys((range) => this.pages(range), this, options);
+  }
+
   async append(key: Key, piece: string | Uint8Array, options: KeyOptions = {}): Promise<number> {
     checkOptions("key", options);
     const value = pieceBytes(piece);
     return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
   }
 
-  increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
-  increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
-  async increment(key: Key, by: number | bigint = 1, options: KeyOptions = {}): Promise<number | bigint> {
-    checkOptions("key", options);
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
-    const { value } = await this.calls.write(operation, options, "integer");
+  increment(key: Key, by?: number, options?: KeyOptions & Lifetime): Promise<number>;
+  increment(key: Key, by: bigint, options?: KeyOptions & Lifetime): Promise<bigint>;
+  async increment(key: Key, by: number | bigint = 1, options: KeyOptions & Lifetime = {}): Promise<number | bigint> {
+    checkOptions("increment", options);
+    const { value } = await this.calls.write(wireIncrement(key, by, options), options, "integer");
     return sumLike(by, value);
   }
 
-  async expire(key: Key, when: number | Date, options: KeyOptions = {}): Promise<boolean> {
+  async expire(key: Key, when: number | Date | Lifetime, options: KeyOptions = {}): Promise<boolean> {
     checkOptions("key", options);
     const operation = { type: "expire", key: keyBytes(key), expiry: wireEnd(when), only: "all" } as const;
     return (await this.calls.write(operation, options, "flag")).value;

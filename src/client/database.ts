@@ -72,10 +72,14 @@ export interface Condition<T> {
   readonly ifValue?: T;
 }
 
-/** When a key expires. Give at most one of the fields. Without any, the key never expires. */
-export interface Expiry {
+/** Milliseconds from now, or a date. Give at most one of the fields. */
+export interface Lifetime {
   readonly ttlMs?: number;
   readonly expiresAt?: Date;
+}
+
+/** When a key expires. Give at most one of the fields. Without any, the key never expires. */
+export interface Expiry extends Lifetime {
   /** Keeps the expiry of the previous value. */
   readonly keepTtl?: true;
 }
@@ -186,7 +190,7 @@ export interface Batch<T> {
   readonly size: number;
   put(key: Key, value: T, options?: Condition<T> & Expiry): this;
   delete(key: Key, options?: Condition<T>): this;
-  increment(key: Key, by?: number | bigint): this;
+  increment(key: Key, by?: number | bigint, options?: Lifetime): this;
   append(key: Key, piece: string | Uint8Array): this;
   /** Adds a condition without a write. An atomic batch is executed only if this condition holds too. */
   check(key: Key, condition: Condition<T>): this;
@@ -255,15 +259,20 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
   take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
   /** Deletes many keys, not atomically. Returns the number of keys that existed. */
   deleteMany(keys: readonly Key[], options?: KeyOptions): Promise<number>;
+  /**
+   * Deletes the keys of a prefix or range, or all keys, in steps and not atomically. Returns how many it deleted.
+   * `timeoutMs` applies to each step.
+   */
+  clear(options?: CountOptions): Promise<number>;
   /** Appends to the value, and returns its new length in bytes. */
   append(key: Key, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
   /**
    * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
    * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
-   * direction.
+   * direction. A counter that the call creates gets the expiry of the options. An existing one keeps its own, or none.
    */
-  increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
-  increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
+  increment(key: Key, by?: number, options?: KeyOptions & Lifetime): Promise<number>;
+  increment(key: Key, by: bigint, options?: KeyOptions & Lifetime): Promise<bigint>;
   /**
    * Sets one field of a JSON value atomically, and keeps the expiry and the bytes of all other fields. The path is
    * written as for `path`. Returns false if the key or the field's parent object is absent. The server's schema checks
@@ -297,7 +306,7 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
   changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T, K>>;
 
   /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
-  expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
+  expire(key: Key, when: number | Date | Lifetime, options?: KeyOptions): Promise<boolean>;
   /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
   persist(key: Key, options?: KeyOptions): Promise<boolean>;
   /** Returns the milliseconds until the key expires, or null if it never does. */
@@ -354,7 +363,7 @@ export interface TransactionBucket<T, K = string>
     >,
     Pick<
       Bucket<T, K>,
-      "swap" | "putMany" | "delete" | "take" | "deleteMany" | "append" | "increment" | "setPath" | "call"
+      "swap" | "putMany" | "delete" | "take" | "deleteMany" | "clear" | "append" | "increment" | "setPath" | "call"
     >,
     BucketCollections<T> {
   /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */

@@ -1,11 +1,16 @@
 /** Converts keys, names, times and conditions of a caller to their form on the wire. */
 import { text } from "../core/bytes/bytes.ts";
-import type { BinaryReadMode, Condition as WireCondition, Expiry as WireExpiry } from "../wire/binary-messages.ts";
+import type {
+  BinaryReadMode,
+  Condition as WireCondition,
+  Expiry as WireExpiry,
+  KeyOperation,
+} from "../wire/binary-messages.ts";
 import { packTuple, shownTuple, type Tuple, unpackTuple } from "../core/text/tuple-format.ts";
 import { checkedBytes, encodeText } from "./codec.ts";
-import type { Condition, Expiry, Key, ReadMode, Version } from "./database.ts";
+import type { Condition, Expiry, Key, Lifetime, ReadMode, Version } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { warnIfUndefined } from "./known-options.ts";
+import { checkOptions, warnIfUndefined } from "./known-options.ts";
 
 export function keyBytes(key: Key): Uint8Array {
   if (typeof key === "string") return encodeText(key);
@@ -79,10 +84,23 @@ export function wireExpiry({ ttlMs, expiresAt, keepTtl }: Expiry): WireExpiry {
 }
 
 /** The new expiry of an existing key. */
-export function wireEnd(when: number | Date): WireExpiry {
-  return typeof when === "object"
-    ? { kind: "at", ms: instant(when) }
-    : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+export function wireEnd(when: number | Date | Lifetime): WireExpiry {
+  if (typeof when !== "object") return { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+  if (when === null || "getTime" in when) return { kind: "at", ms: instant(when) };
+  checkOptions("the time of expire", when);
+  const expiry = wireExpiry(when);
+  if (expiry.kind === "none") throw new InvalidArgumentError("expire needs ttlMs or expiresAt");
+  return expiry;
+}
+
+export function wireIncrement(
+  key: Key,
+  by: number | bigint,
+  lifetime: Lifetime,
+): Extract<KeyOperation, { readonly type: "increment" }> {
+  const operation = { type: "increment", key: keyBytes(key), by: integer(by) } as const;
+  const expiry = wireExpiry(lifetime);
+  return expiry.kind === "ttl" || expiry.kind === "at" ? { ...operation, expiry } : operation;
 }
 
 export function wireCondition<T>(
@@ -103,7 +121,7 @@ export function wireCondition<T>(
 }
 
 /** Checks an increment. */
-export function integer(value: number | bigint): bigint {
+function integer(value: number | bigint): bigint {
   if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
     throw new InvalidArgumentError("what is added is a whole number, a bigint if it is large");
   }

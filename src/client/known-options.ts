@@ -17,6 +17,7 @@ import type {
   GrowOptions,
   KeyOptions,
   LedgerOptions,
+  Lifetime,
   LockOptions,
   PageOptions,
   PlanOptions,
@@ -35,11 +36,13 @@ type Names<Options> = { readonly [Name in keyof Required<Options>]: true };
 const CALL: Names<CallOptions> = { timeoutMs: true, signal: true, traceparent: true };
 const KEY: Names<KeyOptions> = { ...CALL, level: true };
 const CONDITION: Names<Condition<unknown>> = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-const EXPIRY: Names<Expiry> = { ttlMs: true, expiresAt: true, keepTtl: true };
+const LIFETIME: Names<Lifetime> = { ttlMs: true, expiresAt: true };
+const EXPIRY: Names<Expiry> = { ...LIFETIME, keepTtl: true };
 const READ: Names<ReadOptions> = { ...KEY, read: true };
 const PUT: Names<PutOptions<unknown>> = { ...KEY, ...CONDITION, ...EXPIRY };
 const RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true } as const;
 const SCAN: Names<ScanOptions> = { ...KEY, ...RANGE, versions: true, partition: true };
+const COUNT: Names<CountOptions> = { ...KEY, prefix: true, start: true, end: true };
 const namesOf = (rows: readonly BucketSetting[]) =>
   Object.fromEntries(
     rows.flatMap(({ name, field }) => [
@@ -80,10 +83,13 @@ const OPTIONS = {
   put: PUT,
   putMany: { ...KEY, ...EXPIRY },
   update: { ...KEY, ...EXPIRY },
+  increment: { ...KEY, ...LIFETIME },
+  "the time of expire": LIFETIME,
   delete: { ...KEY, ...CONDITION },
   scan: SCAN,
   scanPage: { ...KEY, ...RANGE, partition: true, after: true } satisfies Names<PageOptions>,
-  count: { ...KEY, prefix: true, start: true, end: true } satisfies Names<CountOptions>,
+  count: COUNT,
+  clear: COUNT,
   changes: {
     ...CALL,
     prefix: true,
@@ -100,6 +106,7 @@ const OPTIONS = {
   migrate: { ...CALL, prefix: true, after: true, onProgress: true },
   "schemas.check": { ...CALL, version: true, schema: true },
   "batch.put": { ...CONDITION, ...EXPIRY },
+  "batch.increment": LIFETIME,
   "batch.delete": CONDITION,
   "batch.check": CONDITION,
   lock: { bucket: true, shared: true } satisfies Names<LockOptions>,
@@ -131,7 +138,16 @@ const warned = new Set<string>();
 const PLACE_FIELDS: ReadonlySet<string> = new Set(["shard", "width", "slots"]);
 
 /** These calls refuse unknown options. The others warn, because programs of earlier releases may pass some. */
-const STRICT: ReadonlySet<keyof typeof OPTIONS> = new Set(["count", "scanPage", "migrate", "grow", "growth.plan"]);
+const STRICT: ReadonlySet<keyof typeof OPTIONS> = new Set([
+  "count",
+  "clear",
+  "the time of expire",
+  "batch.increment",
+  "scanPage",
+  "migrate",
+  "grow",
+  "growth.plan",
+]);
 
 /** Throws INVALID_ARGUMENT if the options are not an object, or ask for a verification that the call cannot do. */
 export function checkOptions(of: keyof typeof OPTIONS, options: object): void {

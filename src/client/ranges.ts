@@ -1,6 +1,6 @@
 /**
- * Turns the pages of a range of keys into what a program gets: entries, one page with a cursor, or a count. The
- * present, the past and transactions differ only in where the pages come from.
+ * Turns the pages of a range of keys into what a program gets: entries, one page with a cursor, or a count. It
+ * also deletes them. The present, the past and transactions differ only in where the pages come from.
  *
  *   cursor   base64url of: direction u8 (1 ascending, 2 descending) · last key · MurmurHash3 of both, u32
  */
@@ -8,7 +8,7 @@ import { compareBytes, concatBytes, viewOf } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { fromBase64, toBase64 } from "../proofs/note-format.ts";
 import type { ScanReplyEntry } from "../wire/binary-messages.ts";
-import type { CountOptions, Entry, KeyEntry, Page, PageOptions, ScanOptions } from "./database.ts";
+import type { Bucket, CountOptions, Entry, KeyEntry, Page, PageOptions, ScanOptions } from "./database.ts";
 import { InvalidArgumentError, ProofError, ProtocolError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { dateOf } from "./keys.ts";
@@ -21,6 +21,8 @@ import type { Values } from "./values.ts";
 import { withKeyType } from "../core/key-types.ts";
 
 const PAGE_ENTRIES = 100;
+/** `clear` begins a new scan after this many keys, because an open scan keeps the deleted values on disk. */
+const CLEARED_OF_SCAN_MAX = 4096;
 const CHECKSUM_BYTES = 4;
 
 type Pages = (options: ScanOptions) => AsyncIterable<readonly ScanReplyEntry[]>;
@@ -186,5 +188,32 @@ export async function countKeys(calls: KeyCalls, pages: Pages, options: CountOpt
 export async function countByScan(pages: Pages, options: CountOptions): Promise<number> {
   let count = 0;
   for await (const page of pages({ ...options, keysOnly: true })) count += page.length;
+  return count;
+}
+
+/** Deletes the keys of a range, a page at a time. Options that could delete more than was meant are refused. */
+export async function clearKeys(
+  pages: Pages,
+  bucket: Pick<Bucket<unknown>, "deleteMany">,
+  options: CountOptions,
+): Promise<number> {
+  if (Object.prototype.toString.call(options) !== "[object Object]")
+    throw new InvalidArgumentError("clear takes options such as { prefix }");
+  checkOptions("clear", options);
+  const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
+  const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
+  const unset = (["prefix", "start", "end"] as const).find((name) => name in options && scan[name] === undefined);
+  if (unset !== undefined) throw new InvalidArgumentError(`${unset} of clear is undefined; nothing was deleted`);
+  let count = 0;
+  for (let seenCount = scan.limit; seenCount === scan.limit; ) {
+    seenCount = 0;
+    for await (const page of pages({ ...scan })) {
+      if (page.length === 0) continue;
+      const keys = page.map(({ key }) => key);
+      count += await bucket.deleteMany(keys, ofDeletes);
+      seenCount += keys.length;
+      scan.start = concatBytes([keys.at(-1)!, Uint8Array.of(0)]);
+    }
+  }
   return count;
 }

@@ -64,8 +64,8 @@ export type KeyOperation =
       readonly condition: Condition;
       readonly returnOld: boolean;
     }
-  /** `integer`: the new number; NOT_AN_INTEGER, OVERFLOW. */
-  | { readonly type: "increment"; readonly key: Uint8Array; readonly by: bigint }
+  /** `integer`: the new number; NOT_AN_INTEGER, OVERFLOW. Only a new counter gets `expiry`. */
+  | { readonly type: "increment"; readonly key: Uint8Array; readonly by: bigint; readonly expiry?: Expiry }
   /** `value`: the new number as text; NOT_A_FLOAT, OVERFLOW. */
   | { readonly type: "incrementFloat"; readonly key: Uint8Array; readonly by: number }
   /** `integer`: the new length. */

@@ -15,6 +15,7 @@
  *     persist     … nothing
  *     check       … condition
  *     call        … name str, [argument bin…]
+ *     incrementExpiring … by int, expiry
  *   expiry     nil (none) | [1] keep | [2, ms] ttl | [3, ms] at
  *   condition  nil (always) | [1] absent | [2] present | [3, version uint] | [4, value bin]
  *   once       nil | [session uint, sequence uint]
@@ -50,6 +51,8 @@ const OperationCode = {
   persist: 10,
   check: 11,
   call: 12,
+  /** An `increment` with an expiry. It has its own code, because an older node would ignore a further field. */
+  incrementExpiring: 13,
 } as const;
 
 const PATH_BYTES_MAX = 64 * 1024;
@@ -67,9 +70,9 @@ const ABSENT: Condition = { kind: "absent" };
 const PRESENT: Condition = { kind: "present" };
 
 export function encodeOperation(into: ByteWriter, operation: KeyOperation): void {
-  const begin = (fields: number): void => {
+  const begin = (fields: number, code: number = OperationCode[operation.type]): void => {
     packArray(into, fields + 2);
-    packInteger(into, OperationCode[operation.type]);
+    packInteger(into, code);
     packBytes(into, operation.key);
   };
   switch (operation.type) {
@@ -95,8 +98,10 @@ export function encodeOperation(into: ByteWriter, operation: KeyOperation): void
       packBoolean(into, operation.returnOld);
       return;
     case "increment":
-      begin(1);
+      if (operation.expiry === undefined) begin(1);
+      else begin(2, OperationCode.incrementExpiring);
       packWide(into, operation.by);
+      if (operation.expiry !== undefined) encodeExpiry(operation.expiry, into);
       return;
     case "incrementFloat":
       begin(1);
@@ -148,6 +153,7 @@ function fieldsOf(code: number): number {
     case OperationCode.delete:
     case OperationCode.expire:
     case OperationCode.call:
+    case OperationCode.incrementExpiring:
       return 2;
     case OperationCode.persist:
       return 0;
@@ -177,6 +183,8 @@ function decodeFields(code: number, key: Uint8Array, from: PackReader): KeyOpera
       return { type: "delete", key, condition: decodeCondition(from), returnOld: from.boolean() };
     case OperationCode.increment:
       return { type: "increment", key, by: from.signed() };
+    case OperationCode.incrementExpiring:
+      return { type: "increment", key, by: from.signed(), expiry: decodeExpiry(from) };
     case OperationCode.incrementFloat:
       return { type: "incrementFloat", key, by: from.float() };
     case OperationCode.append:

@@ -48,6 +48,46 @@ export function ranges(newBucket: () => Promise<string>, db: () => Database): vo
     expect((await failure(scanned({}))).message).toBe('the key "plain" is not a tuple');
   });
 
+  test("clear deletes a prefix or range with its collections, and nothing after a mistake", async () => {
+    const bucket = db().bucket<number>(await newBucket());
+    await bucket.putMany(["a", "b", "b1", "c", "d", ["t", 1], ["t\0"]].map((key) => [key, 1] as const));
+    await bucket.asList("b2").push(1, 2);
+    for (const options of [{ prefx: "b" }, { prefix: undefined }, { prefix: null }, { limit: 1 }, "b", /b/, null])
+      expect(await failure(bucket.clear(options as never))).toBeInstanceOf(InvalidArgumentError);
+    expect(await bucket.clear({ prefix: "b" })).toBe(3);
+    expect(await bucket.clear({ prefix: ["t"] })).toBe(1);
+    expect(await db().transaction((tx) => tx.bucket(bucket).clear({ start: "c", end: "d" }))).toBe(1);
+    expect(await bucket.getMany(["a", "b", "c", "d", ["t\0"]])).toEqual([1, undefined, undefined, 1, 1]);
+    expect([await bucket.clear(), await bucket.clear({ prefix: "" })]).toEqual([3, 0]);
+  });
+
+  test("increment gives its expiry only to a counter that it creates", async () => {
+    const bucket = db().bucket(await newBucket());
+    const expiresAt = new Date(Date.now() + 3_600_000);
+    const ways = {
+      alone: (keys, options) => Promise.all(keys.map((key) => bucket.increment(key, 2, options))),
+      batch: (keys, options) => keys.reduce((all, key) => all.increment(key, 2, options), bucket.batch()).commit(),
+      atomic: (keys, options) =>
+        keys.reduce((all, key) => all.increment(key, 2, options), bucket.batch()).commit({ atomic: true }),
+      transaction: (keys, options) =>
+        db().transaction((tx) => Promise.all(keys.map((key) => tx.bucket(bucket).increment(key, 2, options)))),
+    };
+    for (const [way, increment] of Object.entries(ways)) {
+      const [fresh, lasting, timed, past] = ["fresh", "lasting", "timed", "past"].map((name) => `${way}:${name}`);
+      await bucket.put(lasting, 1);
+      await increment([fresh], { expiresAt });
+      await increment([fresh, lasting, timed], { ttlMs: 7_200_000 });
+      await increment([past], { expiresAt: new Date(1) });
+      expect(await bucket.getMany([fresh, lasting, timed, past])).toEqual([4, 3, 2, undefined]);
+      expect([(await bucket.metadata(fresh))?.expiresAt, await bucket.ttl(lasting)]).toEqual([expiresAt, null]);
+      expect(await bucket.ttl(timed)).toBeGreaterThan(3_600_000);
+    }
+    expect(await bucket.expire("alone:lasting", { ttlMs: 7_200_000 })).toBe(true);
+    expect(await bucket.ttl("alone:lasting")).toBeGreaterThan(3_600_000);
+    for (const when of [{}, { ttl: 5 }, { keepTtl: true }, { ttlMs: 0 }])
+      expect(await failure(bucket.expire("alone:lasting", when as never))).toBeInstanceOf(InvalidArgumentError);
+  });
+
   test("batches, transactions, watches and history take and give tuples", async () => {
     const name = await newBucket();
     await db().buckets.alter(name, { changes: "1h", history: "1h" });

@@ -54,6 +54,7 @@ export const SAMPLE_OPERATIONS: readonly KeyOperation[] = [
   { type: "increment", key: KEY, by: 1n },
   { type: "increment", key: KEY, by: -(2n ** 63n) },
   { type: "increment", key: KEY, by: 2n ** 63n - 1n },
+  { type: "increment", key: KEY, by: 1n, expiry: { kind: "ttl", ms: 5 } },
   { type: "incrementFloat", key: KEY, by: -0.125 },
   { type: "append", key: KEY, value: utf8("more") },
   { type: "expire", key: KEY, expiry: { kind: "ttl", ms: -5 }, only: "later" },

@@ -21,6 +21,7 @@ import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { JSON_FEATURE } from "../../keys/json/documents.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
+import { EXPIRING_COUNTERS_FEATURE } from "../../keys/strings/counters.ts";
 import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
 import { FRAME_FEATURES } from "../../wire/peer-frame-format.ts";
 import { CALL_FEATURES } from "./operation.ts";
@@ -120,6 +121,8 @@ export const Feature = {
   moveMarks: 71,
   /** Buckets evict keys and have a default expiry: their settings, the command evict, and its event. */
   cache: CACHE_FEATURE,
+  /** An increment gives an expiry to the counter that it creates. */
+  expiringCounters: EXPIRING_COUNTERS_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -29,6 +29,8 @@ const NO_FLOAT = errorResult("NOT_A_FLOAT", "value is not a valid float");
 const NOT_FINITE = errorResult("OVERFLOW", "increment would produce NaN or Infinity");
 const OVERFLOW = errorResult("OVERFLOW", "increment or decrement would overflow");
 
+export const EXPIRING_COUNTERS_FEATURE = 85;
+
 const scratch = new Uint8Array(TEXT_BYTES_MAX);
 
 const AMOUNT = new Uint8Array(8);
@@ -40,7 +42,14 @@ export const COUNTER_WRITES: readonly WriteRow[] = [
   { number: CommandType.increment, place: "keys", feature: null, keys: "own", rights: Right.read | Right.write,
     reads: "value", growth: () => TEXT_BYTES_MAX, copied: TEXT_BYTES_MAX, expiry: "kept", event: "incrby",
     answersValue: NEVER, provesWrite: ALWAYS,
-    apply: applyIncrement, call: { syntax: "incrby <key> <amount>", arity: 3, parse: parseAmount } },
+    apply: (context) => applyIncrement(context, context.defaultExpiryMs),
+    call: { syntax: "incrby <key> <amount>", arity: 3, parse: parseAmount } },
+  // The same, but a new counter gets the command's expiry. SET NX and INCR in one transaction would not do: if the time
+  // has passed when they are applied, INCR creates a counter that never expires.
+  { number: CommandType.incrementExpiring, place: "keys", feature: EXPIRING_COUNTERS_FEATURE, keys: "own",
+    rights: Right.read | Right.write, reads: "value", growth: () => TEXT_BYTES_MAX, copied: TEXT_BYTES_MAX,
+    expiry: "given", event: "incrby", answersValue: NEVER, provesWrite: ALWAYS,
+    apply: (context) => applyIncrement(context, context.command.expiryMs), call: null },
   // The value is the amount as text. Result: the sum as text, NOT_A_FLOAT, OVERFLOW or TOO_LARGE.
   { number: CommandType.incrementFloat, place: "keys", feature: null, keys: "own", rights: Right.read | Right.write,
     reads: "value", growth: floatGrowth, copied: FLOAT_TEXT_BYTES_MAX, expiry: "kept", event: "incrbyfloat",
@@ -64,10 +73,10 @@ function parseFloatAmount(words: CommandWords): Uint8Array | ErrorResult {
   return parseExtendedFloat(amount, 0, amount.length) === null ? NO_FLOAT : amount;
 }
 
-function applyIncrement(context: KeyContext): Result | null {
+function applyIncrement(context: KeyContext, newExpiryMs: number): Result | null {
   const { command, store } = context;
   let old: bigint | null = 0n;
-  let expiryMs = context.defaultExpiryMs;
+  let expiryMs = newExpiryMs;
   if (context.isPresent()) {
     // A long text is no integer. It is not examined, because that may require reading or copying its bytes.
     const isLong = store.valueEnd - store.valueStart > TEXT_BYTES_MAX;

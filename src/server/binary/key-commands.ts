@@ -82,7 +82,8 @@ export class WriteCommand {
         this.type = operation.returnOld ? CommandType.getDelete : CommandType.delete;
         return this;
       case "increment":
-        this.type = CommandType.increment;
+        if (operation.expiry !== undefined) this.expiryMs = absoluteMs(operation.expiry, nowMs);
+        this.type = this.expiryMs === 0 ? CommandType.increment : CommandType.incrementExpiring;
         this.value = encodeAmount(operation.by);
         return this;
       case "incrementFloat":
@@ -145,7 +146,7 @@ export function transactionPart(operation: KeyOperation, nowMs: number, command:
     type,
     modifiers,
     key,
-    value: type === CommandType.increment ? value.slice() : value,
+    value: operation.type === "increment" ? value.slice() : value,
     expiryMs,
   };
 }
@@ -195,18 +196,18 @@ export function problemWith(operation: KeyOperation, limits: KeyLimits, isAtomic
   if (!isAtomic && type === "check") {
     return failure("INVALID_ARGUMENT", "a check is a part of an atomic batch");
   }
-  return type === "put" || type === "expire" ? expiryProblem(operation.expiry, type) : null;
+  return "expiry" in operation && operation.expiry !== undefined ? expiryProblem(operation.expiry, type) : null;
 }
 
 export function isVersionedRead(operation: KeyOperation): boolean {
   return (operation.type === "get" || operation.type === "metadata") && operation.versioned;
 }
 
-function expiryProblem(expiry: Expiry, type: "put" | "expire"): ErrorReply | null {
+function expiryProblem(expiry: Expiry, type: KeyOperation["type"]): ErrorReply | null {
   if (expiry.kind === "none" || expiry.kind === "keep") {
-    return type === "put" ? null : failure("INVALID_ARGUMENT", "an expire needs a time");
+    return type === "put" ? null : failure("INVALID_ARGUMENT", `an ${type} needs a time`);
   }
-  const isPast = type === "put" && expiry.ms <= 0;
+  const isPast = type !== "expire" && expiry.ms <= 0;
   // A time to live is added to the present time. An absolute time may be as late as in RESP.
   const isBeyond = Math.abs(expiry.ms) > Number.MAX_SAFE_INTEGER / (expiry.kind === "ttl" ? 2 : 1);
   return isPast || isBeyond ? failure("INVALID_ARGUMENT", "invalid expire time") : null;

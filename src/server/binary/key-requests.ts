@@ -207,7 +207,7 @@ export class KeyRequests implements Waiter {
   }
 
   #timeOf(bucket: BucketRef, operation: KeyOperation): number {
-    const hasTtl = (operation.type === "put" || operation.type === "expire") && operation.expiry.kind === "ttl";
+    const hasTtl = "expiry" in operation && operation.expiry?.kind === "ttl";
     return hasTtl ? this.#coordinator.keysOf(bucket).timeOf(bucket, KEY.over(operation.key)) : 0;
   }
 

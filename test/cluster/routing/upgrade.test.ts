@@ -73,3 +73,9 @@ test("comparing writes and NOSCORES wait for all members", () => {
     false,
   );
 });
+
+test("an increment with an expiry waits for all members", () => {
+  const features = { isAgreed: (feature) => feature !== Feature.expiringCounters };
+  const types = [CommandType.increment, CommandType.incrementExpiring];
+  expect(types.map((type) => isCommandAgreed(type, features))).toEqual([true, false]);
+});

@@ -296,4 +296,5 @@ const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
   [CommandType.expire, "EXPIRE with NX, XX, GT or LT"],
   [CommandType.getExpire, "GETEX"],
   [CommandType.increment, "a counter (INCR)"],
+  [CommandType.incrementExpiring, "a counter (INCR)"],
 ]);
