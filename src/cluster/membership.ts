@@ -2,11 +2,13 @@
  * Manages a node's membership. It sends the list to others when it changes, maintains its own record, admits nodes that
  * join, and notices its own removal. Main thread only.
  */
+import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import type { NodeId } from "../core/ids.ts";
+import type { Waiting } from "../core/waiting.ts";
 import { decodeMemberList, encodeMemberList, type MemberRecord } from "../record/system/member-format.ts";
-import { type Done, errorResult, OK, type Result } from "../record/result.ts";
 import { FrameType, NO_SHARD } from "../wire/peer-frame-format.ts";
-import type { SystemAccess } from "./catalog/bucket-admin.ts";
+import { awaitedOk } from "./api/request.ts";
+import type { SystemAccess } from "./catalog/system-access.ts";
 import { JoinServer } from "./members/join-server.ts";
 import { MemberAdmin } from "./members/member-admin.ts";
 import type { NodeHealth } from "./health/node-health.ts";
@@ -20,8 +22,7 @@ import { Exclusion, type ExclusionHost } from "./health/exclusion.ts";
 import { Founding } from "./members/founding.ts";
 import type { Frames, Subsystem } from "./subsystem.ts";
 
-const STAYS_ALONE = errorResult(
-  "INVALID_ARGUMENT",
+const STAYS_ALONE = invalidArgument(
   "a database inside a process is alone; to let others join, start a server on its directory",
 );
 
@@ -92,40 +93,44 @@ export class Membership implements Subsystem {
   }
 
   /** As `Coordinator.members.add`. */
-  add(name: string, peerAddress: string, done: Done): void {
-    if (this.staysAlone) return done(STAYS_ALONE);
+  *add(name: string, peerAddress: string): Waiting {
+    if (this.staysAlone) throw STAYS_ALONE;
     // Adding a known member changes its address. A connected member reports its address itself, and a wrong one would
     // cut it off.
     const known = this.#named(name);
     if (known !== null && known.peerAddress !== peerAddress && this.#node.health.isConnected(known.id)) {
       const why = `${name} is connected at ${known.peerAddress}; it tells the others when it moves`;
-      return done(errorResult("MEMBER_EXISTS", why));
+      throw new EnvelopeError("MEMBER_EXISTS", why);
     }
     const { incarnation, rack } = known ?? { incarnation: "", rack: "" };
-    const admission = { incarnation, peerAddress, rack };
-    this.admin.admit(name, admission, (result) => done(result.kind === "integer" ? OK : result));
+    yield* this.admin.admit(name, { incarnation, peerAddress, rack });
   }
 
   /** As `Coordinator.members.remove`. */
-  remove(name: string, forced: boolean, done: Done): void {
-    const member = this.#named(name);
-    if (member === null) return done(noMember(name));
+  *remove(name: string, forced: boolean): Waiting {
+    const member = this.#existing(name);
     const { health } = this.#node;
     const objection = removalObjection(member.id, health.shardViews(), (id) => health.isConnected(id));
-    if (objection === null || forced) return this.admin.retire(member, forced, done);
+    if (objection === null || forced) return yield* this.admin.retire(member, forced);
     const advice = "wait for the others, or remove it by force";
-    done(errorResult("NO_QUORUM", `${name} stays: ${objection}; ${advice}`));
+    throw new EnvelopeError("NO_QUORUM", `${name} stays: ${objection}; ${advice}`);
   }
 
   /** As `Coordinator.members.transferShard`. */
-  transfer(shard: number, name: string, done: Done): void {
-    const member = this.#named(name);
-    if (member === null) return done(noMember(name));
+  *transfer(shard: number, name: string): Waiting {
+    const { id } = this.#existing(name);
     const { voters } = this.#node.health.configurationOf(shard);
-    if (voters.length > 0 && !voters.includes(member.id)) {
-      return done(errorResult("INVALID_ARGUMENT", `${name} has no vote in shard ${shard}`));
-    }
-    this.#transfers.ask(shard, member.id, done);
+    if (voters.length > 0 && !voters.includes(id)) throw invalidArgument(`${name} has no vote in shard ${shard}`);
+    yield* awaitedOk((done) => {
+      this.#transfers.ask(shard, id, done);
+      this.#node.turns.wake();
+    });
+  }
+
+  #existing(name: string): MemberRecord {
+    const member = this.#named(name);
+    if (member === null) throw new EnvelopeError("NO_MEMBER", `there is no member ${name}`);
+    return member;
   }
 
   #named(name: string): MemberRecord | null {
@@ -146,8 +151,4 @@ export class Membership implements Subsystem {
     const list = encodeMemberList(this.#node.members.catalogList);
     this.#node.transport.frame(to, FrameType.members, NO_SHARD, (writer) => writer.raw(list));
   }
-}
-
-function noMember(name: string): Result {
-  return errorResult("NO_MEMBER", `there is no member ${name}`);
 }

@@ -5,7 +5,7 @@ import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { awaited, awaitedAll, type Waiting } from "../core/waiting.ts";
-import { type Done, errorAmong, orThrow, type Result } from "../record/result.ts";
+import { errorAmong, orThrow, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import { type ConnectionOrdering, withQuorumOptions } from "./api/operation.ts";
@@ -144,13 +144,9 @@ function bucketsOf(
   };
   // Every node serves a quorum bucket by its own copy of the ring, so a change is spread before it is answered. Only
   // emptying it and a confirmed drop fail without all confirmations; released programs expect the others to succeed.
-  function* change(
-    name: string,
-    start: (done: Done) => void,
-    { discardsKeys = false, needsAll = false } = {},
-  ): Waiting {
+  function* change(name: string, work: Waiting, { discardsKeys = false, needsAll = false } = {}): Waiting {
     const wasQuorum = isQuorum(catalog.ref(name).settings);
-    yield* awaitedOk(start);
+    yield* work;
     if (!wasQuorum && !isQuorum(catalog.ref(name).settings)) return;
     const spread = yield* awaited<Result>((done) => keeper!.spread(name, discardsKeys && wasQuorum, done));
     if (needsAll) orThrow(spread);
@@ -163,9 +159,9 @@ function bucketsOf(
       // A client that chooses a quorum bucket must not wait for a majority, so this node's own ring answers.
       const { settings } = catalog.ref(catalog.ref(name).selects ?? name);
       if (isQuorum(settings) && !health.groupOf(CATALOG_SHARD).readable) return;
-      yield* awaitedOk((done) => buckets.lookUp(name, done));
+      yield* buckets.lookUp(name);
     },
-    refresh: () => awaitedOk((done) => buckets.refresh(done)),
+    refresh: () => buckets.refresh(),
     *create(name, given, replacedId) {
       const isState =
         defaultIntegrity === "state" &&
@@ -183,19 +179,19 @@ function bucketsOf(
       if (isQuorum(given)) yield* awaitedOk((done) => keeper!.found(done));
       const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : settings;
       const discardsKeys = replacedId !== undefined;
-      yield* change(name, (done) => buckets.create(name, stored, done, replacedId), { discardsKeys });
+      yield* change(name, buckets.create(name, stored, replacedId), { discardsKeys });
     },
     *alter(name, changes) {
       checkAgreed(changes);
-      yield* change(name, (done) => buckets.alter(name, changes, done));
+      yield* change(name, buckets.alter(name, changes));
     },
     drop: (name, retirement) =>
-      change(name, (done) => buckets.drop(name, done, agreed(retirement)), {
+      change(name, buckets.drop(name, agreed(retirement)), {
         discardsKeys: true,
         needsAll: retirement?.isConfirmed === true,
       }),
     renew: (name, retirement) =>
-      change(name, (done) => buckets.renew(name, done, agreed(retirement)), { discardsKeys: true, needsAll: true }),
+      change(name, buckets.renew(name, agreed(retirement)), { discardsKeys: true, needsAll: true }),
   };
 }
 
@@ -203,15 +199,11 @@ function bucketsOf(
 function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
   return {
     list: () => node.health.members(),
-    add: (name, peerAddress) => awaitedOk((done) => node.membership.add(name, peerAddress, done)),
-    remove: (name, forced) => awaitedOk((done) => node.membership.remove(name, forced, done)),
-    transferShard: (shard, name) =>
-      awaitedOk((done) => {
-        node.membership.transfer(shard, name, done);
-        node.turns.wake();
-      }),
+    add: (name, peerAddress) => node.membership.add(name, peerAddress),
+    remove: (name, forced) => node.membership.remove(name, forced),
+    transferShard: (shard, name) => node.membership.transfer(shard, name),
     repair: () => awaited((done) => (inRing === null ? done({ members: [] }) : inRing.repair(done))),
-    setReplicas: (count) => awaitedOk((done) => node.membership.admin.setReplicas(count, done)),
+    setReplicas: (count) => node.membership.admin.setReplicas(count),
   };
 }
 
@@ -263,7 +255,7 @@ function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
     },
     *maintain(what) {
       const buckets = what === "compact" ? node.catalog.withShardSettings() : [];
-      yield (resume) => dispatcher.buckets.settings.advance(buckets, resume);
+      yield* dispatcher.buckets.settings.advance(buckets);
       orThrow(errorAmong(yield* askGroups<Result>((group, answer) => group.maintain(what, answer))));
     },
   };

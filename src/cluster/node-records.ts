@@ -3,7 +3,7 @@ import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { type MasterHost, MasterName } from "./health/master-name.ts";
 import type { KnownRing } from "./members/known-ring.ts";
 import { AccessCatalog } from "./catalog/access-catalog.ts";
-import type { SystemAccess } from "./catalog/bucket-admin.ts";
+import type { SystemAccess } from "./catalog/system-access.ts";
 import type { Catalog } from "./catalog/catalog.ts";
 import { KeyCatalog } from "./catalog/key-catalog.ts";
 import { SettingsCatalog } from "./catalog/settings-catalog.ts";

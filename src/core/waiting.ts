@@ -48,6 +48,11 @@ export function* catching<Value>(work: Waiting<Value>, code?: ErrorCode): Waitin
   }
 }
 
+/** Throws `error` in place of any EnvelopeError of the work. */
+export function* failingAs(error: EnvelopeError, work: Waiting<unknown>): Waiting {
+  if ((yield* catching(work)) instanceof EnvelopeError) throw error;
+}
+
 /** Waits for the value of a callback. The work may continue after the callback has returned. */
 export function* awaited<Value>(start: (done: (value: Value) => void) => void): Waiting<Value> {
   return (yield start) as Value;
@@ -89,14 +94,13 @@ export function* runAll<Value>(works: readonly Waiting<Value>[]): Waiting<Value[
  * Work that serves every caller that asked before it began, for example a scan of the catalog. One run is under way at
  * a time. Callers that come meanwhile share the next run: the one under way may have looked too early for them.
  */
-export class SharedRun<Answer> {
-  readonly #begin: (done: (answer: Answer) => void) => void;
+export class SharedRun<Value = void> {
+  readonly #work: () => Waiting<Value>;
   #isUnderway = false;
-  #waiting: ((answer: Answer) => void)[] = [];
+  #waiting: ((outcome: Value | EnvelopeError) => void)[] = [];
 
-  /** `begin` calls `done` once, during the call or later. */
-  constructor(begin: (done: (answer: Answer) => void) => void) {
-    this.#begin = begin;
+  constructor(work: () => Waiting<Value>) {
+    this.#work = work;
   }
 
   /** Whether no caller waits for it. */
@@ -104,19 +108,23 @@ export class SharedRun<Answer> {
     return !this.#isUnderway && this.#waiting.length === 0;
   }
 
-  join(done: (answer: Answer) => void): void {
-    this.#waiting.push(done);
-    if (!this.#isUnderway) this.#next();
+  *join(): Waiting<Value> {
+    const outcome = yield* awaited<Value | EnvelopeError>((done) => {
+      this.#waiting.push(done);
+      if (!this.#isUnderway) this.#next();
+    });
+    if (outcome instanceof EnvelopeError) throw outcome;
+    return outcome;
   }
 
   #next(): void {
     const served = this.#waiting;
     this.#waiting = [];
     this.#isUnderway = true;
-    this.#begin((answer) => {
+    runCatching(this.#work(), (outcome) => {
       this.#isUnderway = false;
       if (this.#waiting.length > 0) this.#next();
-      for (const done of served) done(answer);
+      for (const done of served) done(outcome);
     });
   }
 }

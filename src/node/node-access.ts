@@ -5,6 +5,8 @@
 import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { isLoopback } from "../core/address.ts";
+import { runCatching } from "../core/waiting.ts";
+import { errorReply } from "../server/command/texts.ts";
 import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -21,7 +23,6 @@ import { Access } from "../server/access/access.ts";
 import { AuditLog, RecordedAct } from "../server/access/audit-log.ts";
 import { FormerRights } from "../server/access/former-rights.ts";
 import { passwordProblem } from "../server/access/user-options.ts";
-import { errorOf } from "../server/command/texts.ts";
 
 const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";
@@ -156,8 +157,8 @@ export class NodeAccess {
     this.#rememberLogin();
     if (this.#isUpToDate()) this.#lookLater();
     else {
-      this.#node.coordinator.access.refresh((result) => {
-        const isUnanswered = result.kind === "error" && this.#emptyLooks === 0;
+      runCatching(this.#node.coordinator.access.refresh(), (error) => {
+        const isUnanswered = error !== undefined && this.#emptyLooks === 0;
         if (isUnanswered || this.#node.records.access.version > 0) this.#lookLater();
         else this.#foundNoUsers();
       });
@@ -218,9 +219,9 @@ export class NodeAccess {
     this.#audit.record({ ...event, outcome: "initialUser", details }, (sequence) => {
       if (sequence === 0 || this.#isStopped) return this.#lookLater();
       const act = new RecordedAct(this.#audit, event, sequence);
-      this.#node.coordinator.access.found(name, user, (result) => {
-        act.end(errorOf(result));
-        if (result.kind !== "error") this.#environment.log.info("the first user has been entered", { user: name });
+      runCatching(this.#node.coordinator.access.found(name, user), (error) => {
+        act.end(error === undefined ? null : errorReply(error.code, error.message));
+        if (error === undefined) this.#environment.log.info("the first user has been entered", { user: name });
         this.#lookLater();
       });
     });

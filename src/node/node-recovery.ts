@@ -14,6 +14,7 @@
 import { raftBoot } from "../cluster/group/group-core.ts";
 import { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
+import { runCatching } from "../core/waiting.ts";
 import { layoutForMembers } from "../modules/quorum/node/layouts.ts";
 import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
@@ -274,7 +275,7 @@ async function forgetOthers(claim: Claim, environment: Environment): Promise<boo
     node.startAlone();
     await core.until(() => node.hasLeaders && node.members.version > 0);
     for (const member of node.members.list()) {
-      if (member.id !== claim.identity.nodeId) node.membership.admin.retire(member, true, () => undefined);
+      if (member.id !== claim.identity.nodeId) runCatching(node.membership.admin.retire(member, true));
     }
     await core.until(() => members.list().length === 1);
     await core.until(() => ring.current === null || layoutForMembers(ring.current.layout, members.list()) === null);

@@ -6,6 +6,7 @@
  *   - this version agrees with the key's history: nothing acknowledged is lost, and no deleted value has returned
  *   - after some days no tombstone, expired value or hint is left, and the history still agrees
  */
+import { runCatching } from "../core/waiting.ts";
 import { LocalBucket } from "../modules/quorum/node/local-shard.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { expiryIn, isLiveAt, purgeTimeIn, stampIn, valueIn } from "../record/quorum-version-format.ts";
@@ -74,7 +75,7 @@ export class QuorumEnd {
     const { members, memberAdmin, process } = scheduler.random.pick(this.#staying);
     const lost = members.find(({ name }) => this.#nodes.some((node) => node.name === name && node.isRetired));
     if (lost === undefined || lost.forced === true) return null;
-    scheduler.schedule(0, process, () => memberAdmin?.retire(lost, true, () => undefined));
+    scheduler.schedule(0, process, () => memberAdmin && runCatching(memberAdmin.retire(lost, true)));
     return `${lost.name} cannot be removed by force`;
   }
 

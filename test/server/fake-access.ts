@@ -3,7 +3,7 @@ import { text, utf8, viewOf } from "../../src/core/bytes/bytes.ts";
 import { AccessAdmin } from "../../src/cluster/catalog/access-admin.ts";
 import { AccessCatalog } from "../../src/cluster/catalog/access-catalog.ts";
 import type { Features } from "../../src/cluster/api/features.ts";
-import type { SystemAccess } from "../../src/cluster/catalog/bucket-admin.ts";
+import type { SystemAccess } from "../../src/cluster/catalog/system-access.ts";
 import type { Clock } from "../../src/env/clock.ts";
 import type { Passwords } from "../../src/env/passwords.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
@@ -23,6 +23,7 @@ import { CommandType } from "../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../src/record/result.ts";
 import { Access } from "../../src/server/access/access.ts";
 import type { AuditLog } from "../../src/server/access/audit-log.ts";
+import { runCatching } from "../../src/core/waiting.ts";
 import { ALL_FEATURES } from "../cluster/all-features.ts";
 
 export interface FakeAccess {
@@ -91,9 +92,9 @@ export function fakeAccess(
     enter: (name, roles, grants = []) => {
       const known = catalog.content.users.get(name)?.revision ?? 0;
       const user = { id: 0, hash: `hash:${name}-secret`, enabled: true, roles, grants, revision: 0 };
-      admin.change("users", name, known, user, () => undefined);
+      runCatching(admin.change("users", name, known, user));
     },
-    remove: (name) => admin.remove("users", name, catalog.content.users.get(name)?.revision ?? 0, () => undefined),
+    remove: (name) => runCatching(admin.remove("users", name, catalog.content.users.get(name)?.revision ?? 0)),
   };
 }
 

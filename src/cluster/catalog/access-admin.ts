@@ -3,7 +3,7 @@
  * of shard 0 sees every change as it is applied; another node asks once a second whether there was one. Before the
  * first answer the node does not know whether there are any users. Main thread only.
  */
-import { text, utf8 } from "../../core/bytes/bytes.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
 import {
@@ -15,11 +15,11 @@ import {
   encodeAccessChange,
   type UserRecord,
 } from "../../record/system/access-format.ts";
-import { awaited, awaitedAll, run, type Waiting } from "../../core/waiting.ts";
+import { catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type Done, errorAmong, OK, type Result } from "../../record/result.ts";
+import { awaitedOk } from "../api/request.ts";
 import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
-import type { SystemAccess } from "./bucket-admin.ts";
+import { catalogCommand, catalogPage, type SystemAccess } from "./system-access.ts";
 import type { Features } from "../api/features.ts";
 
 export class AccessAdmin {
@@ -39,77 +39,51 @@ export class AccessAdmin {
     return this.#isConfirmed;
   }
 
-  /** Creates an entry, or changes the one with this revision (0: there is none). ok, or CONFLICT. */
-  change(kind: AccessKind, name: string, expected: number, record: AccessRecord, done: Done): void {
-    const value = encodeAccessChange(kind, expected, record);
-    this.#command(CommandType.changeAccess, kind, name, value, done);
+  /** Creates an entry, or changes the one with this revision (0: there is none). Throws CONFLICT for another. */
+  change(kind: AccessKind, name: string, expected: number, record: AccessRecord): Waiting {
+    return this.#command(CommandType.changeAccess, kind, name, encodeAccessChange(kind, expected, record));
   }
 
-  /** Creates the very first user; ok, or CONFLICT. */
-  found(name: string, user: UserRecord, done: Done): void {
-    this.#command(CommandType.foundAccess, "users", name, encodeAccessChange("users", 0, user), done);
+  /** Creates the very first user. Throws CONFLICT if there has been one. */
+  found(name: string, user: UserRecord): Waiting {
+    return this.#command(CommandType.foundAccess, "users", name, encodeAccessChange("users", 0, user));
   }
 
-  remove(kind: AccessKind, name: string, revision: number, done: Done): void {
-    this.#command(CommandType.removeAccess, kind, name, encodeWhole(u32, revision), done);
-  }
-
-  /** Reads the entries of shard 0 if they have changed; ok, or the error. */
-  refresh(done: Done): void {
-    run(this.#refresh(), done);
+  remove(kind: AccessKind, name: string, revision: number): Waiting {
+    return this.#command(CommandType.removeAccess, kind, name, encodeWhole(u32, revision));
   }
 
   /** A change is visible at once on the node where it was made. */
-  #command(type: CommandType, kind: AccessKind, name: string, value: Uint8Array, done: Done): void {
-    this.#access.command(CATALOG_SHARD, type, utf8(accessKey(kind, name)), value, (result) => {
-      if (result.kind === "error") done(result);
-      else this.refresh(() => done(OK));
-    });
+  *#command(type: CommandType, kind: AccessKind, name: string, value: Uint8Array): Waiting {
+    yield* catalogCommand(this.#access, type, utf8(accessKey(kind, name)), value);
+    yield* catching(this.refresh());
   }
 
-  /** The entries are used only if the census is the same before and after they are read. */
-  *#refresh(): Waiting<Result> {
+  /** Reads the entries of shard 0 if they have changed. They are used only if the census is the same afterwards. */
+  *refresh(): Waiting {
     const content = new AccessContent();
-    const before = yield* this.#readInto(content, [ACCESS_CENSUS_KEY]);
-    if (before !== OK) return before;
+    yield* this.#readInto(content, ACCESS_CENSUS_KEY);
     this.#isConfirmed = true;
-    if (content.version <= this.catalog.version) return OK;
-    for (const kind of ACCESS_KINDS.toReversed()) {
-      const read = yield* this.#readKind(content, kind);
-      if (read !== OK) return read;
-    }
+    if (content.version <= this.catalog.version) return;
+    for (const kind of ACCESS_KINDS.toReversed()) yield* this.#readKind(content, kind);
     const census = new AccessContent();
-    const after = yield* this.#readInto(census, [ACCESS_CENSUS_KEY]);
-    if (after === OK && census.version === content.version) this.catalog.adopt(content);
-    return after;
+    yield* this.#readInto(census, ACCESS_CENSUS_KEY);
+    if (census.version === content.version) this.catalog.adopt(content);
   }
 
-  *#readKind(content: AccessContent, kind: AccessKind): Waiting<Result> {
-    const pattern = utf8(`${accessKey(kind, "")}*`);
-    let after: Uint8Array | null = null;
-    do {
-      let keys: readonly string[] = [];
-      const page = yield* awaited<Result>((done) =>
-        this.#access.page(CATALOG_SHARD, after, pattern, (result) => {
-          // The bytes are valid only during the callback.
-          if (result.kind === "page") keys = result.keys.map((key) => text(key));
-          if (result.kind === "page") after = result.next?.slice() ?? null;
-          done(result);
-        }),
-      );
-      const read = page.kind === "page" ? yield* this.#readInto(content, keys) : page;
-      if (read !== OK) return read;
-    } while (after !== null);
-    return OK;
+  *#readKind(content: AccessContent, kind: AccessKind, after: Uint8Array | null = null): Waiting {
+    const { keys, next } = yield* catalogPage(this.#access, accessKey(kind, ""), after);
+    yield* runAll(keys.map((key) => this.#readInto(content, key)));
+    if (next !== null) yield* this.#readKind(content, kind, next);
   }
 
-  *#readInto(content: AccessContent, keys: readonly string[]): Waiting<Result> {
-    const results = yield* awaitedAll(keys, (key, answer: Done) =>
+  /** An entry is decoded outside the work, so that an unreadable one never passes for a missing answer. */
+  #readInto(content: AccessContent, key: string): Waiting {
+    return awaitedOk((done) =>
       this.#access.get(CATALOG_SHARD, utf8(key), (result) => {
         if (result.kind === "version") content.set(key, result.value);
-        answer(result);
+        done(result);
       }),
     );
-    return errorAmong(results) ?? OK;
   }
 }

@@ -7,7 +7,7 @@ import { decodeRunList, RUN_LIST_KEY, runKey } from "../../record/system/backup-
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorAmong, isError, orThrow, type Result } from "../../record/result.ts";
 import { awaitedValue } from "../api/request.ts";
-import { catalogValue, type SystemAccess } from "./bucket-admin.ts";
+import { catalogValue, type SystemAccess } from "./system-access.ts";
 import { HAS_KEYS, HAS_PAGES, mergePages } from "../../core/reports/backup-row-format.ts";
 import { isPageSpace, owningBucket } from "../../core/companions.ts";
 import type { Stamp } from "../../core/stamp.ts";

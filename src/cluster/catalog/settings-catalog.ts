@@ -15,7 +15,7 @@ import {
   type SettingChanges,
   type SettingsRecord,
 } from "../../record/system/cluster-settings-format.ts";
-import type { SystemAccess } from "./bucket-admin.ts";
+import type { SystemAccess } from "./system-access.ts";
 
 export class SettingsCatalog {
   onChange: (() => void) | null = null;

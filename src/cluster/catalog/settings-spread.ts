@@ -3,26 +3,24 @@
  * that changes them does this before it answers. If it crashes, the leader of shard 0 completes the work. The command
  * is idempotent. Main thread only.
  */
-import { gather } from "../../core/waiting.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { catching, failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type Done, errorAmong, errorResult, OK, type Result } from "../../record/result.ts";
+import { type Done, errorResult, OK } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { BucketDescription } from "./catalog.ts";
-
-interface ShardCommands {
-  readonly shardCount: number;
-  command(shard: number, type: CommandType, key: Uint8Array, value: Uint8Array, done: Done): void;
-}
+import { catalogCommand, type SystemAccess } from "./system-access.ts";
 
 interface Spreading {
   readonly id: number;
   readonly revision: number;
-  /** Null once every shard has the settings. */
-  waiting: Done[] | null;
+  /** Null once the shards have answered. */
+  waiting: (() => void)[] | null;
+  hasFailed: boolean;
 }
 
-const UNFINISHED = errorResult(
+const UNFINISHED = new EnvelopeError(
   "UNKNOWN_OUTCOME",
   "the bucket's settings are stored, but not every shard has confirmed them in time; it is being finished",
 );
@@ -33,39 +31,46 @@ const UNCONFIRMED = errorResult(
 );
 
 export class SettingsSpread {
-  readonly #shards: ShardCommands;
+  readonly #shards: SystemAccess;
   readonly #latest = new WeakMap<BucketRef, Spreading>();
   /** The id under which the shard of a single bucket has confirmed its indexes to this node. */
   readonly #confirmedIds = new WeakMap<BucketRef, number>();
 
-  constructor(shards: ShardCommands) {
+  constructor(shards: SystemAccess) {
     this.#shards = shards;
   }
 
-  /** Calls `done` when every shard has the settings that this node knows. */
-  ensure(bucket: BucketRef, done?: Done): void {
+  /** Sends the settings that this node knows to every shard, unless it has done so. */
+  ensure(bucket: BucketRef): void {
     const { id, revision } = bucket;
-    if (!bucket.hasShardSettings || id === 0) return done?.(OK);
+    if (!bucket.hasShardSettings || id === 0) return;
     const known = this.#latest.get(bucket);
-    if (known?.id === id && known.revision === revision) {
-      if (known.waiting === null) done?.(OK);
-      else if (done !== undefined) known.waiting.push(done);
-      return;
-    }
-    const waiting = done === undefined ? [] : [done];
-    const spreading: Spreading = { id, revision, waiting };
+    if (known?.id === id && known.revision === revision && !known.hasFailed) return;
+    const waiting: (() => void)[] = [];
+    const spreading: Spreading = { id, revision, waiting, hasFailed: false };
     this.#latest.set(bucket, spreading);
-    this.send(bucket, (result) => {
+    runCatching(this.send(bucket), (error) => {
       spreading.waiting = null;
-      if (result.kind === "error" && this.#latest.get(bucket) === spreading) this.#latest.delete(bucket);
-      for (const caller of waiting) caller(result);
+      spreading.hasFailed = error !== undefined;
+      for (const resume of waiting) resume();
     });
+  }
+
+  /** Waits until every shard has the settings that this node knows. */
+  *confirm(bucket: BucketRef): Waiting {
+    if (!bucket.hasShardSettings || bucket.id === 0) return;
+    this.ensure(bucket);
+    const spreading = this.#latest.get(bucket)!;
+    const { waiting } = spreading;
+    if (waiting !== null) yield (resume) => waiting.push(resume);
+    if (spreading.hasFailed) throw UNFINISHED;
   }
 
   /** Whether every shard has confirmed the settings that this node knows. If not, they are being sent. */
   areEverywhere(bucket: BucketRef): boolean {
     this.ensure(bucket);
-    return this.#latest.get(bucket)?.waiting === null;
+    const spreading = this.#latest.get(bucket);
+    return spreading?.waiting === null && !spreading.hasFailed;
   }
 
   /**
@@ -96,20 +101,17 @@ export class SettingsSpread {
   }
 
   /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */
-  advance(buckets: readonly BucketRef[], done: () => void): void {
+  *advance(buckets: readonly BucketRef[]): Waiting {
     const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
-    if (bucket === undefined) done();
-    else this.send(bucket, done);
+    if (bucket !== undefined) yield* catching(this.send(bucket));
   }
 
-  send(bucket: BucketDescription, done: Done): void {
-    const { id } = bucket;
+  send(bucket: BucketDescription): Waiting {
     const value = encodeDescription(bucket);
-    gather<Result>(
-      this.#shards.shardCount,
-      (shard, answer) => this.#shards.command(shard, CommandType.setBucket, settingsKey(id), value, answer),
-      (results) => done(errorAmong(results) === undefined ? OK : UNFINISHED),
+    const sends = Array.from({ length: this.#shards.shardCount }, (_, shard) =>
+      catalogCommand(this.#shards, CommandType.setBucket, settingsKey(bucket.id), value, shard),
     );
+    return failingAs(UNFINISHED, runAll(sends));
   }
 }
 

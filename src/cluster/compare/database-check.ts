@@ -29,7 +29,6 @@ import { addHash, comparePlaces, PLACE, SHARD_END, SHARD_START } from "../../rec
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { KeyWalk } from "./key-walk.ts";
 import type { CompareParts, Replicas } from "./replicas.ts";
-import { awaitedOk } from "../api/request.ts";
 import { invalidArgument } from "../../core/errors.ts";
 
 /** A step begins no further page after this time. */
@@ -64,7 +63,7 @@ export function* checkStep(parts: CheckParts, cursor: string | null): Waiting<Ch
       ? { ...START, sum: new Uint8Array(HASH_BYTES) }
       : decodeWhole(CURSOR, Buffer.from(cursor, "base64url"));
   if (given === null || given.shard >= shards || given.sum.length !== HASH_BYTES) throw BAD_CURSOR;
-  yield* awaitedOk((done) => dispatcher.buckets.refresh(done));
+  yield* dispatcher.buckets.refresh();
   const names = new Map(node.catalog.list().map(({ id, name }) => [id, name]));
   const state = { ...given };
   const differences: Difference[] = [];

@@ -4,7 +4,7 @@ import { decodeAnswer, type IntegrityAnswer, type IntegrityQuery } from "../../b
 import { invalidArgument } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type Done, errorResult, orThrow } from "../../record/result.ts";
-import { awaitedOk, type BucketRef, resultOf, waiterOf } from "../api/request.ts";
+import { type BucketRef, resultOf, waiterOf } from "../api/request.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -15,7 +15,7 @@ import { PROVE, type Prove, PROVED, type StateEntry, type StateTop } from "../..
 /** Looks the bucket up if this node does not know it, and gives the shard of a bucket with integrity. */
 export function* shardWithIntegrity({ buckets }: Dispatcher, bucket: BucketRef): Waiting<number> {
   const known = (): number | null => (bucket.id === 0 || !supports(bucket.settings, "proofs") ? null : bucket.shard);
-  if (known() === null) yield* awaitedOk((done) => buckets.lookUp(bucket.name, done));
+  if (known() === null) yield* buckets.lookUp(bucket.name);
   const shard = known();
   if (shard === null) throw invalidArgument(whyRefused(kindOf(bucket.settings), "proofs"));
   return shard;

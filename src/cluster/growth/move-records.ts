@@ -13,8 +13,8 @@ import { CommandType } from "../../record/command-format.ts";
 import { ARRIVAL, arrivalKey } from "../../record/system/arrival-format.ts";
 import { decodeMoves, MOVES, MOVES_KEY, type Move, type Moves } from "../../record/system/move-format.ts";
 import { PIN_PATTERN, pinIn } from "../../record/system/pin-format.ts";
-import { awaitedOk, awaitedValue } from "../api/request.ts";
-import { catalogValue, type SystemAccess } from "../catalog/bucket-admin.ts";
+import { awaitedValue } from "../api/request.ts";
+import { catalogCommand, catalogValue, type SystemAccess } from "../catalog/system-access.ts";
 import type { Moments } from "../moments/moments.ts";
 
 /** A change is tried so often while others change the record. */
@@ -74,7 +74,7 @@ export class MoveRecords {
   *replace(present: Moves, changed: Moves): Waiting<Moves> {
     const next = { ...changed, version: present.version + 1 };
     const value = encodeWhole(MOVES, next);
-    yield* awaitedOk((done) => this.#system.command(CATALOG_SHARD, CommandType.changeMoves, MOVES_KEY, value, done));
+    yield* catalogCommand(this.#system, CommandType.changeMoves, MOVES_KEY, value);
     const kept = pinsOf(next.move).map(({ id }) => id);
     for (const pin of pinsOf(present.move)) if (!kept.includes(pin.id)) this.#moments.releaseSoon(pin);
     return next;

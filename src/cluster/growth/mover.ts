@@ -9,8 +9,8 @@ import { catching, runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Logger } from "../../env/environment.ts";
 import { FIRST_FREE_BUCKET, NEXT_BUCKET_KEY } from "../../record/system/catalog-format.ts";
 import type { Goal, Move, Moves, Order } from "../../record/system/move-format.ts";
-import { awaitedOk, type BucketRef } from "../api/request.ts";
-import { catalogValue } from "../catalog/bucket-admin.ts";
+import type { BucketRef } from "../api/request.ts";
+import { catalogValue } from "../catalog/system-access.ts";
 import type { NewShards } from "../members/new-shards.ts";
 import { afterMove, withOutcome } from "./move-records.ts";
 import { changeInPlace, isWidened, liesAt, lostPast, moveRefusal, placeFor, widening } from "./move-rules.ts";
@@ -156,7 +156,7 @@ export class Mover {
         : (moveRefusal(bucket, target, usableCount) ?? (isCopied && !forgetPast ? lostPast(bucket) : null));
     if (failure === null && isCopied) return yield* this.#begin(moves, ticket, bucket, target);
     const change = failure === null ? changeInPlace(bucket, target) : null;
-    if (change !== null) yield* awaitedOk((done) => dispatcher.buckets.alter(name, change, done));
+    if (change !== null) yield* dispatcher.buckets.alter(name, change);
     yield* records.replace(moves, withOutcome(moves, { ticket, bucket: name, failure }));
   }
 

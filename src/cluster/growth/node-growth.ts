@@ -19,7 +19,7 @@ import type { Move, Moves } from "../../record/system/move-format.ts";
 import { stallMsOf } from "../api/cluster-settings.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
-import { awaitedOk, type BucketRef } from "../api/request.ts";
+import type { BucketRef } from "../api/request.ts";
 import type { KeyEstimates } from "../key-use/key-estimates.ts";
 import type { Moments } from "../moments/moments.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -100,7 +100,7 @@ export class NodeGrowth implements Growth {
     const { goal } = yield* this.#records.read();
     const shardCount = membership.shards.usableCount;
     checkCount(wantedCount, shardCount, goal);
-    yield* awaitedOk((done) => this.#parts.dispatcher.buckets.refresh(done));
+    yield* this.#parts.dispatcher.buckets.refresh();
     const buckets = catalog.list();
     const widened = toWiden(buckets, {
       shardCount: wantedCount,
@@ -139,7 +139,7 @@ export class NodeGrowth implements Growth {
   *move(name: string, target: MoveTarget, { forgetPast = false }: GrowthOptions): Waiting<number> {
     const { catalog, membership } = this.#node;
     this.#checkAgreed();
-    yield* awaitedOk((done) => this.#parts.dispatcher.buckets.lookUp(name, done));
+    yield* this.#parts.dispatcher.buckets.lookUp(name);
     const bucket = catalog.ref(name);
     const refusal = moveRefusal(bucket, target, membership.shards.usableCount);
     if (refusal !== null) throw invalidArgument(refusal);
@@ -168,7 +168,7 @@ export class NodeGrowth implements Growth {
       isCancelled = next !== moves;
       return next;
     });
-    if (name !== null && !isCancelled) yield* awaitedOk((done) => this.#parts.dispatcher.buckets.lookUp(name, done));
+    if (name !== null && !isCancelled) yield* this.#parts.dispatcher.buckets.lookUp(name);
     return isCancelled;
   }
 

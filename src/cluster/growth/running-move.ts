@@ -21,8 +21,8 @@ import { bucketKey, decodeBucketEntry, FENCE_PREFIX } from "../../record/system/
 import type { Move, Moves } from "../../record/system/move-format.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
-import { awaitedOk, awaitedValue } from "../api/request.ts";
-import { catalogValue } from "../catalog/bucket-admin.ts";
+import { awaitedValue } from "../api/request.ts";
+import { catalogCommand, catalogValue } from "../catalog/system-access.ts";
 import { encodeFence } from "../catalog/fence-set.ts";
 import { encodeDescription } from "../catalog/settings-spread.ts";
 import type { Moments } from "../moments/moments.ts";
@@ -296,9 +296,7 @@ export class RunningMove {
   *#ensureFence(shard: number): Waiting {
     const { oldId } = this.#move;
     if (yield* this.#hasFence(shard)) return;
-    yield* awaitedOk((done) =>
-      this.#host.dispatcher.command(shard, CommandType.fence, fenceKey(oldId), encodeFence(oldId), done),
-    );
+    yield* catalogCommand(this.#host.dispatcher, CommandType.fence, fenceKey(oldId), encodeFence(oldId), shard);
   }
 
   /** The shard answers a page after it has reported the fence. A get could see it before the leader knows it. */

@@ -20,7 +20,7 @@ import { isNewerMaster, MASTER, MASTER_KEY, type MasterRecord, NO_MASTER } from 
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { RaftTimes } from "../api/cluster-settings.ts";
 import { Feature, type Features } from "../api/features.ts";
-import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { SystemAccess } from "../catalog/system-access.ts";
 import type { Members } from "../members/members.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { Lane } from "../routing/lane.ts";

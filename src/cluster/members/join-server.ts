@@ -2,7 +2,8 @@
  * Admits nodes that ask this member to join. The catalog decides. The answer is sent when this node knows the list with
  * the new member, because the answer contains it. Main thread only.
  */
-import type { ErrorCode } from "../../core/errors.ts";
+import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
+import { runCatching } from "../../core/waiting.ts";
 import { Feature } from "../api/features.ts";
 import { decodeJoin, encodeJoinAnswer, type JoinAnswer, type ReceivedJoin } from "./join-format.ts";
 import type { MemberAdmin, MemberParts } from "./member-admin.ts";
@@ -51,9 +52,8 @@ export class JoinServer {
     if (objection !== null) return answer(refusal("CONFIG", objection));
     if (this.#count > JOINS_MAX)
       return answer(refusal("OVERLOADED", "too many nodes join at once; it is safe to retry"));
-    this.#admin.admit(name, { incarnation, peerAddress, rack }, (result) => {
-      if (result.kind === "error") return answer(refusal(result.code, result.message));
-      const id = result.kind === "integer" ? Number(result.value) : 0;
+    runCatching(this.#admin.admit(name, { incarnation, peerAddress, rack }), (id) => {
+      if (id instanceof EnvelopeError) return answer(refusal(id.code, id.message));
       this.#admitted.push({ id, answer, deadlineMs: clock.monotonicMs() + this.#node.settings.requestTimeoutMs });
       this.tick();
     });

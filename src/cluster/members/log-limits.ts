@@ -9,7 +9,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Logger } from "../../env/environment.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { decodeLimits, encodeLimits, LIMITS_KEY } from "../../record/system/limits-format.ts";
-import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { SystemAccess } from "../catalog/system-access.ts";
 import type { FeatureAgreement } from "./feature-agreement.ts";
 import { Feature } from "../api/features.ts";
 import { LOCAL_SHARD } from "../../core/ids.ts";

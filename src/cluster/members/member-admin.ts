@@ -7,7 +7,8 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, u32 } from "../../core/bytes/message-fields.ts";
-import { CATALOG_SHARD } from "../../core/ids.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Environment } from "../../env/environment.ts";
 import { CommandType } from "../../record/command-format.ts";
 import {
@@ -18,10 +19,9 @@ import {
   IF_UNSET,
   type MemberRecord,
 } from "../../record/system/member-format.ts";
-import { type Done, errorResult, type Result } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { Feature } from "../api/features.ts";
-import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import { catalogCommand, type SystemAccess } from "../catalog/system-access.ts";
 import type { FeatureAgreement } from "./feature-agreement.ts";
 import type { Identity } from "./identity.ts";
 import type { Members } from "./members.ts";
@@ -60,34 +60,34 @@ export class MemberAdmin {
     this.#tickReplicas(leadsCatalog);
   }
 
-  /** Admits a node, or changes the record of a member; integer: its id. */
-  admit(name: string, admission: Admission, done: Done): void {
-    this.#access.command(CATALOG_SHARD, CommandType.admitMember, utf8(name), encodeAdmission(admission), done);
+  /** Admits a node, or changes the record of a member. Returns its id. */
+  *admit(name: string, admission: Admission): Waiting<number> {
+    const id = yield* catalogCommand(this.#access, CommandType.admitMember, utf8(name), encodeAdmission(admission));
+    return id.kind === "integer" ? Number(id.value) : 0;
   }
 
   /** Begins to remove a member: its replicas move, then it is forgotten. */
-  retire({ id, name }: MemberRecord, forced: boolean, done: Done): void {
-    const retirement = encodeRetirement({ id, forced });
-    this.#access.command(CATALOG_SHARD, CommandType.retireMember, utf8(name), retirement, done);
+  *retire({ id, name }: MemberRecord, forced: boolean): Waiting {
+    yield* catalogCommand(this.#access, CommandType.retireMember, utf8(name), encodeRetirement({ id, forced }));
   }
 
-  /** Ok when the catalog has the number. Replicas are added or removed afterwards. */
-  setReplicas(count: number, done: Done): void {
+  /** Ends when the catalog has the number. Replicas are added or removed afterwards. */
+  *setReplicas(count: number): Waiting {
     const { features } = this.#node;
-    if (features.isAgreed(Feature.replicationChange)) return this.#logReplicas(EMPTY_BYTES, count, done);
+    if (features.isAgreed(Feature.replicationChange)) return yield* this.#logReplicas(EMPTY_BYTES, count);
     const missing = features.missingOn(Feature.replicationChange);
     const why = `these members have not said yet that their build knows this change: ${missing.join(", ")}`;
-    done(errorResult("UNAVAILABLE", `${why}; upgrade or start them`));
+    throw new EnvelopeError("UNAVAILABLE", `${why}; upgrade or start them`);
   }
 
-  #logReplicas(condition: Uint8Array, count: number, done: Done): void {
-    this.#access.command(CATALOG_SHARD, CommandType.setReplication, condition, encodeWhole(u32, count), done);
+  *#logReplicas(condition: Uint8Array, count: number): Waiting {
+    yield* catalogCommand(this.#access, CommandType.setReplication, condition, encodeWhole(u32, count));
   }
 
   #tickRecords(leadsCatalog: boolean, [gone]: readonly MemberRecord[]): void {
     if (this.#node.members.version === 0) {
-      if (leadsCatalog) this.#found();
-    } else if (leadsCatalog && gone !== undefined) this.#forget(gone);
+      if (leadsCatalog) this.#change(this.#found());
+    } else if (leadsCatalog && gone !== undefined) this.#change(this.#forget(gone));
     else this.#tickOwn();
   }
 
@@ -100,7 +100,7 @@ export class MemberAdmin {
     this.#isSettingReplicas = true;
     // The log may already have an operator's number that this node has not applied yet.
     const condition = features.isAgreed(Feature.firstReplicas) ? IF_UNSET : EMPTY_BYTES;
-    this.#logReplicas(condition, settings.replicationFactor, () => {
+    runCatching(this.#logReplicas(condition, settings.replicationFactor), () => {
       this.#isSettingReplicas = false;
     });
   }
@@ -114,21 +114,15 @@ export class MemberAdmin {
   }
 
   /** Removes the record of a leaving member that has no replicas any more. */
-  #forget({ name, id }: MemberRecord): void {
-    this.#isBusy = true;
-    this.#access.command(CATALOG_SHARD, CommandType.forgetMember, utf8(name), encodeWhole(u32, id), (result) => {
-      if (result.kind !== "error") this.#node.environment.log.info("a member has left the cluster", { name, id });
-      this.#answered(result);
-    });
+  *#forget({ name, id }: MemberRecord): Waiting {
+    yield* catalogCommand(this.#access, CommandType.forgetMember, utf8(name), encodeWhole(u32, id));
+    this.#node.environment.log.info("a member has left the cluster", { name, id });
   }
 
-  #found(): void {
+  #found(): Waiting<unknown> {
     const { nextId } = this.#node.members.catalogList;
     const list = encodeMemberList({ version: 0, nextId, members: this.#node.members.announcedList });
-    this.#isBusy = true;
-    this.#access.command(CATALOG_SHARD, CommandType.foundCluster, utf8("members"), list, (result) =>
-      this.#answered(result),
-    );
+    return catalogCommand(this.#access, CommandType.foundCluster, utf8("members"), list);
   }
 
   #tickOwn(): void {
@@ -137,17 +131,19 @@ export class MemberAdmin {
     const record = this.#node.members.catalogList.members.find(({ id }) => id === nodeId);
     if (record === undefined) return;
     if (record.incarnation === incarnation && record.peerAddress === peerAddress && record.rack === rack) return;
-    this.#isBusy = true;
     // An older build would ignore the condition, and its replica of the catalog would then differ.
     const admission = this.#node.features.isAgreed(Feature.quorum) ? { ...this.#own, ifId: nodeId } : this.#own;
-    this.admit(nodeName, admission, (result) => this.#answered(result));
+    this.#change(this.admit(nodeName, admission));
   }
 
-  #answered(result: Result): void {
-    this.#isBusy = false;
-    if (result.kind !== "error" || result.message === this.#lastComplaint) return;
-    this.#lastComplaint = result.message;
-    const { log } = this.#node.environment;
-    log.warn("the catalog does not take what this node knows of members", { why: result.message });
+  #change(work: Waiting<unknown>): void {
+    this.#isBusy = true;
+    runCatching(work, (error) => {
+      this.#isBusy = false;
+      if (!(error instanceof EnvelopeError) || error.message === this.#lastComplaint) return;
+      this.#lastComplaint = error.message;
+      const { log } = this.#node.environment;
+      log.warn("the catalog does not take what this node knows of members", { why: error.message });
+    });
   }
 }

@@ -26,8 +26,7 @@ import {
 } from "../../record/system/added-shards-format.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { Feature } from "../api/features.ts";
-import { awaitedOk } from "../api/request.ts";
-import { catalogValue, type SystemAccess } from "../catalog/bucket-admin.ts";
+import { catalogCommand, catalogValue, type SystemAccess } from "../catalog/system-access.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { LogLimits } from "./log-limits.ts";
 import type { MemberParts } from "./member-admin.ts";
@@ -257,8 +256,7 @@ export class ShardAdmin implements NewShards {
     environment.log.info("the new shards are usable", { shards: count });
   }
 
-  #log(change: ShardsChange): Waiting {
-    const value = encodeShardsChange(change);
-    return awaitedOk((done) => this.#access.command(CATALOG_SHARD, CommandType.changeShards, EMPTY_BYTES, value, done));
+  *#log(change: ShardsChange): Waiting {
+    yield* catalogCommand(this.#access, CommandType.changeShards, EMPTY_BYTES, encodeShardsChange(change));
   }
 }

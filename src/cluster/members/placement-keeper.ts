@@ -10,7 +10,7 @@ import { CATALOG_SHARD, type NodeId } from "../../core/ids.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { encodePlacementChange, type StoredPlacement } from "../../record/system/member-format.ts";
 import { Feature } from "../api/features.ts";
-import type { SystemAccess } from "../catalog/bucket-admin.ts";
+import type { SystemAccess } from "../catalog/system-access.ts";
 import type { MemberParts } from "./member-admin.ts";
 import { needsPlacement, placement, storedPlacementOf } from "./placement.ts";
 import type { ShardView } from "./removal.ts";

@@ -21,7 +21,7 @@ import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import { Feature } from "../api/features.ts";
 import { ConnectionOrdering } from "../api/operation.ts";
 import { type BucketPlace, liesIn } from "../../core/token-table.ts";
-import { SharedRun } from "../../core/waiting.ts";
+import { awaited, run, runCatching, SharedRun, type Waiting } from "../../core/waiting.ts";
 import type { PastGuard } from "./moments.ts";
 import { renewCommand } from "./pin-commands.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
@@ -149,8 +149,8 @@ export class PastRoutes {
     const bucket = this.#node.catalog.ref(name);
     const { id } = bucket;
     const lookUp = (otherwise: Result): void =>
-      this.#dispatcher.buckets.lookUp(name, (found) => {
-        if (found.kind === "error") done(found);
+      runCatching(this.#dispatcher.buckets.lookUp(name), (error) => {
+        if (error !== undefined) done(errorResult(error.code, error.message));
         else if (bucket.id === id) done(otherwise);
         else this.#readHistory(name, target, query, done, account);
       });
@@ -191,22 +191,19 @@ export class PastRoutes {
     if (this.#hasReached(shard, stamp)) return done(OK);
     const aheadMs = stampMs(stamp) - (advanced ? stampMs(stampOf(reached)) : time.wallMs());
     if (aheadMs > AHEAD_MS_MAX) return done(FUTURE);
-    const advance = (): void => this.#advanceOf(shard).join((result) => this.#pass(shard, stamp, result, done, true));
+    const advance = (): void =>
+      run(this.#advanceOf(shard).join(), (result) => this.#pass(shard, stamp, result, done, true));
     if (aheadMs < 0) advance();
     else time.after(aheadMs + 1, advance);
   }
 
   #advanceOf(shard: number): SharedRun<Result> {
-    const run =
-      this.#advances.get(shard) ??
-      new SharedRun<Result>((done) =>
-        this.#dispatcher.submitOwn(
-          shard,
-          renewCommand([], true).with({ once: undefined, isVersioned: true }),
-          (result) => done(result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result),
-        ),
-      );
-    this.#advances.set(shard, run);
-    return run;
+    return this.#advances.getOrInsertComputed(shard, () => new SharedRun(() => this.#advance(shard)));
+  }
+
+  *#advance(shard: number): Waiting<Result> {
+    const write = renewCommand([], true).with({ once: undefined, isVersioned: true });
+    const result = yield* awaited<Result>((done) => this.#dispatcher.submitOwn(shard, write, done));
+    return result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result;
   }
 }

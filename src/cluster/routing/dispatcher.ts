@@ -8,11 +8,12 @@ import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type KeepingAccount, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import { shardsOf, type TokenTable } from "../../core/token-table.ts";
-import { gather } from "../../core/waiting.ts";
+import { gather, runCatching } from "../../core/waiting.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
-import { type Done, errorResult, NIL, type Result, ValueInPlace } from "../../record/result.ts";
+import { type Done, errorResult, NIL, OK, type Result, ValueInPlace } from "../../record/result.ts";
 import { type BucketRef, layoutOf, waiterOf } from "../api/request.ts";
-import { BucketAdmin, type SystemAccess } from "../catalog/bucket-admin.ts";
+import { BucketAdmin } from "../catalog/bucket-admin.ts";
+import type { SystemAccess } from "../catalog/system-access.ts";
 import { BucketLookUps } from "./bucket-look-ups.ts";
 import {
   ALL_NEEDS_QUORUM_BUCKET,
@@ -88,7 +89,10 @@ export class Dispatcher implements SystemAccess {
     this.shardCount = node.lanes.length;
     this.buckets = new BucketAdmin(node.catalog, this);
     this.lookUps = new BucketLookUps({
-      ask: (name, done) => this.buckets.lookUp(name, done),
+      ask: (name, done) =>
+        runCatching(this.buckets.lookUp(name), (error) =>
+          done(error === undefined ? OK : errorResult(error.code, error.message)),
+        ),
       resubmit: (operation) => this.#resubmit(operation),
       restartDeadline: (operation) => {
         operation.deadlineMs = node.time.monotonicMs() + node.settings.requestTimeoutMs;

@@ -3,13 +3,13 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
-import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
+import { failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { isError, type Result } from "../../record/result.ts";
+import type { Result } from "../../record/result.ts";
 import { CHANGE_SCHEMA, keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import { Feature } from "../../cluster/api/features.ts";
-import { awaitedOk, awaitedValue } from "../../cluster/api/request.ts";
-import { catalogValue } from "../../cluster/catalog/bucket-admin.ts";
+import { awaitedValue } from "../../cluster/api/request.ts";
+import { catalogValue } from "../../cluster/catalog/system-access.ts";
 import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
 import type { ModuleHost, NodeModule, NodePart } from "../../cluster/node-module.ts";
 import type { NodeParts } from "../../cluster/node-parts.ts";
@@ -36,7 +36,9 @@ export class SchemaAdmin implements NodePart {
   constructor({ node, dispatcher }: ModuleHost) {
     this.#node = node;
     this.#dispatcher = dispatcher;
-    node.questions.serveLater(TOPIC, (name, done) => dispatcher.buckets.lookUp(String(name), () => done(true)));
+    node.questions.serveLater(TOPIC, (name, done) =>
+      runCatching(dispatcher.buckets.lookUp(String(name)), () => done(true)),
+    );
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -52,16 +54,16 @@ export class SchemaAdmin implements NodePart {
     const result = yield* awaitedValue<Result>((done) =>
       this.#dispatcher.command(CATALOG_SHARD, CommandType.changeSchema, utf8(name), value, done),
     );
-    if (isError(yield* awaited((done) => buckets.lookUp(name, done)))) throw UNREAD;
+    yield* failingAs(UNREAD, buckets.lookUp(name));
     // If a node misses this question, leaders turn some of its writes away until it has learned the schema.
     yield (resume) => questions.askAll(TOPIC, name, resume);
-    if (isError(yield* awaited((done) => buckets.settings.ensure(catalog.ref(name), done)))) throw UNREAD;
+    yield* failingAs(UNREAD, buckets.settings.confirm(catalog.ref(name)));
     return result.kind === "integer" ? Number(result.value) : 0;
   }
 
   /** The kept versions in ascending order, or only the wanted one. */
   *versions(name: string, wanted: number | "all" | "newest"): Waiting<SchemaVersion[]> {
-    yield* awaitedOk((done) => this.#dispatcher.buckets.lookUp(name, done));
+    yield* this.#dispatcher.buckets.lookUp(name);
     const { seed, schema } = this.#node.catalog.ref(name);
     const only = wanted === "newest" ? schema?.version : wanted;
     const numbers = keptVersions(schema).filter((version) => only === "all" || version === only);

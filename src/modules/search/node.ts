@@ -13,7 +13,7 @@ import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isError, orThrow, type Result } from "../../record/result.ts";
 import { Feature } from "../../cluster/api/features.ts";
-import { awaitedOk, type BucketRef, resultOf } from "../../cluster/api/request.ts";
+import { type BucketRef, resultOf } from "../../cluster/api/request.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
 import type { Dispatcher, RoutingParts } from "../../cluster/routing/dispatcher.ts";
 import { expiryBy } from "../../cluster/routing/own-times.ts";
@@ -68,13 +68,13 @@ export class NodeIndexes implements Subsystem {
     const { buckets } = this.#dispatcher;
     if (!features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
     for (let tries = 0; tries < CHANGE_TRIES; tries++) {
-      yield* awaitedOk((done) => buckets.lookUp(bucket.name, done));
+      yield* buckets.lookUp(bucket.name);
       const { id: ifId, revision: ifRevision } = bucket;
       const indexes = change(bucket, ifRevision + 1);
-      if (indexes === bucket.indexes) return yield* awaitedOk((done) => buckets.settings.ensure(bucket, done));
+      if (indexes === bucket.indexes) return yield* buckets.settings.confirm(bucket);
       if (indexes.some(({ on }) => on === "hash") && !features.isAgreed(Feature.collections)) throw NOT_UPGRADED;
       if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) throw TOO_MANY;
-      const altering = awaitedOk((done) => buckets.alter(bucket.name, { indexes, ifId, ifRevision }, done));
+      const altering = buckets.alter(bucket.name, { indexes, ifId, ifRevision });
       const conflict = yield* catching(altering, "CONFLICT");
       if (conflict === undefined) return;
     }

@@ -1,5 +1,4 @@
 /** Writes of users, roles and tokens to the catalog, and the rules that they share. Main thread only. */
-import { awaitedOk } from "../../cluster/api/request.ts";
 import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type AccessKind, type AccessRecord, Right, type UserRecord } from "../../record/system/access-format.ts";
@@ -34,7 +33,7 @@ export function putEntry(
   revision: number,
   record: AccessRecord,
 ): Waiting {
-  return awaitedOk((done) => access.admin.change(kind, name, revision, record, done));
+  return access.admin.change(kind, name, revision, record);
 }
 
 /** Replaces a user, unless it has changed since `user` was read. */
@@ -43,5 +42,5 @@ export function putUserEntry(access: Access, name: string, user: UserRecord): Wa
 }
 
 export function removeEntry(access: Access, kind: AccessKind, name: string, revision: number): Waiting {
-  return awaitedOk((done) => access.admin.remove(kind, name, revision, done));
+  return access.admin.remove(kind, name, revision);
 }

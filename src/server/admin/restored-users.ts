@@ -3,7 +3,6 @@
  * the rights of a connection without a login. After every step some user can manage users, so an interrupted restore
  * can be repeated. Main thread only.
  */
-import { awaitedOk } from "../../cluster/api/request.ts";
 import { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { decodeRows } from "../../core/reports/backup-row-format.ts";
 import { text } from "../../core/bytes/bytes.ts";
@@ -24,7 +23,7 @@ export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: bool
   return perform(actor, act("backup|users", replaces ? "REPLACE" : "KEEP"), function* () {
     const saved = decodeSaved(rows);
     if (saved === null) throw invalidArgument("these are no users and roles of a backup");
-    yield* awaitedOk((done) => access.admin.refresh(done));
+    yield* access.admin.refresh();
     const steps = plan(access, saved, replaces);
     if (steps === null) throw NO_MANAGER;
     for (const [kind, name, record] of steps)

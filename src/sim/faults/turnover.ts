@@ -6,6 +6,7 @@
  * log.
  */
 import type { Random } from "../../core/random.ts";
+import { runCatching } from "../../core/waiting.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { censusOf } from "./rest.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -84,7 +85,7 @@ export class Turnover {
       const node = this.#stage.scheduler.random.pickIfAny(up);
       // Its process may end at any time without an answer, so the request is repeated.
       if (record !== undefined && node?.process?.alive === true)
-        node.memberAdmin?.retire(record, isForced, () => undefined);
+        if (node.memberAdmin !== null) runCatching(node.memberAdmin.retire(record, isForced));
       this.#stage.scheduler.schedule(OPERATOR_MS * (this.#stage.shape.stretch ?? 1), null, again);
     };
     this.#stage.trace.note(`${name} is to leave the cluster`);

@@ -10,6 +10,7 @@ import {
   TOKEN_KEY_PREFIX,
   USER_PREFIX,
 } from "../../../src/record/system/access-format.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 
 test("a refresh reads every page of every kind", () => {
   const user = encodeAccessRecord("users", { id: 1, hash: "h", enabled: true, roles: [], grants: [], revision: 1 });
@@ -31,7 +32,9 @@ test("a refresh reads every page of every kind", () => {
   };
   const catalog = new AccessCatalog();
   const results: string[] = [];
-  new AccessAdmin(catalog, leader, { isAgreed: () => true }).refresh(({ kind }) => results.push(kind));
+  runCatching(new AccessAdmin(catalog, leader, { isAgreed: () => true }).refresh(), (error) =>
+    results.push(error?.code ?? "ok"),
+  );
   for (let i = 0; i < 20; i++) answers.shift()?.();
   expect(results).toEqual(["ok"]);
   expect([...catalog.content.users.keys()]).toEqual(["ann", "bob"]);

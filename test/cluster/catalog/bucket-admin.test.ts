@@ -1,11 +1,13 @@
 /** What is said about a bucket that is dropped or emptied, when shards fail on the way. */
 import { expect, test } from "bun:test";
 import { encode } from "@msgpack/msgpack";
-import { BucketAdmin, type SystemAccess } from "../../../src/cluster/catalog/bucket-admin.ts";
+import { BucketAdmin } from "../../../src/cluster/catalog/bucket-admin.ts";
+import type { SystemAccess } from "../../../src/cluster/catalog/system-access.ts";
 import { Catalog } from "../../../src/cluster/catalog/catalog.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../src/record/result.ts";
+import { runCatching, type Waiting } from "../../../src/core/waiting.ts";
 import { longTest } from "../../scale.ts";
 
 const UNAVAILABLE = errorResult("UNAVAILABLE", "no leader could be reached; the operation was not executed");
@@ -42,16 +44,16 @@ function setUp(failing: (shard: number, type: CommandType | "get") => boolean, p
   return { admin: new BucketAdmin(catalog, access), catalog, fenced, ids };
 }
 
-function outcome(act: (done: (result: Result) => void) => void): string {
+function outcome(work: Waiting): string {
   const said: string[] = [];
-  act((result) => said.push(result.kind === "error" ? result.code : result.kind));
+  runCatching(work, (error) => said.push(error?.code ?? "ok"));
   expect(said.length).toBe(1);
   return said[0]!;
 }
 
 test("whoever hears that a bucket is there already knows it then", () => {
   const { admin, catalog } = setUp(() => false);
-  expect(outcome((done) => admin.create("news", {}, done))).toBe("BUCKET_EXISTS");
+  expect(outcome(admin.create("news", {}))).toBe("BUCKET_EXISTS");
   expect(catalog.ref("news").id).toBe(65);
 });
 
@@ -61,7 +63,7 @@ test("an answer that a drop has overtaken does not bring the bucket back", () =>
   const admin = new BucketAdmin(catalog, { get: (_shard, _key, done) => questions.push(done) });
   const value = encode({ id: 65 });
   const said = [];
-  admin.lookUp("news", (result) => said.push(result.code));
+  runCatching(admin.lookUp("news"), (error) => said.push(error?.code));
   catalog.learnEntry("news", value);
   catalog.forget("news", 65);
   questions.shift()({ kind: "version", valueBytes: value.length, expiryMs: 0, value });
@@ -72,14 +74,14 @@ test("an answer that a drop has overtaken does not bring the bucket back", () =>
 
 test("emptying and dropping reach every shard", () => {
   const { admin, fenced } = setUp(() => false);
-  expect(outcome((done) => admin.renew("news", done))).toBe("ok");
-  expect(outcome((done) => admin.drop("news", done))).toBe("ok");
+  expect(outcome(admin.renew("news"))).toBe("ok");
+  expect(outcome(admin.drop("news"))).toBe("ok");
   expect(fenced).toEqual([0, 1, 2, 0, 1, 2]);
 });
 
 test("emptying a bucket also fences an older id of it that nobody lived to fence", () => {
   const { admin, ids } = setUp(() => false, [63, 64]);
-  expect(outcome((done) => admin.renew("news", done))).toBe("ok");
+  expect(outcome(admin.renew("news"))).toBe("ok");
   expect([...ids].sort()).toEqual(["fence/63", "fence/64"]);
 });
 
@@ -95,16 +97,16 @@ test("what is fenced everywhere is not begun again, though the catalog has noted
 
 test("what the catalog refused was not executed; what it took and a shard did not is unknown, for it will be", () => {
   const atCatalog = setUp((_shard, type) => type === CommandType.renewBucket);
-  expect(outcome((done) => atCatalog.admin.renew("news", done))).toBe("UNAVAILABLE");
+  expect(outcome(atCatalog.admin.renew("news"))).toBe("UNAVAILABLE");
   for (const failing of [
     (shard: number, type: CommandType | "get") => shard === 2 && type === CommandType.fence,
     (_shard: number, type: CommandType | "get") => type === CommandType.fenceDone,
   ]) {
-    expect(outcome((done) => setUp(failing).admin.renew("news", done))).toBe("UNKNOWN_OUTCOME");
-    expect(outcome((done) => setUp(failing).admin.drop("news", done))).toBe("UNKNOWN_OUTCOME");
+    expect(outcome(setUp(failing).admin.renew("news"))).toBe("UNKNOWN_OUTCOME");
+    expect(outcome(setUp(failing).admin.drop("news"))).toBe("UNKNOWN_OUTCOME");
   }
   const atLookUp = setUp((_shard, type) => type === "get");
-  expect(outcome((done) => atLookUp.admin.renew("news", done))).toBe("UNKNOWN_OUTCOME");
+  expect(outcome(atLookUp.admin.renew("news"))).toBe("UNKNOWN_OUTCOME");
 });
 
 test("late news of a bucket that is gone does not make a newer one of its name unknown", () => {
@@ -118,18 +120,14 @@ test("late news of a bucket that is gone does not make a newer one of its name u
     page: (_shard, _after, _pattern, done) =>
       answers.push(() => done({ kind: "page", keys: [], matchCount: 0, byteCount: 0, next: null })),
   });
-  for (const act of [
-    (done: (result: Result) => void) => admin.lookUp("news", done),
-    (done: (result: Result) => void) => admin.refresh(done),
-    (done: (result: Result) => void) => admin.drop("news", done),
-  ]) {
+  for (const act of [() => admin.lookUp("news"), () => admin.refresh(), () => admin.drop("news")]) {
     for (const [before, meanwhile, after] of [
       [64, 64, 0],
       [64, 65, 65],
     ] as const) {
       catalog.forget("news", Infinity);
       catalog.learnEntry("news", encode({ id: before }));
-      act(() => undefined);
+      runCatching(act());
       catalog.learnEntry("news", encode({ id: meanwhile }));
       while (answers.length > 0) answers.shift()!();
       expect(catalog.ref("news").id).toBe(after);
@@ -190,7 +188,7 @@ test("a thousand clients that empty their buckets at once cause one fence a buck
   for (const isHeard of [true, false]) {
     const { admin, counts, pending, answerAll } = slowCatalog(3, isHeard);
     const said: string[] = [];
-    for (let i = 0; i < 1000; i++) admin.renew(`bucket${i}`, ({ kind }) => said.push(kind));
+    for (let i = 0; i < 1000; i++) runCatching(admin.renew(`bucket${i}`), (error) => said.push(error?.code ?? "ok"));
     answerAll();
     expect(said).toEqual(new Array(1000).fill("ok"));
     expect(counts.fence).toBe(3000);
@@ -202,7 +200,7 @@ test("a thousand clients that empty their buckets at once cause one fence a buck
 test("a thousand clients that empty one bucket at once empty it twice: those that come meanwhile share the second time", () => {
   const { admin, counts, answerAll } = slowCatalog(3, true);
   const said: string[] = [];
-  for (let i = 0; i < 1000; i++) admin.renew("news", ({ kind }) => said.push(kind));
+  for (let i = 0; i < 1000; i++) runCatching(admin.renew("news"), (error) => said.push(error?.code ?? "ok"));
   answerAll();
   expect(said).toEqual(new Array(1000).fill("ok"));
   expect(counts).toEqual({ fence: 6, renewBucket: 2, dropBucket: 0, pagedKeys: 0 });
@@ -211,7 +209,7 @@ test("a thousand clients that empty one bucket at once empty it twice: those tha
 longTest("dropping 10,000 buckets at once takes one fence a bucket and shard", () => {
   const { admin, counts, pending, answerAll } = slowCatalog(2, true);
   const said: string[] = [];
-  for (let i = 0; i < 10_000; i++) admin.drop(`bucket${i}`, ({ kind }) => said.push(kind));
+  for (let i = 0; i < 10_000; i++) runCatching(admin.drop(`bucket${i}`), (error) => said.push(error?.code ?? "ok"));
   answerAll();
   expect(said).toEqual(new Array(10_000).fill("ok"));
   expect(counts).toEqual({ fence: 20_000, renewBucket: 0, dropBucket: 10_000, pagedKeys: 0 });

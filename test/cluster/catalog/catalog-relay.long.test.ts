@@ -17,11 +17,10 @@ function prepared(nodeCount) {
       cluster.wire.block(peer, name);
     }
   };
-  change((done) => access.found("root", USER, done));
-  change((done) => access.change("users", "ann", 0, USER, done));
+  change(() => access.found("root", USER));
+  change(() => access.change("users", "ann", 0, USER));
   cluster.settle(2_000);
-  const removeAnn = () =>
-    change((done) => access.remove("users", "ann", access.catalog.content.users.get("ann").revision, done));
+  const removeAnn = () => change(() => access.remove("users", "ann", access.catalog.content.users.get("ann").revision));
   const usersOf = (name) => [...nodeOf(name).records.access.content.users.keys()].sort();
   return { cluster, nodeOf, leader, others, change, cut, removeAnn, usersOf };
 }

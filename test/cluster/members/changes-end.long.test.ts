@@ -1,6 +1,7 @@
 /** Changes of members and moves end at any permitted times, and are reported while they do not. */
 import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../../src/cluster/growth/round-copy.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 
 /** A cluster whose leaders are balanced. */
@@ -76,7 +77,7 @@ test("the first number of replicas does not replace that of an operator", () => 
   const { admin } = membership;
   const { tick } = admin;
   admin.tick = (...args) => {
-    if (members.catalogList.replicationFactor === undefined) admin.setReplicas(2, () => undefined);
+    if (members.catalogList.replicationFactor === undefined) runCatching(admin.setReplicas(2));
     tick.apply(admin, args);
   };
   cluster.settle();

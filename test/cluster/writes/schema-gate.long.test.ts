@@ -10,6 +10,7 @@ import { errorResult } from "../../../src/record/result.ts";
 import { SchemaChange } from "../../../src/record/system/schema-format.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import { SchemaAdmin } from "../../../src/modules/schemas/node.ts";
+import { awaitedOk } from "../../../src/cluster/api/request.ts";
 
 const SEEDS = Number(process.env["SEEDS"] ?? 2);
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };
@@ -55,7 +56,8 @@ test.each(["n1", "n2", "n3"])("leaders refuse the writes of %s while it does not
 test("an emptied bucket keeps its schema even while no shard has got its settings", () => {
   const cluster = guarded(3);
   for (const { coordinator } of cluster.running)
-    coordinator.dispatcher.buckets.settings.send = (_, done) => done(errorResult("UNKNOWN_OUTCOME", "lost"));
+    coordinator.dispatcher.buckets.settings.send = () =>
+      awaitedOk((done) => done(errorResult("UNKNOWN_OUTCOME", "lost")));
   cluster.call("n1", ({ buckets }) => buckets.renew("b"));
   for (const name of ["n1", "n2", "n3"]) {
     const ask = (way) => cluster.call(name, (coordinator, done) => send(coordinator, way, "x", done));

@@ -9,6 +9,7 @@ import { Access, type LoginOutcome } from "../../../src/server/access/access.ts"
 import { AttemptBudget } from "../../../src/server/access/login-throttle.ts";
 import { PasswordQueue } from "../../../src/server/access/password-checks.ts";
 import { readToken, signToken, type TokenClaims } from "../../../src/server/access/tokens.ts";
+import { runCatching } from "../../../src/core/waiting.ts";
 import { type FakeAccess, fakeAccess } from "../fake-access.ts";
 
 /** A clock that stands until it is moved. */
@@ -41,7 +42,7 @@ test("the right password opens; a wrong one, no such user and a user without a w
   expect(await login(fake, "ann", "ann-secret")).toMatchObject({ kind: "in", identity: { user: "ann", token: null } });
   const { users } = fake.access.content;
   const off = { ...users.get("ann")!, enabled: false, revision: 0, id: 0 };
-  fake.access.admin.change("users", "off", 0, off, () => undefined);
+  runCatching(fake.access.admin.change("users", "off", 0, off));
   const before = fake.passwords.checkCount;
   const tries = [
     ["ann", "wrong-one"],
@@ -199,7 +200,7 @@ test("the password before opens as well until it is dropped, and costs who guess
   const { admin, content } = fake.access;
   const change = (changes: Partial<UserRecord>): void => {
     const { formerHash: _, ...ann } = content.users.get("ann")!;
-    admin.change("users", "ann", ann.revision, { ...ann, ...changes }, () => undefined);
+    runCatching(admin.change("users", "ann", ann.revision, { ...ann, ...changes }));
   };
   change({ hash: "hash:new-secret", formerHash: "hash:ann-secret" });
   expect([(await login(fake, "ann", "new-secret")).kind, (await login(fake, "ann", "ann-secret")).kind]).toEqual([
@@ -240,7 +241,7 @@ const NOW = 1_700_000_000_000;
 
 async function withKey(fake: FakeAccess): Promise<void> {
   const key = { secret: SECRET, createdMs: 1, retiredMs: 0, revision: 0 };
-  fake.access.admin.change("tokenKeys", "k1", 0, key, () => undefined);
+  runCatching(fake.access.admin.change("tokenKeys", "k1", 0, key));
 }
 
 function claimsFor(fake: FakeAccess, changes: Partial<TokenClaims> = {}): TokenClaims {
@@ -265,7 +266,7 @@ test("a token stands for its user until it ends, is called back, or its key or u
   expect(fake.access.isExpired(identity)).toBe(true);
   expect((await login(fake, "token", token)).kind).toBe("wrong");
   clock.nowMs = NOW;
-  fake.access.admin.change("revocations", "t1", 0, { expiresMs: NOW + 60_000, revision: 0 }, () => undefined);
+  runCatching(fake.access.admin.change("revocations", "t1", 0, { expiresMs: NOW + 60_000, revision: 0 }));
   expect(fake.access.principalOf(identity)).toBeNull();
   expect((await login(fake, "token", token)).kind).toBe("wrong");
 });

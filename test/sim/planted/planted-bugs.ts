@@ -228,8 +228,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/catalog/bucket-admin.ts",
-        text: "this.#fenceWithOlder(id, (fenced) => {",
-        replacement: "((done: (fenced: Result) => void) => done(result))((fenced) => {",
+        text: "yield* failingAs(UNFINISHED, this.#fenceWithOlder(id));",
+        replacement: "",
       },
       { file: "src/cluster/upkeep.ts", text: "isDue(intervalMs)", replacement: "false" },
     ],
@@ -240,8 +240,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/catalog/bucket-admin.ts",
-        text: "this.#fenceWithOlder(id, (fenced) => {",
-        replacement: "this.#fence(id, ({ result: fenced }) => {",
+        text: "yield* failingAs(UNFINISHED, this.#fenceWithOlder(id));",
+        replacement: "yield* failingAs(UNFINISHED, this.#fence(id));",
       },
       { file: "src/cluster/upkeep.ts", text: "isDue(intervalMs)", replacement: "false" },
     ],

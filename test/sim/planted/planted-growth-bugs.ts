@@ -16,8 +16,8 @@ export const PLANTED_GROWTH_BUGS = {
   "a fence misses a new shard": bug(
     10,
     "cluster/catalog/bucket-admin",
-    "this.#access.shardCount,",
-    "Math.min(3, this.#access.shardCount),",
+    "length: this.#access.shardCount",
+    "length: Math.min(3, this.#access.shardCount)",
   ),
   "nodes compute different first voters": bug(
     50,

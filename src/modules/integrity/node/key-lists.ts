@@ -9,19 +9,18 @@
 import { encode } from "@msgpack/msgpack";
 import { EMPTY_BYTES, utf8 } from "../../../core/bytes/bytes.ts";
 import { CATALOG_SHARD, NO_NODE, type NodeId, nodeId } from "../../../core/ids.ts";
-import { awaited, awaitedAll, run, runCatching, SharedRun, type Waiting } from "../../../core/waiting.ts";
+import { awaited, awaitedAll, catching, runCatching, SharedRun, type Waiting } from "../../../core/waiting.ts";
 import { keyListText } from "../../../proofs/note-format.ts";
 import type { Trust } from "../../../proofs/proof.ts";
 import { majorityOf } from "../../../raft/quorum.ts";
 import { CommandType } from "../../../record/command-format.ts";
-import { type ErrorResult, errorResult, isError, type Result } from "../../../record/result.ts";
+import { type ErrorResult, errorResult, isError, orThrow, type Result } from "../../../record/result.ts";
 import { KEY_LIST_KEY, type KeyList } from "../../../record/system/key-list-format.ts";
 import type { MemberRecord } from "../../../record/system/member-format.ts";
 import { Feature } from "../../../cluster/api/features.ts";
-import type { SystemAccess } from "../../../cluster/catalog/bucket-admin.ts";
+import { catalogValue, type SystemAccess } from "../../../cluster/catalog/system-access.ts";
 import type { SignAsk } from "./sign-format.ts";
 import type { Signatures, SigningParts } from "./signatures.ts";
-import { awaitedValue } from "../../../cluster/api/request.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 
 /** Every head carries the signed lists. This is room for about 70 lists of three members. */
@@ -45,8 +44,8 @@ export class KeyLists {
   readonly #node: SigningParts;
   readonly #system: SystemAccess;
   readonly #signatures: Signatures;
-  readonly #reads = new SharedRun<Result>((done) => this.#read(done));
-  readonly #renewals = new SharedRun<KeyList | ErrorResult>((done) => run(this.#renewing(), done));
+  readonly #reads = new SharedRun(() => this.#read());
+  readonly #renewals = new SharedRun(() => this.#renewing());
   #checkedMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: SigningParts, system: SystemAccess, signatures: Signatures) {
@@ -58,7 +57,7 @@ export class KeyLists {
   /** The latest list, after an attempt to bring it up to date. */
   *renewed(): Waiting<KeyList> {
     if (!this.#node.features.isAgreed(Feature.integrity)) throw NOT_UPGRADED;
-    return yield* awaitedValue<KeyList>((done) => this.#renewals.join(done));
+    return orThrow(yield* this.#renewals.join());
   }
 
   /** The list for a head. Shard 0 is asked only if the known list is in doubt, and if it can answer. */
@@ -131,15 +130,14 @@ export class KeyLists {
     return threshold === this.#threshold && String(signers.map(({ id }) => id)) === String(this.#members);
   }
 
-  #refresh(): Waiting<Result> {
-    return awaited((done) => this.#reads.join(done));
+  /** After an error the known list stays. */
+  *#refresh(): Waiting {
+    yield* catching(this.#reads.join());
   }
 
-  #read(done: (result: Result) => void): void {
-    this.#system.get(CATALOG_SHARD, utf8(KEY_LIST_KEY), (result) => {
-      if (result.kind === "version") this.#node.records.keys.adopt(result.value);
-      done(result);
-    });
+  *#read(): Waiting {
+    const list = yield* catalogValue(this.#system, utf8(KEY_LIST_KEY));
+    if (list !== null) this.#node.records.keys.adopt(list);
   }
 
   /** A member that does not answer keeps its listed key. Without one, it is left for a later list. */
@@ -152,8 +150,7 @@ export class KeyLists {
   }
 
   *#renewing(): Waiting<KeyList | ErrorResult> {
-    const read = yield* this.#refresh();
-    if (read.kind === "error") return read;
+    yield* this.#reads.join();
     const next = yield* this.#next();
     if (next === null || isError(next)) return this.#present ?? next ?? TOO_FEW_KEYS;
     const isBreak = next.signedLists.length === 0 && next.number > 1;

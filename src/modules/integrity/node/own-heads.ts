@@ -4,7 +4,7 @@
  */
 import type { IntegrityAnswer, IntegrityQuery } from "../../../bridge/integrity-read-format.ts";
 import { firstStampAt, stampNumber } from "../../../core/stamp.ts";
-import { awaited, type Waiting } from "../../../core/waiting.ts";
+import { awaited, catching, type Waiting } from "../../../core/waiting.ts";
 import { checkpointText, originOf, stateText } from "../../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError } from "../../../record/result.ts";
 import type { Dispatcher } from "../../../cluster/routing/dispatcher.ts";
@@ -25,7 +25,7 @@ export function* ownHeadText(
   ask: HeadAsk,
 ): Waiting<string | ErrorResult> {
   const bucket = catalog.ref(ask.bucket);
-  if (bucket.id < ask.bucketId) yield* awaited((done) => dispatcher.buckets.lookUp(ask.bucket, done));
+  if (bucket.id < ask.bucketId) yield* catching(dispatcher.buckets.lookUp(ask.bucket));
   const { id, shard, seed, settings } = bucket;
   const integrity = ask.kind === "ledger" ? "ledger" : "state";
   if (id !== ask.bucketId || shard === null || settings.integrity !== integrity)

@@ -111,7 +111,7 @@ export class StateProofs {
     const lateCount = waiting.findLastIndex(({ deadlineMs }) => deadlineMs <= nowMs) + 1;
     for (const { done } of waiting.splice(0, Math.max(lateCount, mayRetry ? 0 : batchCount))) done(error);
     this.#clock.after(RETRY_MS, () => {
-      if (isFenced) this.#dispatcher.buckets.lookUp(bucket.name, () => this.#next(bucket));
+      if (isFenced) runCatching(this.#dispatcher.buckets.lookUp(bucket.name), () => this.#next(bucket));
       else this.#next(bucket);
     });
   }

@@ -12,7 +12,7 @@ import { CommandType } from "../../../record/command-format.ts";
 import { type Done, errorResult, isError, OK, type Result } from "../../../record/result.ts";
 import type { MemberRecord } from "../../../record/system/member-format.ts";
 import { decodeRing, encodeRingPart, type Layout, RING_KEY } from "../../../record/system/ring-format.ts";
-import type { SystemAccess } from "../../../cluster/catalog/bucket-admin.ts";
+import type { SystemAccess } from "../../../cluster/catalog/system-access.ts";
 import { firstLayout, layoutAfterSweeps, layoutForMembers } from "./layouts.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";
 
