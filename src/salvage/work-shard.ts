@@ -15,7 +15,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../record/entry-format
 import { NO_CONFIGURATION } from "../record/logged-configuration.ts";
 import { FOREIGN_ORIGIN, isVisible, type VersionCursor, type VersionKind } from "../record/version.ts";
 import { Applier } from "../shard/apply/apply.ts";
-import { CommandContext } from "../shard/command-context.ts";
+import { CommandContext, type DamageRecords } from "../shard/command-context.ts";
 import { Maintenance } from "../shard/maintenance/maintenance.ts";
 import { loadSystem, memtableTooSmall, systemContent } from "../shard/recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "../shard/shard-options.ts";
@@ -29,6 +29,16 @@ import { tableName } from "../storage/table/table-format.ts";
 import { TableWriter } from "../storage/table/table-writer.ts";
 import { Tree } from "../storage/tree.ts";
 import { SHARD_MODULES } from "../node/shard-modules.ts";
+
+/** Salvage has no quarantine, so damage that a command meets is thrown. */
+const NO_RECORDS: DamageRecords = {
+  onDamage: () => false,
+  onReadDamage: () => undefined,
+  onSessionLost: () => false,
+  onUndecided: () => false,
+  onRefused: () => true,
+  mayDeleteUnread: () => false,
+};
 
 /** A memtable of this size takes a command with the longest value that any setting allows. */
 export const REPLAY_MEMTABLE_BYTES: number = 64 * 1024 * 1024;
@@ -123,7 +133,13 @@ export class WorkShard implements Disposable {
     const fences = new Fences();
     this.stamp = stampOf(tree.flushed);
     this.store = new WatchedStore(tree, { memory, state }, null, env.clock, options);
-    this.context = new CommandContext(this.store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
+    this.context = new CommandContext(
+      this.store,
+      fences,
+      options.valueBytesMax,
+      options.shard === CATALOG_SHARD,
+      NO_RECORDS,
+    );
     this.applier = new Applier(this.context, SHARD_MODULES);
     this.applier.continueBehind(tree.flushed);
     loadSystem(this.context, this.applier, systemContent(this.store, this.nowMs));

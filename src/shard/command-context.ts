@@ -41,6 +41,22 @@ export interface WaitingOutcome {
   readonly result: Result;
 }
 
+/** Records the damage that commands meet. Unless noted, true means that the record is durable. */
+export interface DamageRecords {
+  /** A command has met damage, whose file must be quarantined. */
+  onDamage(cause: EnvelopeError): boolean;
+  /** The damage fails only a result. */
+  onReadDamage(cause: EnvelopeError): void;
+  /** A command of a session is refused. */
+  readonly onSessionLost: () => boolean;
+  /** A transaction on these keys is refused. */
+  onUndecided(bucket: number, keys: readonly Uint8Array[], reason?: string): boolean;
+  /** Any other command is refused. It is also true if that needs no record. */
+  onRefused(cause: EnvelopeError, bucket: number, key: Uint8Array): boolean;
+  /** See `KeyContext`. */
+  mayDeleteUnread(cause: unknown): boolean;
+}
+
 export class CommandContext implements KeyContext {
   readonly command = new CommandReader();
   readonly store: VersionStore;
@@ -56,16 +72,14 @@ export class CommandContext implements KeyContext {
   /** The room that the present command has reserved for its result in a session, beyond the usual. */
   longResultBytes = 0;
   waiting: WaitingOutcome | null = null;
-  /** Reports damage that fails only a result. */
-  onReadDamage: (cause: EnvelopeError) => void = () => undefined;
-  /** See `KeyContext`. */
-  mayDeleteUnread: (cause: unknown) => boolean = () => false;
+  readonly damage: DamageRecords;
   /** Whether this shard keeps the catalog. */
   readonly hasCatalog: boolean;
   readonly #version: ShardVersion = new NewVersion();
 
   /** `valueBytesMax` holds until the log sets another limit. */
-  constructor(store: VersionStore, fences: Fences, valueBytesMax: number, hasCatalog: boolean) {
+  constructor(store: VersionStore, fences: Fences, valueBytesMax: number, hasCatalog: boolean, damage: DamageRecords) {
+    this.damage = damage;
     this.store = store;
     this.fences = fences;
     this.valueBytesMax = valueBytesMax;
@@ -73,6 +87,10 @@ export class CommandContext implements KeyContext {
     store.observe(SYSTEM_BUCKET, {
       written: (version) => this.system.push({ key: version.key().slice(), value: version.copyValue() }),
     });
+  }
+
+  mayDeleteUnread(cause: unknown): boolean {
+    return this.damage.mayDeleteUnread(cause);
   }
 
   /** Milliseconds of the command's stamp: the only time there is. */

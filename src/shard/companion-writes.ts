@@ -39,22 +39,14 @@ export interface Companion {
   forget(bucket: number): void;
 }
 
-/** Each returns true if its record is durable; see Applier. */
-export interface DamageRecords {
-  onDamage(cause: EnvelopeError): boolean;
-  onUndecided(bucket: number, keys: readonly Uint8Array[], reason?: string): boolean;
-}
-
 export class CompanionWrites {
   readonly #context: CommandContext;
-  readonly #damage: DamageRecords;
   readonly #companions: Companion[] = [];
   readonly #version: ShardVersion = new NewVersion();
   #steps: CompanionSteps | null = null;
 
-  constructor(context: CommandContext, damage: DamageRecords) {
+  constructor(context: CommandContext) {
     this.#context = context;
-    this.#damage = damage;
   }
 
   add(companion: Companion): void {
@@ -103,15 +95,16 @@ export class CompanionWrites {
       if (!companion.buckets.has(bucket)) continue;
       companion.forget(bucket);
       const space = companionId(companion.kind, bucket);
-      if (!this.#damage.onDamage(cause) || !this.#damage.onUndecided(space, companion.bounds)) throw cause;
+      if (!this.#context.damage.onDamage(cause) || !this.#context.damage.onUndecided(space, companion.bounds))
+        throw cause;
     }
   }
 
   /** A check has found that a space, or a key of its bucket, is wrong although no file is damaged. */
   distrust(companion: Companion, bucket: number, key: Uint8Array | null): void {
     companion.forget(bucket);
-    this.#damage.onUndecided(companionId(companion.kind, bucket), companion.bounds);
-    if (key !== null) this.#damage.onUndecided(bucket, [key]);
+    this.#context.damage.onUndecided(companionId(companion.kind, bucket), companion.bounds);
+    if (key !== null) this.#context.damage.onUndecided(bucket, [key]);
   }
 
   *#write(staged: readonly ShardVersion[]): CompanionSteps {

@@ -10,13 +10,11 @@ import { isCollectionWrite } from "../keys/collections/writes.ts";
 import { plainCommands } from "../keys/command-keys.ts";
 import { CommandType } from "../record/command-format.ts";
 import type { CommandContext } from "./command-context.ts";
-import type { DamageRecords } from "./companion-writes.ts";
-import type { VersionStore } from "./store/version-store.ts";
 
 const ALL_KEYS = [EMPTY_BYTES, new Uint8Array(256).fill(0xff)];
 
 /** The present command is refused for damage. False if the consequences could not be recorded durably. */
-export function noteRefusedPages({ command, store }: CommandContext, damage: DamageRecords): boolean {
+export function noteRefusedPages({ command, store, damage }: CommandContext): boolean {
   const { type, bucket } = command;
   if (type !== CommandType.transaction && !isCollectionWrite(type)) return true;
   const changesPages = (type: number): boolean =>
@@ -26,7 +24,7 @@ export function noteRefusedPages({ command, store }: CommandContext, damage: Dam
 }
 
 /** Some keys of a bucket, or some of its pages, differ from the majority's, whose heads may have other pages. */
-export function noteDifferentPages(store: VersionStore, id: number, damage: DamageRecords, reason: string): void {
+export function noteDifferentPages({ store, damage }: CommandContext, id: number, reason: string): void {
   const bucket = owningBucket(id);
   const space = pageSpaceOf(bucket);
   const hasPages = (): boolean => {

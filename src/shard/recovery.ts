@@ -30,7 +30,7 @@ import { Tree, type UnstartedTree } from "../storage/tree.ts";
 import type { TreeOptions } from "../storage/tree-options.ts";
 import { Applier } from "./apply/apply.ts";
 import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
-import { CommandContext } from "./command-context.ts";
+import { CommandContext, type DamageRecords } from "./command-context.ts";
 import { Fences } from "./store/fences.ts";
 import type { PreparedGeneration } from "./repair/installer.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
@@ -116,29 +116,30 @@ export function continueWith(
   const places = values === undefined ? null : new ValuePlaces(log, values);
   const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);
   const fences = new Fences();
-  const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
+  // The quarantine asks the applier, so it is made after it. No command is applied before all three exist.
+  const damage: DamageRecords = {
+    onDamage(cause) {
+      quarantine.refusalCount += 1;
+      return cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
+    },
+    onReadDamage(cause) {
+      store.receipts.loseEntry();
+      quarantine.note(cause);
+    },
+    onSessionLost: () => quarantine.noteSessions(),
+    onUndecided: (bucket, keys, reason) =>
+      lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs),
+    onRefused: (cause, bucket, key) =>
+      lone.repeatedMs === null || quarantine.noteRefused(cause, bucket, key, lone.repeatedMs),
+    mayDeleteUnread: (cause) => isAlone() && quarantine.note(cause),
+  };
+  const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD, damage);
   const { flushed } = tree;
   const applier = new Applier(context, env.modules);
   applier.continueBehind(flushed);
   const isAlone = (): boolean => isLone(options, applier);
   const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
-  applier.onDamage = (cause) => {
-    quarantine.refusalCount += 1;
-    return cause instanceof LedgerGap || (quarantine.note(cause) && quarantine.isDurable);
-  };
-  context.mayDeleteUnread = (cause) => isAlone() && quarantine.note(cause);
-  context.onReadDamage = (cause) => {
-    store.receipts.loseEntry();
-    return quarantine.note(cause);
-  };
-  applier.onSessionLost = () => quarantine.noteSessions();
   const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
-  applier.onUndecided = (bucket, keys, reason) =>
-    lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs);
-  applier.onRefused = (cause, bucket, key) => {
-    const { repeatedMs } = lone;
-    return repeatedMs === null || quarantine.noteRefused(cause, bucket, key, repeatedMs);
-  };
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
   loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);

@@ -77,7 +77,7 @@ import { ShardChanges } from "../changes/shard-changes.ts";
 import type { CommandContext } from "../command-context.ts";
 import { FENCED } from "../store/fences.ts";
 import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
-import { CompanionWrites, type DamageRecords } from "../companion-writes.ts";
+import { CompanionWrites } from "../companion-writes.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
@@ -118,24 +118,16 @@ export class Applier {
   #entryBytes = 0;
   /** The result of the last command that was no note. */
   #result: Result = OK;
-  /** Called when a command meets damage. True if the file is durably quarantined. */
-  onDamage: (cause: EnvelopeError) => boolean = () => false;
-  /** Called when a command of a session is refused for damage. True if that is recorded durably. */
-  onSessionLost: () => boolean = () => false;
-  /** Called when a transaction on these keys is refused. True if that is recorded durably. */
-  onUndecided: DamageRecords["onUndecided"] = () => false;
-  /** Called when any other command is refused. True if it needs no record, or that is durable. */
-  onRefused: (cause: EnvelopeError, bucket: number, key: Uint8Array) => boolean = () => true;
   readonly #ahead = new CommandReader();
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
 
   constructor(context: CommandContext, modules: readonly ApplyModule[]) {
     this.#context = context;
-    this.#companions = new CompanionWrites(context, this);
+    this.#companions = new CompanionWrites(context);
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
-    this.pages = new ComparedPages(context, this.#companions, this);
+    this.pages = new ComparedPages(context, this.#companions);
     this.modules = new ModuleParts(modules, { context, companions: this.#companions, applied: this });
   }
 
@@ -274,7 +266,7 @@ export class Applier {
     if (known !== null) return known;
     if (context.fences.has(bucket)) return FENCED;
     if (!context.hasRoom(OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX)) return null;
-    const result = this.#withoutDamage(bucket, this.onSessionLost, () =>
+    const result = this.#withoutDamage(bucket, context.damage.onSessionLost, () =>
       hasRoomForOnce(context) ? applyCommand(context) : null,
     );
     // A refusal for damage is kept too. The other replicas have executed the command, so a retry must not run here.
@@ -305,16 +297,17 @@ export class Applier {
       for (let i = 0; i < judges.length && result !== null; i++) result = judges[i]!.judge(result);
       return result;
     } catch (cause) {
+      const { damage } = this.#context;
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
-      if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget()) throw cause;
+      if (!(cause instanceof EnvelopeError) || !mayRefuse || !damage.onDamage(cause) || !mayForget()) throw cause;
       const { command, store } = this.#context;
       store.receipts.loseEntry();
-      if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
+      if (command.type === CommandType.transaction && !damage.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
-      if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key())) throw cause;
+      if (command.type !== CommandType.transaction && !damage.onRefused(cause, bucket, command.key())) throw cause;
       // The damage may lie in records or entries, so no damaged file covers the key that other replicas have written.
-      if (judges.length > 0 && !this.onUndecided(bucket, [command.key()])) throw cause;
-      if (!noteRefusedPages(this.#context, this)) throw cause;
+      if (judges.length > 0 && !damage.onUndecided(bucket, [command.key()])) throw cause;
+      if (!noteRefusedPages(this.#context)) throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
     }

@@ -24,7 +24,7 @@ export function readLocked(context: CommandContext, { keys, ranges }: Lock): rea
     return ranges.length === 0 ? found : [...found, ...countRanges(context, ranges)];
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
-    context.onReadDamage(cause);
+    context.damage.onReadDamage(cause);
     return [errorResult(cause.code, cause.message)];
   }
 }

@@ -9,7 +9,7 @@ import { DueTimers } from "./due-timers.ts";
 import { FeedWriter } from "./feed-writer.ts";
 import { Tap } from "./tap.ts";
 import { type CommandPlace, WrittenKeys } from "./written-keys.ts";
-import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
+import type { CompanionWrites } from "../companion-writes.ts";
 
 type Swept = Omit<Extract<ShardReply, { type: "swept" }>, "type" | "requestId">;
 
@@ -17,17 +17,15 @@ export class ShardChanges {
   readonly tap: Tap;
   readonly writtenKeys: WrittenKeys;
   readonly #context: CommandContext;
-  readonly #damage: DamageRecords;
   readonly #timers: DueTimers;
   /** The buckets with a feed. The one that was swept last is at the end. */
   readonly #feeds: Map<number, ShardSettings>;
 
-  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords & CommandPlace) {
+  constructor(context: CommandContext, companions: CompanionWrites, place: CommandPlace) {
     this.#context = context;
-    this.#damage = damage;
     this.#timers = new DueTimers(context.store);
     this.tap = new Tap(context);
-    this.writtenKeys = new WrittenKeys(context, damage);
+    this.writtenKeys = new WrittenKeys(context, place);
     const writer = new FeedWriter(context, companions, this.tap, this.#timers);
     companions.add(writer);
     this.#feeds = writer.buckets;
@@ -73,7 +71,7 @@ export class ShardChanges {
       return read();
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#damage.onDamage(cause);
+      this.#context.damage.onDamage(cause);
       return null;
     }
   }

@@ -31,7 +31,7 @@ import {
 } from "../../record/system/compare-format.ts";
 import { isCollection, isVisible, type VersionCursor } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import type { CompanionWrites, DamageRecords } from "../companion-writes.ts";
+import type { CompanionWrites } from "../companion-writes.ts";
 import { NEIGHBOURS_MAX, passKey } from "../store/key-range.ts";
 import { noteDifferentPages } from "../page-damage.ts";
 
@@ -57,13 +57,11 @@ export class ComparedPages {
   commitIndex: () => number = () => Number.POSITIVE_INFINITY;
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;
-  readonly #damage: DamageRecords;
   #kept: { readonly index: number; readonly id: number; readonly page: HashedPage }[] = [];
 
-  constructor(context: CommandContext, companions: CompanionWrites, damage: DamageRecords) {
+  constructor(context: CommandContext, companions: CompanionWrites) {
     this.#context = context;
     this.#companions = companions;
-    this.#damage = damage;
   }
 
   /** Null if this replica does not know: it was damaged, has skipped the command, or has forgotten the page. */
@@ -80,7 +78,7 @@ export class ComparedPages {
     const isOld = this.commitIndex() - index > BEHIND_ENTRIES_MAX;
     if (isOld || store.tree.hasDamage || store.undecided.any) return integerResult(index);
     const page = caught(() => hashPage(context, asked));
-    if (page instanceof EnvelopeError) context.onReadDamage(page);
+    if (page instanceof EnvelopeError) context.damage.onReadDamage(page);
     else this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];
     return integerResult(index);
   }
@@ -92,8 +90,8 @@ export class ComparedPages {
     const { index, id, bucket, sum, low, high } = verdict;
     const page = this.find(index, id);
     if (page === null || equalBytes(partOf(page, bucket).sum, sum)) return OK;
-    if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT)) return OK;
-    noteDifferentPages(this.#context.store, bucket, this.#damage, DIFFERENT);
+    if (!this.#context.damage.onUndecided(bucket, [low, high], DIFFERENT)) return OK;
+    noteDifferentPages(this.#context, bucket, DIFFERENT);
     // The companions were computed from the wrong keys, so one repair replaces them too.
     const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
     if (cause instanceof EnvelopeError) this.#companions.damaged(owningBucket(bucket), cause);

@@ -254,7 +254,7 @@ export class ShardStates {
       return read();
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#context.onReadDamage(cause);
+      this.#context.damage.onReadDamage(cause);
       this.#markDamaged(bucket);
       return null;
     }

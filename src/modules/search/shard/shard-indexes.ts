@@ -113,7 +113,7 @@ export class ShardIndexes implements ModulePart {
       if (!this.#context.store.settings.withUnique.has(bucket)) continue;
       const keyed = ofBucket.map(({ key, value }) => ({ key: byteString(key), document: value && documentOf(value) }));
       const refusal = caught(() => this.#refusalOf(bucket, keyed));
-      if (refusal instanceof EnvelopeError) this.#context.onReadDamage(refusal);
+      if (refusal instanceof EnvelopeError) this.#context.damage.onReadDamage(refusal);
       if (refusal !== null)
         return refusal instanceof EnvelopeError ? errorResult(refusal.code, refusal.message) : refusal;
     }
