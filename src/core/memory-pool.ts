@@ -104,7 +104,7 @@ export class MemoryAccount implements ReadAccount {
   /** Its owner may ask for a window below that of the pool. */
   windowBytesMax = WINDOW_BYTES_MAX;
   /** Asks the owner of a connection's account for a `settle`, because a result may become no reply at once. */
-  onDelivered: (() => void) | null = null;
+  readonly #onDelivered: (() => void) | undefined;
   readonly kind: AccountKind;
   readonly #pool: MemoryPool;
   /** The connection of a request. */
@@ -123,7 +123,8 @@ export class MemoryAccount implements ReadAccount {
   #waiting: WaitingRead[] | null = null;
   #servedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(pool: MemoryPool, kind: AccountKind, parent: MemoryAccount | null = null) {
+  constructor(pool: MemoryPool, kind: AccountKind, parent: MemoryAccount | null, onDelivered?: () => void) {
+    this.#onDelivered = onDelivered;
     this.#pool = pool;
     this.#parent = parent;
     this.kind = kind;
@@ -216,7 +217,7 @@ export class MemoryAccount implements ReadAccount {
     const heldBytes = this.#isClosed || this.kind === "passing" ? 0 : resultBytes;
     if (this.kind === "request") this.#change(-reservedBytes, 0, 0, heldBytes);
     else this.#change(-reservedBytes, heldBytes, 0, 0);
-    if (heldBytes > 0) this.onDelivered?.();
+    if (heldBytes > 0) this.#onDelivered?.();
   }
 
   release(reservedBytes: number): void {
@@ -397,8 +398,8 @@ export class MemoryPool {
     this.resize(this.#wholeBytes);
   }
 
-  open(kind: AccountKind): MemoryAccount {
-    return new MemoryAccount(this, kind);
+  open(kind: AccountKind, onDelivered?: () => void): MemoryAccount {
+    return new MemoryAccount(this, kind, null, onDelivered);
   }
 
   /** Puts the accounts that have begun to wait last at the front. */

@@ -8,6 +8,7 @@ import type { RaftBoot } from "../../raft/ready.ts";
 import { emptyEntry } from "../../record/entry-format.ts";
 import { type ApplyDemand, CommitDelay } from "../link/commit-delay.ts";
 import { DiskRequests } from "../link/disk-requests.ts";
+import { UnappliedKeys } from "../reads/unapplied-keys.ts";
 import { Gathering } from "../writes/gathering.ts";
 import type { GroupContext } from "./group-events.ts";
 import { LocalReader } from "../reads/local-reader.ts";
@@ -60,10 +61,12 @@ export function openGroupCore(
   );
   const gathering = new Gathering(clock, events.wake);
   const pace = new WritePace(port.state, clock, events.wake);
-  const proposer = new Proposer(raft, gathering, pace, events.turnWallMs, new PendingExtensions(port.state));
+  const extensions = new PendingExtensions(port.state);
+  const unapplied = new UnappliedKeys(port.state);
+  const proposer = new Proposer(raft, gathering, pace, events.turnWallMs, { extensions, unapplied });
   proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const commits = new CommitDelay({ raft, link: port.link, clock, demand: group, wake: events.wake }, boot.commitIndex);
   const disk = new DiskRequests(port.link, commits, logRetainBytes);
-  const reader = new LocalReader({ raft, port, clock, proposer, commits, wake: events.wake });
+  const reader = new LocalReader({ raft, port, clock, proposer, unapplied, commits, wake: events.wake });
   return { raft, proposer, reader, disk, commits };
 }

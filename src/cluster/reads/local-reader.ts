@@ -40,11 +40,11 @@ import { ReadOrder } from "./read-order.ts";
 import { pageBytesOf, type ChargedRead, Reservation } from "./reservation.ts";
 import { RowCache } from "./row-cache.ts";
 import { ShardGets } from "./shard-gets.ts";
-import { UnappliedKeys } from "./unapplied-keys.ts";
+import type { UnappliedKeys } from "./unapplied-keys.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 
 type Asked = ChargedRead & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
-type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions" | "onProposed">;
+type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions">;
 type ReadersCommits = Pick<CommitDelay, "sentIndex" | "expect" | "expectOnFollowers">;
 
 /** Reads that memory could not answer, and their common options. */
@@ -67,6 +67,7 @@ interface ReaderParts {
   readonly port: ShardPort;
   readonly clock: Clock;
   readonly proposer: ReadersProposer;
+  readonly unapplied: UnappliedKeys;
   readonly commits: ReadersCommits;
   readonly wake: () => void;
 }
@@ -98,7 +99,7 @@ export class LocalReader {
   /** The gate of a read that began under a lease; null if the lease still holds. */
   readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
 
-  constructor({ raft, port, clock, proposer, commits, wake }: ReaderParts) {
+  constructor({ raft, port, clock, proposer, unapplied, commits, wake }: ReaderParts) {
     this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
     this.#raft = raft;
     this.#port = port;
@@ -107,8 +108,7 @@ export class LocalReader {
     this.#clock = clock;
     this.#proposer = proposer;
     this.#commits = commits;
-    this.#unapplied = new UnappliedKeys(port.state);
-    proposer.onProposed = (index, term, bytes) => this.#unapplied.add(index, term, bytes);
+    this.#unapplied = unapplied;
   }
 
   get rowCacheBytes(): number {

@@ -40,6 +40,13 @@ const NOT_PROPOSED = errorResult(
   "the leader changed before the write was proposed; it was not executed",
 );
 
+/** What reads must know of the entries that are not applied yet. */
+interface ProposalNotes {
+  readonly extensions: PendingExtensions;
+  /** Gets each entry that Raft has accepted. Its bytes do not change any more. */
+  readonly unapplied: { add(index: number, term: number, bytes: Uint8Array): void };
+}
+
 export class Proposer {
   /** The number of proposed commands, without those about pins, proofs and comparisons. */
   changeCount = 0;
@@ -61,8 +68,7 @@ export class Proposer {
   #full = false;
   /** Whether the open entry should be proposed before the end of the turn. */
   entryIsFull = false;
-  /** Gets each entry that Raft has accepted. Its bytes do not change any more. */
-  onProposed: (index: number, term: number, bytes: Uint8Array) => void = () => undefined;
+  readonly #unapplied: ProposalNotes["unapplied"];
 
   /** `turnWallMs` gives the time of a write's stamp. The writes that arrive together share it. */
   constructor(
@@ -70,9 +76,10 @@ export class Proposer {
     gathering: Gathering,
     pace: WritePace,
     turnWallMs: () => number,
-    extensions: PendingExtensions,
+    { extensions, unapplied }: ProposalNotes,
   ) {
     this.extensions = extensions;
+    this.#unapplied = unapplied;
     this.#raft = raft;
     this.#gathering = gathering;
     this.#pace = pace;
@@ -187,7 +194,7 @@ export class Proposer {
     const byteCount = this.#batch.byteCount;
     const proposed = this.#raft.propose(byteCount, (index, term) => {
       const bytes = this.#batch.seal(index, term);
-      this.onProposed(index, term, bytes);
+      this.#unapplied.add(index, term, bytes);
       return bytes;
     });
     if (proposed === "notLeader") return this.abandon();

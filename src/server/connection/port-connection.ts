@@ -93,8 +93,7 @@ export abstract class PortConnection
     this.id = id;
     this.port = port;
     this.connection = connection;
-    this.account = port.memory.pool.open("connection");
-    this.account.onDelivered = () => this.touch();
+    this.account = port.memory.pool.open("connection", () => this.touch());
     this.remoteAddress = connection.remoteAddress;
     this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();

@@ -39,13 +39,10 @@ test.each([
   const gathering = new Gathering(new StillClock(), () => undefined);
   const state = new SharedState(createShardMemory(64 * 1024, 3).state);
   const pace = new WritePace(state, new StillClock(), () => undefined);
-  const proposer = new Proposer(
-    raft as unknown as Raft,
-    gathering,
-    pace,
-    () => 1000,
-    new PendingExtensions({ readable: () => true }),
-  );
+  const proposer = new Proposer(raft as unknown as Raft, gathering, pace, () => 1000, {
+    extensions: new PendingExtensions({ readable: () => true }),
+    unapplied: { add: () => undefined },
+  });
   const said: Result[] = [];
   const waiter = { resolve: (_tag: number, result: Result) => void said.push(result) };
   for (const durability of asked) {
