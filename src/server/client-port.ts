@@ -273,7 +273,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     const { frameIdleMs, outputIdleMs } = this.settings;
     const requestSinceMs = connection.frameWatch.sinceMs;
     const replySinceMs = connection.outputWatch.sinceMs;
-    if (requestSinceMs !== 0 && nowMs - requestSinceMs >= frameIdleMs && !connection.isKeptWaiting) {
+    if (requestSinceMs !== 0 && nowMs - requestSinceMs >= frameIdleMs && !connection.arrival.isKeptWaiting) {
       connection.abort(`half a request for more than ${frameIdleMs} ms`, "DEADLINE_EXCEEDED");
     } else if (outputIdleMs !== 0 && replySinceMs !== 0 && nowMs - replySinceMs >= outputIdleMs) {
       this.traffic.slowReaderCount += 1;

@@ -41,8 +41,13 @@ export class InputGate {
   kept(keptBytes: number, aheadBytesMax: number): void {
     this.#isAhead = keptBytes >= aheadBytesMax;
     if (this.#isShut || this.#readsOn()) return;
-    this.#set(true, this.#isHeld);
+    this.shut();
     this.#look();
+  }
+
+  /** Requests wait. */
+  shut(): void {
+    this.#set(true, this.#isHeld);
   }
 
   /** The port has no room for its bytes (port/arrivals.ts), or has room again. */

@@ -67,7 +67,7 @@ export abstract class PortConnection
   readonly account: MemoryAccount;
   /** Its requests that have no answer. */
   readonly underway: UnderwayAccount;
-  readonly #arrival: Arrival;
+  readonly arrival: Arrival;
   countedBytes = 0;
   /** No request is taken until this one has ended. */
   wait: WaitingCommand | null = null;
@@ -101,7 +101,7 @@ export abstract class PortConnection
     this.frameWatch = new FrameWatch(clock);
     this.outputWatch = new FrameWatch(clock);
     this.#gate = new InputGate(connection, clock);
-    this.#arrival = port.intake.arrivals.open(this);
+    this.arrival = port.intake.arrivals.open(this);
     this.underway = new UnderwayAccount(port.intake.underway, (tag) => this.isUnanswered(tag));
     this.login = new ConnectionLogin(port.access, clock, this);
     this.share = new ConnectionShare(port.intake.shares, this, this.login.tenantName(FIRST_BUCKET));
@@ -174,7 +174,7 @@ export abstract class PortConnection
     if (this.#isSocketFull) this.outputWatch.progress(bytes.length, 0);
     if (this.#isStalled) this.#keep();
     else this.#pump();
-    this.port.intake.arrivals.update(this.#arrival, bytes.length);
+    this.port.intake.arrivals.update(this.arrival, bytes.length);
     this.#watchFrame(bytes.length);
     // If all requests were taken, the pending flush counts the remaining memory.
     const isCountedSoon = this.#isDirty && !this.#isStalled && this.frameWatch.sinceMs === 0;
@@ -205,7 +205,7 @@ export abstract class PortConnection
 
   /** The port has accepted the connection, which may have to wait for its first read. */
   accepted(): void {
-    this.port.intake.arrivals.update(this.#arrival);
+    this.port.intake.arrivals.update(this.arrival);
   }
 
   get inputState(): Sender["inputState"] {
@@ -218,18 +218,13 @@ export abstract class PortConnection
 
   holdInput(isHeld: boolean): void {
     // The time of a request does not run while its bytes wait for the node.
-    if (!isHeld && this.frameWatch.sinceMs !== 0 && this.#arrival.state === "admitted")
+    if (!isHeld && this.frameWatch.sinceMs !== 0 && this.arrival.state === "admitted")
       this.#watchFrame(FRAME_PROGRESS_BYTES);
     this.#gate.hold(isHeld);
   }
 
   peek(bytesMax: number): number | null {
     return this.connection.peek?.(bytesMax) ?? null;
-  }
-
-  /** Whether the node, and not the client, keeps the present request incomplete. */
-  get isKeptWaiting(): boolean {
-    return this.#arrival.isHeld && this.peek(1) !== 0;
   }
 
   // ── for the port ──
@@ -286,7 +281,7 @@ export abstract class PortConnection
       this.resumedMs = this.port.clock.monotonicMs();
       this.#pump();
     }
-    this.port.intake.arrivals.update(this.#arrival);
+    this.port.intake.arrivals.update(this.arrival);
     if (this.#isStalled || !this.isOpen) return;
     this.#gate.open();
     this.#watchFrame(FRAME_PROGRESS_BYTES);
@@ -298,13 +293,13 @@ export abstract class PortConnection
     if (!this.isOpen) return;
     this.isOpen = false;
     this.wait?.drop();
-    this.port.intake.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.arrival);
     this.touch();
   }
 
   /** Executes only the requests that have arrived. Later input is read and dropped, so no client waits to write. */
   endInput(): void {
-    this.port.intake.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.arrival);
     this.#gate.open();
     this.onEnd();
   }
@@ -391,7 +386,7 @@ export abstract class PortConnection
     this.isGone = true;
     this.login.end();
     this.share.end();
-    this.port.intake.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.arrival);
     this.release();
     this.#successor = successor;
     successor.onData(bytes);
@@ -509,7 +504,7 @@ export abstract class PortConnection
     this.isOpen = false;
     this.isGone = true;
     this.wait?.drop();
-    this.port.intake.arrivals.close(this.#arrival);
+    this.port.intake.arrivals.close(this.arrival);
     this.port.intake.underway.forget(this);
     this.underway.close();
     this.#gate.end();

@@ -20,7 +20,7 @@ export class BodyRoom implements Sender, Taker {
   announcedBytes = 0;
   readonly #port: ConnectionPort;
   readonly #source: BodySource;
-  readonly #arrival: Arrival;
+  readonly arrival: Arrival;
   readonly #underway: UnderwayAccount;
   /** The memory of the body that is arriving; null if none is. */
   #bodyBytes: number | null = null;
@@ -29,7 +29,7 @@ export class BodyRoom implements Sender, Taker {
   constructor(port: ConnectionPort, source: BodySource) {
     this.#port = port;
     this.#source = source;
-    this.#arrival = port.intake.arrivals.open(this);
+    this.arrival = port.intake.arrivals.open(this);
     this.#underway = new UnderwayAccount(port.intake.underway, () => true);
   }
 
@@ -42,11 +42,6 @@ export class BodyRoom implements Sender, Taker {
     return this.#bodyBytes === null ? this.#source.idleState() : "reading";
   }
 
-  /** Whether the node, and not the client, keeps the request incomplete. */
-  get isKeptWaiting(): boolean {
-    return this.#arrival.isHeld && this.peek(1) !== 0;
-  }
-
   holdInput(isHeld: boolean): void {
     this.#source.holdInput(isHeld);
   }
@@ -56,7 +51,7 @@ export class BodyRoom implements Sender, Taker {
   }
 
   update(receivedBytes = 0): void {
-    this.#port.intake.arrivals.update(this.#arrival, receivedBytes);
+    this.#port.intake.arrivals.update(this.arrival, receivedBytes);
   }
 
   /** The body takes this much memory now. */
@@ -101,7 +96,7 @@ export class BodyRoom implements Sender, Taker {
   }
 
   close(): void {
-    this.#port.intake.arrivals.close(this.#arrival);
+    this.#port.intake.arrivals.close(this.arrival);
     this.release();
   }
 

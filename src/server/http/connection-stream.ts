@@ -5,6 +5,7 @@
 import { Duplex } from "node:stream";
 import type { Clock } from "../../env/clock.ts";
 import type { Connection } from "../../env/network.ts";
+import { InputGate } from "../connection/input-gate.ts";
 
 /** Input is passed on in slices, so that `hold` takes effect within a large chunk of pipelined requests. */
 const SLICE_BYTES = 16 * 1024;
@@ -12,12 +13,10 @@ const SLICE_BYTES = 16 * 1024;
 export class ConnectionStream extends Duplex {
   /** When the socket last took bytes, on the monotonic clock. */
   sentMs = 0;
+  readonly gate: InputGate;
   readonly #connection: Connection;
   readonly #clock: Clock;
   #unsent: { bytes: Uint8Array; readonly done: () => void } | null = null;
-  /** The two reasons for which the socket is not read. */
-  #isFull = false;
-  #lacksRoom = false;
   #isHeld = false;
   #isShutDown = false;
 
@@ -25,27 +24,14 @@ export class ConnectionStream extends Duplex {
     super();
     this.#clock = clock;
     this.#connection = connection;
+    this.gate = new InputGate(connection, clock);
   }
 
   /** Bytes have arrived. */
   receive(bytes: Uint8Array): void {
     let hasRoom = true;
     for (let at = 0; at < bytes.length; at += SLICE_BYTES) hasRoom = this.push(bytes.subarray(at, at + SLICE_BYTES));
-    if (!hasRoom) this.#pauseSocket(true, this.#lacksRoom);
-  }
-
-  /** The port has no room for further bytes (port/arrivals.ts), or has room again. */
-  holdSocket(isHeld: boolean): void {
-    this.#pauseSocket(this.#isFull, isHeld);
-  }
-
-  #pauseSocket(isFull: boolean, lacksRoom: boolean): void {
-    const wasPaused = this.#isFull || this.#lacksRoom;
-    this.#isFull = isFull;
-    this.#lacksRoom = lacksRoom;
-    if (wasPaused === (isFull || lacksRoom)) return;
-    if (wasPaused) this.#connection.resume();
-    else this.#connection.pause();
+    if (!hasRoom) this.gate.shut();
   }
 
   /** The socket accepts bytes again. */
@@ -75,7 +61,7 @@ export class ConnectionStream extends Duplex {
   }
 
   override _read(): void {
-    this.#pauseSocket(false, this.#lacksRoom);
+    this.gate.open();
   }
 
   override _writev(chunks: { chunk: Uint8Array }[], done: () => void): void {

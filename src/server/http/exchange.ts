@@ -230,7 +230,7 @@ export class Exchange {
     const { settings, traffic } = this.connection.port;
     const { frameIdleMs, outputIdleMs } = settings;
     if ("stream" in this.response && this.response.stream.state.localClose === 1) return this.cut(HTTP2_NO_ERROR);
-    if (this.room?.isKeptWaiting === true) this.#bodyWatch.progress(FRAME_PROGRESS_BYTES, 0);
+    if (this.room?.arrival.isKeptWaiting === true) this.#bodyWatch.progress(FRAME_PROGRESS_BYTES, 0);
     if (this.#failBody !== null && nowMs - this.#bodyWatch.sinceMs >= frameIdleMs) this.#failBody(tooSlow(frameIdleMs));
     if (this.#write === null || outputIdleMs === 0 || nowMs - this.#write.sinceMs < outputIdleMs) return;
     traffic.slowReaderCount += 1;

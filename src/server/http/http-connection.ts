@@ -66,7 +66,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     this.#stream = new ConnectionStream(connection, home.port.clock);
     this.#stream.on("error", () => this.#stream.destroy());
     this.room = new BodyRoom(home.port, {
-      holdInput: (isHeld) => this.#stream.holdSocket(isHeld),
+      holdInput: (isHeld) => this.#stream.gate.hold(isHeld),
       peek: (bytesMax) => connection.peek?.(bytesMax) ?? null,
       bufferedBytes: () => this.#stream.readableLength + (this.#oldest?.request.readableLength ?? 0),
       // Each stream of HTTP/2 has a room of its own, and its flow control holds the client back.
@@ -191,7 +191,7 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
   /** Applies the time limits. */
   check(nowMs: number): void {
     for (const exchange of this.#exchanges) exchange.check(nowMs);
-    if (this.room.isKeptWaiting) this.#sinceMs = nowMs;
+    if (this.room.arrival.isKeptWaiting) this.#sinceMs = nowMs;
     const { frameIdleMs, loginTimeoutMs } = this.port.settings;
     const limitMs = this.#isHeadDue ? Math.min(frameIdleMs, loginTimeoutMs) : IDLE_MS_MAX;
     if (this.#exchanges.size > 0 || nowMs - this.#sinceMs < limitMs) return;

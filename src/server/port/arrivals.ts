@@ -73,6 +73,11 @@ export class Arrival {
   constructor(sender: Sender) {
     this.sender = sender;
   }
+
+  /** Whether the node, and not the client, keeps the present request incomplete. */
+  get isKeptWaiting(): boolean {
+    return this.isHeld && this.sender.peek(1) !== 0;
+  }
 }
 
 export class Arrivals {
