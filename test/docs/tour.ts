@@ -15,17 +15,7 @@ import { blocksIn, textOf } from "./pages.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";
 
 const TOUR = "docs/guide/tour.md";
-const CHECKOUT = [
-  "package.json",
-  "build.ts",
-  "bun.lock",
-  "tsconfig.json",
-  "src",
-  "workers",
-  "lib",
-  "packaging",
-  "examples",
-];
+const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers", "lib", "packaging", "examples"];
 const running: Bun.Subprocess[] = [];
 
 afterAll(async () => {

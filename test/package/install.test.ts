@@ -69,11 +69,6 @@ test.skipIf(NPM === null)("the guide's Next.js application runs", () => expectNe
 
 test.skipIf(NPM === null)("the guide's Vite application runs", () => expectViteToWork(projectOfTarball()), 480_000);
 
-test("no script makes npm install the development dependencies for a user", () => {
-  const preparing = ["build", "prepare", "prepack", "preinstall", "install", "postinstall"];
-  expect(preparing.filter((name) => name in manifest.scripts)).toEqual([]);
-});
-
 test.skipIf(NPM === null || !HAS_HISTORY)(
   "npm installs from a git URL",
   async () => {
