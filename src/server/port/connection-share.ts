@@ -13,6 +13,11 @@ const ARGUMENT_COST = 0.25;
 const BYTES_PER_COST = 2048;
 /** Bytes that are sent at once while others are active. */
 const SEND_SHARED_BYTES_MAX = 64 * 1024;
+/**
+ * A single tenant may spend this many allowances in a turn before its long sends wait. Replies stay below that, because
+ * their requests wait first. A message to thousands of receivers does not, and would delay the node's heartbeats.
+ */
+const SEND_ALONE_ALLOWANCES = 3;
 
 export class ConnectionShare implements Pace {
   readonly shares: TurnShares;
@@ -88,8 +93,10 @@ export class ConnectionShare implements Pace {
 
   /** How many of these bytes may be sent now; 0 if they must wait for a share. */
   sendableBytes(byteCount: number): number {
-    if (byteCount <= SEND_SHARED_BYTES_MAX || !this.shares.isContended) return byteCount;
-    return this.shares.hasShare(this.tenant) ? SEND_SHARED_BYTES_MAX : 0;
+    if (byteCount <= SEND_SHARED_BYTES_MAX) return byteCount;
+    const { shares, tenant } = this;
+    if (shares.isContended) return shares.hasShare(tenant) ? SEND_SHARED_BYTES_MAX : 0;
+    return tenant.spent < SEND_ALONE_ALLOWANCES * shares.allowance ? byteCount : 0;
   }
 
   wait(): void {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { ConnectionShare } from "../../../src/server/port/connection-share.ts";
 import { type Tenant, TurnShares, type TurnTaker } from "../../../src/server/port/turn-shares.ts";
 import { BinaryClient, operation, requestFrame } from "../binary/binary-client.ts";
 import { fakeAccess } from "../fake-access.ts";
@@ -396,4 +397,26 @@ test("limits of a bucket in words that mean nothing are refused", async () => {
     "$11\r\nquota-bytes\r\n:5242880\r\n$10\r\nquota-keys\r\n:7\r\n$4\r\nrate\r\n:0\r\n",
   );
   stop();
+});
+
+test("a long message to thousands of receivers of one tenant leaves in many turns", () => {
+  const turns = new Turns();
+  const messageBytes = 1_000_000;
+  let sentCount = 0;
+  for (let i = 0; i < 5000; i++) {
+    const takeTurn = (): void => {
+      if (share.sendableBytes(messageBytes) === 0) return share.wait();
+      share.sent(messageBytes);
+      sentCount += 1;
+    };
+    const share = new ConnectionShare(turns.shares, { takeTurn }, "bucket 0");
+    takeTurn();
+  }
+  const counts = [0, sentCount];
+  for (let i = 0; i < 200; i++) {
+    turns.turn();
+    counts.push(sentCount);
+  }
+  expect(Math.max(...counts.slice(1).map((count, i) => count - counts[i]))).toBeLessThan(150);
+  expect(sentCount).toBe(5000);
 });
