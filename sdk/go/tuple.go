@@ -1,4 +1,4 @@
-// This file has the format of tuples, which docs/reference/protocol.md specifies:
+// This file has the format of tuples, which docs/internals/binary-protocol.md specifies:
 //
 //	01 bytes 00, 02 text 00    each 00 inside is written as 00 ff
 //	14+n magnitude             a big integer of n <= 8 bytes, or 1d n magnitude

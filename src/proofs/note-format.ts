@@ -1,5 +1,5 @@
 /**
- * The texts that nodes sign, as C2SP signed notes. docs/reference/proofs.md specifies them.
+ * The texts that nodes sign, as C2SP signed notes. docs/internals/proof-formats.md specifies them.
  *
  *   checkpoint      state                  list of keys
  *   ORIGIN          ORIGIN                 CLUSTER

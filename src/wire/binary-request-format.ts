@@ -1,7 +1,7 @@
 /**
  * The requests of the binary protocol, one row each: the number of its frame, and the fields of its body in their
  * order. Numbers are never reused. The comment of a row begins with its reply, unless that is `done`.
- * docs/reference/protocol.md describes the same for authors of clients.
+ * docs/internals/binary-protocol.md describes the same for authors of clients.
  *
  *   operation    [deadlineMs, bucket str, mode, staleMs, once, operation, tail…]
  *   batch        [deadlineMs, bucket str, mode, staleMs, once, isAtomic bool, [operation…], tail…]

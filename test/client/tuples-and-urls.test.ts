@@ -64,7 +64,7 @@ test(`random tuples come back, and their bytes sort as their parts (seed ${SEED}
 });
 
 test("the vectors of the protocol's description hold", () => {
-  const rows = rowsIn(sectionOf("docs/reference/protocol.md", "Tuples as keys")).filter(([first]) =>
+  const rows = rowsIn(sectionOf("docs/internals/binary-protocol.md", "Tuples as keys")).filter(([first]) =>
     first.startsWith("`["),
   );
   const wanted = rows.map(([, hex]) => hex.replaceAll("`", ""));

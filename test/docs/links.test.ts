@@ -31,6 +31,7 @@ test("a link that leaves the package says that its target is in the repository",
   const packed = ALL_PAGES.filter(isPacked);
   expect(packed).toContain("docs/guide/concepts.md");
   expect(packed).toContain("docs/reference/settings.md");
+  expect(packed).toContain("docs/internals/binary-protocol.md");
   const leaving = packed.flatMap((page) =>
     linksIn(page, textOf(page).replace(/^.*in the repository.*$/gm, ""))
       .filter(({ target }) => !isPacked(target))

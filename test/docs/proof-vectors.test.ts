@@ -5,7 +5,7 @@ import { verifyHead, verifyProof } from "../../src/verify.ts";
 import { ledger, TRUST } from "../proofs/model.ts";
 import { textOf } from "./pages.ts";
 
-const PAGE = textOf("docs/reference/proofs.md");
+const PAGE = textOf("docs/internals/proof-formats.md");
 const [trust, earlier, record, later, ...states] = [...PAGE.matchAll(/```json\n(.*?)```/gs)].map(([, json]) => json);
 
 test("the vectors of a ledger", async () => {

@@ -57,7 +57,7 @@ test("broken.golden.json: what is no frame, and what is no message", () => {
 });
 
 test("the frames in the protocol's own description are among the vectors", () => {
-  const page = readFileSync(join(import.meta.dir, "../../docs/reference/protocol.md"), "utf8");
+  const page = readFileSync(join(import.meta.dir, "../../docs/internals/binary-protocol.md"), "utf8");
   const shown = [...page.matchAll(/^([0-9a-f]{8} [0-9a-f ]+?) *(?: {3}.*)?\n([0-9a-f]+)$/gm)];
   const known = readVectors<Vector>("requests.golden.json").map(({ frame }) => frame);
   expect(shown.length).toBe(2);

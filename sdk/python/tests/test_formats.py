@@ -22,7 +22,8 @@ PARTS = st.text() | st.binary() | st.booleans() | NUMBERS | BIG
 ANYTHING = st.recursive(st.none() | st.booleans() | st.integers(-1, 300) | st.text(max_size=5), st.lists, max_leaves=12)
 REPLIES = json.loads((ROOT / "test/wire/vectors/replies.golden.json").read_bytes())
 TRUST, FIRST_HEAD, RECORD, LATER_KEYS, *STATES = map(
-    json.loads, re.findall(r"```json\n(.*?)```", (ROOT / "docs/reference/proofs.md").read_text("utf-8"), re.DOTALL)
+    json.loads,
+    re.findall(r"```json\n(.*?)```", (ROOT / "docs/internals/proof-formats.md").read_text("utf-8"), re.DOTALL),
 )
 
 

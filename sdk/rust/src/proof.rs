@@ -1,4 +1,4 @@
-//! Verified reads: checks proofs against a trust file, as `docs/reference/proofs.md` specifies.
+//! Verified reads: checks proofs against a trust file, as `docs/internals/proof-formats.md` specifies.
 
 use std::collections::{HashMap, HashSet};
 use std::str::FromStr;
@@ -354,7 +354,8 @@ mod tests {
     #[test]
     fn the_vectors_of_the_manual_are_accepted_and_their_forgeries_are_not() {
         let page =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/proofs.md")).unwrap();
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/proof-formats.md"))
+                .unwrap();
         let blocks = page.split_once("\n## Test vectors").unwrap().1.split("```json").skip(1);
         let blocks: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0.as_bytes()).collect();
         let (trust, mut first) = (Trust::parse(blocks[0]).unwrap(), None);

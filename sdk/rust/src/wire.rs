@@ -1,4 +1,4 @@
-//! The frames and bodies of `docs/reference/protocol.md`.
+//! The frames and bodies of `docs/internals/binary-protocol.md`.
 //!
 //! ```text
 //! length u32 | CRC-32 of the rest u32 | type u8 | flags u8 | zero u16 | request id u32 | a MessagePack array

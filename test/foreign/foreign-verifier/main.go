@@ -1,4 +1,4 @@
-// Checks proofs of EnvelopeDB with the libraries of others, following docs/reference/proofs.md.
+// Checks proofs of EnvelopeDB with the libraries of others, following docs/internals/proof-formats.md.
 // It reads {"trust": …, "cases": [{"proof": …, "earlier": checkpoint}]} and prints "ok" or the reason for each case.
 package main
 

@@ -1,5 +1,5 @@
-// Package proof checks the answers to verified reads, which docs/reference/proofs.md specifies. A ledger is a tree of
-// RFC 9162, and a state is a sparse Merkle tree. Every document is untrusted input.
+// Package proof checks the answers to verified reads, which docs/internals/proof-formats.md specifies. A ledger is
+// a tree of RFC 9162, and a state is a sparse Merkle tree. Every document is untrusted input.
 package proof
 
 import (

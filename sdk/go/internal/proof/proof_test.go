@@ -15,7 +15,7 @@ const seed = 1
 // vectors returns the documents of the reference: a trust file, a head, a record that extends it, a head with a later
 // list of keys, and three proofs of states.
 func vectors(t *testing.T) (*Trust, [][]byte) {
-	page, err := os.ReadFile("../../../../docs/reference/proofs.md")
+	page, err := os.ReadFile("../../../../docs/internals/proof-formats.md")
 	if err != nil {
 		t.Skip("the vectors are only in the repository")
 	}

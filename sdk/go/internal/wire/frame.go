@@ -1,5 +1,5 @@
 // Package wire encodes the requests and decodes the replies of the binary protocol, which
-// docs/reference/protocol.md specifies. A frame is little-endian:
+// docs/internals/binary-protocol.md specifies. A frame is little-endian:
 //
 //	offset  bytes
 //	     0      4  length of the frame, including this header

@@ -1,4 +1,4 @@
-"""Frames of the binary protocol, as docs/reference/protocol.md specifies them.
+"""Frames of the binary protocol, as docs/internals/binary-protocol.md specifies them.
 
 length u32 | CRC-32 of the rest u32 | type u8 | flags u8 | zero u16 | request id u32 | MessagePack array
 """

@@ -1,4 +1,4 @@
-"""Checks proofs against a trust file, as docs/reference/proofs.md specifies. Every failure is a ProofError."""
+"""Checks proofs against a trust file, as docs/internals/proof-formats.md specifies. Every failure is a ProofError."""
 
 import base64
 import hashlib
