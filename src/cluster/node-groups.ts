@@ -276,6 +276,7 @@ export class NodeGroups implements Subsystem {
         return limits().uncommittedBytesMax;
       },
       logRetainBytes: settings.logRetainBytes,
+      isReadOnly: settings.isReadOnly,
       tailBytesMax: this.#limits.tailBytesMax,
       catalog,
       features,

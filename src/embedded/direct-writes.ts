@@ -124,7 +124,8 @@ export class DirectWriter {
 
   /** Null if the write needs a request. */
   write(calls: DirectCalls, operation: WriteOperation, tellsVersion: boolean): Promise<OperationReply> | null {
-    const { caller, gate, writes } = this.host;
+    const { core, caller, gate, writes } = this.host;
+    if (core.settings.isReadOnly === true) return null;
     const channel = this.host.channel();
     if (calls.ref.id === 0 || caller.isClosed || caller.admission.isQueueing || !channel.isReady) return null;
     const byteCount = bytesOf(operation);

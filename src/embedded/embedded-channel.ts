@@ -62,7 +62,13 @@ export class EmbeddedChannel implements Channel, SessionSink {
   #rounds = 0;
   #isClosed = false;
 
-  constructor(services: BinaryServices, gate: NodeGate, writes: OpenWrites, events: ChannelEvents) {
+  constructor(
+    services: BinaryServices,
+    gate: NodeGate,
+    writes: OpenWrites,
+    events: ChannelEvents,
+    guard = OWN_PROCESS,
+  ) {
     this.#services = services;
     this.#gate = gate;
     this.#writes = writes;
@@ -70,7 +76,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
     this.limits = services.limits;
     this.node = services.coordinator.status.nodeName;
     this.readAccount = services.coordinator.memory.open("passing");
-    this.session = new BinarySession(services, this, OWN_PROCESS);
+    this.session = new BinarySession(services, this, guard);
     this.#greet();
   }
 

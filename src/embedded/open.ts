@@ -29,6 +29,7 @@ import { EmbeddedChannel } from "./embedded-channel.ts";
 import { classified, failedError } from "./failures.ts";
 import { OpenWrites } from "./open-writes.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
+import { overlayOf, READING_PROCESS } from "./read-only.ts";
 import { stopAtScriptEnd } from "./script-end.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
@@ -63,7 +64,8 @@ export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> 
     while (options.replace === true && isOpenHere(settings.data)) await closeOpenHere(settings.data);
     const log = options.log === undefined ? pinoLog(settings.logLevel, {}) : unfailingLog(options.log);
     const onDisk = realEnvironment(log);
-    const environment = isInMemory ? { ...onDisk, disk: new MemoryDisk() } : onDisk;
+    const disk = settings.isReadOnly === true ? overlayOf(onDisk.disk, settings.data) : onDisk.disk;
+    const environment = { ...onDisk, disk: isInMemory ? new MemoryDisk() : disk };
     const claim = adopted(settings, environment, isInMemory ? undefined : key);
     const opening = openClaimed(claim, environment, client);
     // A database in memory has its own name, so it can never be replaced, and the list would keep it for ever.
@@ -119,10 +121,11 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
     const services = binaryServices(core.node.coordinator, core.environment.clock, settings, REQUEST_HANDLERS);
     const writes = new OpenWrites();
     const gate = gateOf(core);
+    const guard = settings.isReadOnly === true ? READING_PROCESS : undefined;
     let newest: EmbeddedChannel;
     const caller = await RetryingCaller.connect(client, async (_, events) => {
       if (core.failure !== null) throw failedError(core.failure, gate);
-      const channel = new EmbeddedChannel(services, gate, writes, events);
+      const channel = new EmbeddedChannel(services, gate, writes, events, guard);
       core.onFailure(({ message }) => channel.close(message));
       newest = channel;
       return channel;
@@ -189,6 +192,8 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   async #serve(options: ServeOptions, network: Network): Promise<ServedAddresses> {
     if (this.#closed !== null) throw new InvalidArgumentError(this.#writer.host.caller.closedError().message);
     if (this.#ports !== null) throw new InvalidArgumentError("the database is served already");
+    if (this.#core.settings.isReadOnly === true)
+      throw new InvalidArgumentError("a read-only database cannot be served");
     const release = holdProcess();
     try {
       this.#ports = openPortsOf(this.#core, options, network);

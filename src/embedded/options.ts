@@ -17,6 +17,11 @@ export interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "wait
    */
   readonly replace?: boolean;
   /**
+   * Reads an existing directory without changing it, also after a crash or on a read-only file system. Other readers
+   * may have it open, but no writer. Writes reject with FORBIDDEN.
+   */
+  readonly readOnly?: boolean;
+  /**
    * The master key that encrypts the directory: 32 bytes, or the text that `envelopedb keygen` prints. A new directory
    * becomes encrypted; `envelopedb rekey` converts an existing one.
    */

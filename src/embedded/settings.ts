@@ -3,6 +3,7 @@
  * which ones they accept. Defaults that differ from a server's are here. Part of the composition root.
  */
 import { availableParallelism } from "node:os";
+import { resolve } from "node:path";
 import { type ConnectOptions, type Settings, settingsOf } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
 import { memoryLimit } from "../env/system-figures.ts";
@@ -42,20 +43,37 @@ const DEFAULTS: SettingValues = { shards: 1, workers: 0, compactors: 0, logLevel
 const MEMORY_DEFAULTS: SettingValues = { blockCacheBytes: 0, scrubBytesPerSecond: 0, separateValueBytes: 2 ** 30 };
 /** Memtables of a database in memory are small, but hold the largest entry. */
 const MEMORY_MEMTABLE_BYTES_MIN = 4 * 1024 * 1024;
+/**
+ * These override the options of a read-only database. Its changes are in the memory of one thread, so it has a short
+ * log, and flushes and checks nothing by age. It cannot map files (env/disk/overlay-disk.ts).
+ */
+const READ_ONLY: SettingValues = {
+  workers: 0,
+  compactors: 0,
+  tableIo: "direct",
+  logIo: "buffered",
+  segmentBytes: 1024 * 1024,
+  replayBytes: 16 * 1024 * 1024,
+  memtableAgeMs: 0,
+  scrubBytesPerSecond: 0,
+};
 /** No reply can be lost within a process, so no write has to be identified for a retry. */
 const CLIENT_DEFAULTS: ConnectOptions = { nodes: ["this process"], exactlyOnce: false, clientName: "embedded" };
 
 /** Throws CONFIG, and INVALID_ARGUMENT if `path` is missing: a server's default does not apply. */
 export function nodeSettings(all: DatabaseOptions): NodeSettings {
-  const { path, log: _, replace: _replace, encryptionKey, ...options } = all;
+  const { path, log: _, replace: _replace, encryptionKey, readOnly = false, ...options } = all;
   if (typeof path !== "string") throw new InvalidArgumentError(`path is the data directory, not ${typeof path}`);
+  if (typeof readOnly !== "boolean") throw new EnvelopeError("CONFIG", "readOnly must be true or false");
+  if (readOnly && path === IN_MEMORY) throw new EnvelopeError("CONFIG", `readOnly needs a directory, not ${IN_MEMORY}`);
   const given = chosen(options, OPEN_SETTINGS, "open", CLIENT_SETTINGS);
   const defaults = path === IN_MEMORY ? { ...DEFAULTS, ...MEMORY_DEFAULTS } : DEFAULTS;
   // As with the key of a server, memory is planned for tables that are not mapped.
   const reading: SettingValues = encryptionKey === undefined || path === IN_MEMORY ? {} : { tableIo: "direct" };
-  const values = { ...defaults, ...given, ...reading, data: path };
+  const values = { ...defaults, ...given, ...reading, data: path, ...(readOnly && READ_ONLY) };
   const settings = settingsFrom(values, "open", availableParallelism(), memoryLimit());
   const complete = { ...settings, areShardsSaid: given.shards !== undefined };
+  if (readOnly) return { ...complete, data: resolve(path), isReadOnly: true };
   return path === IN_MEMORY ? inMemory(complete, given.memtableBytes !== undefined) : complete;
 }
 

@@ -67,8 +67,10 @@ export interface DiskEncryption {
 }
 
 export interface Disk {
-  /** Present if files are encrypted. `map` then copies the whole file, so a node reads instead. */
+  /** Present if files are encrypted. */
   readonly encryption?: DiskEncryption;
+  /** Present if `map` copies the whole file, so that a node reads instead. */
+  readonly mapsByCopy?: true;
   open(path: string, mode: OpenMode): DiskFile;
   /** The whole file in memory. */
   readWhole(path: string): Uint8Array;

@@ -21,7 +21,8 @@ export type NearestQuery = Extract<IndexQuery, { kind: "graph" | "walk" }>;
 
 /** The shard cannot use the index. `absent`: it has not got the definition yet, or the index was dropped. */
 export interface Unready {
-  readonly unready: Exclude<IndexState, "ready"> | "absent";
+  /** "stopped": a read-only node does not continue the build. */
+  readonly unready: Exclude<IndexState, "ready"> | "absent" | "stopped";
 }
 
 export interface IndexAnswers {

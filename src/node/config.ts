@@ -57,6 +57,8 @@ export type NodeSettings = Readonly<
     shards: number;
     /** Whether the number of shards was set. Otherwise that of an existing directory applies. */
     areShardsSaid: boolean;
+    /** Only in an embedded database (embedded/read-only.ts). */
+    isReadOnly?: boolean;
     workers: number;
     compactors: number;
     /** The input of the plan for threads and memory. */

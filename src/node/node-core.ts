@@ -433,6 +433,7 @@ function clusterSettings(settings: NodeSettings) {
     followerReads: settings.followerReads,
     durability: parseDurability(settings.durability) ?? SYNC,
     defaultIntegrity: settings.defaultIntegrity,
+    isReadOnly: settings.isReadOnly === true,
     valueBytesMax: settings.valueBytesMax,
     poolBytes: poolBytes(settings),
     uncommittedBytesMax: uncommittedBytesMax(settings),

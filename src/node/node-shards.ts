@@ -278,9 +278,10 @@ function accessOf({ environment, hold }: Housing) {
 
 function graphOptions(housing: Housing): GraphOptions {
   const { environment, settings, code } = housing;
-  const areSaved = (environment.disk.encryption?.stored ?? environment.disk) instanceof RealDisk;
+  const isReadOnly = settings.isReadOnly === true;
+  const areSaved = isReadOnly || (environment.disk.encryption?.stored ?? environment.disk) instanceof RealDisk;
   const memory = { bytesMax: settings.vectorBytes, reserved: new SharedArrayBuffer(8) };
-  return { ...memory, code: code.graphs?.href ?? null, areSaved, ...accessOf(housing) };
+  return { ...memory, code: code.graphs?.href ?? null, areSaved, isReadOnly, ...accessOf(housing) };
 }
 
 function sizesOf(owner: ShardOwner, shard: number): LocalPlan {
@@ -310,6 +311,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
     shard: identity.shard,
     directory: `${settings.data}/${shardDirectory(shard)}`,
     hasPeers: hasPeers && shard !== LOCAL_SHARD,
+    isReadOnly: settings.isReadOnly === true,
     log: { ...identity, segmentBytes: settings.segmentBytes, isDirect: settings.logIo === "direct" },
     tree: {
       blockBytes: settings.blockBytes,

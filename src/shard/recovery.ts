@@ -192,9 +192,9 @@ function withPossibleIo({ disk, log }: ShardEnvironment, { shard, directory, log
   return { ...options, isDirect: false };
 }
 
-/** The tree's options: tables are mapped where the disk cannot read past the page cache, but never if it encrypts. */
+/** The tree's options: tables are mapped where the disk cannot read past the page cache, unless that copies them. */
 function withPossibleReads({ disk, log }: ShardEnvironment, { shard, directory, tree }: ShardOptions): TreeOptions {
-  if (disk.encryption !== undefined) return { ...tree, tableIo: "direct" };
+  if (disk.mapsByCopy === true) return { ...tree, tableIo: "direct" };
   const obstacle = tree.tableIo === "direct" ? disk.directReadObstacle(directory) : null;
   if (obstacle === null) return tree;
   log.warn("tables are read through mappings after all", { shard, why: obstacle });

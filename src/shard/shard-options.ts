@@ -15,6 +15,8 @@ export interface ShardOptions {
   readonly directory: string;
   /** Whether other members may have what this one loses. */
   readonly hasPeers: boolean;
+  /** New tables stay in memory, so nothing is compacted. */
+  readonly isReadOnly?: boolean;
   readonly log: LogOptions;
   readonly tree: TreeOptions;
   /** Age at which a memtable is flushed even if it is not full; 0: no limit. */
@@ -58,6 +60,8 @@ export interface GraphOptions {
   readonly reserved: SharedArrayBuffer;
   /** False if the shards have no real disk. */
   readonly areSaved: boolean;
+  /** Saved graphs are loaded, but never written or removed. */
+  readonly isReadOnly?: boolean;
   readonly hold: HeldDirectory | undefined;
   readonly dataKey?: DataKey | undefined;
 }

@@ -36,6 +36,8 @@ export interface ClusterSettings {
    * that every entry is durable.
    */
   readonly syncsAllPins?: boolean;
+  /** The node's changes stay in memory, so it begins no work that writes keys or index entries. */
+  readonly isReadOnly?: boolean;
   /** The longest value; must be equal on all nodes. */
   readonly valueBytesMax: number;
   /** The capacity of the pool for the results of reads. */

@@ -113,7 +113,7 @@ export class NodeChanges implements Changes, Subsystem {
     const { electionTicks, heartbeatTicks } = this.#node.times;
     const silentTicksMax = SILENT_ELECTIONS_MAX * electionTicks;
     this.#ticks += 1;
-    const isSweep = this.#ticks % heartbeatTicks === 0;
+    const isSweep = this.#ticks % heartbeatTicks === 0 && this.#node.settings.isReadOnly !== true;
     for (const { source, sweep } of this.#shards) {
       source.tick(silentTicksMax);
       if (isSweep && ((source.wants & Want.expiry) !== 0 || sweep.hasFeeds)) sweep.run();

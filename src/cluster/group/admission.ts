@@ -55,6 +55,7 @@ const OF_CLOSED_EPOCH = errorResult(
   "the node that sent the scripts has given them up; nothing was done",
 );
 const DISK_FULL = errorResult("DISKFULL", "the disk is full; writes are refused until there is room");
+const READ_ONLY = errorResult("INVALID_ARGUMENT", "the database is read-only; its next writer continues this work");
 const TOO_LARGE = errorResult("TOO_LARGE", "key and value are larger than a memtable of the leader");
 
 /**
@@ -73,6 +74,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   readonly #load: ApplyLoad;
   readonly #memory: GroupContext["options"]["memory"];
   readonly #watched: WatchedKeys;
+  readonly #isReadOnly: boolean;
   /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
   #isWeighed = false;
   readonly #commitSteps: StepAdmission;
@@ -89,6 +91,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#events = events;
     this.#features = options.features;
     this.#memory = options.memory;
+    this.#isReadOnly = options.isReadOnly === true;
     this.#limits = options.usage.limits;
     this.#watched = new WatchedKeys(options.catalog, group.shard);
     this.#usage = new BucketUsage(this, clock, options.usage);
@@ -325,7 +328,7 @@ export class Admission implements UsageGroup, CollectingLeader {
   tick(): void {
     if (this.#watched.any) this.#watched.tick(this.#clock.monotonicMs());
     const { accepting, port, appliedIndex } = this.#group;
-    if (accepting && port.state.mayHavePages) this.#group.collector.tick(this, appliedIndex);
+    if (accepting && port.state.mayHavePages && !this.#isReadOnly) this.#group.collector.tick(this, appliedIndex);
   }
 
   leadershipLost(requestTimeoutMs: number): void {
@@ -356,6 +359,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     const { fences, ledgers, schemas, port, hasQuorumRoom } = this.#group;
     if (fences.has(bucket)) return FENCED;
     if (write === null) return null;
+    if (this.#isReadOnly && writesKeys(write)) return READ_ONLY;
     const mark = write.type === CommandType.transaction ? markIn(write.value) : null;
     if (mark !== null && (mark.term !== this.term || mark.shard !== this.#group.shard)) return OF_OTHER_TERM;
     if (write.notes?.some(({ isAwaited }) => isAwaited?.() === false) === true) return OF_CLOSED_EPOCH;
@@ -395,4 +399,10 @@ export class Admission implements UsageGroup, CollectingLeader {
 
 function concerns({ buckets }: Gate, { type, bucket }: Write): boolean {
   return buckets.size > 0 && (type === CommandType.lockPart || buckets.has(bucket));
+}
+
+/** A transaction may only read, and the other commands of the system bucket are needed to recover and to read. */
+function writesKeys(write: Write): boolean {
+  if (write.bucket !== SYSTEM_BUCKET) return write.type !== CommandType.transaction;
+  return write.type === CommandType.arrive && !endsMove(write);
 }

@@ -26,6 +26,8 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly logRetainBytes: number;
   /** As in RaftTimes; absent: 1. */
   readonly timeoutFactor?: number;
+  /** As in ClusterSettings. */
+  readonly isReadOnly?: boolean | undefined;
   readonly usage: UsageLimits;
   readonly features: Pick<Features, "isAgreed">;
   readonly memory?: Pick<MemoryPool, "isOverdrawn">;

@@ -65,6 +65,8 @@ export class NodeGrowth implements Growth {
     this.#parts = parts;
     this.#records = new MoveRecords(dispatcher, moments);
     this.#room = new CopyRoom(node, (bucket) => this.#keyCountOf(bucket));
+    // A read-only node only ends the move under way, whose bucket may be locked for its switch.
+    const mayMove = (): boolean => node.settings.isReadOnly !== true || node.catalog.moves.move !== null;
     this.#mover = new Mover({
       node,
       dispatcher,
@@ -75,7 +77,7 @@ export class NodeGrowth implements Growth {
       shards: () => node.membership.shards,
       visitsMax: () => this.visitsMax,
       wantsSlots: () => this.#wantsSlots,
-      leadsCatalog: () => !node.turns.isStopped && node.lanes[CATALOG_SHARD]!.group.accepting,
+      leadsCatalog: () => !node.turns.isStopped && node.lanes[CATALOG_SHARD]!.group.accepting && mayMove(),
       memberInRepair: () => this.#memberInRepair(),
     });
     node.groups.calls.serve(CallType.flushShard, ({ group, answer }) => group.maintain("flush", answer));

@@ -51,7 +51,7 @@ export interface RoutingParts {
   readonly tokens: TokenTable;
   readonly catalog: Catalog;
   readonly time: ClusterTime;
-  readonly settings: Pick<ClusterSettings, "electionMs" | "requestTimeoutMs" | "valueBytesMax">;
+  readonly settings: Pick<ClusterSettings, "electionMs" | "requestTimeoutMs" | "valueBytesMax" | "isReadOnly">;
   readonly features: Features;
   readonly random: Random;
   readonly memory: MemoryPool;

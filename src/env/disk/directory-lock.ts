@@ -40,6 +40,7 @@ const SHARD_NAME = /^shard-\d+$/;
 const SHARD_FILE = "hard-state.0.meta";
 const INIT_PID = 1;
 const ATTEMPTS_MAX = 3;
+const READER = "a process that reads it";
 
 /** Which thread of this process took the lock: the second line of `LOCK`. */
 interface Taker {
@@ -57,7 +58,9 @@ export function lockDirectory(directory: string): DirectoryLock {
     const fd = openSync(path, "a+", modeOfNewFile(directory));
     const outcome = lockFile(fd, LOCK_EXCLUSIVE);
     if (outcome === "taken") return lockedBy(fd, directory);
+    const isRead = outcome === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
     closeSync(fd);
+    if (isRead) throw inUse(directory, path, READER);
     if (outcome === "unsupported") return holdDirectory(directory);
     if (attempt === ATTEMPTS_MAX || !closeAbandoned(path)) throw inUse(directory, path, processIn(path));
   }
@@ -65,23 +68,41 @@ export function lockDirectory(directory: string): DirectoryLock {
 
 /**
  * Keeps other processes from using the directory while this one reads it, or throws DIRECTORY_IN_USE. Several readers
- * may hold this lock at once. It writes nothing: a shared lock needs only a file open for reading. A directory without
- * a lock file has never been locked, and then this does not lock it either.
+ * may hold this lock at once. It writes nothing: a shared lock needs only a file open for reading. A copy may lack the
+ * lock file, and then the directory itself is locked.
  */
 export function lockForReading(directory: string): DirectoryLock {
   requireNoHolder(directory);
   requireNoEarlierRelease(directory);
   const path = join(directory, LOCK_FILE);
   const fd = nullOn(["ENOENT"], () => openSync(path, "r"));
-  if (fd === null) return { release: () => undefined };
+  if (fd === null) return lockWithoutFile(directory);
   if (lockFile(fd, LOCK_SHARED) !== "inUse") return { release: () => closeSync(fd) };
   closeSync(fd);
   throw inUse(directory, path, processIn(path));
 }
 
+function lockWithoutFile(directory: string): DirectoryLock {
+  const fd = openSync(directory, "r");
+  lockFile(fd, LOCK_SHARED);
+  if (!existsSync(join(directory, LOCK_FILE))) return { release: () => closeSync(fd) };
+  // A writer has come in between.
+  closeSync(fd);
+  return lockForReading(directory);
+}
+
+/** Throws if a reader has come while there was no lock file. */
+function requireNoReader(directory: string): void {
+  const fd = openSync(directory, "r");
+  const isRead = lockFile(fd, LOCK_EXCLUSIVE) === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
+  closeSync(fd);
+  if (isRead) throw inUse(directory, join(directory, LOCK_FILE), READER);
+}
+
 /** The kernel has granted the lock. */
 function lockedBy(fd: number, directory: string): DirectoryLock {
   try {
+    if (fstatSync(fd).size === 0) requireNoReader(directory);
     requireNoHolder(directory);
     requireNoEarlierRelease(directory);
     for (const name of [OWNER_FILE, PID_FILE]) rmSync(join(directory, name), { force: true });

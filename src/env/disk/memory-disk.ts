@@ -38,7 +38,7 @@ export class FileContent {
   }
 }
 
-class Content extends FileContent {
+export class Content extends FileContent {
   linkCount = 0;
 }
 
@@ -51,18 +51,18 @@ export class MemoryDisk implements Disk {
   open(path: string, mode: OpenMode): DiskFile {
     if (mode === "create") {
       if (this.exists(path)) throw new EnvelopeError("IO", `cannot create ${path}: it exists`);
-      this.#name(path, new Content());
+      this.name(path, new Content());
     }
-    return fileOver(path, this.#content(path));
+    return fileOver(path, this.content(path));
   }
 
   readWhole(path: string): Uint8Array {
-    return this.#content(path).whole().slice();
+    return this.content(path).whole().slice();
   }
 
   /** The file's own memory. The caller must not change the file any more. */
   map(path: string): Uint8Array<ArrayBuffer> {
-    const content = this.#content(path);
+    const content = this.content(path);
     if (content.data.length > content.size) content.data = content.whole().slice();
     return content.data;
   }
@@ -91,20 +91,20 @@ export class MemoryDisk implements Disk {
   rename(from: string, to: string): void {
     const node = this.#node(from);
     this.#unname(from);
-    this.#name(to, node);
+    this.name(to, node);
   }
 
   link(from: string, to: string): void {
     if (this.exists(to)) throw new EnvelopeError("IO", `cannot link ${to}: it exists`);
-    this.#name(to, this.#content(from));
+    this.name(to, this.content(from));
   }
 
   linkCount(path: string): number {
-    return this.#content(path).linkCount;
+    return this.content(path).linkCount;
   }
 
   remove(path: string): void {
-    this.#content(path);
+    this.content(path);
     this.#unname(path);
   }
 
@@ -129,7 +129,7 @@ export class MemoryDisk implements Disk {
     return OBSTACLE;
   }
 
-  lock(): DirectoryLock {
+  lock(_directory: string): DirectoryLock {
     return { release: () => this.#root.clear() };
   }
 
@@ -145,7 +145,7 @@ export class MemoryDisk implements Disk {
     return node;
   }
 
-  #content(path: string): Content {
+  protected content(path: string): Content {
     const node = this.#node(path);
     if (node instanceof Content) return node;
     throw new EnvelopeError("IO", `${path} is a directory`);
@@ -158,7 +158,7 @@ export class MemoryDisk implements Disk {
   }
 
   /** Replaces an existing file of this name. */
-  #name(path: string, node: Node): void {
+  protected name(path: string, node: Node): void {
     if (this.exists(path)) this.#unname(path);
     this.#directory(parentOf(path)).set(nameOf(path), node);
     if (node instanceof Content) node.linkCount += 1;

@@ -32,7 +32,7 @@ import { caught, EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
-import { lockDirectory } from "./directory-lock.ts";
+import { lockDirectory, lockForReading } from "./directory-lock.ts";
 import { adviseNeeded, adviseScattered } from "../memory-advice.ts";
 import { allocate, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
@@ -81,6 +81,12 @@ export class RealDisk implements Disk {
 
   exists(path: string): boolean {
     return existsSync(path);
+  }
+
+  /** Null for a directory. */
+  fileSize(path: string): number | null {
+    const stats = guarded(path, "look at", () => statSync(path));
+    return stats.isDirectory() ? null : stats.size;
   }
 
   list(directory: string): string[] {
@@ -163,6 +169,10 @@ export class RealDisk implements Disk {
 
   lock(directory: string): DirectoryLock {
     return guarded(directory, "lock", () => lockDirectory(directory));
+  }
+
+  lockForReading(directory: string): DirectoryLock {
+    return guarded(directory, "lock", () => lockForReading(directory));
   }
 }
 

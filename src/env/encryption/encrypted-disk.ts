@@ -43,6 +43,7 @@ function hasDamagedCopy(disk: Disk, path: string): boolean {
 
 class EncryptedDisk implements Disk {
   readonly encryption: DiskEncryption;
+  readonly mapsByCopy = true;
   readonly #disk: Disk;
   readonly #random: (byteCount: number) => Uint8Array;
   /** By salt, oldest first. */

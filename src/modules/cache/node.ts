@@ -52,6 +52,7 @@ class NodeCaches implements NodePart, HandHost {
   }
 
   tick(): void {
+    if (this.#node.settings.isReadOnly === true) return;
     for (const gate of this.#gates) gate.tick();
     if (this.#reads === null || this.#gates.some(({ hasHands }) => hasHands)) return;
     this.#node.memory.setAside(-this.#tableBytes);

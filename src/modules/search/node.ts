@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
-import type { IndexAnswer, IndexQuery } from "../../indexing/index-reads.ts";
+import { type IndexAnswer, type IndexQuery, isUnready } from "../../indexing/index-reads.ts";
 import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isError, orThrow, type Result } from "../../record/result.ts";
@@ -96,7 +96,10 @@ export class NodeIndexes implements Subsystem {
         this.#dispatcher.submit({ kind: "read", read }, shard, { bucket, ordering: null, account, waiter, tag }),
       decodeIndexAnswer<Query>,
     );
-    return orThrow<IndexAnswer<Query>>(answer);
+    const found = orThrow<IndexAnswer<Query>>(answer);
+    const isStopped =
+      this.#node.settings.isReadOnly === true && found !== null && isUnready(found) && found.unready !== "failed";
+    return isStopped ? { ...found, unready: "stopped" } : found;
   }
 
   /** Converts the expiry in an answer to this node's clock. */
@@ -111,6 +114,7 @@ export class NodeIndexes implements Subsystem {
 
   /** Called regularly. A step that fails is tried again at the next call. */
   tick(): void {
+    if (this.#node.settings.isReadOnly === true) return;
     for (const { group } of this.#node.lanes) {
       const { unfinished } = group.indexes;
       // Records vanish without notice when a replica is given up, or is replaced by a snapshot from another member.

@@ -57,7 +57,7 @@ const QUARANTINED = errorResult("CORRUPTION", "a damaged table is quarantined, s
 
 export type MaintenanceLimits = Pick<
   ShardOptions,
-  "memtableAgeMs" | "replayBytesMax" | "stepBytes" | "debtBytesMax" | "tree"
+  "memtableAgeMs" | "replayBytesMax" | "stepBytes" | "debtBytesMax" | "tree" | "isReadOnly"
 >;
 
 interface FrozenArena {
@@ -113,6 +113,7 @@ export class Maintenance {
   readonly #debtBytesMax: number;
   readonly #level0Tables: number;
   readonly #hasHotKeys: boolean;
+  readonly #isReadOnly: boolean;
   readonly #flushWork: Instalments;
   readonly #compactionWork: Instalments;
   /** The bytes of the memtables frozen since the last `noteWritten`, less those that the active one had then. */
@@ -144,6 +145,7 @@ export class Maintenance {
     this.#debtBytesMax = limits.debtBytesMax;
     this.#level0Tables = limits.tree.level0Tables;
     this.#hasHotKeys = (limits.tree.values?.hotKeyBytes ?? 0) > 0;
+    this.#isReadOnly = limits.isReadOnly === true;
     this.#events = events;
   }
 
@@ -359,7 +361,7 @@ export class Maintenance {
   }
 
   get #pressure(): Pressure {
-    const { excessRuns, debtBytes } = this.#tree;
+    const { excessRuns, debtBytes } = this.#isReadOnly ? { excessRuns: 0, debtBytes: 0 } : this.#tree;
     return { excessRuns, level0Tables: this.#level0Tables, debtBytes, debtBytesMax: this.#debtBytesMax };
   }
 
@@ -453,6 +455,7 @@ export class Maintenance {
   }
 
   #stepCompaction(budgetBytes: number): boolean {
+    if (this.#isReadOnly) return false;
     if (this.#tree.hasDamage && this.#answer(({ isCompaction }) => isCompaction, QUARANTINED)) return true;
     this.#noteFences();
     const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));

@@ -125,7 +125,7 @@ export class ValueFile {
   }
 
   get #isMapped(): boolean {
-    return !this.#isInLog && this.#disk.encryption === undefined;
+    return !this.#isInLog && this.#disk.mapsByCopy !== true;
   }
 
   #bytes(offset: number, byteCount: number): Uint8Array {

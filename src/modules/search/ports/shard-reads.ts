@@ -130,6 +130,8 @@ export function checkFilter(requester: Requester, filter: Filter): void {
 }
 
 export function unreadyError({ name }: IndexDefinition, { unready }: Unready): EnvelopeError {
+  if (unready === "stopped")
+    return new EnvelopeError("NO_INDEX", `the index ${quoted(name)} is unfinished, and the database is read-only`);
   return unready === "failed"
     ? new EnvelopeError("NO_INDEX", `the build of the index ${quoted(name)} has failed; the list of indexes says why`)
     : new EnvelopeError("UNAVAILABLE", `the index ${quoted(name)} is still being built; it is safe to retry`);

@@ -35,6 +35,7 @@ interface Hosted {
 
 export class GraphHost {
   readonly #disk: Disk | null;
+  readonly #isReadOnly: boolean;
   readonly #budget: MemoryBudget;
   readonly #reply: (reply: GraphReply) => void;
   readonly #graphs = new Map<number, Hosted>();
@@ -42,6 +43,7 @@ export class GraphHost {
 
   constructor(disk: Disk, options: Omit<GraphOptions, "code" | "hold">, reply: (reply: GraphReply) => void) {
     this.#disk = options.areSaved ? disk : null;
+    this.#isReadOnly = options.isReadOnly === true;
     this.#budget = sharedBudget(options);
     this.#reply = reply;
   }
@@ -133,7 +135,7 @@ export class GraphHost {
   #close(hosted: Hosted, { graph, file }: Order<"close">): void {
     const { order } = hosted;
     if (file === "save" && hosted.unsavedSteps > 0) this.#save(hosted);
-    if (file === "remove") this.#withDisk(order, (disk) => removeIfPresent(disk, order.path));
+    if (file === "remove" && !this.#isReadOnly) this.#withDisk(order, (disk) => removeIfPresent(disk, order.path));
     hosted.set.close();
     this.#graphs.delete(graph);
     this.#unreported.delete(hosted);
@@ -158,6 +160,7 @@ export class GraphHost {
     const { path, spareBytes } = hosted.order;
     const aside = `${path}.new`;
     hosted.unsavedSteps = 0;
+    if (this.#isReadOnly) return;
     this.#withDisk(hosted.order, (disk) => {
       if (disk.freeBytes(path.slice(0, path.lastIndexOf("/"))) < hosted.set.reservedBytes + spareBytes)
         throw new EnvelopeError("DISKFULL", "the disk has too little room for the graph");
