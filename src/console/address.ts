@@ -4,6 +4,11 @@ import type { Live } from "./live.ts";
 
 export type Query = Readonly<Partial<Record<"bucket" | "prefix" | "key" | "shard" | "node", string | undefined>>>;
 
+interface Address {
+  readonly page: string;
+  readonly query: Query;
+}
+
 export interface PageProps {
   readonly live: Live;
   readonly query: Query;
@@ -20,14 +25,30 @@ export function go(page: string, query: Query): void {
   location.hash = link(page, query);
 }
 
-export function useAddress(): { readonly page: string; readonly query: Query } {
+/**
+ * The bucket of the address, or else the last one that an address in this tab has named. That one counts only if it is
+ * among `names`, because it may have been dropped, belong to another user, or not fit the page.
+ */
+export function chosenBucket(query: Query, names: readonly string[]): string | undefined {
+  return query.bucket ?? names.find((name) => name === sessionStorage.getItem("bucket"));
+}
+
+export function useAddress(): Address {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    const follow = (): void => setHash(location.hash);
+    const follow = (): void => {
+      const { bucket } = addressIn(location.hash).query;
+      if (bucket !== undefined) sessionStorage.setItem("bucket", bucket);
+      setHash(location.hash);
+    };
     follow();
     addEventListener("hashchange", follow);
     return () => removeEventListener("hashchange", follow);
   }, []);
+  return addressIn(hash);
+}
+
+function addressIn(hash: string): Address {
   const [, page, search] = /^#\/([^?]*)(.*)/.exec(hash) ?? [];
   return { page: page || "cluster", query: Object.fromEntries(new URLSearchParams(search)) };
 }

@@ -58,7 +58,7 @@ export async function request(
   const init = {
     method,
     body: body ?? null,
-    headers: { "x-csrf-token": login.csrfToken, ...headers },
+    headers: { "x-csrf-token": login.csrfToken, "envelope-console": "1", ...headers },
     signal: timeout.signal,
   };
   const response = await fetch(`../v1/${path}`, init).catch(() => null);

@@ -145,6 +145,10 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await submit({ History: "1h", "Size limit": "much" }, /not a size/);
     await submit({ "Size limit": "100MiB" });
     await sees("100 MiB", row("shop"));
+    await click("New bucket");
+    await submit({ Name: "tmp", "Size limit": "1MiB", Eviction: "lru", "Default expiry": "5m" });
+    await sees("Eviction: lru", row("tmp"));
+    await sees(/^Default expiry: 5/, row("tmp"));
     await expectUsable();
   });
 
@@ -220,6 +224,20 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     expect(await ask("EXISTS", binary)).toBe("0");
   });
 
+  test("the chosen bucket stays from page to page and over a reload, until it is dropped", async () => {
+    const bucketOn = async (title: string): Promise<string> => {
+      await follow(title);
+      await page.getByRole("heading", { name: title, level: 1, exact: true }).waitFor();
+      return await page.getByLabel("Bucket").inputValue();
+    };
+    await page.getByLabel("Bucket").selectOption("tmp");
+    expect(await bucketOn("Find")).toBe("tmp");
+    await page.reload();
+    for (const title of ["Hot keys", "Command line", "Keys"]) expect(await bucketOn(title)).toBe("tmp");
+    await ask("BUCKET", "DROP", "tmp");
+    expect(await bucketOn("Find")).toBe("0");
+  });
+
   test("the command line completes, recalls and prints as the terminal does", async () => {
     await follow("Command line");
     const input = page.getByLabel("Command", { exact: true });
@@ -270,7 +288,9 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
 
   test("a changed setting fills the slow operations, and is an event", async () => {
     await follow("Settings");
+    await sees("heartbeatMs", '[aria-label="Tuning"], [aria-label="The cluster"]');
     await page.getByLabel("Filter").fill("slowLogMicros");
+    await sees("slowLogMicros", '[aria-label="Durability, logs and audit"]');
     await click("Change");
     await submit({ Value: "soon" }, /slowLogMicros/i);
     await submit({ Value: "0" });
@@ -281,7 +301,8 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await click("Reset");
     await submit();
     await follow("Slow operations");
-    await sees("Newest first");
+    await sees("GETDEL", "tbody");
+    expect(await page.locator("tbody").textContent()).not.toMatch(/GET \/v1\/(cluster|settings)/);
     await page.getByLabel("Filter").fill("getdel");
     await sees(`GETDEL ${SHOWN_MARKUP}`);
     await expectUsable();
@@ -436,7 +457,15 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await expectUsable();
     await find('{"rank": {"lt": 10}, "id": 9007199254740993}');
     await sees("found:3");
+    expect(await page.locator("[aria-label=Results] th").allTextContents()).toEqual(["Key", "rank", "id"]);
+    await sees("9007199254740993", 'td[data-title="id"]');
     expect(await page.locator("[aria-label=Results] tbody tr").count()).toBe(1);
+    await ask("SET", "odd", JSON.stringify({ rank: 99, [MARKUP]: MARKUP, Key: [MARKUP], "": "" }));
+    await find('{"rank": {"gte": 29}}');
+    await sees(SHOWN_MARKUP, "[aria-label=Results] thead");
+    await sees(SHOWN_MARKUP, row("odd"));
+    await sees("–", `${row("odd")} [data-title=id]`);
+    await expectUsable();
     await find('{"id": 1}');
     await sees(/no index begins with/);
     await click("New index");

@@ -13,6 +13,7 @@ import type { Unusual } from "../../overview/unusual.ts";
 import { link, type PageProps } from "../address.ts";
 import { historyOf, useDay } from "../day.ts";
 import type { Live } from "../live.ts";
+import { mergedFindings } from "../merged-findings.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, BoldName, Card, Findings, Name, Tiles } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -124,7 +125,12 @@ function Checks({ live, unusual }: { readonly live: Live; readonly unusual: read
     Object.assign(marks, { older: marks.newer, newer: figures });
   const checks = diagnose(marks.older ?? marks.newer, figures);
   const findings = checks.flatMap((check) => check.findings).sort((a, b) => a.severity.localeCompare(b.severity));
-  const shown = [...findings, ...noticesIn(marks.older ?? marks.newer, figures), ...unusual];
+  const answering = figures.nodes.filter(({ report }) => report !== null).map(({ name }) => name);
+  const shown = mergedFindings(
+    [...findings, ...noticesIn(marks.older ?? marks.newer, figures), ...unusual],
+    answering,
+    answering.length === figures.nodes.length ? "each node" : `each of ${answering.join(", ")}`,
+  );
   const passed = checks.filter(({ status }) => status === "ok").map(({ check }) => check);
   const verdict = (
     <span title={passed.join(", ")}>

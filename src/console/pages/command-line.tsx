@@ -7,10 +7,11 @@ import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { formatReply } from "../../cli/prompt/reply-text.ts";
 import { ReplyReader } from "../../cli/resp/reply-reader.ts";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
-import { go, type PageProps } from "../address.ts";
+import { chosenBucket, go, type PageProps } from "../address.ts";
 import { get, listBuckets, send } from "../api.ts";
 import { type CommandHelp, complete } from "../completion.ts";
-import { Button, Choice } from "../parts/forms.tsx";
+import { BucketChoice } from "../parts/bucket-choice.tsx";
+import { Button } from "../parts/forms.tsx";
 import { whenLoaded } from "../parts/layout.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
@@ -39,7 +40,7 @@ export function CommandLinePage({ query }: PageProps): VNode {
   const commands = useLoaded("commands", () => get<{ commands: CommandHelp[] }>(PATH));
   const buckets = useLoaded("buckets", listBuckets, { revision: entries.at(-1)?.id ?? -1 });
   const names = buckets.data?.map(({ name }) => name) ?? [];
-  const { bucket = names[0] ?? "0" } = query;
+  const bucket = chosenBucket(query, names) ?? names[0] ?? "0";
   const log = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => log.current?.scrollTo(0, log.current.scrollHeight), [entries, commands.data, buckets.data]);
   const show = (shown: readonly Entry[]): void => {
@@ -51,18 +52,14 @@ export function CommandLinePage({ query }: PageProps): VNode {
     // The user has left the page or logged out.
     if (log.current === null) return;
     show([...kept.entries, { id: kept.nextId++, bucket, line, ...outcome }]);
-    if (selected !== bucket) go("commands", { bucket: selected });
+    // With the bucket in the address, the next command does not run in another one if this one is dropped.
+    if (selected !== query.bucket) go("commands", { bucket: selected });
   };
   // Without the buckets, a command could run in another one than the user expects.
   return whenLoaded(buckets.data === undefined ? { ...buckets, data: undefined } : commands, ({ commands: all }) => (
     <>
       <div class="toolbar">
-        <Choice
-          label="Bucket"
-          value={bucket}
-          options={[...new Set([...names, bucket])]}
-          onChange={(other) => go("commands", { bucket: other })}
-        />
+        <BucketChoice page="commands" bucket={bucket} names={names} />
         <Button onClick={() => show([])}>Clear</Button>
       </div>
       <div class="card">

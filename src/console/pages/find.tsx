@@ -1,13 +1,16 @@
 /** The indexes of a bucket with the progress of their builds, and a box for queries. */
 import { supports } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { showCount } from "../../core/text/quantities.ts";
+import { useMemo, useState } from "preact/hooks";
+import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import { go, link, type PageProps } from "../address.ts";
+import { visibleJson, visibleText } from "../../core/text/visible-text.ts";
+import { chosenBucket, link, type PageProps } from "../address.ts";
 import { bucketPath, get, listBuckets, request, send, textOfAnswer } from "../api.ts";
+import { fieldColumns, type FieldRow, fieldsByName } from "../json-fields.ts";
 import { bytesOf } from "../key-api.ts";
 import { POLL_MS } from "../live.ts";
+import { BucketChoice } from "../parts/bucket-choice.tsx";
 import { Button, Check, Choice, DialogButton, Field, Form, textOf } from "../parts/forms.tsx";
 import { Badge, Bar, BoldName, Card, Name, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -15,6 +18,9 @@ import { type Loaded, useLoaded } from "../use-loaded.ts";
 
 const PAGE_ENTRIES = 25;
 const SHOWN_LENGTH_MAX = 300;
+/** In rem. A letter takes about half of one. */
+const COLUMN_WIDTH_MIN = 4;
+const COLUMN_WIDTH_MAX = 20;
 /** No index has the empty name. */
 const ANY_INDEX = "";
 const TONES = { building: "warn", ready: "good", failed: "bad" } as const;
@@ -50,11 +56,11 @@ interface Query {
 export function FindPage({ query }: PageProps): VNode {
   return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => {
     const names = buckets.filter((bucket) => supports(bucket, "indexes")).map(({ name }) => name);
-    const { bucket = names[0] ?? "0" } = query;
+    const bucket = chosenBucket(query, names) ?? names[0] ?? "0";
     return (
       <>
         <div class="toolbar">
-          <Choice label="Bucket" value={bucket} options={names} onChange={(other) => go("find", { bucket: other })} />
+          <BucketChoice page="find" bucket={bucket} names={names} />
         </div>
         <BucketFind key={bucket} bucket={bucket} />
       </>
@@ -102,7 +108,13 @@ function IndexList({ path, loaded }: { readonly path: string; readonly loaded: L
   const button = (
     <DialogButton label="New index" action="Create" tone="primary" submit={create}>
       <Field label="Name" name="name" required />
-      <Field label="Fields" name="fields" placeholder='{"country": "string", "population": "number"}' required />
+      <Field
+        label="Fields"
+        name="fields"
+        placeholder='{"country": "string", "population": "number"}'
+        hint='For a search box, use the type "searchable".'
+        required
+      />
       <Check name="unique" value="Unique" isOn={false} />
     </DialogButton>
   );
@@ -196,22 +208,11 @@ function Results({ bucket, query }: { readonly bucket: string; readonly query: Q
     ask<Found>("find", { ...query.order, limit: PAGE_ENTRIES, after: passed.at(-1) }),
   );
   const { cursor = null, index } = page.data ?? {};
-  const columns: readonly Column<Entry>[] = [
-    ["Key", 10, (entry) => keyLink(bucket, entry)],
-    [
-      "Value",
-      36,
-      ({ value = "" }) => (
-        <Name text={value.length > SHOWN_LENGTH_MAX ? `${value.slice(0, SHOWN_LENGTH_MAX)}…` : value} />
-      ),
-      "wrap",
-    ],
-  ];
   const used = index === null ? "all keys were scanned" : `index ${index}`;
   return (
     <Card title="Results" aside={page.data && <Name text={`page ${passed.length + 1} · ${used}`} />}>
       {whenLoaded(page, ({ entries }) => (
-        <Table label="Results" columns={columns} rows={entries} empty="No value matches." />
+        <FoundTable bucket={bucket} query={query} entries={entries} />
       ))}
       <div class="row end">
         <Button disabled={passed.length === 0} onClick={() => setPassed(passed.slice(0, -1))}>
@@ -225,11 +226,71 @@ function Results({ bucket, query }: { readonly bucket: string; readonly query: Q
   );
 }
 
+function FoundTable(props: {
+  readonly bucket: string;
+  readonly query: Query;
+  readonly entries: readonly Entry[];
+}): VNode {
+  const { bucket, query, entries } = props;
+  // The page is drawn again every second, and splitting the values is slow.
+  return useMemo(() => {
+    const paths = [...fieldsByName(query.where).keys(), query.order.orderBy ?? ""];
+    const wanted = paths.map((path) => path.replace(/^\$\./, "").split(/[.[]/)[0]!);
+    const { names, rows } = fieldColumns(
+      entries.map(({ value = "" }) => value),
+      wanted,
+    );
+    type Row = FieldRow & { readonly entry: Entry };
+    const column = (
+      title: string,
+      textIn: (row: FieldRow) => string | undefined,
+      cell: typeof fieldCell,
+    ): Column<Row> => {
+      const length = Math.max(title.length, ...rows.map((row) => textIn(row)?.length ?? 0));
+      const width = Math.min(COLUMN_WIDTH_MAX, COLUMN_WIDTH_MIN + length / 2);
+      return [title, width, (row) => cell(textIn(row)), "wrap"];
+    };
+    const columns: Column<Row>[] = [
+      ["Key", 10, ({ entry }) => keyLink(bucket, entry)],
+      ...names.map((name) =>
+        column(quotedIfBlank(visibleText(cut(name))), ({ fields }) => fields.get(name), fieldCell),
+      ),
+    ];
+    if (rows.some(({ rest }) => rest !== ""))
+      columns.push(column(names.length === 0 ? "Value" : "Rest of the value", ({ rest }) => rest, jsonCell));
+    const found = rows.map((row, i): Row => ({ ...row, entry: entries[i]! }));
+    return <Table label="Results" columns={columns} rows={found} empty="No value matches." />;
+  }, [entries]);
+}
+
+/** A string has no quotation marks, so other values differ from it by their style. */
+function fieldCell(json: string | undefined): VNode {
+  if (json === undefined)
+    return (
+      <span class="muted" title="missing">
+        {UNKNOWN}
+      </span>
+    );
+  return json.startsWith('"') ? <Name text={quotedIfBlank(cut(JSON.parse(json)))} /> : jsonCell(json);
+}
+
+function jsonCell(json = ""): VNode {
+  return <bdi class="field-value json-literal">{visibleJson(cut(json))}</bdi>;
+}
+
+function cut(text: string): string {
+  return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text;
+}
+
+function quotedIfBlank(text: string): string {
+  return text.trim() === "" ? `“${text}”` : text;
+}
+
 function keyLink(bucket: string, entry: Entry): VNode {
   const key = showKey(bytesOf(entry.key, entry.keyBase64));
   return (
     <a class="key-name" href={link("keys", { bucket, key })}>
-      <bdi>{key.trim() === "" ? `“${key}”` : key}</bdi>
+      <bdi>{quotedIfBlank(key)}</bdi>
     </a>
   );
 }

@@ -3,10 +3,11 @@ import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import type { HotKey, KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { showCount, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
-import { go, link, type PageProps } from "../address.ts";
+import { chosenBucket, link, type PageProps } from "../address.ts";
 import { bucketPath, get, listBuckets } from "../api.ts";
 import { POLL_MS } from "../live.ts";
-import { Button, Choice } from "../parts/forms.tsx";
+import { BucketChoice } from "../parts/bucket-choice.tsx";
+import { Button } from "../parts/forms.tsx";
 import { Bar, Card, Tiles, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -21,7 +22,7 @@ export function HotKeysPage({ live, query }: PageProps): VNode {
     return (
       <KeyUse
         names={names}
-        bucket={query.bucket ?? names.find((name) => name === busiest.current) ?? names[0] ?? "0"}
+        bucket={chosenBucket(query, names) ?? names.find((name) => name === busiest.current) ?? names[0] ?? "0"}
       />
     );
   });
@@ -37,7 +38,7 @@ function KeyUse({ names, bucket }: { readonly names: readonly string[]; readonly
   return (
     <>
       <div class="toolbar">
-        <Choice label="Bucket" value={bucket} options={names} onChange={(other) => go("hot-keys", { bucket: other })} />
+        <BucketChoice page="hot-keys" bucket={bucket} names={names} />
         <Button onClick={() => setPaused(!isPaused)}>{isPaused ? "Resume" : "Pause"}</Button>
       </div>
       {whenLoaded(report, reportView)}

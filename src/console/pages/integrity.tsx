@@ -5,10 +5,11 @@ import { useState } from "preact/hooks";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
 import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
-import { go, link, type PageProps } from "../address.ts";
+import { chosenBucket, link, type PageProps } from "../address.ts";
 import { bucketPath, get, getLines, listBuckets } from "../api.ts";
 import { bytesOf } from "../key-api.ts";
-import { Button, Choice } from "../parts/forms.tsx";
+import { BucketChoice } from "../parts/bucket-choice.tsx";
+import { Button } from "../parts/forms.tsx";
 import { Badge, BoldName, Card, Empty, Facts, Hash, Name, Time, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -45,7 +46,8 @@ export function IntegrityPage({ query }: PageProps): VNode {
   const [revision, setRevision] = useState(0);
   return whenLoaded(useLoaded("buckets", listBuckets, { revision }), (all) => {
     const buckets = all.filter((bucket) => supports(bucket, "proofs"));
-    const chosen = query.bucket === undefined ? buckets[0] : buckets.find(({ name }) => name === query.bucket);
+    const names = buckets.map(({ name }) => name);
+    const chosen = buckets.find(({ name }) => name === (chosenBucket(query, names) ?? names[0]));
     if (chosen === undefined) {
       return (
         <Empty>
@@ -58,12 +60,7 @@ export function IntegrityPage({ query }: PageProps): VNode {
     return (
       <>
         <div class="toolbar">
-          <Choice
-            label="Bucket"
-            value={chosen.name}
-            options={buckets.map(({ name }) => name)}
-            onChange={(bucket) => go("integrity", { bucket })}
-          />
+          <BucketChoice page="integrity" bucket={chosen.name} names={names} />
           <Button onClick={() => setRevision(revision + 1)}>Reload</Button>
         </div>
         <Replicas {...subject} />

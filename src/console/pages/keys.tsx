@@ -2,10 +2,11 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
-import { go, link, type PageProps } from "../address.ts";
+import { chosenBucket, go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets, login } from "../api.ts";
 import { changeKey } from "../key-api.ts";
-import { Button, Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
+import { BucketChoice } from "../parts/bucket-choice.tsx";
+import { Button, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
 import { Empty, whenLoaded } from "../parts/layout.tsx";
 import { editedValue, ValueFields } from "../parts/value.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -26,7 +27,9 @@ function firstReadablePrefix(bucket: string): string {
 }
 
 function Browser({ live, query, buckets }: PageProps & { readonly buckets: readonly Bucket[] }): VNode {
-  const { bucket = buckets[0]?.name ?? "0", prefix = firstReadablePrefix(bucket) } = query;
+  const names = buckets.map(({ name }) => name);
+  const bucket = chosenBucket(query, names) ?? names[0] ?? "0";
+  const { prefix = firstReadablePrefix(bucket) } = query;
   // A link from elsewhere may have characters that need escapes.
   const chosen = query.key && showKey(typedKey(query.key));
   const [typed, setTyped] = useTyped(prefix, (text) =>
@@ -45,12 +48,7 @@ function Browser({ live, query, buckets }: PageProps & { readonly buckets: reado
   return (
     <>
       <div class="toolbar">
-        <Choice
-          label="Bucket"
-          value={bucket}
-          options={buckets.map(({ name }) => name)}
-          onChange={(other) => go("keys", { bucket: other })}
-        />
+        <BucketChoice page="keys" bucket={bucket} names={names} />
         <Search label="Key prefix" value={typed} onChange={setTyped} />
         <Button onClick={onChange}>Reload</Button>
         <DialogButton label="New key" action="Create" tone="primary" submit={create}>

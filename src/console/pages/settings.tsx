@@ -1,15 +1,17 @@
-/** The settings of the node that serves the console. Those that need no restart can be changed. */
+/** The settings of the node that serves the console, by topic. Those that need no restart can be changed. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { SettingState } from "../../core/reports/node-figures.ts";
+import { isSetting, SETTINGS, TOPICS } from "../../core/settings/setting-table.ts";
 import { showBytes, showMs, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { get, send } from "../api.ts";
 import { Choice, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
-import { Badge, Card, Name, Noted, whenLoaded } from "../parts/layout.tsx";
+import { Badge, Card, Empty, Name, Noted, whenLoaded } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { useLoaded } from "../use-loaded.ts";
 
+const SCOPES = { node: "to this node", cluster: "to all nodes" };
 const COLUMNS: readonly Column<SettingState>[] = [
   ["Setting", 26, ({ name, description }) => <Noted class="key-name" text={name} note={description} />, "wrap"],
   [
@@ -22,7 +24,13 @@ const COLUMNS: readonly Column<SettingState>[] = [
     ),
     "wrap",
   ],
+  ["A change applies", 9, ({ live }) => (live === null ? <span class="muted">at the next start</span> : SCOPES[live])],
 ];
+
+/** The page may have been loaded before an upgrade that added the setting. */
+function topicOf({ name }: SettingState): string {
+  return TOPICS[isSetting(name) ? SETTINGS[name].topic : "tuning"];
+}
 
 /** The name of a setting has its unit. */
 function withUnit({ name, value }: SettingState): string {
@@ -61,32 +69,32 @@ export function SettingsPage(): VNode {
       </>
     );
   };
-  const liveColumns: readonly Column<SettingState>[] = [
+  const columns: readonly Column<SettingState>[] = [
     ...COLUMNS,
-    ["Applies to", 7, ({ live }) => (live === "node" ? "this node" : "all nodes")],
-    ["Actions", 11, actions, "actions"],
+    ["Actions", 11, (setting) => setting.live !== null && actions(setting), "actions"],
   ];
   return whenLoaded(loaded, ({ settings }) => {
-    const rows = settings.filter(({ name, description }) =>
-      `${name} ${description}`.toLowerCase().includes(filter.toLowerCase()),
+    const matching = settings.filter((setting) =>
+      `${setting.name} ${setting.description} ${topicOf(setting)}`.toLowerCase().includes(filter.toLowerCase()),
     );
-    const common = { idOf: ({ name }: SettingState) => name, empty: "No setting matches the filter." };
+    const byTopic = Map.groupBy(matching, topicOf);
     return (
       <>
         <div class="toolbar">
           <Search label="Filter" value={filter} onChange={setFilter} />
         </div>
-        <Card title="While running" aside="A change applies at once and is kept over restarts.">
-          <Table
-            {...common}
-            label="Live settings"
-            columns={liveColumns}
-            rows={rows.filter(({ live }) => live !== null)}
-          />
-        </Card>
-        <Card title="At the start" aside="From flags, environment or file.">
-          <Table {...common} label="Fixed settings" columns={COLUMNS} rows={rows.filter(({ live }) => live === null)} />
-        </Card>
+        <p class="muted">
+          A change that you make here applies at once and is kept over restarts. The other settings come from flags,
+          environment or file.
+        </p>
+        {Object.values(TOPICS)
+          .filter((topic) => byTopic.has(topic))
+          .map((topic) => (
+            <Card key={topic} title={topic}>
+              <Table label={topic} columns={columns} rows={byTopic.get(topic)!} idOf={({ name }) => name} />
+            </Card>
+          ))}
+        {matching.length === 0 && <Empty>No setting matches the filter.</Empty>}
       </>
     );
   });

@@ -31,8 +31,8 @@ export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row
       <table style={{ "--width": `${total}rem` }}>
         <thead>
           <tr>
-            {columns.map(([title, width, , style]) => (
-              <th key={title} scope="col" class={style} style={{ width: `${(100 * width) / total}%` }}>
+            {columns.map(([title, width, , style], at) => (
+              <th key={at} scope="col" class={style} style={{ width: `${(100 * width) / total}%` }}>
                 {title}
               </th>
             ))}
@@ -41,8 +41,8 @@ export function Table<Row>({ label, columns, rows, idOf, empty }: TableProps<Row
         <tbody>
           {rows.map((row, i) => (
             <tr key={idOf?.(row) ?? i}>
-              {columns.map(([title, , cell, style]) => (
-                <td key={title} class={style} data-title={title}>
+              {columns.map(([title, , cell, style], at) => (
+                <td key={at} class={style} data-title={title}>
                   {cell(row)}
                 </td>
               ))}

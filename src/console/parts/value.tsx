@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { JSON_TOKEN, showKey, showValue, textIn, typedKey } from "../../core/text/shown-bytes.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
-import { type JsonField, jsonFields } from "../json-fields.ts";
+import { compactJson, type JsonField, jsonFields } from "../json-fields.ts";
 import { Choice, textOf } from "./forms.tsx";
 import { type Column, Table } from "./table.tsx";
 
@@ -60,17 +60,13 @@ function highlighted(json: string): (VNode | string)[] {
   });
 }
 
-function compact(json: string): string {
-  return json.match(JSON_TOKEN)?.join("") ?? "";
-}
-
 function editable(bytes: Uint8Array): readonly [format: string, text: string] {
   const text = textIn(bytes);
   // A text area would hide invisible characters and change carriage returns.
   if (text === null || text.includes("\r") || visibleLines(text) !== text) return [FORMATS.escaped, showKey(bytes)];
   const shown = showValue(bytes);
   if (shown.format !== "JSON") return [FORMATS.text, text];
-  return compact(text) === text ? [FORMATS.compact, shown.text] : [FORMATS.json, text];
+  return compactJson(text) === text ? [FORMATS.compact, shown.text] : [FORMATS.json, text];
 }
 
 /** Fields of a form, which `editedValue` reads. */
@@ -92,5 +88,5 @@ export function editedValue(form: FormData): Uint8Array {
   const [format, text] = [textOf(form, "format"), textOf(form, "value")];
   if (format === FORMATS.escaped) return typedKey(text);
   if (format !== FORMATS.text) JSON.parse(text);
-  return new TextEncoder().encode(format === FORMATS.compact ? compact(text) : text);
+  return new TextEncoder().encode(format === FORMATS.compact ? compactJson(text) : text);
 }

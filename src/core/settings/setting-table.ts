@@ -29,7 +29,7 @@ import {
   userName,
 } from "./setting-types.ts";
 
-/** The headings of `node --help`, in the order in which an operator needs them. */
+/** The headings of `node --help` and of the console, in the order in which an operator needs them. */
 export const TOPICS = {
   node: "The node and its addresses",
   cluster: "The cluster",

@@ -8,15 +8,30 @@ import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import { parseTraceContext } from "../../core/reports/trace-context.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
+import { Right } from "../../record/system/access-format.ts";
+import type { Principal } from "../access/principal.ts";
 import type { Operations, TimedClient } from "../monitor/operations.ts";
 import { beginRequest } from "../binary/request-timer.ts";
+
+type AdmittedClient = TimedClient & { readonly login: { readonly principal: Principal } };
+
+/**
+ * The routes with which the console refreshes its pages. With the console's header they get no entry in the
+ * slow-operation log. Any client can send that header, so none of these routes may read keys or change anything.
+ */
+// biome-ignore format: a table
+const CONSOLE_READS = new Set([
+  "cluster/figures", "cluster/day", "cluster/slow", "cluster/events", "cluster/roots", "session", "settings", "growth",
+  "backups", "users", "roles", "tokens", "console/commands", "buckets", "buckets/{bucket}/indexes",
+  "buckets/{bucket}/hot-keys",
+].map((path) => `http GET /v1/${path}`));
 
 export class CallTimer {
   readonly #operations: Operations;
   readonly #headers: IncomingHttpHeaders;
   readonly #arrivedMs: number;
   /** Null before the call is admitted, and after it is recorded. */
-  #client: TimedClient | null = null;
+  #client: AdmittedClient | null = null;
   #purpose = "";
   #request: BinaryRequest | null = null;
   #takenMs = 0;
@@ -30,7 +45,7 @@ export class CallTimer {
   }
 
   /** Only admitted calls are recorded. `purpose`: "http" or "grpc", a blank, and the route. */
-  admitted(purpose: string, remoteAddress: string, login: TimedClient["login"]): void {
+  admitted(purpose: string, remoteAddress: string, login: AdmittedClient["login"]): void {
     this.#purpose = purpose;
     this.#client = { remoteAddress, login, shown: { name: this.#headers["user-agent"] ?? "" } };
   }
@@ -65,6 +80,13 @@ export class CallTimer {
     if (typeof traceparent === "string") run.trace = parseTraceContext(traceparent, String(tracestate));
     run.times = this.#times;
     run.error = this.#error;
-    operations.end(run, this.#purpose.startsWith("grpc") ? "grpc" : "http", client, operations.clock.monotonicMs());
+    const protocol = this.#purpose.startsWith("grpc") ? "grpc" : "http";
+    operations.end(run, protocol, client, operations.clock.monotonicMs(), !this.#isConsoleRead(client));
+  }
+
+  /** A command, such as the list of buckets, is left out only for a user who could also reset the log. */
+  #isConsoleRead({ login }: AdmittedClient): boolean {
+    if (this.#headers["envelope-console"] === undefined || !CONSOLE_READS.has(this.#purpose)) return false;
+    return this.#request === null || login.principal.mayEverywhere(Right.cluster);
   }
 }

@@ -96,11 +96,12 @@ export class Operations {
     this.#dueCount = 0;
   }
 
-  /** Records the run, which must not be used afterwards. */
-  end(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number): void {
+  /** Records the run, which must not be used afterwards. Unless `isListed`, the slow-operation log only counts it. */
+  end(run: TimedRun, protocol: Protocol, client: TimedClient, nowMs: number, isListed = true): void {
     const ms = nowMs - run.arrivedMs;
     this.series.of(protocol, run.command, run.kind, run.bucket).times.add(ms, run.count);
-    if (this.slow.admits(run.count, ms, nowMs)) this.slow.add(this.#describe(run, protocol, client, nowMs));
+    if (!isListed) this.slow.counts(run.count, ms);
+    else if (this.slow.admits(run.count, ms, nowMs)) this.slow.add(this.#describe(run, protocol, client, nowMs));
     if (run.trace?.isSampled === true)
       this.spans?.add(run.trace, run.error, this.#describe(run, protocol, client, nowMs));
     if (this.#spareCount === SPARE_RUNS_MAX) return;

@@ -29,10 +29,16 @@ export class SlowLog {
     return this.#entries.length;
   }
 
-  /** Counts operations that took `ms`. True if they should get an entry; an outlier does even beyond the limit. */
-  admits(count: number, ms: number, nowMs: number): boolean {
+  /** Counts operations that took `ms`, if they are slow. */
+  counts(count: number, ms: number): boolean {
     if (ms < this.thresholdMs) return false;
     this.slowCount += count;
+    return true;
+  }
+
+  /** As `counts`. True if they should get an entry; an outlier does even beyond the limit. */
+  admits(count: number, ms: number, nowMs: number): boolean {
+    if (!this.counts(count, ms)) return false;
     if (nowMs >= this.#secondEndsMs) {
       this.#secondEndsMs = nowMs + 1000;
       this.#countInSecond = 0;

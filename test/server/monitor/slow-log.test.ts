@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { NOT_YET, stageMicros } from "../../../src/cluster/api/answer-times.ts";
 import { SlowLog } from "../../../src/server/monitor/slow-log.ts";
-import { serveNode, until } from "./served-node.ts";
+import { longTest } from "../../scale.ts";
+import { type ServedNode, serveNode, total, until } from "./served-node.ts";
 
 test("SLOWLOG has Redis's entries, limits and settings, and no secrets", async () => {
   await using node = await serveNode({}, { debugCommands: true });
@@ -66,6 +67,46 @@ test("a command whose client was cut off is logged too", async () => {
   await until(async () => (await node.say("CLIENT", "LIST")).includes("cmd=debug"));
   socket.terminate();
   await until(async () => (await node.report("slow")).some(({ command }) => command.startsWith("DEBUG")));
+});
+
+const AS_CONSOLE = { "envelope-console": "1" };
+
+/** The number of entries that one request leaves. */
+async function entriesOf(
+  node: ServedNode,
+  path: string,
+  headers = AS_CONSOLE,
+  init: RequestInit = {},
+): Promise<number> {
+  await node.say("SLOWLOG", "RESET");
+  const response = await node.request(`/v1/${path}`, { ...init, headers });
+  expect([path, response.ok]).toEqual([path, true]);
+  await response.text();
+  return (await node.report("slow")).filter(({ protocol }) => protocol === "http").length;
+}
+
+test("the console's refreshes are only counted, and its header hides no read of a key and no change", async () => {
+  await using node = await serveNode({}, { slowLogMicros: 0 });
+  const counted = async () => total(await node.metrics(), "slow_operations_total");
+  const before = await counted();
+  await (await node.request("/v1/session", { headers: AS_CONSOLE })).text();
+  expect(await counted()).toBeGreaterThan(before);
+  for (const path of ["cluster/figures", "cluster/slow", "session", "buckets", "buckets/0/indexes"])
+    expect([path, await entriesOf(node, path), await entriesOf(node, path, {})]).toEqual([path, 0, 1]);
+  expect(await entriesOf(node, "buckets/0/keys/a", AS_CONSOLE, { method: "PUT", body: "1" })).toBe(1);
+  expect(await entriesOf(node, "buckets/0/keys/a")).toBe(1);
+  const json = { ...AS_CONSOLE, "content-type": "application/json" };
+  expect(await entriesOf(node, "buckets", json, { method: "POST", body: '{"name":"b"}' })).toBe(1);
+});
+
+longTest("the console's header hides no command of a user without the right cluster", async () => {
+  await using node = await serveNode({}, { slowLogMicros: 0 });
+  await node.say("USER", "ADD", "root", "PASSWORD", "root-password", "ROLES", "admin,cluster");
+  await node.say("AUTH", "root", "root-password");
+  await node.say("USER", "ADD", "ann", "PASSWORD", "ann-password", "GRANT", "0", "*", "read");
+  const headers = { ...AS_CONSOLE, authorization: `Basic ${btoa("ann:ann-password")}` };
+  expect(await entriesOf(node, "cluster/figures", headers)).toBe(0);
+  expect(await entriesOf(node, "buckets/0/indexes", headers)).toBe(1);
 });
 
 const ENTRY = { source: "entry", proposedMs: 12, syncedMs: 15, committedMs: 19, answeredMs: 24 } as const;
