@@ -11,11 +11,12 @@ import { COLLECTIONS } from "./collection-rows.ts";
 import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
-import { barsIn, cellsOf, remarksOf, withResult } from "./report.ts";
+import { barsIn, cellsOf, README_ROWS, remarksOf, withExcerpt, withResult } from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
 
 const DOCS = join(import.meta.dir, "../../docs/reference");
+const README = join(import.meta.dir, "../../README.md");
 const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("100b", 100, 100_000),
   suite("1k", 1_000, 100_000),
@@ -51,8 +52,8 @@ const flags = new Command("bench compare")
   .description("EnvelopeDB beside the installed peers. Data goes under TMPDIR and is removed.")
   .option(
     "--only <rows>",
-    "names, beginnings or globs, by commas: ycsb,server-set-1 (default: all but matrix)",
-    selectionFrom(NAMES),
+    "names, beginnings or globs, by commas: ycsb,server-set-1; readme is the README's table (default: all but matrix)",
+    (text) => selectionFrom(NAMES)(text.replace(/\breadme\b/, Object.keys(README_ROWS).join())),
   )
   .option("--list", "print the rows and measure nothing")
   .option("--peers <names>", `by commas, or none: ${Object.keys(PEERS).join(",")}`, peerList)
@@ -62,12 +63,10 @@ const flags = new Command("bench compare")
   .addOption(new Option("--short", "a quick look: --seconds 0.3 --scale 0.1").implies({ seconds: 0.3, scale: 0.1 }))
   .option("--node-flags <flags>", 'settings of the nodes: "--workers 1"', (text) => text.trim().split(/\s+/))
   .addOption(
-    new Option("--write", "replace the measured rows in docs/reference/benchmarks.md and draw its chart").conflicts([
-      "short",
-      "scale",
-      "nodeFlags",
-      "peers",
-    ]),
+    new Option(
+      "--write",
+      "replace the measured rows in docs/reference/benchmarks.md, its chart and the README",
+    ).conflicts(["short", "scale", "nodeFlags", "peers"]),
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .parse()
@@ -124,6 +123,7 @@ function publish(result: Result): void {
   const page = withResult(readFileSync(path, "utf8"), result, NAMES);
   writeFileSync(path, page);
   writeFileSync(join(DOCS, "benchmarks.svg"), chartOf(barsIn(page)));
+  writeFileSync(README, withExcerpt(readFileSync(README, "utf8"), page));
 }
 
 function peerList(text: string): string[] {

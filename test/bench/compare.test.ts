@@ -5,7 +5,7 @@ import { createServer } from "node:http2";
 import { chartOf } from "../../bench/compare/chart.ts";
 import { resp } from "../../bench/compare/dialects.ts";
 import { generate } from "../../bench/compare/generator.ts";
-import { barsIn, cellsOf, withResult } from "../../bench/compare/report.ts";
+import { barsIn, cellsOf, README_ROWS, withExcerpt, withResult } from "../../bench/compare/report.ts";
 import type { Result, Row } from "../../bench/compare/row.ts";
 import { Workload } from "../../bench/compare/workload.ts";
 import { takeTurns } from "../../bench/support/turns.ts";
@@ -40,6 +40,17 @@ describe("the report", () => {
     expect(page).toContain("| b | work | 6,000 ms | low: 1,500 ms | 0.25 (0.0–0.5) |  |\n");
     const aroundTable = (text: string) => text.replace(/\| row \| work.*\n(\|.*\n)+/, "");
     expect(aroundTable(page)).toBe(aroundTable(published));
+  });
+
+  test("a result reaches its row of the README, and nothing else there", async () => {
+    const readme = await docs("../../README.md");
+    const page = withResult(await docs("benchmarks.md"), result("first-sets", "/s"), Object.keys(README_ROWS));
+    const row = `| ${README_ROWS["first-sets"]} |`;
+    const lines = readme
+      .split("\n")
+      .map((line) => (line.startsWith(row) ? `${row} 6 k/s | high: 3 k/s | 2.00 |` : line));
+    expect(withExcerpt(readme, page)).toBe(lines.join("\n"));
+    expect(lines.join("\n")).not.toBe(readme);
   });
 
   test("the published chart shows the published table", async () => {
@@ -125,6 +136,11 @@ describe("the commands", () => {
     expect(rows.map((row) => row.split(" ")[1]).join()).toBe(only.replace("[de]", "d,ycsb-e"));
     expect(rows[1]).toMatch(/k\/s +\| sqlite: .* k\/s +\| \d+\.\d\d /);
   }, 120_000);
+
+  test("--only readme selects the rows of the README", async () => {
+    const { out } = await runSource(["bench", "compare", "--list", "--only", "readme"]);
+    expect(out.match(/^\S+/gm)?.sort()).toEqual(Object.keys(README_ROWS).sort());
+  });
 
   test("micro runs all its rows", async () => {
     const rows = await rowsOf("micro --seconds 0.001 --keys 100");

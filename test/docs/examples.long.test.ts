@@ -128,7 +128,7 @@ for (const document of DOCUMENTS) {
 
 test("the commands of the README print what it shows", async () => {
   const typed = [...readFileSync(join(ROOT, "README.md"), "utf8").matchAll(/^\$ npx bun run (.*)\n(.*)/gm)];
-  expect(typed.length).toBeGreaterThan(1);
+  expect(typed.length).toBeGreaterThan(0);
   const timeless = (text: string): string => text.trim().replace(/ in [\d.]+ s$/, "");
   for (const [, command, shown] of typed) {
     const { out } = await run(["sh", "-euc", `${SHELL_PRELUDE}envelopedb ${command}`], server.targets);

@@ -46,9 +46,14 @@ test("the package has the example files that its pages use", () => {
   expect(used.filter((path) => !manifest.files.includes(dirname(path)))).toEqual([]);
 });
 
-test("the README has every page", () => {
+test("the README has every page of the guide", () => {
   const readme = textOf("README.md");
-  expect(PAGES.filter((page) => !readme.includes(`(${page})`))).toEqual([]);
+  expect(PAGES.filter((page) => page.startsWith("docs/guide/") && !readme.includes(`(${page})`))).toEqual([]);
+});
+
+test("another page links to every page", () => {
+  const linked = ALL_PAGES.flatMap((page) => linksIn(page).flatMap(({ target }) => (target === page ? [] : target)));
+  expect(PAGES.filter((page) => !linked.includes(page))).toEqual([]);
 });
 
 test("pages that the code names are there", () => {

@@ -1,25 +1,35 @@
-/** The README repeats some measured figures, and promises a short way in. Both must stay true. */
+/** The README repeats some measured figures, shows a session, and promises a short way in. All three must stay true. */
 import { expect, test } from "bun:test";
-import { rowsIn, rowsUnder, sectionOf, textOf } from "./pages.ts";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { withExcerpt } from "../../bench/compare/report.ts";
+import { open } from "../../src/embedded.ts";
+import { blocksIn, rowsIn, sectionOf, textOf } from "./pages.ts";
 
 /** Twenty minutes at 175 words a minute, because the pages have code and tables. */
 const FIRST_WORDS_MAX = 3_500;
 
 test("the README's figures are those of the benchmarks", () => {
-  const measured = new Map(
-    rowsUnder("docs/reference/benchmarks.md", "row").map(([row, , own, peer, ratio = ""]) => [
-      `\`${row}\``,
-      [own, peer, ratio.split(" ")[0]],
-    ]),
-  );
-  const shown = rowsIn(sectionOf("README.md", "Speed"));
-  expect(shown.length).toBeGreaterThan(5);
-  for (const [, own, peer, ratio, row = ""] of shown)
-    expect({ row, figures: [own, peer, ratio] }).toEqual({ row, figures: measured.get(row) });
+  const readme = textOf("README.md");
+  expect(readme).toBe(withExcerpt(readme, textOf("docs/reference/benchmarks.md")));
+});
+
+test("the README's lines of plain text get the replies that it shows", async () => {
+  const session = blocksIn("README.md").find((block) => block.startsWith("$ nc ")) ?? "";
+  const lines = session.trim().split("\n").slice(1);
+  const typed = lines.filter((line) => /^[A-Z]{3,}\b/.test(line));
+  expect(typed.map((line) => line.split(" ")[0])).toEqual(expect.arrayContaining(["SET", "GET", "JGET", "USE"]));
+  await using db = await open({ path: ":memory:" });
+  const { client } = await db.serve({ client: "127.0.0.1:0" });
+  const socket = connect(Number(client.split(":")[1]), "127.0.0.1");
+  socket.write(`${typed.join("\n")}\n`);
+  // The last line is QUIT, so the node closes the connection.
+  expect((await text(socket)).trim().split("\r\n")).toEqual(lines.filter((line) => !typed.includes(line)));
 });
 
 test("the pages on getting started can be read in twenty minutes", () => {
-  const listed = sectionOf("README.md", "Documentation").matchAll(/^\d\. \[.*?\]\((.*?)\)/gm);
+  const [[, first = ""] = []] = rowsIn(sectionOf("README.md", "Documentation"));
+  const listed = first.matchAll(/\]\((.*?)\)/g);
   const pages = [...listed].map(([, page = ""]) => page);
   expect(pages[0]).toBe("docs/guide/web-application.md");
   const words = pages.flatMap((page) => textOf(page).split(/\s+/)).filter((word) => /\w/.test(word));
