@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { withExcerpt } from "../../bench/compare/report.ts";
 import { open } from "../../src/embedded.ts";
+import { longTest } from "../scale.ts";
 import { blocksIn, rowsIn, sectionOf, textOf } from "./pages.ts";
 
 /** Twenty minutes at 175 words a minute, because the pages have code and tables. */
@@ -14,7 +15,7 @@ test("the README's figures are those of the benchmarks", () => {
   expect(readme).toBe(withExcerpt(readme, textOf("docs/reference/benchmarks.md")));
 });
 
-test("the README's lines of plain text get the replies that it shows", async () => {
+longTest("the README's lines of plain text get the replies that it shows", async () => {
   const session = blocksIn("README.md").find((block) => block.startsWith("$ nc ")) ?? "";
   const lines = session.trim().split("\n").slice(1);
   const typed = lines.filter((line) => /^[A-Z]{3,}\b/.test(line));
