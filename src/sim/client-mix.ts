@@ -4,6 +4,7 @@ import { openBranch } from "./bank/branch.ts";
 import { BUCKETS } from "./bank/teller.ts";
 import type { Witness } from "./checks/witness.ts";
 import { Auditor } from "./clients/auditor.ts";
+import { CacheClients } from "./clients/cache-clients.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { runMoveWorkloads } from "./move-workload.ts";
@@ -35,6 +36,7 @@ const EVERYTHING = {
   hasIndexes: true,
   hasCollections: true,
   hasProofs: true,
+  hasCaches: false,
   hasMoves: false,
   hasMoveWorkload: false,
   isCrowded: true,
@@ -56,6 +58,7 @@ const NO_TASKS: ClientMix = {
   hasIndexes: false,
   hasCollections: false,
   hasProofs: false,
+  hasCaches: false,
   hasMoves: false,
   hasMoveWorkload: false,
   isCrowded: false,
@@ -64,6 +67,7 @@ const NO_TASKS: ClientMix = {
 /** Most clients also take part in some runs of the other weathers. The seed decides, so no random number is drawn. */
 export function clientMixOf(seed: number, weather: Weather, scenario: Scenario): ClientMix {
   if (weather === "everything") return EVERYTHING;
+  if (weather === "caches") return { ...NO_TASKS, hasCaches: true, hasMoves: seed % 3 === 0 };
   if (weather === "times") return NO_TASKS;
   if (weather === "failover") return failoverMixOf(seed);
   if (weather === "growth" && seed % 8 !== 0) return movingMixOf(seed, scenario);
@@ -81,6 +85,7 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
     hasIndexes: weather === "indexes",
     hasCollections: weather === "collections",
     hasProofs: weather === "proofs" || seed % 11 === 0,
+    hasCaches: false,
     hasMoves: false,
     hasMoveWorkload: false,
     isCrowded: false,
@@ -103,6 +108,7 @@ function failoverMixOf(seed: number): ClientMix {
     hasIndexes: turn === 7,
     hasCollections: turn === 0 || turn === 3,
     hasProofs: false,
+    hasCaches: false,
     hasMoves: false,
     hasMoveWorkload: false,
     isCrowded: turn === 0 || turn === 3 || turn === 7,
@@ -127,6 +133,7 @@ function movingMixOf(seed: number, scenario: Scenario): ClientMix {
     hasIndexes: turn === 4,
     hasCollections: turn === 5 || turn === 6,
     hasProofs: false,
+    hasCaches: false,
     hasMoves: !hasMoveWorkload,
     hasMoveWorkload,
     isCrowded: turn === 4 || turn === 5,
@@ -135,6 +142,7 @@ function movingMixOf(seed: number, scenario: Scenario): ClientMix {
 
 /** The buckets of a client mix that may be spread, and those that must stay in one shard. */
 function movedBucketsOf(mix: ClientMix): [spread: readonly string[], single: readonly string[]] {
+  if (mix.hasCaches) return [["lru"], ["expiring"]];
   const named = (isPresent: boolean, ...names: string[]): readonly string[] => (isPresent ? names : []);
   const { pipelinerCount, tellerCount, branchTellerCount, hasLoader, hasIndexes, hasCollections } = mix;
   const spread = [
@@ -193,6 +201,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   } else if (scenario === "divergence")
     tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
   startPipeliners(tasks, mix.pipelinerCount, SCENARIOS[scenario].giveUpMs);
+  if (mix.hasCaches) tasks.start("caches", new CacheClients(tasks).tasks());
   if (mix.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(mix)).tasks());
   if (mix.hasMoveWorkload) tasks.start("household", [runMoveWorkloads(tasks)]);
   return { books, quorum, collections };

@@ -20,6 +20,7 @@ export const WORK = [
   "blocking pops",
   "watched events",
   "moves",
+  "evictions",
 ] as const;
 export type Work = Record<(typeof WORK)[number], number>;
 

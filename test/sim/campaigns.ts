@@ -10,6 +10,7 @@ const CAMPAIGNS = [
   "cluster --weather quorum --seeds 5",
   "cluster --weather indexes --seeds 4",
   "cluster --weather collections --seeds 3",
+  "cluster --weather caches --seeds 2",
   "cluster --weather failover --seeds 3",
   "cluster --weather growth --seeds 3",
   "cluster --weather everything --seeds 3",

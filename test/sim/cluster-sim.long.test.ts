@@ -53,8 +53,8 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
   for (let seed = 8; seed < 14 && idle.length > 0; seed++) {
     const { violations, work } = await runClusterSim(seed, "everything");
     expect({ seed, violations }).toEqual({ seed, violations: [] });
-    // Buckets move only in the weather `growth`.
-    idle = Object.keys(work).filter((kind) => work[kind] === 0 && kind !== "moves");
+    // Buckets move only in the weather `growth`, and evict keys only in `caches`.
+    idle = Object.keys(work).filter((kind) => work[kind] === 0 && kind !== "moves" && kind !== "evictions");
   }
   expect(idle).toEqual([]);
 });

@@ -2,6 +2,7 @@
 import { kindName } from "../../core/bucket-kinds.ts";
 import {
   type BucketSettings,
+  evictionConflictIn,
   infoName,
   isLimit,
   isSet,
@@ -47,7 +48,9 @@ export async function kindOfPresent(link: ClusterLink, name: string): Promise<st
 }
 
 export function applySettings(link: ClusterLink, { name, profile }: SavedBucket): Promise<void> {
-  return alter(link, name, settingsWhere(profile, isSet));
+  // A cache whose quota was removed evicts nothing, and its setting would be refused.
+  const evict = evictionConflictIn(profile) === null ? {} : ({ evict: "none" } as const);
+  return alter(link, name, settingsWhere({ ...profile, ...evict }, isSet));
 }
 
 /** Call it after the load, because stored values need not fit the newest version. */

@@ -48,6 +48,7 @@ const OF_REQUESTS = {
     "SESSION_GONE",
   ],
   pipelines: ["BUCKET_EXISTS", "QUOTA_EXCEEDED"],
+  caches: ["BUCKET_EXISTS"],
   loader: ["SESSION_GONE"],
   growth: ["BUCKET_EXISTS", "NO_MEMBER", "HISTORY_GONE", "CONFLICT", "ABORTED"],
   // A bucket may not exist yet, or may have an index that keeps it where it is.

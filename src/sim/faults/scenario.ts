@@ -12,7 +12,16 @@ import type { WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
-type Borrowing = "mixed" | "proofs" | "indexes" | "scripts" | "collections" | "growth" | "everything" | "times";
+type Borrowing =
+  | "mixed"
+  | "proofs"
+  | "indexes"
+  | "scripts"
+  | "collections"
+  | "caches"
+  | "growth"
+  | "everything"
+  | "times";
 export type Scenario = "ordinary" | Exclude<Weather, Borrowing>;
 
 /** Shares of the runs in mixed weather. */
@@ -82,6 +91,7 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
   indexes: INDEX_SHARES,
   scripts: SCRIPT_SHARES,
   collections: COLLECTION_SHARES,
+  caches: COLLECTION_SHARES,
   growth: GROWTH_SHARES,
   everything: EVERYTHING_SHARES,
   times: TIMES_SHARES,
@@ -344,7 +354,9 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
   if (weather === "failover" || weather === "times") return 2;
-  return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "growth", "everything"].includes(weather)
+  return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "caches", "growth", "everything"].includes(
+    weather,
+  )
     ? 1
     : random.between(3, 6);
 }

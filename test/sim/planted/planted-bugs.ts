@@ -3,6 +3,7 @@
  * of them: `plant-bug.ts` changes the text while the module is loaded.
  */
 import type { Weather } from "../../../src/sim/weathers.ts";
+import { PLANTED_CACHE_BUGS } from "./planted-cache-bugs.ts";
 import { PLANTED_COLLECTION_BUGS } from "./planted-collection-bugs.ts";
 import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
@@ -38,6 +39,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_GROWTH_BUGS,
   ...PLANTED_COLLECTION_BUGS,
   ...PLANTED_FAILOVER_BUGS,
+  ...PLANTED_CACHE_BUGS,
   "a returning node takes the master's name back": {
     changes: [
       {

@@ -37,9 +37,11 @@ const FREE = { begin: 0.03, end: 0.06, afterWait: 0.125, most: 0.2 };
 /** The share of the keys that are older than the threshold. A smaller one is nearer to LRU, and visits more keys. */
 const COLD_SHARE = 0.4;
 const PAGE_KEYS = { min: 64, max: 8192 };
-/** Writes wait so long for the first count, and for rounds that evict nothing. */
-const COUNT_WAIT_MS = 250;
-const ROOM_WAIT_MS = 1_000;
+/**
+ * Writes wait so long for the first count, and for rounds that evict nothing. The end of a lock may be queued behind
+ * the write that waits for its keys.
+ */
+const WAIT_MS = { forCount: 250, forRoom: 1_000, besideLocks: 20 };
 const PAUSE_MS = 2;
 /**
  * Evicted keys stay in the memtable, where each lap passes them again. So a small cache has it flushed after so many
@@ -76,6 +78,8 @@ export class Hand {
   #since = { ...NOTHING };
   /** The growth since the present round has asked. */
   #underway = { ...NOTHING };
+  /** The part of that which transactions with locks had announced before. */
+  #locked = NOTHING;
   /** The changes so far, and those that the last report covers. */
   #changeCount = 1;
   #reportedCount = 0;
@@ -210,7 +214,7 @@ export class Hand {
     const changeCount = this.#changeCount;
     const read = this.#readOf(this.#pageKeys());
     this.#underway = admission.lockedGrowth(this.#bucket);
-    const isLocked = this.#underway.keyCount > 0;
+    this.#locked = { ...this.#underway };
     const result = yield* awaited<Result>((done) => admission.readLatest(read, waiterOf(done)) || done(NIL));
     this.#isOverdue ||= result.kind !== "bytes";
     if (result.kind !== "bytes" || this.#isEnded) return null;
@@ -219,7 +223,7 @@ export class Hand {
     this.#pinned = report.pinned;
     this.#since = { ...this.#underway };
     // The commit of a lock passes no gate.
-    if (isLocked) this.#changeCount += 1;
+    if (this.#locked.keyCount > 0) this.#changeCount += 1;
     this.#reportedCount = changeCount;
     return report;
   }
@@ -243,10 +247,11 @@ export class Hand {
   #review({ isCounted, size }: CacheReport, freed: number): void {
     const nowMs = this.#host.clock.monotonicMs();
     const hasRoom = isCounted && this.#level(size, this.#since, this.#wanted) <= 1;
+    const waitMs = this.#group.locks.any ? WAIT_MS.besideLocks : WAIT_MS.forRoom;
     if (freed > 0 || hasRoom) {
       this.#waitingSinceMs = null;
       this.#isOverdue = false;
-    } else this.#isOverdue ||= nowMs - (this.#waitingSinceMs ?? nowMs) >= (isCounted ? ROOM_WAIT_MS : COUNT_WAIT_MS);
+    } else this.#isOverdue ||= nowMs - (this.#waitingSinceMs ?? nowMs) >= (isCounted ? waitMs : WAIT_MS.forCount);
     this.#allowance = this.#level(size) - freed > 1 ? freed / 2 : 0;
     if (this.#hasWaited) this.#host.waitCount += 1;
     this.#hasWaited = false;
@@ -257,9 +262,10 @@ export class Hand {
   /** Proposes evictions from the page, and moves the hand behind them. Returns the level that they free. */
   #evict({ size, pinned, sample, keys, next, deadCount }: CacheReport): number {
     const left = { ...size };
-    const wanted = this.#wanted;
+    const wanted = { ...this.#wanted };
+    if (this.#wanted !== NOTHING) addTo(wanted, this.#locked);
     const endMark = this.#endMark;
-    const keptCount = Math.max(pinned.keyCount, wanted === NOTHING ? 1 : 0);
+    const keptCount = Math.max(pinned.keyCount, this.#wanted === NOTHING ? 1 : 0);
     const isDue = (): boolean => left.keyCount > keptCount && this.#level(left, wanted) > endMark;
     this.#isEvicting = isDue() && (this.#isEvicting || this.#level(left, wanted) > this.#mark(FREE.begin));
     if (!this.#isEvicting || sample.length === 0) return 0;

@@ -1,0 +1,83 @@
+/** A cache stays warm and within its limit through a failover, a growth and a restore. */
+import { expect, test } from "bun:test";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { readAtOnce, readPage } from "../../../src/sim/requests.ts";
+import { serve } from "../../cli/import/served-database.ts";
+import { temporaryDirectory } from "../../cli/run-main.ts";
+import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
+import { outcome, serveGrowing } from "../../node/growing-database.ts";
+import { resultOf } from "../../process/backup/backup-kit.ts";
+import { until } from "../../until.ts";
+
+const fill = (server, first: number, count: number) =>
+  Promise.all(Array.from({ length: count }, (_, i) => server.database.bucket("c").put(`k${first + i}`, i)));
+
+async function expectFull(server, newest: string): Promise<void> {
+  await server.ask("USE", "c");
+  await until(async () => Number(await server.ask("DBSIZE")) <= 200);
+  expect(Number(await server.ask("DBSIZE"))).toBeGreaterThan(150);
+  expect(Number(await server.ask("TTL", newest))).toBeGreaterThan(3000);
+}
+
+test("a new leader keeps the keys of a cache, and evicts the oldest", () => {
+  const cluster = new SimulatedCluster(3);
+  cluster.must("n1", ({ buckets }) => buckets.create("c", { quotaKeys: 40, evict: "lru", placement: "single" }));
+  const { shard } = cluster.nodes.n1.coordinator.buckets.ref("c");
+  const leader = cluster.running.find((node) => node.lanes[shard].group.role === "leader");
+  const { name } = cluster.running.find((node) => node !== leader);
+  const ask = (request) =>
+    cluster.call(name, (node, _, waiter) => request(node, waiter, 0, node.clients.newOrdering()));
+  const count = () =>
+    ask(readPage("c", shard, { after: null, examineMax: 999, pattern: null, mode: "count" })).matchCount;
+  const kindOf = (key: string) => ask(readAtOnce("c", utf8(key), "linearizable", true)).kind;
+  for (let i = 0; i < 100; i++) cluster.put(name, "c", `k${i}`, "v");
+  cluster.settle(100);
+  const before = count();
+  leader.kill();
+  cluster.settle(2000);
+  expect([before > 32, count()]).toEqual([true, before]);
+  for (let i = 100; i < 160; i++) {
+    cluster.put(name, "c", `k${i}`, "v");
+    expect([count() <= 40, kindOf("k99")]).toEqual([true, "version"]);
+  }
+  expect(["k98", "k159"].map(kindOf)).toEqual(["nil", "version"]);
+});
+
+test("no write to a cache fails while a growth spreads it", async () => {
+  using directory = temporaryDirectory();
+  await using server = await serveGrowing({ path: directory.path, shards: 2, workers: 0 });
+  const { growth, buckets } = server.node.coordinator;
+  await server.database.buckets.create("c", { quotaKeys: 200, evict: "lru", defaultTtl: "1h" });
+  await fill(server, 0, 400);
+  await outcome(growth.grow(4, {}));
+  let next = 400;
+  await until(async () => {
+    await fill(server, next, 20);
+    next += 20;
+    return buckets.ref("c").width === 4;
+  }, 1);
+  await fill(server, next, 400);
+  await expectFull(server, `k${next + 399}`);
+});
+
+test("a restore brings a cache back with its keys, their expiries and its settings", async () => {
+  using place = temporaryDirectory();
+  await using from = await serve({ shards: 2 });
+  await using to = await serve({ shards: 2 });
+  await from.database.buckets.create("c", { quotaKeys: 200, evict: "lru", defaultTtl: "1h" });
+  await fill(from, 0, 400);
+  for (const command of [
+    ...["CONFIG SET maxmemory 2mb maxmemory-policy volatile-lru", "USE c", "PERSIST k399"],
+    ...["BUCKET CREATE unlimited KEYS 5 EVICT lru", "BUCKET QUOTA unlimited KEYS 0"],
+  ])
+    await from.ask(...command.split(" "));
+  await resultOf(from.cli, "backup", place.path);
+  await resultOf(to.cli, "restore", place.path);
+  expect(await to.ask("CONFIG", "GET", "maxmemory", "maxmemory-policy")).toEqual([
+    ...["maxmemory", "2097152", "maxmemory-policy", "volatile-lru"],
+  ]);
+  await expectFull(to, "k398");
+  expect(Number(await to.ask("TTL", "k399"))).toBe(-1);
+  await fill(to, 400, 400);
+  await expectFull(to, "k799");
+});

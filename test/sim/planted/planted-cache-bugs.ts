@@ -1,0 +1,17 @@
+/** Mistakes in caches, which the weather `caches` must find. */
+function bug(file: string, text: string, replacement: string) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 30, weather: "caches" } as const;
+}
+
+export const PLANTED_CACHE_BUGS = {
+  "an eviction removes a key that was written meanwhile": bug(
+    "keys/strings/expiry",
+    "!context.hasStamp(",
+    "false && context.hasStamp(",
+  ),
+  "a new leader of a cache does not count its old keys": bug(
+    "modules/cache/shard/cache-tally",
+    "#uncounted: Uint8Array | null = EMPTY_BYTES;",
+    "#uncounted: Uint8Array | null = null;",
+  ),
+};
