@@ -3,7 +3,7 @@
  * the same requests, and its memory is adjusted so that it keeps as many keys. Then SETs of new keys into a full cache
  * take turns with those into a plain bucket. It needs valkey-server, and valkey-benchmark or redis-benchmark.
  *
- *   bun bench/features/cache.ts [--quota-mib 8] [--value-bytes 1000] [--sets 300000] [--only hits|sets]
+ *   bun bench/features/cache.ts [--quota-mib 8] [--value-bytes 1000] [--sets 120000] [--only hits|sets]
  */
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
@@ -18,7 +18,7 @@ const { values } = parseArgs({
   options: {
     "quota-mib": { type: "string", default: "8" },
     "value-bytes": { type: "string", default: "1000" },
-    sets: { type: "string", default: "300000" },
+    sets: { type: "string", default: "120000" },
     only: { type: "string" },
   },
 });
@@ -113,11 +113,21 @@ if (values.only !== "sets") {
 if (values.only !== "hits") {
   using plain = await startNodes();
   using cache = await startCache();
-  const printRow = printTable("SET of 100 bytes", "in flight", "plain, per second", "full cache", "of plain");
+  const printRow = printTable(
+    "SET of 100 bytes",
+    "in flight",
+    "plain, per second",
+    "full cache",
+    "of plain",
+    "files / quota",
+  );
   for (const depth of [16, 1]) {
     const load = { command: "set", requests: Number(values.sets) / (depth === 1 ? 10 : 1), depth, keys: 100_000_000 };
+    let mostBytes = 0;
+    const watch = setInterval(() => (mostBytes = Math.max(mostBytes, storedBytes(cache.cluster.dataOf(0)))), 100);
     const rounds = await takeTurns([plain, cache], 4, (server) => redisBenchmark(server, load));
+    clearInterval(watch);
     const [ofPlain, ofCache] = rounds.map((figures) => medians(figures.slice(1)).rate);
-    printRow("50 clients", 50 * depth, ofPlain!, ofCache!, ofCache! / ofPlain!);
+    printRow("50 clients", 50 * depth, ofPlain!, ofCache!, ofCache! / ofPlain!, mostBytes / quotaBytes);
   }
 }

@@ -47,6 +47,11 @@ const FREEING_AGE_MS = 1_000;
 const LINK_BYTES = 16;
 /** Versions take up to this many times their bytes in the log, unless their commands also write entries or pages. */
 const USUAL_GROWTH_MAX = 4;
+/**
+ * Tombstones are no debt, so under load their compactions would wait for idle time. With a cache they get so many bytes
+ * of work for each written byte, which keeps its files near its quota.
+ */
+const EVICTION_RATIO = 4;
 /** How often a job that is carried out elsewhere is looked at. */
 const ELSEWHERE_POLL_MS = 2;
 /** A stop flushes a memtable with more than this, or with more log behind it. Less is not worth a table. */
@@ -389,7 +394,9 @@ export class Maintenance {
 
   /** A collection frees at least as many bytes as it moves, so it keeps up if it moves as many as are written. */
   get #compactionRatio(): number {
-    return compactionRatio(this.#store.active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
+    const { active, hasEvicted } = this.#store;
+    const ratio = compactionRatio(active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
+    return hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
   }
 
   #noteStall(): void {

@@ -81,6 +81,8 @@ export class VersionStore implements FoundValue {
   readonly longBytes: number;
   /** Sees each write. Unlike an observer it may see one twice, and lets versions stay open. */
   onWrite: ((version: ShardVersion) => void) | null = null;
+  /** Whether a key of a cache has been evicted since the start. */
+  hasEvicted = false;
   kind: VersionKind = VersionKind.tombstone;
   stampHigh = 0;
   stampLow = 0;

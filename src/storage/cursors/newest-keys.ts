@@ -162,7 +162,8 @@ export class NewestKeys {
     this.keyBytes = keyBytes - BUCKET_BYTES;
     this.kind = entry === null ? cursor.kind : entry.kind;
     this.expiryMs = entry === null ? cursor.expiryMs : entry.expiryMs;
-    this.valueBytes = entry === null ? cursor.value.length : entry.valueEnd - entry.suffixEnd;
+    if (entry !== null) this.valueBytes = entry.valueEnd - entry.suffixEnd;
+    else this.valueBytes = this.kind === VersionKind.tombstone ? 0 : cursor.value.length;
     if (isCollection(this.kind)) this.valueBytes = collectionBytes(cursor.value);
     if (this.kind !== VersionKind.pointer) return;
     this.kind = VersionKind.value;

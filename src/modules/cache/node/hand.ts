@@ -35,7 +35,7 @@ import type { ReadTable } from "./read-table.ts";
  */
 const FREE = { begin: 0.03, end: 0.06, afterWait: 0.125, most: 0.2 };
 /** The share of the keys that are older than the threshold. A smaller one is nearer to LRU, and visits more keys. */
-const COLD_SHARE = 0.4;
+const COLD_SHARE = 0.5;
 const PAGE_KEYS = { min: 64, max: 8192 };
 /**
  * Writes wait so long for the first count, and for rounds that evict nothing. The end of a lock may be queued behind
@@ -47,7 +47,7 @@ const PAUSE_MS = 2;
  * Evicted keys stay in the memtable, where each lap passes them again. So a small cache has it flushed after so many
  * needless visits, which take about as long as that flush, and after at least so many evictions.
  */
-const FLUSH_AFTER = { visits: 32_768, evictions: 4096 };
+const FLUSH_AFTER = { visits: 65_536, evictions: 4096 };
 const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
 
 const PINNED = errorResult(

@@ -26,6 +26,9 @@ const SLOT_BITS = 7;
 /** A larger sample is halved. One that was halved and has become too small needs a new count. */
 const SAMPLE_KEYS = { min: 32, max: 512 };
 
+/** One for the thread. */
+const PAGE = new ByteWriter();
+
 type Amount = { byteCount: number; keyCount: number };
 type Version = Pick<NewVersion, "stampHigh" | "stampLow" | "expiryMs">;
 type Page = Pick<CacheReport, "sample" | "keys" | "next" | "deadCount">;
@@ -114,7 +117,8 @@ export class CacheTally implements WriteObserver {
   #page(from: Uint8Array, keysMax: number): Page {
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
-    const keys = new ByteWriter();
+    const keys = PAGE;
+    keys.reset(2 * PAGE_BYTES_MAX);
     let keyCount = 0;
     let deadCount = 0;
     for (let left = VISITS_MAX; found.valid && left > 0; left--, found.next()) {
