@@ -1,6 +1,5 @@
 /**
- * Clients of two small caches, one for each policy. Each key has one writer, which leaves it after an error. It must
- * hold that
+ * Clients of two small caches, one for each policy. A writer leaves its key after an error. It must hold that
  *
  *   - no write fails for lack of room (checks/client-errors.ts)
  *   - a read finds the last value of its key or nothing, and an evicted key stays absent
@@ -12,7 +11,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK } from "../../record/result.ts";
-import { readAtOnce, readPage, type Request, transact, working, write, writing } from "../requests.ts";
+import { atNode, readAtOnce, readPage, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 
 const LIFE_MS = 1000 * 86_400_000;
@@ -23,16 +22,18 @@ const CACHES = {
 } as const;
 type CacheName = keyof typeof CACHES;
 
-const WRITER_COUNT = 3;
+const WRITER_COUNT = 4;
 /** A writer remembers about as many keys as its share of a cache. */
 const KEPT_KEYS = KEYS_MAX / WRITER_COUNT;
-/** A key without an expiry may stay after an error, so a writer risks only a few. */
-const LOST_KEYS_MAX = 3;
+/** After so many later keys, a key is among the next to be evicted. */
+const COLD_AGE = (2 / 3) * KEYS_MAX;
 const SHRINK = { tries: 20, pauseMs: 100 };
 const COUNT = { after: null, examineMax: 1 << 20, pattern: null, mode: "count" } as const;
 
 export class CacheClients {
   readonly #tasks: Tasks;
+  /** The newest keys with an expiry, oldest first. */
+  readonly #expiring: Uint8Array[] = [];
   #count = 0;
 
   constructor(tasks: Tasks) {
@@ -75,27 +76,29 @@ export class CacheClients {
     if (found.expiryMs === 0) violations.push(`${key} lacks the default expiry`);
   }
 
-  /** Takes the expiry from a key at about the time when it is due for eviction. */
+  /** Adds keys, and takes the expiry from some at about the time when they are due for eviction. One stays. */
   *#pin(): Task {
-    const keys: Uint8Array[] = [];
-    const put = (key: Uint8Array, expires: boolean): Request => {
-      const value = utf8(`v${this.#count++}`);
-      return (node, ...reply) =>
-        write("expiring", writing(CommandType.put, key, value, expires ? node.wallMs() + LIFE_MS : 0))(node, ...reply);
-    };
+    const { random } = this.#tasks;
     yield* this.#create("expiring");
-    for (let lostCount = 0; !this.#tasks.isClosing; ) {
+    let kept: Uint8Array | null = null;
+    while (!this.#tasks.isClosing) {
       const fresh = utf8(`pinned/${this.#count++}`);
-      if ((yield put(fresh, true)).kind !== "error") keys.push(fresh);
-      const key = keys.length >= KEPT_KEYS ? keys.shift()! : null;
-      if (key === null || lostCount === LOST_KEYS_MAX || this.#tasks.random.chance(0.5)) continue;
-      const isPinned = (yield put(key, false)).kind !== "error";
-      if (isPinned && (yield readAtOnce("expiring", key, "linearizable", true)).kind === "nil")
-        this.#tasks.violations.push(`${text(key)} was evicted although it has no expiry`);
-      if (!isPinned) lostCount += 1;
-      while ((yield write("expiring", writing(CommandType.delete, key))).kind === "error");
+      yield atNode((node) => write("expiring", writing(CommandType.put, fresh, fresh, node.wallMs() + LIFE_MS)));
+      const key = this.#expiring.push(fresh) > COLD_AGE ? this.#expiring.shift()! : null;
+      if (key === null || random.chance(0.6)) continue;
+      const pinned = yield write("expiring", writing(CommandType.persist, key));
+      const isPinned = pinned.kind === "integer" && pinned.value === 1n;
+      if (isPinned) yield* this.#checkKept(key);
+      if (isPinned && kept === null) kept = key;
+      else while ((yield write("expiring", writing(CommandType.delete, key))).kind === "error");
     }
+    if (kept !== null) yield* this.#checkKept(kept);
     yield* this.#awaitLimit("expiring");
+  }
+
+  *#checkKept(key: Uint8Array): Task {
+    if ((yield readAtOnce("expiring", key, "linearizable", true)).kind === "nil")
+      this.#tasks.violations.push(`${text(key)} was evicted although it has no expiry`);
   }
 
   *#create(name: CacheName): Task {

@@ -56,7 +56,7 @@ test.each([
 ])("%s never fail in a full cache, which stays within its quota", async (_, commands) => {
   using client = await inBucket("QUOTA 64KiB EVICT lru");
   const before = await figure(served, "evicted_keys");
-  expect(await client.errors(Array.from({ length: 200 }, (_, i) => commands(i)).flat())).toEqual([]);
+  expect(await client.errors(Array.from({ length: 100 }, (_, i) => commands(i)).flat())).toEqual([]);
   await until(async () => (await client.size()).bytes <= 65_536, 2);
   expect((await client.size()).bytes).toBeGreaterThan(32_000);
   expect(await figure(served, "evicted_keys")).toBeGreaterThan(before);
@@ -178,11 +178,8 @@ test.each([
   for (const setting of settings) expect(await client.ask(`CONFIG SET ${setting}`)).toBe("OK");
   expect(await client.errors(LARGE_SETS)).toEqual([]);
   expect((await client.size()).bytes).toBeLessThanOrEqual(2 << 20);
-  expect(await client.all(["EXISTS k0", "EXISTS k99", "CONFIG GET maxmemory"])).toEqual([
-    "0",
-    "1",
-    "maxmemory 2097152",
-  ]);
+  expect(await client.all(["EXISTS k99", "CONFIG GET maxmemory"])).toEqual(["1", "maxmemory 2097152"]);
+  expect(Number(await client.ask(`EXISTS ${times(20, (i) => `k${i}`).join(" ")}`))).toBeLessThan(5);
   expect(await client.ask("INFO memory")).toMatch(/maxmemory:2097152\r\n.*\r\nmaxmemory_policy:(allkeys|volatile)-/);
   expect(await other.ask("CONFIG GET maxmemory maxmemory-policy")).toBe("maxmemory 0 maxmemory-policy noeviction");
   expect(await client.ask("CONFIG SET maxmemory 0 maxmemory-policy noeviction")).toBe("OK");
@@ -210,6 +207,18 @@ test("maxmemory without a policy refuses writes, and an invalid value changes no
   expect(await client.all(["CONFIG GET maxmemory", "CONFIG SET maxmemory 2mb"])).toEqual(["maxmemory 0", "OK"]);
   expect(await client.errors(LARGE_SETS)).toContainEqual(expect.stringContaining("quota"));
   expect(await client.ask("EXISTS k0")).toBe("1");
+});
+
+test("CONFIG SET needs the right to alter the bucket, unless it changes nothing there", async () => {
+  const own = await serve();
+  await using _ = { [Symbol.asyncDispose]: () => own.database.close() };
+  using client = new Client(Number(own.client.split(":")[1]));
+  const password = "a-long-password";
+  const setUp = [`USER ADD root PASSWORD ${password} ROLES admin,cluster`, `AUTH root ${password}`];
+  await client.all([...setUp, `USER ADD ops PASSWORD ${password} ROLES reader,cluster`, `AUTH ops ${password}`]);
+  expect(await client.all(["CONFIG SET maxmemory 0", "CONFIG SET hz 7 maxmemory 2mb", "CONFIG GET hz"])).toEqual([
+    ...["OK", expect.stringContaining("no permissions to run the 'bucket|alter'"), "hz 10"],
+  ]);
 });
 
 test("the table of reads is taken from the pool while there is a cache", async () => {

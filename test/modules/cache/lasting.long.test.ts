@@ -1,7 +1,10 @@
 /** A cache stays warm and within its limit through a failover, a growth and a restore. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { readAtOnce, readPage } from "../../../src/sim/requests.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { stampField, stampOf } from "../../../src/core/stamp.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { readAtOnce, readPage, readStamped, write, writing } from "../../../src/sim/requests.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
@@ -41,6 +44,18 @@ test("a new leader keeps the keys of a cache, and evicts the oldest", () => {
     expect([count() <= 40, kindOf("k99")]).toEqual([true, "version"]);
   }
   expect(["k98", "k159"].map(kindOf)).toEqual(["nil", "version"]);
+});
+
+test("a write wins against an eviction that was chosen before it", () => {
+  const cluster = new SimulatedCluster(1, { replicationFactor: 1 });
+  const ask = (request) =>
+    cluster.call("n1", (node, _, waiter) => request(node, waiter, 0, node.clients.newOrdering()));
+  const evictions = ["old", "new"].map((value) => {
+    cluster.put("n1", "0", "k", value);
+    const stamp = encodeWhole(stampField, stampOf(ask(readStamped("0", utf8("k")))));
+    return write("0", writing(CommandType.evict, utf8("k"), stamp));
+  });
+  expect(evictions.map((eviction) => ask(eviction).value)).toEqual([0n, 1n]);
 });
 
 test("no write to a cache fails while a growth spreads it", async () => {

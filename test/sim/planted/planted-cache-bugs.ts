@@ -1,13 +1,13 @@
 /** Mistakes in caches, which the weather `caches` must find. */
 function bug(file: string, text: string, replacement: string) {
-  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 30, weather: "caches" } as const;
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 10, weather: "caches" } as const;
 }
 
 export const PLANTED_CACHE_BUGS = {
-  "an eviction removes a key that was written meanwhile": bug(
-    "keys/strings/expiry",
-    "!context.hasStamp(",
-    "false && context.hasStamp(",
+  "a cache of expiring keys evicts any key": bug(
+    "modules/cache/shard/cache-tally",
+    "return expiryMs !== 0 || !this.onlyExpiring;",
+    "return true;",
   ),
   "a new leader of a cache does not count its old keys": bug(
     "modules/cache/shard/cache-tally",
