@@ -167,6 +167,12 @@ test("the default expiry leaves a named expiry, a kept one and a removed one alo
   expect(await client.ask(`BUCKET ALTER ${client.bucket} TTL 0`, "SET k v", "TTL k")).toBe("-1");
 });
 
+test("SWAPDB gives no key the default expiry", async () => {
+  using client = await inBucket("");
+  await client.all(["BUCKET ALTER 2 TTL 1h", "SELECT 1", "SET k v", "SWAPDB 1 2", "SELECT 2"]);
+  expect(await client.ask("TTL k")).toBe("-1");
+});
+
 const LARGE_SETS = times(100, (i) => `SET k${i} ${VALUE.repeat(50)} EX 3600`);
 
 test.each([

@@ -75,6 +75,22 @@ test("no write to a cache fails while a growth spreads it", async () => {
   await expectFull(server, `k${next + 399}`);
 });
 
+test("a bucket of several pages becomes a cache while it is written, and its index follows", async () => {
+  await using server = await serve({ shards: 1 });
+  const bucket = server.database.bucket("c");
+  const putMany = (first: number, length: number) =>
+    bucket.putMany(Array.from({ length }, (_, i) => [`k${first + i}`, { n: i % 100 === 0 ? 1 : undefined }]));
+  await server.database.buckets.create("c");
+  await bucket.indexes.create("byN", { fields: { n: "number" } });
+  await putMany(0, 18_000);
+  await server.database.buckets.alter("c", { quotaKeys: 17_000, evict: "lru" });
+  await Promise.all([putMany(17_500, 1000), putMany(0, 500)]);
+  await until(async () => (await bucket.count()) <= 17_000);
+  expect(await bucket.count()).toBeGreaterThan(14_500);
+  const indexed = await bucket.getMany(Array.from({ length: 185 }, (_, i) => `k${100 * i}`));
+  expect(await bucket.find({ where: { n: 1 } }).count()).toBe(indexed.filter(Boolean).length);
+});
+
 test("a restore brings a cache back with its keys, their expiries and its settings", async () => {
   using place = temporaryDirectory();
   await using from = await serve({ shards: 2 });

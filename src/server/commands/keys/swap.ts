@@ -7,7 +7,7 @@ import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { InteractiveTransaction, PageQuery } from "../../../cluster/interactive/interactive.ts";
 import { bytesOfString, byteString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { invalidArgument } from "../../../core/errors.ts";
-import { CommandType } from "../../../record/command-format.ts";
+import { CommandType, MODIFIER_PERSIST } from "../../../record/command-format.ts";
 import { errorResult, orThrow, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -140,5 +140,7 @@ function firstError(result: Result): Result | undefined {
 }
 
 function writeOf(type: CommandType, bucket: string, { key, value, expiryMs }: ScanEntry): TransactionOperation {
-  return { kind: "write", type, modifiers: 0, bucket, key, value, expiryMs };
+  // A key without an expiry does not get the default of the other bucket.
+  const modifiers = type === CommandType.put ? MODIFIER_PERSIST : 0;
+  return { kind: "write", type, modifiers, bucket, key, value, expiryMs };
 }
