@@ -106,9 +106,10 @@ function addNode(parent: Command): void {
   const command = parent.command("node").description("run one node in this process");
   const docs = settingDocs();
   const byTopic = Object.values(TOPICS).flatMap((topic) => docs.filter((doc) => doc.topic === topic));
-  for (const { flag, variable, description, topic, fallback, choices } of byTopic) {
+  for (const { flag, variable, description, topic, fallback, choices, range } of byTopic) {
     const shown = fallback === null ? "" : ` (default: ${fallback})`;
-    const option = new Option(`${flag} <value>`, `${description}${shown} [${variable}]`);
+    const accepted = range === null ? "" : ` (range: ${range})`;
+    const option = new Option(`${flag} <value>`, `${description}${shown} [${variable}]${accepted}`);
     // For help and completion only. Values are checked after all sources have been merged.
     if (choices !== null) option.argChoices = [...choices];
     command.addOption(option.helpGroup(`${topic}:`));

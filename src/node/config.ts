@@ -98,6 +98,8 @@ export interface SettingDoc {
   readonly fallback: string | null;
   /** All accepted values; null if it is no enumeration. */
   readonly choices: readonly string[] | null;
+  /** The accepted numbers as text; null if it is no number. */
+  readonly range: string | null;
 }
 
 /** All settings with their names, in order, for help texts and reference pages. */
@@ -115,6 +117,7 @@ export function settingDocs(): readonly SettingDoc[] {
       topic: TOPICS[SETTINGS[key].topic],
       fallback: shown,
       choices: SETTINGS[key].type.choices,
+      range: SETTINGS[key].type.range?.join(" to ") ?? null,
     };
   });
 }

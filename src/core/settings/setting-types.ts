@@ -9,23 +9,32 @@ import { parseDurability } from "../durability.ts";
 
 export type Parsed<Value> = { readonly value: Value } | { readonly problem: string };
 
+type Range = readonly [min: number, max: number];
+
 export class SettingType<Value> {
   /** Gets undefined if no source has the setting. */
   readonly parse: (given: unknown) => Parsed<Value>;
   /** All accepted values; null if it is no enumeration. */
   readonly choices: readonly string[] | null;
+  /** The smallest and the largest value; null if it is no number. */
+  readonly range: Range | null;
 
-  constructor(parse: (given: unknown) => Parsed<Value>, choices: readonly string[] | null = null) {
+  constructor(
+    parse: (given: unknown) => Parsed<Value>,
+    choices: readonly string[] | null = null,
+    range: Range | null = null,
+  ) {
     this.parse = parse;
     this.choices = choices;
+    this.range = range;
   }
 
   default(value: Value): SettingType<Value> {
-    return new SettingType((given) => (given === undefined ? { value } : this.parse(given)), this.choices);
+    return new SettingType((given) => (given === undefined ? { value } : this.parse(given)), this.choices, this.range);
   }
 
   optional(): SettingType<Value | undefined> {
-    return new SettingType<Value | undefined>(this.parse, this.choices).default(undefined);
+    return new SettingType<Value | undefined>(this.parse, this.choices, this.range).default(undefined);
   }
 }
 
@@ -125,11 +134,12 @@ function isOrigin(origin: string): boolean {
 }
 
 function whole(fromText: (given: string) => number | null, min: number, max: number, problem: string) {
-  return new SettingType<number>((given) => {
+  const parse = (given: unknown): Parsed<number> => {
     const value = typeof given === "string" ? fromText(given) : given;
     if (typeof value !== "number" || !Number.isSafeInteger(value)) return { problem };
     return value >= min && value <= max ? { value } : { problem: `must be from ${min} to ${max}` };
-  });
+  };
+  return new SettingType(parse, null, [min, max]);
 }
 
 function numberFromText(given: string): number | null {

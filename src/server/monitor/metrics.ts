@@ -1,6 +1,6 @@
 /**
- * The metrics of a node: the name and meaning of each, and its place in the figures. docs/reference/monitoring.md lists
- * them.
+ * The metrics of a node: the name and meaning of each, and its place in the figures. The manual does not list them, so
+ * the help text must explain each.
  */
 import {
   type ClusterReport,
@@ -47,9 +47,9 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["waiting_requests", "Entries and reads that wait here, and operations that wait for another node.", figures("place", { local: "pending_requests", forwarded: "forwarded_requests" })],
   ["key_reads_total", "Reads of single keys, by what answered them.", figures("source", { memtable: "reads_from_memory", shard: "reads_from_shard" })],
   ["transactions_total", "Transactions with locks that this node has coordinated.", figures("outcome", { committed: "transactions_committed", failed: "transactions_failed" })],
-  ["transaction_retries_total", "Their repeated attempts.", (n) => n.figures["transactions_repeated"]],
-  ["transactions_merged_total", "Those that shared their commit with others.", (n) => n.figures["transactions_merged"]],
-  ["transactions_open", "Those that are under way.", (n) => n.figures["transactions_open"]],
+  ["transaction_retries_total", "Repeated attempts of transactions with locks.", (n) => n.figures["transactions_repeated"]],
+  ["transactions_merged_total", "Transactions that shared their commit with others.", (n) => n.figures["transactions_merged"]],
+  ["transactions_open", "Transactions with locks that this node is coordinating.", (n) => n.figures["transactions_open"]],
   ["transaction_locks", "Locks in the replicas of this node.", (n) => n.figures["transaction_locks"]],
   ["transaction_lock_waiters", "Operations that wait for a lock.", (n) => n.figures["transaction_lock_waiters"]],
   ["moves_total", "Moves of buckets that this node has ended.", figures("outcome", { finished: "moves_finished", abandoned: "moves_abandoned" })],
@@ -65,14 +65,14 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["compared_shards_total", "Background comparisons of a whole shard that this node has finished.", (n) => n.figures["compared_shards"]],
   ["replica_differences_total", "Ranges of keys in which this node has found that replicas differ.", (n) => n.figures["replica_differences"]],
   ["index_builds_unfinished", "Buckets in the replicas of this node whose indexes are being built or removed.", (n) => n.figures["index_builds_unfinished"]],
-  ["index_build_steps_total", "Steps of that work which this node has logged.", (n) => n.figures["index_build_steps"]],
+  ["index_build_steps_total", "Steps of building or removing indexes that this node has logged.", (n) => n.figures["index_build_steps"]],
   ["index_reads_total", "Steps of queries and checks that this node has asked of shards.", (n) => n.figures["index_reads"]],
   ["keys_evicted_total", "Keys of caches that this node has evicted as a leader.", (n) => n.figures["keys_evicted"]],
   ["cache_waits_total", "Rounds of eviction for which writes have waited.", (n) => n.figures["cache_waits"]],
   ["pages_collected_total", "Pages of deleted or trimmed collections that this node has freed as a leader.", (n) => n.figures["pages_collected"]],
-  ["page_collector_passes_total", "Searches of a whole shard for such pages.", (n) => n.figures["page_collector_passes"]],
+  ["page_collector_passes_total", "Searches of a whole shard for pages of deleted or trimmed collections.", (n) => n.figures["page_collector_passes"]],
   ["keys", "Estimated keys of a bucket in the whole cluster.", (n) => n.keys?.map(({ bucket, keys }) => [{ bucket }, keys])],
-  ["keys_expiring", "Those of them that have an expiry.", (n) => n.keys?.map(({ bucket, expiring }) => [{ bucket }, expiring])],
+  ["keys_expiring", "Estimated keys of a bucket that have an expiry.", (n) => n.keys?.map(({ bucket, expiring }) => [{ bucket }, expiring])],
   ["turns_total", "Rounds of the main thread.", (n) => n.figures["turns"]],
   ["connections", "Open connections of clients.", ({ connections: c }) => by("protocol", { resp: c.open - c.binary, binary: c.binary, http: c.http })],
   ["blocked_clients", "Clients that wait in a blocking command.", (n) => n.figures["blocked_commands"]],
@@ -152,7 +152,7 @@ const OF_QUORUM: readonly Metric<QuorumStatus>[] = [
   ["restamps_total", "Writes that were repeated with a later stamp.", (q) => q.counts.restamps],
   ["sent_bytes_total", "Requests and answers sent to other nodes.", (q) => q.sentBytes],
   ["hints_total", "Writes that an owner has missed.", ({ counts: c }) => by("outcome", { stored: c.hintsStored, delivered: c.hintsDelivered, dropped: c.hintsDropped })],
-  ["hints_waiting", "Hints that this node keeps for a member.", (q) => q.hints.map(({ node, count }) => [{ peer: node }, count])],
+  ["hints_waiting", "Hints that this node keeps for a member; a key that was written twice counts twice.", (q) => q.hints.map(({ node, count }) => [{ peer: node }, count])],
   ["hint_bytes", "Size of the hints on this node.", (q) => hintTotals(q).bytes],
   ["hint_bytes_max", "The setting hintBytes.", (q) => q.hintBytesMax],
   ["sweep_keys_total", "Keys that sweeps have handled.", ({ counts: c }) => by("action", { examined: c.sweptKeys, sent: c.sentKeys, cleaned: c.cleanedKeys, purged: c.purgedKeys })],

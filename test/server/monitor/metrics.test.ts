@@ -67,14 +67,16 @@ test("storage and transactions show what they have done", async () => {
   expect(total(metrics, "transactions_total", { outcome: "committed" })).toBe(1);
 });
 
-test("the manual lists every metric, and no others", async () => {
+test("every metric has a HELP line, and the manual names only metrics that exist", async () => {
   await using node = await serveNode({ shards: 2 });
-  const names = metricsOf(await node.report("figures")).flatMap(({ name }) => /^envelopedb_(.*)/.exec(name)?.[1] ?? []);
-  expect(
-    rowsUnder("docs/reference/monitoring.md", "metrics")
-      .flatMap(([cell]) => codeIn(cell))
-      .sort(),
-  ).toEqual(names.sort());
+  const families = metricsOf(await node.report("figures"));
+  const text = await node.metrics();
+  const served = families.filter(({ samples }) => samples.length > 0).map(({ name }) => name);
+  expect(served.length).toBeGreaterThan(60);
+  expect(served.filter((name) => !new RegExp(`^# HELP ${name} \\S.+\\.$`, "m").test(text))).toEqual([]);
+  const named = rowsUnder("docs/reference/monitoring.md", "metrics").flatMap(([cell]) => codeIn(cell));
+  expect(named.length).toBeGreaterThan(5);
+  expect(named.filter((name) => !families.some((family) => family.name === `envelopedb_${name}`))).toEqual([]);
 });
 
 longTest("a user sees only the own buckets, and neither slow operations nor events nor settings", async () => {
