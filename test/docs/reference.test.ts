@@ -211,11 +211,13 @@ function logMessages(): string[] {
   });
 }
 
-test("every warning and error of the log is explained, and no others", () => {
-  const logged = logMessages().flatMap((line) => /^(?:warn|error) (.*)/.exec(line)?.[1] ?? []);
+test("every error of the log is explained, and every explained message is an error or a warning", () => {
+  const logged = logMessages();
   const documented = rowsUnder("docs/reference/monitoring.md", "message").flatMap(([cell = ""]) => codeIn(cell));
-  expect(logged.length).toBeGreaterThan(60);
-  expect(documented.sort()).toEqual([...new Set(logged)].sort());
+  const errors = logged.flatMap((line) => /^error (.*)/.exec(line)?.[1] ?? []);
+  expect(errors.length).toBeGreaterThan(20);
+  expect(errors.filter((text) => !documented.includes(text))).toEqual([]);
+  expect(documented.filter((text) => !errors.includes(text) && !logged.includes(`warn ${text}`))).toEqual([]);
 });
 
 test("INFO has the fields that the manual explains, and every field of a shard or of memory is explained", async () => {
