@@ -1,7 +1,7 @@
 /**
  * Runs the examples of the documentation in a project that has the package. A `ts` block must print the comments after its
- * `console.log(…);` calls. `sh` blocks run first, in order and in one directory. Blocks marked `console` and `text` are not run,
- * nor those that start servers: reference.test.ts checks their options.
+ * `console.log(…);` calls, or pass as a test if it imports `bun:test`. `sh` blocks run first, in order and in one directory.
+ * Blocks marked `console` and `text` are not run, nor those that start servers: reference.test.ts checks their options.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -27,6 +27,7 @@ const GUIDES = [
   "schemas",
   "vectors",
   "quorum-buckets",
+  "recipes",
   "scaling",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];
@@ -115,6 +116,10 @@ for (const document of DOCUMENTS) {
     test(`${document}, example ${i + 1}: ${title.trim()}`, async () => {
       const file = join(directory, `${basename(document)}-${i + 1}.ts`);
       writeFileSync(file, code);
+      if (code.includes('"bun:test"')) {
+        expect((await run([process.execPath, "test", file], server.targets)).errors).toContain(" 1 pass");
+        return;
+      }
       const { targets } = code.includes("certs/") ? await secureServer() : server;
       const expected = [...code.matchAll(PRINTED)].map(([, printed = ""]) => printed);
       for (let round = document === "../README.md" ? 2 : 1; round > 0; round--) {
