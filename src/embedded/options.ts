@@ -46,7 +46,7 @@ export interface OpenOptions extends Pick<ConnectOptions, "timeoutMs" | "read" |
   /** The lowest severity that is logged (default: "warn"). */
   readonly logLevel?: "debug" | "info" | "warn" | "error" | "silent";
 
-  /** The number of partitions of the key space, fixed when the directory is created (default: 1). */
+  /** The number of shards of a new directory (default: 1). `grow` adds shards later. */
   readonly shards?: number;
   /** The number of threads that host shards. With 0, they run on the thread that calls `open` (default: 0). */
   readonly workers?: number;
