@@ -5,6 +5,7 @@
  *   short ──holds more──▶ waiting ──room or overdraft──▶ admitted ──request complete, or too slow──▶ short or waiting
  *
  *   - A connection that holds little needs no room. Any other one reserves all that its request announces, in turn.
+ *   - A transaction or pipeline announces little of its length. So while room is scarce, a reservation covers a read.
  *   - A request frees its memory only when it is complete, so one connection may overdraw the room. A transaction is
  *     one request from MULTI to EXEC.
  *   - A slow client loses its reservation while others wait.
@@ -161,15 +162,17 @@ export class Arrivals {
   #place(arrival: Arrival, receivedBytes: number): void {
     const { sender, heldBytes } = arrival;
     if (sender.inputState !== "reading") return this.#enter(arrival, this.#isCrowded ? "stalled" : "free");
-    if (heldBytes > SHORT_BYTES) return this.#ask(arrival, Math.max(heldBytes, sender.announcedBytes));
+    if (heldBytes > SHORT_BYTES) return this.#ask(arrival);
     if (!this.#isCrowded) return this.#enter(arrival, "free");
     const hasPlace = arrival.state === "trusted" || this.#trusted.size < TRUSTED_MAX;
     this.#enter(arrival, hasPlace && receivedBytes > 0 && receivedBytes <= SHORT_BYTES ? "trusted" : "watched");
   }
 
-  #ask(arrival: Arrival, wantedBytes: number): void {
+  #ask(arrival: Arrival): void {
     if (arrival === this.#overdrawer) this.#overdrawer = null;
-    arrival.wantedBytes = wantedBytes;
+    arrival.wantedBytes = Math.max(arrival.heldBytes, arrival.sender.announcedBytes);
+    if (this.#isCrowded || this.#waiting.size > 0 || !this.#fits(arrival))
+      arrival.wantedBytes = Math.max(arrival.wantedBytes, arrival.heldBytes + READ_BYTES);
     if (this.#waiting.size === 0 && this.#fits(arrival)) return this.#enter(arrival, "admitted");
     if (this.#waiting.size === 0) this.#servedMs = this.#clock.monotonicMs();
     this.#enter(arrival, "waiting");
@@ -283,7 +286,11 @@ export class Arrivals {
     if (excessBytes <= CROWDED_SHARE * this.#capacityBytes || this.#all.size <= TRUSTED_MAX) return;
     this.#isCrowded = true;
     this.#waitedMs = this.#clock.monotonicMs();
-    for (const arrival of this.#all) if (arrival.state === "free") this.update(arrival);
+    for (const arrival of this.#all) {
+      const lacksRoomToRead = arrival.state === "admitted" && arrival.wantedBytes - arrival.heldBytes <= SHORT_BYTES;
+      if (arrival.state === "free") this.update(arrival);
+      else if (lacksRoomToRead && arrival !== this.#overdrawer) this.#place(arrival, 0);
+    }
     this.#watchLater();
   }
 
@@ -306,6 +313,6 @@ export class Arrivals {
     const byteCount = sender.peek(SHORT_BYTES + 1);
     if (byteCount === 0) return;
     if (byteCount === null || heldBytes + byteCount <= SHORT_BYTES) this.#enter(arrival, "trusted");
-    else this.#ask(arrival, Math.max(heldBytes + READ_BYTES, sender.announcedBytes));
+    else this.#ask(arrival);
   }
 }
