@@ -2,14 +2,11 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
-import { CATALOG_SHARD } from "../../core/ids.ts";
 import { failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
 import { CHANGE_SCHEMA, keptVersions, schemaKey } from "../../record/system/schema-format.ts";
 import { Feature } from "../../cluster/api/features.ts";
-import { awaitedValue } from "../../cluster/api/request.ts";
-import { catalogValue } from "../../cluster/catalog/system-access.ts";
+import { catalogCommand, catalogValue } from "../../cluster/catalog/system-access.ts";
 import type { Dispatcher } from "../../cluster/routing/dispatcher.ts";
 import type { ModuleHost, NodeModule, NodePart } from "../../cluster/node-module.ts";
 import type { NodeParts } from "../../cluster/node-parts.ts";
@@ -51,9 +48,7 @@ export class SchemaAdmin implements NodePart {
     const { buckets } = this.#dispatcher;
     if (!features.isAgreed(Feature.schemas)) throw NOT_UPGRADED;
     const value = encodeWhole(CHANGE_SCHEMA, change);
-    const result = yield* awaitedValue<Result>((done) =>
-      this.#dispatcher.command(CATALOG_SHARD, CommandType.changeSchema, utf8(name), value, done),
-    );
+    const result = yield* catalogCommand(this.#dispatcher, CommandType.changeSchema, utf8(name), value);
     yield* failingAs(UNREAD, buckets.lookUp(name));
     // If a node misses this question, leaders turn some of its writes away until it has learned the schema.
     yield (resume) => questions.askAll(TOPIC, name, resume);
