@@ -355,6 +355,50 @@ declare const TABLE: readonly [{
     readonly feature: 26;
     readonly isChangeable: true;
     readonly isCopiedToShards: false;
+}, {
+    readonly field: "evict";
+    readonly name: "evict";
+    readonly word: "evict";
+    readonly label: "Eviction";
+    readonly description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.";
+    readonly type: SettingType<"expiring" | "lru" | "none", "expiring" | "lru" | "none", "expiring" | "lru" | "none">;
+    readonly right: "admin";
+    readonly feature: 80;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "defaultTtlMs";
+    readonly name: "defaultTtl";
+    readonly word: "ttl";
+    readonly label: "Default expiry";
+    readonly description: "The time to live of each put and each new key that names no expiry.";
+    readonly type: SettingType<number, number, string | number | boolean>;
+    readonly right: "admin";
+    readonly feature: 80;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: true;
+}, {
+    readonly field: "maxmemory";
+    readonly name: "maxmemory";
+    readonly word: "maxmemory";
+    readonly label: "Redis's maxmemory";
+    readonly description: "The size limit that CONFIG SET has set. It holds in addition to the quota.";
+    readonly type: SettingType<number, number, string | number>;
+    readonly right: "admin";
+    readonly feature: 80;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
+}, {
+    readonly field: "maxmemoryPolicy";
+    readonly name: "maxmemoryPolicy";
+    readonly word: "maxmemory-policy";
+    readonly label: "Redis's maxmemory-policy";
+    readonly description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.";
+    readonly type: SettingType<"allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl", "allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl", "allkeys-lfu" | "allkeys-lru" | "allkeys-random" | "noeviction" | "volatile-lfu" | "volatile-lru" | "volatile-random" | "volatile-ttl">;
+    readonly right: "admin";
+    readonly feature: 80;
+    readonly isChangeable: true;
+    readonly isCopiedToShards: false;
 }];
 type Row = (typeof TABLE)[number];
 /** The settings as replies show them, by field or by name. */
@@ -571,7 +615,7 @@ type Typed<Name extends string, More = unknown> = Name | `${Name}[]` | ({
 type FieldType<Value> = Value extends string | Date ? Typed<"string", {
     readonly caseSensitive?: boolean;
     readonly separator?: string;
-}> | Typed<"words"> : Value extends number ? Typed<"number"> | VectorField : Value extends boolean ? Typed<"boolean"> : never;
+}> | Typed<"searchable" | "words"> : Value extends number ? Typed<"number"> | VectorField : Value extends boolean ? Typed<"boolean"> : never;
 interface IndexOptions<T> extends CallOptions {
     /** The fields in the order of the index. A query restricts the first, or sorts by it. */
     readonly fields: {
@@ -912,10 +956,13 @@ interface Condition<T> {
     readonly ifVersion?: Version | null;
     readonly ifValue?: T;
 }
-/** When a key expires. Give at most one of the fields. Without any, the key never expires. */
-interface Expiry {
+/** Milliseconds from now, or a date. Give at most one of the fields. */
+interface Lifetime {
     readonly ttlMs?: number;
     readonly expiresAt?: Date;
+}
+/** When a key expires. Give at most one of the fields. Without any, the key never expires. */
+interface Expiry extends Lifetime {
     /** Keeps the expiry of the previous value. */
     readonly keepTtl?: true;
 }
@@ -1018,7 +1065,7 @@ interface Batch<T> {
     readonly size: number;
     put(key: Key, value: T, options?: Condition<T> & Expiry): this;
     delete(key: Key, options?: Condition<T>): this;
-    increment(key: Key, by?: number | bigint): this;
+    increment(key: Key, by?: number | bigint, options?: Lifetime): this;
     append(key: Key, piece: string | Uint8Array): this;
     /** Adds a condition without a write. An atomic batch is executed only if this condition holds too. */
     check(key: Key, condition: Condition<T>): this;
@@ -1083,15 +1130,20 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
     take(key: Key, options?: DeleteOptions<T>): Promise<T | undefined>;
     /** Deletes many keys, not atomically. Returns the number of keys that existed. */
     deleteMany(keys: readonly Key[], options?: KeyOptions): Promise<number>;
+    /**
+     * Deletes the keys of a prefix or range, or all keys, in steps and not atomically. Returns how many it deleted.
+     * `timeoutMs` applies to each step.
+     */
+    clear(options?: CountOptions): Promise<number>;
     /** Appends to the value, and returns its new length in bytes. */
     append(key: Key, piece: string | Uint8Array, options?: KeyOptions): Promise<number>;
     /**
      * Adds to a 64-bit decimal integer, and returns the new value in the type of `by`. An absent key counts as 0. A
      * `bigint` result is exact. A `number` is rounded if the value is beyond `Number.MAX_SAFE_INTEGER` in either
-     * direction.
+     * direction. A counter that the call creates gets the expiry of the options. An existing one keeps its own, or none.
      */
-    increment(key: Key, by?: number, options?: KeyOptions): Promise<number>;
-    increment(key: Key, by: bigint, options?: KeyOptions): Promise<bigint>;
+    increment(key: Key, by?: number, options?: KeyOptions & Lifetime): Promise<number>;
+    increment(key: Key, by: bigint, options?: KeyOptions & Lifetime): Promise<bigint>;
     /**
      * Sets one field of a JSON value atomically, and keeps the expiry and the bytes of all other fields. The path is
      * written as for `path`. Returns false if the key or the field's parent object is absent. The server's schema checks
@@ -1123,7 +1175,7 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
      */
     changes(from: PastTime, to?: PastTime, options?: DifferenceOptions): AsyncIterableIterator<Difference<T, K>>;
     /** Sets the expiry, in milliseconds from now or as a date. Returns false if the key does not exist. */
-    expire(key: Key, when: number | Date, options?: KeyOptions): Promise<boolean>;
+    expire(key: Key, when: number | Date | Lifetime, options?: KeyOptions): Promise<boolean>;
     /** Removes the expiry. Returns false if the key does not exist or has no expiry. */
     persist(key: Key, options?: KeyOptions): Promise<boolean>;
     /** Returns the milliseconds until the key expires, or null if it never does. */
@@ -1185,7 +1237,7 @@ interface Watcher<T, K = string> extends AsyncIterableIterator<WatchEvent<T, K>>
     close(): void;
 }
 /** A bucket inside a transaction. The timeout and the signal of the transaction replace those of single calls. */
-interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T> {
+interface TransactionBucket<T, K = string> extends Pick<Bucket<T, K>, "count" | "expire" | "get" | "getMany" | "has" | "name" | "path" | "persist" | "scanPage" | "ttl">, Pick<Bucket<T, K>, "append" | "call" | "clear" | "delete" | "deleteMany" | "increment" | "putMany" | "setPath" | "swap" | "take">, BucketCollections<T> {
     /** Adds a new key to a ledger. It has no result, because the record gets its number only at the commit. */
     add(key: Key, value: T): Promise<unknown>;
     put(key: Key, value: T, options?: Condition<T> & Expiry): Promise<void>;
@@ -1873,4 +1925,4 @@ declare function decodeTuple(key: Uint8Array): Tuple;
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };
+export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };

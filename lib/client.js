@@ -969,6 +969,7 @@ var init_bucket_kinds = __esm(() => {
       because: "holds only strings",
       instead: orRaft("strings only")
     },
+    caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
     removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
     proofs: {
       refusedBy: ["plain", "single", "quorum"],
@@ -1008,7 +1009,7 @@ function parseLevel(text) {
 function unknownLevel(text) {
   return `unknown level ${JSON.stringify(text.slice(0, 32))}; a level is one, quorum, local_quorum or all`;
 }
-function termsProblem({
+function levelProblem({
   level,
   partition
 }) {
@@ -1115,7 +1116,7 @@ function showSettings(settings, key) {
 function settingTexts(settings) {
   return Object.entries(showSettings(settings, "name")).map(([name, shown]) => [name, String(shown)]);
 }
-var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET;
+var HISTORY_FEATURE = 11, PLACEMENT_FEATURE = 22, INTEGRITY_FEATURE = 24, CACHE_FEATURE = 80, DEFAULT_BATCH = 1000, DAY_MS = 86400000, RETENTION_MS_MAX, COUNT_MAX, BYTE_LIMIT, RETENTION, DURABILITY, BATCH, REPLICAS, LEVEL, MAXMEMORY_POLICY, TABLE, BUCKET_SETTINGS, CHANGEABLE_SETTINGS, UNSET, CACHE_FIELDS, ORDERED_FIELDS;
 var init_bucket_settings = __esm(() => {
   init_bucket_kinds();
   init_levels();
@@ -1162,6 +1163,16 @@ var init_bucket_settings = __esm(() => {
     syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
   };
   LEVEL = { ...choice(LEVELS), parse: parseLevel };
+  MAXMEMORY_POLICY = choice([
+    "noeviction",
+    "allkeys-lru",
+    "allkeys-lfu",
+    "allkeys-random",
+    "volatile-lru",
+    "volatile-lfu",
+    "volatile-random",
+    "volatile-ttl"
+  ]);
   TABLE = [
     {
       field: "durability",
@@ -1318,11 +1329,69 @@ var init_bucket_settings = __esm(() => {
       feature: QUORUM_FEATURE,
       isChangeable: true,
       isCopiedToShards: false
+    },
+    {
+      field: "evict",
+      name: "evict",
+      word: "evict",
+      label: "Eviction",
+      description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
+      type: choice(["none", "lru", "expiring"]),
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "defaultTtlMs",
+      name: "defaultTtl",
+      word: "ttl",
+      label: "Default expiry",
+      description: "The time to live of each put and each new key that names no expiry.",
+      type: RETENTION,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: true
+    },
+    {
+      field: "maxmemory",
+      name: "maxmemory",
+      word: "maxmemory",
+      label: "Redis's maxmemory",
+      description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
+      type: BYTE_LIMIT,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
+    },
+    {
+      field: "maxmemoryPolicy",
+      name: "maxmemoryPolicy",
+      word: "maxmemory-policy",
+      label: "Redis's maxmemory-policy",
+      description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
+      type: MAXMEMORY_POLICY,
+      right: "admin",
+      feature: CACHE_FEATURE,
+      isChangeable: true,
+      isCopiedToShards: false
     }
   ];
   BUCKET_SETTINGS = TABLE;
   CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
   UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
+  CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
+  ORDERED_FIELDS = [
+    "quotaBytes",
+    "quotaKeys",
+    "historyMs",
+    "changesMs",
+    "placement",
+    "integrity",
+    ...CACHE_FIELDS
+  ];
 });
 
 // src/client/known-options.ts
@@ -1370,7 +1439,7 @@ function warnOnce(subject, text) {
   else
     console.warn(text);
 }
-var CALL, KEY, CONDITION, EXPIRY, READ, PUT, RANGE, SCAN, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
+var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
   [name, true],
   [field, true]
 ])), TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT;
@@ -1380,11 +1449,13 @@ var init_known_options = __esm(() => {
   CALL = { timeoutMs: true, signal: true, traceparent: true };
   KEY = { ...CALL, level: true };
   CONDITION = { ifAbsent: true, ifPresent: true, ifVersion: true, ifValue: true };
-  EXPIRY = { ttlMs: true, expiresAt: true, keepTtl: true };
+  LIFETIME = { ttlMs: true, expiresAt: true };
+  EXPIRY = { ...LIFETIME, keepTtl: true };
   READ = { ...KEY, read: true };
   PUT = { ...KEY, ...CONDITION, ...EXPIRY };
   RANGE = { prefix: true, start: true, end: true, reverse: true, limit: true, keysOnly: true };
   SCAN = { ...KEY, ...RANGE, versions: true, partition: true };
+  COUNT = { ...KEY, prefix: true, start: true, end: true };
   TLS = { ca: true, cert: true, key: true, serverName: true };
   CONNECT = {
     nodes: true,
@@ -1417,10 +1488,13 @@ var init_known_options = __esm(() => {
     put: PUT,
     putMany: { ...KEY, ...EXPIRY },
     update: { ...KEY, ...EXPIRY },
+    increment: { ...KEY, ...LIFETIME },
+    "the time of expire": LIFETIME,
     delete: { ...KEY, ...CONDITION },
     scan: SCAN,
     scanPage: { ...KEY, ...RANGE, partition: true, after: true },
-    count: { ...KEY, prefix: true, start: true, end: true },
+    count: COUNT,
+    clear: COUNT,
     changes: {
       ...CALL,
       prefix: true,
@@ -1437,6 +1511,7 @@ var init_known_options = __esm(() => {
     migrate: { ...CALL, prefix: true, after: true, onProgress: true },
     "schemas.check": { ...CALL, version: true, schema: true },
     "batch.put": { ...CONDITION, ...EXPIRY },
+    "batch.increment": LIFETIME,
     "batch.delete": CONDITION,
     "batch.check": CONDITION,
     lock: { bucket: true, shared: true },
@@ -1461,7 +1536,16 @@ var init_known_options = __esm(() => {
   };
   warned = new Set;
   PLACE_FIELDS = new Set(["shard", "width", "slots"]);
-  STRICT = new Set(["count", "scanPage", "migrate", "grow", "growth.plan"]);
+  STRICT = new Set([
+    "count",
+    "clear",
+    "the time of expire",
+    "batch.increment",
+    "scanPage",
+    "migrate",
+    "grow",
+    "growth.plan"
+  ]);
 });
 
 // src/client/keys.ts
@@ -1524,7 +1608,20 @@ function wireExpiry({ ttlMs, expiresAt, keepTtl }) {
   return keepTtl === undefined ? NO_EXPIRY : { kind: "keep" };
 }
 function wireEnd(when) {
-  return typeof when === "object" ? { kind: "at", ms: instant(when) } : { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+  if (typeof when !== "object")
+    return { kind: "ttl", ms: milliseconds(when, "ttlMs") };
+  if (when === null || "getTime" in when)
+    return { kind: "at", ms: instant(when) };
+  checkOptions("the time of expire", when);
+  const expiry = wireExpiry(when);
+  if (expiry.kind === "none")
+    throw new InvalidArgumentError("expire needs ttlMs or expiresAt");
+  return expiry;
+}
+function wireIncrement(key, by, lifetime) {
+  const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
+  const expiry = wireExpiry(lifetime);
+  return expiry.kind === "ttl" || expiry.kind === "at" ? { ...operation, expiry } : operation;
 }
 function wireCondition(condition, values) {
   const { ifAbsent, ifPresent, ifVersion } = condition;
@@ -2414,9 +2511,9 @@ var init_pack_fields = __esm(() => {
 
 // src/wire/binary-operation-format.ts
 function encodeOperation(into, operation) {
-  const begin = (fields) => {
+  const begin = (fields, code = OperationCode[operation.type]) => {
     packArray(into, fields + 2);
-    packInteger2(into, OperationCode[operation.type]);
+    packInteger2(into, code);
     packBytes(into, operation.key);
   };
   switch (operation.type) {
@@ -2442,8 +2539,13 @@ function encodeOperation(into, operation) {
       packBoolean(into, operation.returnOld);
       return;
     case "increment":
-      begin(1);
+      if (operation.expiry === undefined)
+        begin(1);
+      else
+        begin(2, OperationCode.incrementExpiring);
       packWide(into, operation.by);
+      if (operation.expiry !== undefined)
+        encodeExpiry(operation.expiry, into);
       return;
     case "incrementFloat":
       begin(1);
@@ -2494,6 +2596,7 @@ function fieldsOf(code) {
     case OperationCode.delete:
     case OperationCode.expire:
     case OperationCode.call:
+    case OperationCode.incrementExpiring:
       return 2;
     case OperationCode.persist:
       return 0;
@@ -2522,6 +2625,8 @@ function decodeFields(code, key, from) {
       return { type: "delete", key, condition: decodeCondition(from), returnOld: from.boolean() };
     case OperationCode.increment:
       return { type: "increment", key, by: from.signed() };
+    case OperationCode.incrementExpiring:
+      return { type: "increment", key, by: from.signed(), expiry: decodeExpiry(from) };
     case OperationCode.incrementFloat:
       return { type: "incrementFloat", key, by: from.float() };
     case OperationCode.append:
@@ -2646,7 +2751,8 @@ var init_binary_operation_format = __esm(() => {
     expire: 9,
     persist: 10,
     check: 11,
-    call: 12
+    call: 12,
+    incrementExpiring: 13
   };
   PATH_BYTES_MAX = 64 * 1024;
   ARGUMENTS = listOf(bytes2, ARGUMENTS_MAX);
@@ -3349,14 +3455,14 @@ function lastError(error, doubt) {
     return error;
   return errorOf(error.code, `${error.message}; before that ${doubt.code} ${doubt.message}`, "unknown", error);
 }
-function impatienceError(patience, inDoubt, last) {
+function deadlineError(deadline, inDoubt, last) {
   const fate = inDoubt ? "it may have been executed" : "it was not executed";
   const retry = inDoubt ? "unknown" : "safe";
-  if (patience.over === "abort") {
-    return new CancelledError(`the call was aborted; ${fate}`, retry, patience.signal?.reason);
+  if (deadline.over === "abort") {
+    return new CancelledError(`the call was aborted; ${fate}`, retry, deadline.signal?.reason);
   }
   const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
-  return new DeadlineExceededError(`no answer within ${patience.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+  return new DeadlineExceededError(`no answer within ${deadline.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
 }
 var FINAL, OF_COMMAND, TOO_LATE;
 var init_retry_policy = __esm(() => {
@@ -3619,7 +3725,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.2.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.3.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
@@ -3754,7 +3860,7 @@ class CallLimiter {
     this.#add(byteCount);
     return true;
   }
-  async waits(byteCount, patience) {
+  async waits(byteCount, deadline) {
     const { waitingMax, pendingBytesMax } = this.#settings;
     const waitingBytes = this.#waitingBytes + byteCount + CALL_BYTES;
     const isTooMuch = this.#waiters.size > 0 && waitingBytes > WAITING_BYTES_FACTOR * pendingBytesMax;
@@ -3762,7 +3868,7 @@ class CallLimiter {
       throw new OverloadedError(`${this.#count} calls of ${this.#bytes} bytes are under way, and ${this.#waiters.size} wait for them`);
     }
     let waiter = null;
-    const admitted = await patience.until((finish) => {
+    const admitted = await deadline.until((finish) => {
       waiter = { byteCount, finish };
       this.#waiters.add(waiter);
       this.#waitingBytes = waitingBytes;
@@ -4080,21 +4186,21 @@ class Nodes {
   isNear(name) {
     return this.#near.some((pool) => pool.name === name);
   }
-  async otherThan(names, patience) {
-    for (const endMs = performance.now() + OPENING_WAIT_MS;; await patience.sleep(OPENING_LOOK_MS)) {
+  async otherThan(names, deadline) {
+    for (const endMs = performance.now() + OPENING_WAIT_MS;; await deadline.sleep(OPENING_LOOK_MS)) {
       const others = [...this.#near, ...this.#pools].filter(({ name }) => !names.has(name ?? ""));
       const found = others.find((pool) => pool.pick() !== null);
       if (found !== undefined)
         return found.name;
-      if (patience.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening))
+      if (deadline.over !== null || performance.now() > endMs || !others.some((pool) => pool.isOpening))
         return null;
     }
   }
-  wait(patience, isHasty) {
+  wait(deadline, isHasty) {
     if (this.#closedError !== null)
       return Promise.resolve(this.#closedError());
     let waiter = null;
-    const found = patience.until((finish) => {
+    const found = deadline.until((finish) => {
       waiter = { finish, isHasty };
       this.#waiters.add(waiter);
       this.#tryAll();
@@ -4203,7 +4309,7 @@ var init_nodes = __esm(() => {
   init_node_pool();
 });
 
-// src/client/transport/patience.ts
+// src/client/transport/call-deadline.ts
 function onAbort(signal, run) {
   const listeners = known.get(signal) ?? listenTo(signal);
   listeners.runs.add(run);
@@ -4226,7 +4332,7 @@ function listenTo(signal) {
   return listeners;
 }
 
-class Patience {
+class CallDeadline {
   over = null;
   signal;
   timeoutMs;
@@ -4285,7 +4391,7 @@ class Patience {
 var known, NOTHING = () => {
   return;
 };
-var init_patience = __esm(() => {
+var init_call_deadline = __esm(() => {
   known = new WeakMap;
 });
 
@@ -4531,12 +4637,12 @@ class Sessions {
     this.#calls = calls;
     this.#ttlMs = ttlMs;
   }
-  async acquire(patience) {
-    const granted = this.#grant();
-    if (granted !== null)
-      return granted;
+  async acquire(deadline) {
+    const claim = this.#claim();
+    if (claim !== null)
+      return claim;
     let waiter = null;
-    const outcome = await patience.until((finish) => {
+    const outcome = await deadline.until((finish) => {
       waiter = finish;
       this.#waiters.add(waiter);
       this.#openAnother();
@@ -4563,7 +4669,7 @@ class Sessions {
     this.#retired.clear();
     await Promise.all(sessions.map((session) => this.#calls.close(session.number)));
   }
-  #grant() {
+  #claim() {
     this.#retireOld();
     for (const session of this.#sessions) {
       const sequence = session.nextSequence;
@@ -4596,13 +4702,13 @@ class Sessions {
   }
   #serve() {
     for (const waiter of this.#waiters) {
-      const granted = this.#grant();
-      if (granted === null) {
+      const claim = this.#claim();
+      if (claim === null) {
         this.#openAnother();
         return;
       }
       this.#waiters.delete(waiter);
-      waiter(granted);
+      waiter(claim);
     }
   }
   #openAnother() {
@@ -4661,8 +4767,8 @@ class RetryingCaller {
   static async connect(settings, open, retrying) {
     const caller = new RetryingCaller(settings, open, retrying);
     const timeoutMs = settings.connectTimeoutMs;
-    const patience = caller.patience({ timeoutMs });
-    const found = await caller.nodes.wait(patience, true).finally(() => patience.release());
+    const deadline = caller.deadline({ timeoutMs });
+    const found = await caller.nodes.wait(deadline, true).finally(() => deadline.release());
     if (found !== null && !(found instanceof Error))
       return caller;
     await caller.close();
@@ -4677,38 +4783,38 @@ class RetryingCaller {
   get closing() {
     return this.#closing.signal;
   }
-  patience({ timeoutMs, signal, traceparent }) {
+  deadline({ timeoutMs, signal, traceparent }) {
     if (timeoutMs !== undefined)
       refuseEndless("timeoutMs", timeoutMs);
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new Patience(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
+    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
   }
   async perform(call, options, types) {
     if (this.#isClosed)
       throw this.closedError();
     if (call.kind === "admin")
       this.heldPops.release();
-    const patience = this.patience(options);
+    const deadline = this.deadline(options);
     let isAdmitted = false;
     try {
-      isAdmitted = this.admission.enters(call.byteCount) || await this.admission.waits(call.byteCount, patience);
+      isAdmitted = this.admission.enters(call.byteCount) || await this.admission.waits(call.byteCount, deadline);
       if (!isAdmitted)
-        throw impatienceError(patience, false, null);
-      const reply = await (call.kind === "write" && this.settings.exactlyOnce && call.isQuorum !== true ? this.#performOnce(call, patience) : this.#attempts(call, null, patience));
+        throw deadlineError(deadline, false, null);
+      const reply = await (call.kind === "write" && this.settings.exactlyOnce && call.isQuorum !== true ? this.#performOnce(call, deadline) : this.#attempts(call, null, deadline));
       return expected(reply, types);
     } finally {
-      patience.release();
+      deadline.release();
       if (isAdmitted)
         this.admission.leave(call.byteCount);
     }
   }
-  performWait(call, patience) {
-    return this.#attempts(call, null, patience);
+  performWait(call, deadline) {
+    return this.#attempts(call, null, deadline);
   }
-  async channel(leader, avoided, patience) {
-    return this.nodes.channelTo(leader, avoided) ?? await this.#anyChannel(patience, null);
+  async channel(leader, avoided, deadline) {
+    return this.nodes.channelTo(leader, avoided) ?? await this.#anyChannel(deadline, null);
   }
   leveledFor(channel, request, isWrite) {
     const { bucket, level } = request;
@@ -4726,71 +4832,71 @@ class RetryingCaller {
     await this.sessions.close();
     this.nodes.close(() => this.closedError());
   }
-  async#performOnce(call, patience) {
+  async#performOnce(call, deadline) {
     for (;; ) {
-      const granted = await this.sessions.acquire(patience);
-      if (granted === null)
-        throw impatienceError(patience, false, null);
-      if (granted instanceof Error)
-        throw granted;
+      const claim = await this.sessions.acquire(deadline);
+      if (claim === null)
+        throw deadlineError(deadline, false, null);
+      if (claim instanceof Error)
+        throw claim;
       try {
-        return await this.#attempts(call, granted, patience);
+        return await this.#attempts(call, claim, deadline);
       } catch (cause) {
         if (!(cause instanceof SessionLost))
           throw cause;
-        this.sessions.gone(granted.session);
+        this.sessions.gone(claim.session);
       } finally {
-        this.sessions.release(granted);
+        this.sessions.release(claim);
       }
     }
   }
-  async#attempts(call, granted, patience) {
-    const isRepeatable = call.kind === "read" || granted !== null;
+  async#attempts(call, claim, deadline) {
+    const isRepeatable = call.kind === "read" || claim !== null;
     let avoided = null;
     let doubt = null;
     let last = null;
     let refusers;
     let next = null;
     for (let attempt = 0;; attempt++) {
-      const channel = this.nodes.channelTo(next ?? call.leader(), avoided) ?? await this.#anyChannel(patience, doubt);
-      let request = call.request(patience.remainingMs, granted?.once ?? null);
+      const channel = this.nodes.channelTo(next ?? call.leader(), avoided) ?? await this.#anyChannel(deadline, doubt);
+      let request = call.request(deadline.remainingMs, claim?.once ?? null);
       if (request.type === "operation" || request.type === "batch" || request.type === "count")
         request = this.leveledFor(channel, request, call.kind !== "read");
-      const outcome = await exchange(channel, request, patience);
-      if (outcome.kind === "impatient") {
+      const outcome = await exchange(channel, request, deadline);
+      if (outcome.kind === "late") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
-        throw impatienceError(patience, isLeftOpen, last);
+        throw deadlineError(deadline, isLeftOpen, last);
       }
       const verdict = judge(call.failsAsWhole === true ? asWhole(outcome) : outcome, isRepeatable);
       if (verdict.kind === "done")
         return verdict.reply;
       const { error } = verdict;
-      if (error.code === "SESSION_GONE" && granted !== null && doubt === null)
+      if (error.code === "SESSION_GONE" && claim !== null && doubt === null)
         throw new SessionLost;
       if (verdict.kind === "failed")
         throw lastError(error, doubt);
       if (verdict.inDoubt && call.kind !== "read")
         doubt = error;
-      if (granted !== null && performance.now() > granted.session.endsAt)
+      if (claim !== null && performance.now() > claim.session.endsAt)
         throw lastError(error, doubt);
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
       if (call.isQuorum === true && error.code === "NO_QUORUM") {
         refusers = (refusers ?? new Set).add(channel.node);
-        next = await this.nodes.otherThan(refusers, patience);
+        next = await this.nodes.otherThan(refusers, deadline);
         if (next === null)
           throw error;
       } else
-        await patience.sleep(this.nodes.pauseMs(attempt));
-      if (patience.over !== null)
-        throw impatienceError(patience, doubt !== null, last);
+        await deadline.sleep(this.nodes.pauseMs(attempt));
+      if (deadline.over !== null)
+        throw deadlineError(deadline, doubt !== null, last);
     }
   }
-  async#anyChannel(patience, doubt) {
-    const found = await this.nodes.wait(patience, false);
+  async#anyChannel(deadline, doubt) {
+    const found = await this.nodes.wait(deadline, false);
     if (found === null)
-      throw impatienceError(patience, doubt !== null, doubt);
+      throw deadlineError(deadline, doubt !== null, doubt);
     if (!(found instanceof Error))
       return found;
     throw lastError(found, doubt);
@@ -4822,12 +4928,12 @@ class RetryingCaller {
     }
   }
   async#ask(request, timeoutMs, type) {
-    const patience = this.patience({ timeoutMs });
+    const deadline = this.deadline({ timeoutMs });
     try {
-      const reply = await this.#attempts(plainCall("read", request), null, patience);
+      const reply = await this.#attempts(plainCall("read", request), null, deadline);
       return expected(reply, [type]);
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
 }
@@ -4837,18 +4943,18 @@ function asWhole(outcome) {
   const reply = outcome.reply.results.find((one) => one.type === "error" && one.code !== "TOO_LARGE" && one.code !== "WRONGTYPE" && one.version === undefined);
   return reply === undefined ? outcome : { kind: "reply", reply };
 }
-async function exchange(channel, request, patience) {
-  if (patience.over !== null)
-    return { kind: "impatient", wasSent: false };
+async function exchange(channel, request, deadline) {
+  if (deadline.over !== null)
+    return { kind: "late", wasSent: false };
   let id = 0;
-  const outcome = await patience.until((finish) => {
+  const outcome = await deadline.until((finish) => {
     id = channel.send(request, {
-      traceparent: patience.traceparent,
+      traceparent: deadline.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent })
     });
   });
-  return outcome ?? { kind: "impatient", wasSent: channel.drop(id) };
+  return outcome ?? { kind: "late", wasSent: channel.drop(id) };
 }
 function expected(reply, types) {
   if (types.some((type) => type === reply.type))
@@ -4862,7 +4968,7 @@ var init_retrying_caller = __esm(() => {
   init_errors2();
   init_held_pops();
   init_nodes();
-  init_patience();
+  init_call_deadline();
   init_retry_policy();
   init_routes();
   init_sessions();
@@ -4980,9 +5086,9 @@ class WriteBatch {
     const operation = { type: "delete", key: keyBytes(key), condition, returnOld: false };
     return this.#add(operation);
   }
-  increment(key, by = 1) {
-    const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
-    return this.#add(operation, by);
+  increment(key, by = 1, options = {}) {
+    checkOptions("batch.increment", options);
+    return this.#add(wireIncrement(key, by, options), by);
   }
   append(key, piece) {
     const value = pieceBytes(piece);
@@ -5246,13 +5352,13 @@ class Walk {
   async next() {
     if (this.#isOver)
       return null;
-    const patience = this.#caller.patience(this.#options);
+    const deadline = this.#caller.deadline(this.#options);
     try {
-      const page = await this.#page(patience);
+      const page = await this.#page(deadline);
       this.#passed(page);
       return page;
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
   end() {
@@ -5260,7 +5366,7 @@ class Walk {
     this.#stream?.end();
     this.#stream = null;
   }
-  async#page(patience) {
+  async#page(deadline) {
     let avoided = null;
     let last = null;
     const { nodes, routes } = this.#caller;
@@ -5268,10 +5374,10 @@ class Walk {
     const refusers = new Set;
     let preferred = isQuorum && this.#stream === null ? nodes.nearNode() : null;
     for (let attempt = 0;; attempt++) {
-      const stream = this.#stream ?? await this.#open(preferred, avoided, patience);
-      const outcome = await stream.next(patience);
+      const stream = this.#stream ?? await this.#open(preferred, avoided, deadline);
+      const outcome = await stream.next(deadline);
       if (outcome === null)
-        throw impatienceError(patience, false, last);
+        throw deadlineError(deadline, false, last);
       const verdict = judge(outcome, true);
       if (verdict.kind === "done")
         return pageOf(verdict.reply);
@@ -5282,28 +5388,28 @@ class Walk {
       avoided = stream.channel;
       preferred = isQuorum ? nodes.nearNode() : null;
       if (isQuorum && last.code === "NO_QUORUM") {
-        preferred = await nodes.otherThan(refusers.add(avoided.node), patience);
+        preferred = await nodes.otherThan(refusers.add(avoided.node), deadline);
         if (preferred === null)
           throw last;
       } else
-        await patience.sleep(nodes.pauseMs(attempt));
+        await deadline.sleep(nodes.pauseMs(attempt));
     }
   }
-  async#open(preferred, avoided, patience) {
+  async#open(preferred, avoided, deadline) {
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;; ) {
-      const channel = (preferred === null ? null : nodes.channelThat((other) => other.node === preferred && hasRoom(other))) ?? nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, patience).catch((cause) => {
+      const channel = (preferred === null ? null : nodes.channelThat((other) => other.node === preferred && hasRoom(other))) ?? nodes.channelThat((other) => other !== avoided && hasRoom(other)) ?? nodes.channelThat(hasRoom) ?? await this.#caller.channel(null, avoided, deadline).catch((cause) => {
         queue.wakeOne();
         throw cause;
       });
       const free = hasRoom(channel) ? channel : nodes.channelThat(hasRoom);
       if (free !== null) {
         const request = this.#caller.leveledFor(free, this.#request, false);
-        this.#stream = new PageStream(free, request, patience.traceparent, queue);
+        this.#stream = new PageStream(free, request, deadline.traceparent, queue);
         return this.#stream;
       }
-      await queue.wait(patience, settings.waitingMax);
+      await queue.wait(deadline, settings.waitingMax);
     }
   }
   #passed({ entries, isLast }) {
@@ -5350,8 +5456,8 @@ class PageStream {
       lost: (reason, wasSent) => this.#take({ kind: "lost", reason, wasSent })
     });
   }
-  async next(patience) {
-    if (patience.over !== null)
+  async next(deadline) {
+    if (deadline.over !== null)
       return null;
     if (this.#isOwed)
       this.channel.grant(this.#id, 1);
@@ -5359,7 +5465,7 @@ class PageStream {
     const ready = this.#outcomes.shift();
     if (ready !== undefined)
       return ready;
-    const outcome = await patience.until((finish) => {
+    const outcome = await deadline.until((finish) => {
       this.#deliver = finish;
     });
     this.#deliver = null;
@@ -5433,11 +5539,11 @@ var init_scan = __esm(() => {
       ScanQueue.#ofOwner.set(owner, queue);
       return queue;
     }
-    async wait(patience, waitingMax) {
+    async wait(deadline, waitingMax) {
       if (this.#waiters.size >= waitingMax)
         throw tooManyScans();
       let waiter = null;
-      const isWoken = await patience.until((finish) => {
+      const isWoken = await deadline.until((finish) => {
         waiter = finish;
         this.#waiters.add(finish);
       });
@@ -5445,7 +5551,7 @@ var init_scan = __esm(() => {
         return;
       if (waiter === null || !this.#waiters.delete(waiter))
         this.wakeOne();
-      throw patience.over === "abort" ? impatienceError(patience, false, null) : tooManyScans();
+      throw deadline.over === "abort" ? deadlineError(deadline, false, null) : tooManyScans();
     }
     wakeOne() {
       const [first] = this.#waiters;
@@ -5573,7 +5679,7 @@ async function ask(caller, kind, request, options, type) {
   return caller.perform(plainCall(kind, request), options, [type]);
 }
 function checked(options) {
-  const problem = termsProblem(options);
+  const problem = levelProblem(options);
   if (problem !== null)
     throw new InvalidArgumentError(problem);
   return options;
@@ -5639,7 +5745,7 @@ var init_queue_taker = __esm(() => {
   init_errors2();
   init_known_options();
   init_caller_frames();
-  init_patience();
+  init_call_deadline();
   QueueTaker = class QueueTaker {
     static {
       addCallerFrames(QueueTaker.prototype);
@@ -5666,7 +5772,7 @@ var init_queue_taker = __esm(() => {
         return await this.#attempt(pop, options, options);
       const signals = [signal, options.signal].filter((one) => one != null);
       for (const one of signals)
-        calls.caller.patience({ signal: one }).release();
+        calls.caller.deadline({ signal: one }).release();
       const ending = new AbortController;
       const stops = [...signals, calls.caller.closing].map((one) => {
         if (one.aborted)
@@ -5698,17 +5804,17 @@ var init_queue_taker = __esm(() => {
             throw cause;
         }
         const waitMs = Math.max(1, Math.ceil(Math.min(endMs - performance.now(), REQUEST_WAIT_MS)));
-        const patience = caller.patience({ timeoutMs: waitMs + REPLY_MS, signal });
+        const deadline = caller.deadline({ timeoutMs: waitMs + REPLY_MS, signal });
         try {
-          const outcome = nodeWaits ? await caller.performWait(this.#waitCall(), patience).then(isFound, asOutcome) : null;
+          const outcome = nodeWaits ? await caller.performWait(this.#waitCall(), deadline).then(isFound, asOutcome) : null;
           if (outcome === true)
             this.#expected = Math.max(this.#expected, 1);
           if (outcome instanceof EnvelopeError && outcome.code === "PROTOCOL")
             nodeWaits = false;
           if (typeof outcome !== "boolean")
-            await patience.sleep(Math.min(PAUSE_MS, waitMs));
+            await deadline.sleep(Math.min(PAUSE_MS, waitMs));
         } finally {
-          patience.release();
+          deadline.release();
         }
       }
       if (caller.isClosed)
@@ -6300,7 +6406,30 @@ async function countByScan(pages, options) {
     count += page.length;
   return count;
 }
-var PAGE_ENTRIES = 100, CHECKSUM_BYTES = 4;
+async function clearKeys(pages, bucket, options) {
+  if (Object.prototype.toString.call(options) !== "[object Object]")
+    throw new InvalidArgumentError("clear takes options such as { prefix }");
+  checkOptions("clear", options);
+  const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
+  const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
+  const unset = ["prefix", "start", "end"].find((name) => (name in options) && scan[name] === undefined);
+  if (unset !== undefined)
+    throw new InvalidArgumentError(`${unset} of clear is undefined; nothing was deleted`);
+  let count = 0;
+  for (let seenCount = scan.limit;seenCount === scan.limit; ) {
+    seenCount = 0;
+    for await (const page of pages({ ...scan })) {
+      if (page.length === 0)
+        continue;
+      const keys = page.map(({ key }) => key);
+      count += await bucket.deleteMany(keys, ofDeletes);
+      seenCount += keys.length;
+      scan.start = concatBytes([keys.at(-1), Uint8Array.of(0)]);
+    }
+  }
+  return count;
+}
+var PAGE_ENTRIES = 100, CLEARED_OF_SCAN_MAX = 4096, CHECKSUM_BYTES = 4;
 var init_ranges = __esm(() => {
   init_bytes();
   init_murmur3();
@@ -6531,7 +6660,7 @@ class BucketLedger {
     const walk = { type, bucket, from: whole("from", from), limit: whole("limit", limit ?? 0), follow };
     if (limit === 0)
       return;
-    caller.patience(options).release();
+    caller.deadline(options).release();
     let hasBegun = false;
     const ask = (request) => follow && hasBegun ? this.#insist(request, options) : this.#calls.readIntegrity(request, options, type);
     try {
@@ -6562,7 +6691,7 @@ class BucketLedger {
           if (ending.signal.aborted || !(cause instanceof EnvelopeError) || cause.retry === "never")
             throw cause;
         }
-        const pause = caller.patience(options);
+        const pause = caller.deadline(options);
         await pause.sleep(PAUSE_MS2).finally(() => pause.release());
       }
     } finally {
@@ -6591,7 +6720,7 @@ var init_ledger = __esm(() => {
   init_ledger_pages();
   init_errors2();
   init_known_options();
-  init_patience();
+  init_call_deadline();
 });
 
 // src/proofs/paths.ts
@@ -6837,24 +6966,24 @@ async function fetchVerified(calls, key, options, takesNewOrigin = false) {
   calls.requirePresent();
   const { caller, bucket } = calls;
   const { heads, advancing } = caller.settings.trust;
-  const patience = caller.patience(options);
+  const deadline = caller.deadline(options);
   try {
     for (let losses = takesNewOrigin ? LOSSES_MAX : 0;; losses++) {
       while (losses >= LOSSES_MAX && advancing.has(bucket))
-        await endOf(advancing.get(bucket), patience);
+        await endOf(advancing.get(bucket), deadline);
       const after = heads.get(bucket);
-      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: patience.remainingMs }), after, takesNewOrigin);
+      const asked = attempt(calls, key, () => ({ ...options, timeoutMs: deadline.remainingMs }), after, takesNewOrigin);
       if (!advancing.has(bucket))
         return await advance(calls, asked);
       const verified = await asked;
       if (isSame(verified.head, after) || isSame(verified.head, heads.get(bucket)))
         return verified;
-      await endOf(advancing.get(bucket), patience);
+      await endOf(advancing.get(bucket), deadline);
       if (isSame(verified.head, heads.get(bucket)))
         return verified;
     }
   } finally {
-    patience.release();
+    deadline.release();
   }
 }
 async function advance({ caller, bucket }, asked) {
@@ -6901,11 +7030,11 @@ function isSame(head, accepted) {
     throw new ProofError(`the ledger has two different signed heads of ${head.size} records`);
   return head.size === accepted.size;
 }
-async function endOf(advancing, patience) {
+async function endOf(advancing, deadline) {
   if (advancing !== undefined)
-    await patience.race(advancing);
-  if (patience.over !== null)
-    throw impatienceError(patience, false, null);
+    await deadline.race(advancing);
+  if (deadline.over !== null)
+    throw deadlineError(deadline, false, null);
 }
 function parsed3(json) {
   try {
@@ -7272,8 +7401,8 @@ async function update(bucket, caller, given, change, options) {
   const key = copiedKey(given);
   const expiry = wireExpiry(options).kind === "none" ? { keepTtl: true } : {};
   const { signal, traceparent } = options;
-  const patience = caller.patience(options);
-  const left = () => ({ timeoutMs: patience.remainingMs, traceparent, ...signal && { signal } });
+  const deadline = caller.deadline(options);
+  const left = () => ({ timeoutMs: deadline.remainingMs, traceparent, ...signal && { signal } });
   const lastUpdates = LAST_UPDATES.get(caller) ?? new Map;
   LAST_UPDATES.set(caller, lastUpdates);
   const name = `${bucket.name}/${key.join()}`;
@@ -7282,27 +7411,27 @@ async function update(bucket, caller, given, change, options) {
   lastUpdates.set(name, ended.promise);
   try {
     if (earlier !== undefined)
-      await patience.race(earlier);
-    if (patience.over !== null)
-      throw impatienceError(patience, false, null);
+      await deadline.race(earlier);
+    if (deadline.over !== null)
+      throw deadlineError(deadline, false, null);
     for (let attempt = 0;; attempt++) {
       const seen = await bucket.getVersioned(key, left());
       const value = await change(seen?.value);
-      if (patience.over !== null)
-        throw impatienceError(patience, false, null);
+      if (deadline.over !== null)
+        throw deadlineError(deadline, false, null);
       try {
         await bucket.put(key, value, { ...options, ...expiry, ...left(), ifVersion: seen?.version ?? null });
         return value;
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT")
           throw cause;
-        await patience.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
-        if (patience.over !== null)
-          throw impatienceError(patience, false, cause);
+        await deadline.sleep(caller.nodes.pauseMs(attempt) / PAUSE_DIVISOR);
+        if (deadline.over !== null)
+          throw deadlineError(deadline, false, cause);
       }
     }
   } finally {
-    patience.release();
+    deadline.release();
     ended.resolve();
     if (lastUpdates.get(name) === ended.promise)
       lastUpdates.delete(name);
@@ -7477,30 +7606,30 @@ class WatchPages {
   }
   async#connect(firstAvoided) {
     const { nodes } = this.#caller;
-    const patience = this.#caller.patience(this.#options);
+    const deadline = this.#caller.deadline(this.#options);
     let avoided = firstAvoided;
     let last = null;
     try {
-      for (let attempt = 0;patience.over === null && !this.isEnded; attempt++) {
-        const channel = nodes.channelTo(null, avoided) ?? await nodes.wait(patience, false);
+      for (let attempt = 0;deadline.over === null && !this.isEnded; attempt++) {
+        const channel = nodes.channelTo(null, avoided) ?? await nodes.wait(deadline, false);
         if (channel === null || this.isEnded)
           break;
         if (channel instanceof Error)
           throw channel;
-        const page = await this.#open(channel, patience);
+        const page = await this.#open(channel, deadline);
         if (page !== null && !(page instanceof Error))
           return page;
         last = page ?? last;
         avoided = channel;
-        await patience.sleep(nodes.pauseMs(attempt));
+        await deadline.sleep(nodes.pauseMs(attempt));
       }
       this.#drop();
-      return impatienceError(patience, false, last);
+      return deadlineError(deadline, false, last);
     } finally {
-      patience.release();
+      deadline.release();
     }
   }
-  async#open(channel, patience) {
+  async#open(channel, deadline) {
     const outcomes = [];
     const add = (outcome) => {
       outcomes.push(outcome);
@@ -7517,7 +7646,7 @@ class WatchPages {
     });
     const stream = { channel, id, outcomes, consumedCount: 0 };
     this.#stream = stream;
-    await patience.until((finish) => {
+    await deadline.until((finish) => {
       this.#wake = () => finish(true);
     });
     return outcomes.length === 0 ? null : this.#take(stream);
@@ -7555,7 +7684,7 @@ var BucketWatcher;
 var init_watcher = __esm(() => {
   init_tuple_format();
   init_caller_frames();
-  init_patience();
+  init_call_deadline();
   init_errors2();
   init_keys();
   init_known_options();
@@ -7576,7 +7705,7 @@ var init_watcher = __esm(() => {
       const { since = null, signal = null, timeoutMs } = options;
       if (since !== null && typeof since !== "string")
         throw new InvalidArgumentError("since is the token of a watch");
-      caller.patience(options).release();
+      caller.deadline(options).release();
       const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
       if (isPrefix)
         checkOptions("the target of a watch", target);
@@ -7856,15 +7985,17 @@ var init_bucket = __esm(() => {
       });
       return count;
     }
+    async clear(options = {}) {
+      return await clearKeys((range) => this.pages(range), this, options);
+    }
     async append(key, piece, options = {}) {
       checkOptions("key", options);
       const value = pieceBytes(piece);
       return Number((await this.calls.write({ type: "append", key: keyBytes(key), value }, options, "integer")).value);
     }
     async increment(key, by = 1, options = {}) {
-      checkOptions("key", options);
-      const operation = { type: "increment", key: keyBytes(key), by: integer(by) };
-      const { value } = await this.calls.write(operation, options, "integer");
+      checkOptions("increment", options);
+      const { value } = await this.calls.write(wireIncrement(key, by, options), options, "integer");
       return sumLike(by, value);
     }
     async expire(key, when, options = {}) {
@@ -7939,7 +8070,7 @@ class GrowthCalls {
   }
   async plan(shardCount, options = {}) {
     checkOptions("growth.plan", options);
-    return this.#document({ type: "planGrowth", ...growthTerms(shardCount, options) }, options);
+    return this.#document({ type: "planGrowth", ...growthFields(shardCount, options) }, options);
   }
   async status(options = {}) {
     checkOptions("call", options);
@@ -7950,13 +8081,13 @@ class GrowthCalls {
   }
   async grow(shardCount, options) {
     checkOptions("grow", options);
-    const request = { type: "startGrowth", ...growthTerms(shardCount, options) };
+    const request = { type: "startGrowth", ...growthFields(shardCount, options) };
     await this.#complete(request, `the growth to ${shardCount} shards`, options);
   }
   async move(name, to, options) {
     checkOptions("grow", options);
-    const terms = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
-    await this.#complete({ type: "moveBucket", ...terms }, `the move of '${name}'`, options);
+    const common = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
+    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, options);
   }
   async cancelMove(name, options) {
     return this.#cancel({ type: "cancelMove", bucket: checkedText(name) }, options);
@@ -8002,7 +8133,7 @@ class GrowthCalls {
     return Number(value);
   }
 }
-function growthTerms(shardCount, { forgetPast }) {
+function growthFields(shardCount, { forgetPast }) {
   if (!Number.isSafeInteger(shardCount) || shardCount < 1)
     throw new InvalidArgumentError("the number of shards is a whole number from 1");
   return { shardCount, forgetPast: forgetPast === true };
@@ -8294,40 +8425,40 @@ var init_attempt_view = __esm(() => {
 });
 
 // src/client/transaction/commit.ts
-async function commit(caller, attempt, patience) {
+async function commit(caller, attempt, deadline) {
   if (!caller.settings.exactlyOnce)
-    return send(attempt, null, patience);
-  const grant = await caller.sessions.acquire(patience);
-  if (grant === null)
-    return impatienceError(patience, false, null);
-  if (grant instanceof Error)
-    return grant.retry === "unknown" ? nodeLost(grant.message) : grant;
+    return send(attempt, null, deadline);
+  const claim = await caller.sessions.acquire(deadline);
+  if (claim === null)
+    return deadlineError(deadline, false, null);
+  if (claim instanceof Error)
+    return claim.retry === "unknown" ? nodeLost(claim.message) : claim;
   try {
-    const error = await send(attempt, grant, patience);
-    if (error?.retry !== "unknown" || patience.over !== null)
+    const error = await send(attempt, claim, deadline);
+    if (error?.retry !== "unknown" || deadline.over !== null)
       return error;
     if (error.code !== "SESSION_GONE")
-      return await settle(caller, grant, error, patience);
-    caller.sessions.gone(grant.session);
+      return await settle(caller, claim, error, deadline);
+    caller.sessions.gone(claim.session);
     return new UnavailableError("the session had ended; nothing was done");
   } finally {
-    caller.sessions.release(grant);
+    caller.sessions.release(claim);
   }
 }
-async function send(attempt, grant, patience) {
-  if (patience.over !== null)
-    return impatienceError(patience, false, null);
-  const outcome = await patience.race(attempt.send({ type: "commit", ...attempt.head, once: grant?.once ?? null }));
+async function send(attempt, claim, deadline) {
+  if (deadline.over !== null)
+    return deadlineError(deadline, false, null);
+  const outcome = await deadline.race(attempt.send({ type: "commit", ...attempt.head, once: claim?.once ?? null }));
   if (outcome === null)
-    return impatienceError(patience, true, null);
+    return deadlineError(deadline, true, null);
   if (outcome.kind === "lost")
     return outcome.wasSent ? lostError(outcome.reason) : nodeLost(outcome.reason);
   const reply = expected(outcome.reply, ["done", "error"]);
   return reply.type === "error" ? errorFrom(reply) : null;
 }
-async function settle(caller, { once, session }, doubt, patience) {
+async function settle(caller, { once, session }, doubt, deadline) {
   const call = plainCall("read", { type: "settle", once });
-  const { remainingMs: timeoutMs, signal } = patience;
+  const { remainingMs: timeoutMs, signal } = deadline;
   try {
     const { value } = await caller.perform(call, signal === null ? { timeoutMs } : { timeoutMs, signal }, ["flag"]);
     if (value)
@@ -8370,15 +8501,15 @@ class Transactions {
     const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
     if (timeoutMs > TRANSACTION_MS_MAX)
       throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
-    const patience = this.#caller.patience({ ...options, timeoutMs });
+    const deadline = this.#caller.deadline({ ...options, timeoutMs });
     let isAdmitted = false;
     this.#openCount += 1;
     try {
-      isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, patience);
-      return await this.#repeat(work, patience);
+      isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, deadline);
+      return await this.#repeat(work, deadline);
     } finally {
       this.#openCount -= 1;
-      patience.release();
+      deadline.release();
       if (isAdmitted)
         this.#admission.leave(0);
     }
@@ -8387,22 +8518,22 @@ class Transactions {
     this.#closed ??= this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
     return this.#closed;
   }
-  async#repeat(work, patience) {
+  async#repeat(work, deadline) {
     const number = ++this.#lastNumber;
     let channel = null;
     let last = null;
     let outages = 0;
     let runs = 0;
-    while (patience.over === null) {
+    while (deadline.over === null) {
       if (channel === null || last === null || !CONTENTION.has(last.code))
-        channel = await this.#caller.channel(null, channel, patience);
-      const attempt = new TransactionAttempt(channel, number, patience.traceparent);
-      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), patience);
+        channel = await this.#caller.channel(null, channel, deadline);
+      const attempt = new TransactionAttempt(channel, number, deadline.traceparent);
+      const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), deadline);
       if ("value" in ending && attempt.hasWritten)
         return ending.value;
-      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && patience.over === null;
+      const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
       if (!isContended)
-        await patience.race(attempt.send({ type: "rollback", ...attempt.head }));
+        await deadline.race(attempt.send({ type: "rollback", ...attempt.head }));
       if ("value" in ending)
         return ending.value;
       if ("thrown" in ending)
@@ -8410,23 +8541,23 @@ class Transactions {
       const { failure } = ending;
       if (failure.retry === "unknown")
         throw failure;
-      if (patience.over !== null)
+      if (deadline.over !== null)
         break;
       if (!isContended && !OUTAGE.has(failure.code))
         throw failure;
       if (failure.code !== "ABORTED" || last === null)
         last = failure;
       if (!isContended)
-        await patience.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
+        await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
-    throw tooLate(patience, last);
+    throw tooLate(deadline, last);
   }
-  async#attempt(attempt, work, patience) {
-    const ending = await patience.race(call(attempt, work, patience.remainingMs));
+  async#attempt(attempt, work, deadline) {
+    const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
     if (ending === null)
-      attempt.failure = tooLate(patience, null);
+      attempt.failure = tooLate(deadline, null);
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await commit(this.#caller, attempt, patience);
+      attempt.failure = await commit(this.#caller, attempt, deadline);
     }
     return attempt.failure === null ? ending : { failure: attempt.failure };
   }

@@ -1,5 +1,5 @@
 import { ConnectOptions, Bucket, Key, ScanOptions, KeyEntry, Entry, Database, BucketOptions } from './client.js';
-export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketCollections, BucketExistsError, BucketInfo, BucketIntegrity, BucketMoves, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Destination, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, JsonSchema, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, List, LockOptions, MemberExistsError, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, MoveProgress, MoveTarget, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, PlanOptions, ProtocolError, PutOptions, Query, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, ScoreRange, ScoredMember, SessionGoneError, ShuttingDownError, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
+export { AbortedError, AlterOptions, AppendOnlyError, BadCredentialsError, Batch, BucketCollections, BucketExistsError, BucketInfo, BucketIntegrity, BucketMoves, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, CancelledError, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConfigError, ConflictError, CorruptionError, CountOptions, CreateOptions, CrossShardError, DamagePlace, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeadlineExceededError, DeadlockError, DeleteOptions, Destination, Difference, DifferenceOptions, DirectoryInUseError, DiskFullError, DuplicateError, Duration, EnvelopeError, ErrorCode, Expiry, FencedError, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, ForbiddenError, ForeignDirectoryError, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, HistoryGoneError, IndexInfo, IndexOptions, IndexReport, Indexes, InvalidArgumentError, IoError, JsonSchema, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberExistsError, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MissingFileError, MoveProgress, MoveTarget, NearestOptions, Neighbour, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, Operators, OverflowError, OverloadedError, Page, PageOptions, PastBucket, PastTime, PlanOptions, ProtocolError, PutOptions, Query, QuotaExceededError, RateLimitedError, ReadMode, ReadOptions, Retry, SchemaCheckOptions, SchemaError, SchemaIssue, SchemaVersion, SchemaViolation, SchemaViolationError, Schemas, ScoreRange, ScoredMember, SessionGoneError, ShuttingDownError, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, TooLargeError, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, UnauthenticatedError, UnavailableError, UnknownOutcomeError, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text } from './client.js';
 export { Head, Proof, ProofError, Trust, VerifiedHead } from './proof.js';
 
 /**
@@ -33,6 +33,11 @@ interface DatabaseOptions extends OpenOptions, Pick<ConnectOptions, "heads" | "t
      */
     readonly replace?: boolean;
     /**
+     * Reads an existing directory without changing it, also after a crash or on a read-only file system. Other readers
+     * may have it open, but no writer. Writes reject with FORBIDDEN.
+     */
+    readonly readOnly?: boolean;
+    /**
      * The master key that encrypts the directory: 32 bytes, or the text that `envelopedb keygen` prints. A new directory
      * becomes encrypted; `envelopedb rekey` converts an existing one.
      */
@@ -55,7 +60,7 @@ interface OpenOptions extends Pick<ConnectOptions, "pendingBytesMax" | "pendingM
     readonly log?: Logger;
     /** The lowest severity that is logged (default: "warn"). */
     readonly logLevel?: "debug" | "error" | "info" | "silent" | "warn";
-    /** The number of partitions of the key space, fixed when the directory is created (default: 1). */
+    /** The number of shards of a new directory (default: 1). `grow` adds shards later. */
     readonly shards?: number;
     /** The number of threads that host shards. With 0, they run on the thread that calls `open` (default: 0). */
     readonly workers?: number;
@@ -346,9 +351,9 @@ interface SalvageSummary {
 /**
  * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
- * damaged, and with CONFIG for invalid settings or a missing or wrong key.
+ * damaged, and with CONFIG for invalid settings or a missing or wrong key. A text stands for `{ path }`.
  */
-declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
+declare function open(options: DatabaseOptions | string): Promise<EmbeddedDatabase>;
 /**
  * Writes a new database from whatever can still be read in a damaged one, which stays unchanged. The report names what
  * is lost or doubtful. The work blocks the calling thread. Rejects with DIRECTORY_IN_USE if the damaged database is

@@ -1,6 +1,6 @@
 /**
- * The JSON documents of verified reads. docs/reference/proofs.md specifies them. Bytes are in standard base64. This
- * folder runs in browsers, Node, Deno and Bun, and imports nothing from outside.
+ * The JSON documents of verified reads. docs/internals/proof-formats.md specifies them. Bytes are in standard base64.
+ * This folder runs in browsers, Node, Deno and Bun, and imports nothing from outside.
  */
 /** The public keys of a cluster. `envelopedb trust` prints it. */
 interface Trust {

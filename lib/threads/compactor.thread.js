@@ -590,6 +590,7 @@ import { join as join3 } from "path";
 // src/env/disk/file-locks.ts
 import { FFIType as FFIType2, read } from "bun:ffi";
 var LOCK_EXCLUSIVE = 2;
+var LOCK_SHARED = 1;
 var LOCK_NONBLOCKING = 4;
 var IS_DARWIN = process.platform === "darwin";
 var ERRNO_SYMBOL = IS_DARWIN ? "__error" : "__errno_location";
@@ -666,6 +667,7 @@ var SHARD_NAME = /^shard-\d+$/;
 var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
+var READER = "a process that reads it";
 function lockDirectory(directory) {
   const path = join3(directory, LOCK_FILE);
   for (let attempt = 1;; attempt++) {
@@ -673,15 +675,47 @@ function lockDirectory(directory) {
     const outcome = lockFile(fd, LOCK_EXCLUSIVE);
     if (outcome === "taken")
       return lockedBy(fd, directory);
+    const isRead = outcome === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
     closeSync4(fd);
+    if (isRead)
+      throw inUse(directory, path, READER);
     if (outcome === "unsupported")
       return holdDirectory(directory);
     if (attempt === ATTEMPTS_MAX || !closeAbandoned(path))
       throw inUse(directory, path, processIn(path));
   }
 }
+function lockForReading(directory) {
+  requireNoHolder(directory);
+  requireNoEarlierRelease(directory);
+  const path = join3(directory, LOCK_FILE);
+  const fd = nullOn(["ENOENT"], () => openSync4(path, "r"));
+  if (fd === null)
+    return lockWithoutFile(directory);
+  if (lockFile(fd, LOCK_SHARED) !== "inUse")
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  throw inUse(directory, path, processIn(path));
+}
+function lockWithoutFile(directory) {
+  const fd = openSync4(directory, "r");
+  lockFile(fd, LOCK_SHARED);
+  if (!existsSync(join3(directory, LOCK_FILE)))
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  return lockForReading(directory);
+}
+function requireNoReader(directory) {
+  const fd = openSync4(directory, "r");
+  const isRead = lockFile(fd, LOCK_EXCLUSIVE) === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
+  closeSync4(fd);
+  if (isRead)
+    throw inUse(directory, join3(directory, LOCK_FILE), READER);
+}
 function lockedBy(fd, directory) {
   try {
+    if (fstatSync(fd).size === 0)
+      requireNoReader(directory);
     requireNoHolder(directory);
     requireNoEarlierRelease(directory);
     for (const name of [OWNER_FILE, PID_FILE])
@@ -1007,6 +1041,10 @@ class RealDisk {
   exists(path) {
     return existsSync2(path);
   }
+  fileSize(path) {
+    const stats = guarded(path, "look at", () => statSync4(path));
+    return stats.isDirectory() ? null : stats.size;
+  }
   list(directory) {
     return guarded(directory, "list", () => readdirSync5(directory).sort());
   }
@@ -1074,6 +1112,9 @@ class RealDisk {
   }
   lock(directory) {
     return guarded(directory, "lock", () => lockDirectory(directory));
+  }
+  lockForReading(directory) {
+    return guarded(directory, "lock", () => lockForReading(directory));
   }
 }
 
@@ -1590,6 +1631,7 @@ function hasDamagedCopy(disk, path) {
 
 class EncryptedDisk {
   encryption;
+  mapsByCopy = true;
   #disk;
   #random;
   #ciphers = new Map;
@@ -3326,11 +3368,15 @@ var NamedKeyCommand = {
   jsonDelete: 71,
   jsonIncrement: 72,
   jsonAppend: 73,
+  putIfEqual: 78,
+  deleteIfEqual: 79,
+  incrementExpiring: 77,
   growCollection: 80,
   changeCollection: 81,
   combineCollections: 82,
   patch: 83,
-  restoreCollection: 84
+  restoreCollection: 84,
+  evict: 100
 };
 var ROW_NUMBERS = { first: 64, last: 125 };
 var CommandType = {
@@ -3360,7 +3406,7 @@ var NULL_ARRAY = formed("nullArray", []);
 // src/record/system/commit-lists-format.ts
 var KEEP_BYTES_MAX = 256 * 1024;
 var WRITER = new ByteWriter;
-var READER = new ByteReader("PROTOCOL", "a step of a commit");
+var READER2 = new ByteReader("PROTOCOL", "a step of a commit");
 
 // src/core/prefix-index.ts
 var FNV_OFFSET = 2166136261 | 0;

@@ -582,6 +582,7 @@ import { join as join3 } from "path";
 // src/env/disk/file-locks.ts
 import { FFIType as FFIType2, read } from "bun:ffi";
 var LOCK_EXCLUSIVE = 2;
+var LOCK_SHARED = 1;
 var LOCK_NONBLOCKING = 4;
 var IS_DARWIN = process.platform === "darwin";
 var ERRNO_SYMBOL = IS_DARWIN ? "__error" : "__errno_location";
@@ -658,6 +659,7 @@ var SHARD_NAME = /^shard-\d+$/;
 var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
+var READER = "a process that reads it";
 function lockDirectory(directory) {
   const path = join3(directory, LOCK_FILE);
   for (let attempt = 1;; attempt++) {
@@ -665,15 +667,47 @@ function lockDirectory(directory) {
     const outcome = lockFile(fd, LOCK_EXCLUSIVE);
     if (outcome === "taken")
       return lockedBy(fd, directory);
+    const isRead = outcome === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
     closeSync4(fd);
+    if (isRead)
+      throw inUse(directory, path, READER);
     if (outcome === "unsupported")
       return holdDirectory(directory);
     if (attempt === ATTEMPTS_MAX || !closeAbandoned(path))
       throw inUse(directory, path, processIn(path));
   }
 }
+function lockForReading(directory) {
+  requireNoHolder(directory);
+  requireNoEarlierRelease(directory);
+  const path = join3(directory, LOCK_FILE);
+  const fd = nullOn(["ENOENT"], () => openSync4(path, "r"));
+  if (fd === null)
+    return lockWithoutFile(directory);
+  if (lockFile(fd, LOCK_SHARED) !== "inUse")
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  throw inUse(directory, path, processIn(path));
+}
+function lockWithoutFile(directory) {
+  const fd = openSync4(directory, "r");
+  lockFile(fd, LOCK_SHARED);
+  if (!existsSync(join3(directory, LOCK_FILE)))
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  return lockForReading(directory);
+}
+function requireNoReader(directory) {
+  const fd = openSync4(directory, "r");
+  const isRead = lockFile(fd, LOCK_EXCLUSIVE) === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
+  closeSync4(fd);
+  if (isRead)
+    throw inUse(directory, join3(directory, LOCK_FILE), READER);
+}
 function lockedBy(fd, directory) {
   try {
+    if (fstatSync(fd).size === 0)
+      requireNoReader(directory);
     requireNoHolder(directory);
     requireNoEarlierRelease(directory);
     for (const name of [OWNER_FILE, PID_FILE])
@@ -992,6 +1026,10 @@ class RealDisk {
   exists(path) {
     return existsSync2(path);
   }
+  fileSize(path) {
+    const stats = guarded(path, "look at", () => statSync4(path));
+    return stats.isDirectory() ? null : stats.size;
+  }
   list(directory) {
     return guarded(directory, "list", () => readdirSync5(directory).sort());
   }
@@ -1059,6 +1097,9 @@ class RealDisk {
   }
   lock(directory) {
     return guarded(directory, "lock", () => lockDirectory(directory));
+  }
+  lockForReading(directory) {
+    return guarded(directory, "lock", () => lockForReading(directory));
   }
 }
 
@@ -1562,6 +1603,7 @@ function hasDamagedCopy(disk, path) {
 
 class EncryptedDisk {
   encryption;
+  mapsByCopy = true;
   #disk;
   #random;
   #ciphers = new Map;
@@ -3411,12 +3453,14 @@ var UNSAVED_STEPS_MIN = 1e4;
 
 class GraphHost {
   #disk;
+  #isReadOnly;
   #budget;
   #reply;
   #graphs = new Map;
   #unreported = new Set;
   constructor(disk, options, reply) {
     this.#disk = options.areSaved ? disk : null;
+    this.#isReadOnly = options.isReadOnly === true;
     this.#budget = sharedBudget(options);
     this.#reply = reply;
   }
@@ -3503,7 +3547,7 @@ class GraphHost {
     const { order } = hosted;
     if (file === "save" && hosted.unsavedSteps > 0)
       this.#save(hosted);
-    if (file === "remove")
+    if (file === "remove" && !this.#isReadOnly)
       this.#withDisk(order, (disk) => removeIfPresent(disk, order.path));
     hosted.set.close();
     this.#graphs.delete(graph);
@@ -3527,6 +3571,8 @@ class GraphHost {
     const { path, spareBytes } = hosted.order;
     const aside = `${path}.new`;
     hosted.unsavedSteps = 0;
+    if (this.#isReadOnly)
+      return;
     this.#withDisk(hosted.order, (disk) => {
       if (disk.freeBytes(path.slice(0, path.lastIndexOf("/"))) < hosted.set.reservedBytes + spareBytes)
         throw new EnvelopeError("DISKFULL", "the disk has too little room for the graph");

@@ -969,6 +969,7 @@ import { join as join3 } from "path";
 // src/env/disk/file-locks.ts
 import { FFIType as FFIType2, read } from "bun:ffi";
 var LOCK_EXCLUSIVE = 2;
+var LOCK_SHARED = 1;
 var LOCK_NONBLOCKING = 4;
 var IS_DARWIN = process.platform === "darwin";
 var ERRNO_SYMBOL = IS_DARWIN ? "__error" : "__errno_location";
@@ -1045,6 +1046,7 @@ var SHARD_NAME = /^shard-\d+$/;
 var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
+var READER = "a process that reads it";
 function lockDirectory(directory) {
   const path = join3(directory, LOCK_FILE);
   for (let attempt = 1;; attempt++) {
@@ -1052,15 +1054,47 @@ function lockDirectory(directory) {
     const outcome = lockFile(fd, LOCK_EXCLUSIVE);
     if (outcome === "taken")
       return lockedBy(fd, directory);
+    const isRead = outcome === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
     closeSync4(fd);
+    if (isRead)
+      throw inUse(directory, path, READER);
     if (outcome === "unsupported")
       return holdDirectory(directory);
     if (attempt === ATTEMPTS_MAX || !closeAbandoned(path))
       throw inUse(directory, path, processIn(path));
   }
 }
+function lockForReading(directory) {
+  requireNoHolder(directory);
+  requireNoEarlierRelease(directory);
+  const path = join3(directory, LOCK_FILE);
+  const fd = nullOn(["ENOENT"], () => openSync4(path, "r"));
+  if (fd === null)
+    return lockWithoutFile(directory);
+  if (lockFile(fd, LOCK_SHARED) !== "inUse")
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  throw inUse(directory, path, processIn(path));
+}
+function lockWithoutFile(directory) {
+  const fd = openSync4(directory, "r");
+  lockFile(fd, LOCK_SHARED);
+  if (!existsSync(join3(directory, LOCK_FILE)))
+    return { release: () => closeSync4(fd) };
+  closeSync4(fd);
+  return lockForReading(directory);
+}
+function requireNoReader(directory) {
+  const fd = openSync4(directory, "r");
+  const isRead = lockFile(fd, LOCK_EXCLUSIVE) === "inUse" && lockFile(fd, LOCK_SHARED) === "taken";
+  closeSync4(fd);
+  if (isRead)
+    throw inUse(directory, join3(directory, LOCK_FILE), READER);
+}
 function lockedBy(fd, directory) {
   try {
+    if (fstatSync(fd).size === 0)
+      requireNoReader(directory);
     requireNoHolder(directory);
     requireNoEarlierRelease(directory);
     for (const name of [OWNER_FILE, PID_FILE])
@@ -1408,6 +1442,10 @@ class RealDisk {
   exists(path) {
     return existsSync2(path);
   }
+  fileSize(path) {
+    const stats = guarded(path, "look at", () => statSync4(path));
+    return stats.isDirectory() ? null : stats.size;
+  }
   list(directory) {
     return guarded(directory, "list", () => readdirSync5(directory).sort());
   }
@@ -1475,6 +1513,9 @@ class RealDisk {
   }
   lock(directory) {
     return guarded(directory, "lock", () => lockDirectory(directory));
+  }
+  lockForReading(directory) {
+    return guarded(directory, "lock", () => lockForReading(directory));
   }
 }
 
@@ -2028,6 +2069,7 @@ function hasDamagedCopy(disk, path) {
 
 class EncryptedDisk {
   encryption;
+  mapsByCopy = true;
   #disk;
   #random;
   #ciphers = new Map;
@@ -2233,15 +2275,15 @@ class MemoryDisk {
     if (mode === "create") {
       if (this.exists(path))
         throw new EnvelopeError("IO", `cannot create ${path}: it exists`);
-      this.#name(path, new Content);
+      this.name(path, new Content);
     }
-    return fileOver(path, this.#content(path));
+    return fileOver(path, this.content(path));
   }
   readWhole(path) {
-    return this.#content(path).whole().slice();
+    return this.content(path).whole().slice();
   }
   map(path) {
-    const content = this.#content(path);
+    const content = this.content(path);
     if (content.data.length > content.size)
       content.data = content.whole().slice();
     return content.data;
@@ -2266,18 +2308,18 @@ class MemoryDisk {
   rename(from, to) {
     const node = this.#node(from);
     this.#unname(from);
-    this.#name(to, node);
+    this.name(to, node);
   }
   link(from, to) {
     if (this.exists(to))
       throw new EnvelopeError("IO", `cannot link ${to}: it exists`);
-    this.#name(to, this.#content(from));
+    this.name(to, this.content(from));
   }
   linkCount(path) {
-    return this.#content(path).linkCount;
+    return this.content(path).linkCount;
   }
   remove(path) {
-    this.#content(path);
+    this.content(path);
     this.#unname(path);
   }
   removeTree(directory) {
@@ -2299,7 +2341,7 @@ class MemoryDisk {
   directReadObstacle() {
     return OBSTACLE;
   }
-  lock() {
+  lock(_directory) {
     return { release: () => this.#root.clear() };
   }
   #find(path) {
@@ -2314,7 +2356,7 @@ class MemoryDisk {
       throw new EnvelopeError("MISSING_FILE", `${path} is missing`);
     return node;
   }
-  #content(path) {
+  content(path) {
     const node = this.#node(path);
     if (node instanceof Content)
       return node;
@@ -2326,7 +2368,7 @@ class MemoryDisk {
       return node;
     throw new EnvelopeError("IO", `${path} is not a directory`);
   }
-  #name(path, node) {
+  name(path, node) {
     if (this.exists(path))
       this.#unname(path);
     this.#directory(parentOf(path)).set(nameOf(path), node);
@@ -4080,7 +4122,7 @@ function isOrdered({ type }) {
   return type !== "text" && type !== "vector";
 }
 function hasWords({ type }) {
-  return type === "words";
+  return type === "searchable" || type === "words";
 }
 function covers(prefixes, key) {
   for (const prefix of prefixes)
@@ -4341,7 +4383,7 @@ var READS = [
   }),
   kind("estimate", 8, { buckets: list(u32, 4) }),
   kind("pages", 9, { key: ownedBlob, id: ownedBlob, number: u64, aheadCount: u32, call: ownedBlob }),
-  kind("receipts", 10, { round: u64, numbers: list(u32, 4) }),
+  kind("receipts", 10, { epoch: u64, numbers: list(u32, 4) }),
   kind("before", 11, {
     stamp: stampField,
     key: ownedBlob,
@@ -4365,7 +4407,8 @@ var READS = [
     pointsPerShard: u32,
     batchBytesMax: u32,
     visitsMax: u32
-  })
+  }),
+  kind("cache", 90, { onlyExpiring: flag, from: ownedBlob, keysMax: u32, isLast: flag })
 ];
 var BY_TYPE = {};
 var BY_CODE = [];
@@ -4530,7 +4573,8 @@ var KEY_EVENTS = [
   ...["geosearchstore", "xadd", "xtrim", "xdel", "xsetid", "xgroup-create", "xgroup-setid"],
   ...["xgroup-destroy", "xgroup-createconsumer", "xgroup-delconsumer", "pfadd", "restore"],
   "changed",
-  ...["hexpire", "hpersist", "hexpired"]
+  ...["hexpire", "hpersist", "hexpired"],
+  "evicted"
 ];
 var EVENT_CODES = new Map(KEY_EVENTS.map((event, i) => [event, String.fromCharCode(i + 1)]));
 function eventCode(event) {
@@ -4659,7 +4703,7 @@ var RARE_REQUESTS = variants("type", {}, {
   returnArena: [15, { arena: u32 }],
   stop: [16, { tidyUntilMs: u64 }],
   gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
-  resumeRead: [18, { ticket: u64, requestId: u64, grantBytes: u32 }],
+  resumeRead: [18, { deferralId: u64, requestId: u64, reservationBytes: u32 }],
   listen: [90, { requestId: u64, interest: INTEREST, nowMs: u64 }],
   sweep: [91, { requestId: u64, nowMs: u64 }],
   reportWrites: [99, { requestId: u64, isOn: flag }],
@@ -4691,7 +4735,7 @@ var RARE_REPLIES = variants("type", {}, {
   failed: [17, { code: ERROR_CODE, message: words }],
   stopped: [18, {}],
   notices: [90, { batch: blob }],
-  readDeferred: [98, { requestId: u64, place: u32, ticket: u64, neededBytes: u32 }],
+  readDeferred: [98, { requestId: u64, place: u32, deferralId: u64, neededBytes: u32 }],
   swept: [91, { requestId: u64, hasFeeds: flag, hasMore: flag, bucket: u32, keys: list(blob, 4) }],
   written: [99, { writes: list(u64, 8) }],
   snapshotMade: [
@@ -4732,7 +4776,7 @@ function decodeRequest(from) {
       return { type: "saveHardState", term: term(from.u64()), vote: nodeId(from.u16()) };
     case REQUEST.read: {
       const [requestId, minIndex, nowMs] = [from.u64(), logIndex(from.u64()), from.u64()];
-      return { type: "read", requestId, minIndex, nowMs, grantBytes: from.u32(), read: decodeRead(from) };
+      return { type: "read", requestId, minIndex, nowMs, reservationBytes: from.u32(), read: decodeRead(from) };
     }
     default: {
       const request = RARE_REQUESTS.readVariant(code, from);
@@ -5177,11 +5221,15 @@ var NamedKeyCommand = {
   jsonDelete: 71,
   jsonIncrement: 72,
   jsonAppend: 73,
+  putIfEqual: 78,
+  deleteIfEqual: 79,
+  incrementExpiring: 77,
   growCollection: 80,
   changeCollection: 81,
   combineCollections: 82,
   patch: 83,
-  restoreCollection: 84
+  restoreCollection: 84,
+  evict: 100
 };
 var ROW_NUMBERS = { first: 64, last: 125 };
 var CommandType = {
@@ -5260,7 +5308,7 @@ class CommandReader {
   transactionId = 0;
   sessionId = 0;
   sequence = 0;
-  round = 0;
+  epoch = 0;
   requestNumber = 0;
   confirmedNumber = 0;
   over(bytes) {
@@ -5325,8 +5373,8 @@ class CommandReader {
       cursor += SESSION_BYTES;
     }
     if ((flags & FLAG_RUN) !== 0) {
-      this.round = getU64(this.view, cursor);
-      if (this.round > SAFE_MAX)
+      this.epoch = getU64(this.view, cursor);
+      if (this.epoch > SAFE_MAX)
         return false;
       this.requestNumber = this.view.getUint32(cursor + 8, true);
       this.confirmedNumber = this.view.getUint32(cursor + 12, true);
@@ -8118,6 +8166,7 @@ var FENCED_BYTES_MIN = 1024 * 1024;
 var FREEING_AGE_MS = 1000;
 var LINK_BYTES = 16;
 var USUAL_GROWTH_MAX = 4;
+var EVICTION_RATIO = 4;
 var ELSEWHERE_POLL_MS = 2;
 var STOP_MEMTABLE_BYTES = 256 * 1024;
 var STOP_LOG_BYTES = 1024 * 1024;
@@ -8150,6 +8199,7 @@ class Maintenance {
   #debtBytesMax;
   #level0Tables;
   #hasHotKeys;
+  #isReadOnly;
   #flushWork;
   #compactionWork;
   #grownBytes = 0;
@@ -8172,6 +8222,7 @@ class Maintenance {
     this.#debtBytesMax = limits.debtBytesMax;
     this.#level0Tables = limits.tree.level0Tables;
     this.#hasHotKeys = (limits.tree.values?.hotKeyBytes ?? 0) > 0;
+    this.#isReadOnly = limits.isReadOnly === true;
     this.#events = events;
   }
   get isDiskFull() {
@@ -8355,7 +8406,7 @@ class Maintenance {
     }
   }
   get #pressure() {
-    const { excessRuns, debtBytes } = this.#tree;
+    const { excessRuns, debtBytes } = this.#isReadOnly ? { excessRuns: 0, debtBytes: 0 } : this.#tree;
     return { excessRuns, level0Tables: this.#level0Tables, debtBytes, debtBytesMax: this.#debtBytesMax };
   }
   #publishPressure() {
@@ -8379,7 +8430,9 @@ class Maintenance {
     return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
   }
   get #compactionRatio() {
-    return compactionRatio(this.#store.active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
+    const { active, hasEvicted } = this.#store;
+    const ratio = compactionRatio(active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
+    return hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
   }
   #noteStall() {
     if (this.#isStalled)
@@ -8444,6 +8497,8 @@ class Maintenance {
     return request.throughArena !== null && this.#store.memtables.oldestArena > request.throughArena;
   }
   #stepCompaction(budgetBytes) {
+    if (this.#isReadOnly)
+      return false;
     if (this.#tree.hasDamage && this.#answer(({ isCompaction }) => isCompaction, QUARANTINED))
       return true;
     this.#noteFences();
@@ -9451,14 +9506,14 @@ class SyncQueue {
   get length() {
     return this.#waiting.length;
   }
-  add(ticket) {
-    this.#waiting.push(ticket);
+  add(pending) {
+    this.#waiting.push(pending);
   }
   holds(segment) {
-    return this.#waiting.some((ticket) => ticket.segment === segment);
+    return this.#waiting.some((pending) => pending.segment === segment);
   }
-  complete(ticket) {
-    ticket.done = true;
+  complete(pending) {
+    pending.done = true;
     for (let first = this.#waiting[0];first?.done; first = this.#waiting[0]) {
       this.#waiting.shift();
       this.#delivered(first);
@@ -9466,8 +9521,8 @@ class SyncQueue {
     }
   }
   fail(failure) {
-    for (const ticket of this.#waiting.splice(0))
-      ticket.synced(failure, ticket.lastIndex, ticket.lastTerm);
+    for (const pending of this.#waiting.splice(0))
+      pending.synced(failure, pending.lastIndex, pending.lastTerm);
   }
 }
 
@@ -9513,7 +9568,7 @@ class Log {
     this.#reader = new SegmentReader(disk);
     const content = { segments: this.#segments, entries: this.#entries, reader: this.#reader };
     this.#upkeep = new LogUpkeep({ disk, directory, options, claims, ...content });
-    this.#syncs = new SyncQueue((ticket) => this.#delivered(ticket));
+    this.#syncs = new SyncQueue((pending) => this.#delivered(pending));
     this.#active = at(recovered.segments, recovered.segments.length - 1);
     this.#file = recovered.active.file;
     this.#nextGroup = recovered.nextGroup;
@@ -9606,7 +9661,7 @@ class Log {
       this.#clearTorn();
     const groupBytes = this.#buffer.groupBytesAt(start, isPadded);
     const bytes = this.#buffer.seal(this.#nextHeader(commitIndex), segment.checksum, groupBytes);
-    const ticket = {
+    const pending = {
       segment,
       endPosition: logPosition(segment.header.basePosition + start + groupBytes),
       lastIndex: logIndex(this.#lastIndex),
@@ -9621,15 +9676,15 @@ class Log {
       this.#file.write(bytes, start);
     } catch (failure) {
       this.#refuseIfFull(failure, start);
-      this.#syncs.add(ticket);
+      this.#syncs.add(pending);
       this.#fail(failure);
       return;
     }
-    ticket.writtenMs = this.#nowMs();
-    this.times?.writes.add(ticket.writtenMs - begunMs, 1);
+    pending.writtenMs = this.#nowMs();
+    this.times?.writes.add(pending.writtenMs - begunMs, 1);
     this.#tornOffset = 0;
     this.#upkeep.noteWrite(true);
-    this.#syncs.add(ticket);
+    this.#syncs.add(pending);
     this.#noteWritten(segment, start, groupBytes, commitIndex, isSync);
     this.#isInsecure = !isSync;
     if (!isSync) {
@@ -9637,9 +9692,9 @@ class Log {
       this.#file.startWriteback?.(start + groupBytes);
     }
     if (isSync)
-      this.#file.beginSync((failure) => this.#syncEnded(ticket, failure));
+      this.#file.beginSync((failure) => this.#syncEnded(pending, failure));
     else
-      this.#syncEnded(ticket, null);
+      this.#syncEnded(pending, null);
   }
   read(from, bytesMax) {
     this.#check();
@@ -9855,24 +9910,24 @@ class Log {
     this.#file = made.file;
     this.#segments.push(this.#active);
   }
-  #syncEnded(ticket, failure) {
+  #syncEnded(pending, failure) {
     if (this.#closed || this.#failure !== null)
       return;
-    if (ticket.isSync)
-      this.times?.syncs.add(this.#nowMs() - ticket.writtenMs, 1);
+    if (pending.isSync)
+      this.times?.syncs.add(this.#nowMs() - pending.writtenMs, 1);
     if (failure === null)
-      this.#syncs.complete(ticket);
+      this.#syncs.complete(pending);
     else
       this.#fail(failure);
   }
-  #delivered(ticket) {
-    if (ticket.isSync || ticket.endPosition <= this.#securedPosition)
-      this.#syncedPosition = ticket.endPosition;
-    const sealed = this.#sealedFiles.get(ticket.segment);
-    if (sealed === undefined || this.#syncs.holds(ticket.segment))
+  #delivered(pending) {
+    if (pending.isSync || pending.endPosition <= this.#securedPosition)
+      this.#syncedPosition = pending.endPosition;
+    const sealed = this.#sealedFiles.get(pending.segment);
+    if (sealed === undefined || this.#syncs.holds(pending.segment))
       return;
     sealed.close();
-    this.#sealedFiles.delete(ticket.segment);
+    this.#sealedFiles.delete(pending.segment);
   }
   #fail(failure) {
     if (!(failure instanceof EnvelopeError)) {
@@ -11440,7 +11495,7 @@ var WITH_SCHEMA = 32;
 var ITEM_BYTES_MIN = 6;
 var KEEP_BYTES_MAX = 256 * 1024;
 var WRITER = new ByteWriter;
-var READER = new ByteReader("PROTOCOL", "a step of a commit");
+var READER2 = new ByteReader("PROTOCOL", "a step of a commit");
 function taken() {
   const bytes = copyOfWritten(WRITER);
   WRITER.reset(KEEP_BYTES_MAX);
@@ -11455,22 +11510,22 @@ function writeList(items, write) {
 }
 function readList(read) {
   const items = [];
-  for (let left = READER.count(ITEM_BYTES_MIN);left > 0; left--)
+  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
     items.push(read());
   return items;
 }
 function readKey() {
   const bucket = readBucket();
-  const flags = READER.u8();
-  const addedBytes = READER.u32();
-  const key = READER.blob();
-  const mark = (flags & MARKED) === 0 ? null : READER.i64();
-  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER.u32();
+  const flags = READER2.u8();
+  const addedBytes = READER2.u32();
+  const key = READER2.blob();
+  const mark = (flags & MARKED) === 0 ? null : READER2.i64();
+  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER2.u32();
   const wanted = (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT;
   return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted, addedBytes, mark, schemaRevision };
 }
 function readRange() {
-  return { bucket: READER.u32(), low: READER.blob(), high: READER.optionalBlob(), count: READER.u32() };
+  return { bucket: READER2.u32(), low: READER2.blob(), high: READER2.optionalBlob(), count: READER2.u32() };
 }
 function writeWrite({ position, cause, value, expiryMs }) {
   WRITER.u32(position);
@@ -11479,41 +11534,41 @@ function writeWrite({ position, cause, value, expiryMs }) {
   WRITER.optionalBlob(value);
 }
 function readWrite() {
-  return { position: READER.u32(), cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
+  return { position: READER2.u32(), cause: READER2.u8(), expiryMs: READER2.u64(), value: READER2.optionalBlob() };
 }
 function readKeyPlace() {
   const bucket = readBucket();
-  const flags = READER.u8();
-  READER.u32();
-  const start = READER.skip(READER.u32());
-  const end = READER.offset;
+  const flags = READER2.u8();
+  READER2.u32();
+  const start = READER2.skip(READER2.u32());
+  const end = READER2.offset;
   if ((flags & MARKED) !== 0)
-    READER.i64();
+    READER2.i64();
   if ((flags & WITH_SCHEMA) !== 0)
-    READER.u32();
-  return { bucket, wanted: (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT, bytes: READER.bytes, start, end };
+    READER2.u32();
+  return { bucket, wanted: (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT, bytes: READER2.bytes, start, end };
 }
 function skipWrites() {
-  const start = READER.offset;
-  for (let left = READER.count(ITEM_BYTES_MIN);left > 0; left--)
+  const start = READER2.offset;
+  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
     readWritePlace();
-  return READER.bytes.subarray(start, READER.offset);
+  return READER2.bytes.subarray(start, READER2.offset);
 }
 function writePlaces(writes) {
-  READER.over(writes);
+  READER2.over(writes);
   return readList(readWritePlace);
 }
 function readWritePlace() {
-  const position = READER.u32();
-  const cause = READER.u8();
-  const expiryMs = READER.u64();
-  const value = READER.flag() ? { bytes: READER.bytes, start: READER.skip(READER.u32()), end: READER.offset } : null;
+  const position = READER2.u32();
+  const cause = READER2.u8();
+  const expiryMs = READER2.u64();
+  const value = READER2.flag() ? { bytes: READER2.bytes, start: READER2.skip(READER2.u32()), end: READER2.offset } : null;
   return { position, cause, expiryMs, value };
 }
 function readBucket() {
-  const bucket = READER.u32();
+  const bucket = READER2.u32();
   if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET)
-    throw READER.invalid("a key of a hidden bucket");
+    throw READER2.invalid("a key of a hidden bucket");
   return bucket;
 }
 function copyOfWritten({ bytes, length }) {
@@ -11577,7 +11632,7 @@ function decodeLock(value) {
   };
 }
 function readMove() {
-  return READER.remaining === 0 ? undefined : { oldId: READER.u32(), round: READER.u32() };
+  return READER2.remaining === 0 ? undefined : { oldId: READER2.u32(), round: READER2.u32() };
 }
 function lockPlaces(value) {
   const { part } = readLockHead(value);
@@ -11587,11 +11642,11 @@ function lockPlaces(value) {
 function readLockHead(value) {
   return {
     sequence: open(value, KIND.lock),
-    stream: READER.u64(),
-    part: READER.u32(),
-    home: READER.u16(),
-    leaseMs: READER.u32(),
-    waitPolicy: READER.u8()
+    stream: READER2.u64(),
+    part: READER2.u32(),
+    home: READER2.u16(),
+    leaseMs: READER2.u32(),
+    waitPolicy: READER2.u8()
   };
 }
 function encodeDecision({ sequence, stream, stamp, parts }, outcome) {
@@ -11610,16 +11665,16 @@ function encodeDecision({ sequence, stream, stamp, parts }, outcome) {
 function decodeDecision(value) {
   return {
     sequence: open(value, KIND.decision),
-    stream: READER.u64(),
-    stamp: { high: READER.u32(), low: READER.u32() },
-    parts: readList(() => ({ shard: READER.u16(), writes: skipWrites() })),
-    outcome: READER.remaining === 0 ? null : decodeResult(READER)
+    stream: READER2.u64(),
+    stamp: { high: READER2.u32(), low: READER2.u32() },
+    parts: readList(() => ({ shard: READER2.u16(), writes: skipWrites() })),
+    outcome: READER2.remaining === 0 ? null : decodeResult(READER2)
   };
 }
 function decodeFinish(value) {
   const sequence = open(value, KIND.finish);
-  const isCommitted = READER.flag();
-  const stamp = { high: READER.u32(), low: READER.u32() };
+  const isCommitted = READER2.flag();
+  const stamp = { high: READER2.u32(), low: READER2.u32() };
   return { sequence, stamp: isCommitted ? stamp : null, writes: skipWrites() };
 }
 function lockAnswerResult({ stamp, epoch, found }) {
@@ -11638,9 +11693,9 @@ function begin(kind, sequence) {
   WRITER.u32(sequence);
 }
 function open(value, kind) {
-  if (READER.over(value).u8() !== kind)
-    throw READER.invalid("a value of another kind");
-  return READER.u32();
+  if (READER2.over(value).u8() !== kind)
+    throw READER2.invalid("a value of another kind");
+  return READER2.u32();
 }
 
 // src/storage/compaction/survivors.ts
@@ -14917,6 +14972,12 @@ class NewestKeys {
   get key() {
     return this.#sources.at(-1).cursor.key;
   }
+  get stampHigh() {
+    return this.#sources.at(-1).cursor.stampHigh;
+  }
+  get stampLow() {
+    return this.#sources.at(-1).cursor.stampLow;
+  }
   next() {
     const sources = this.#sources;
     const top = sources[sources.length - 1];
@@ -14962,7 +15023,10 @@ class NewestKeys {
     this.keyBytes = keyBytes - BUCKET_BYTES;
     this.kind = entry === null ? cursor.kind : entry.kind;
     this.expiryMs = entry === null ? cursor.expiryMs : entry.expiryMs;
-    this.valueBytes = entry === null ? cursor.value.length : entry.valueEnd - entry.suffixEnd;
+    if (entry !== null)
+      this.valueBytes = entry.valueEnd - entry.suffixEnd;
+    else
+      this.valueBytes = this.kind === VersionKind.tombstone ? 0 : cursor.value.length;
     if (isCollection(this.kind))
       this.valueBytes = collectionBytes(cursor.value);
     if (this.kind !== VersionKind.pointer)
@@ -15536,7 +15600,7 @@ class ValueFile {
     return isSound ? reader : null;
   }
   get #isMapped() {
-    return !this.#isInLog && this.#disk.encryption === undefined;
+    return !this.#isInLog && this.#disk.mapsByCopy !== true;
   }
   #bytes(offset, byteCount) {
     if (this.#isMapped) {
@@ -16848,7 +16912,7 @@ var OPERATION_QUERY = 4;
 var ITEM_BYTES_MIN2 = 5;
 var KEPT_BYTES = 64 * 1024;
 var WRITER2 = new ByteWriter;
-var READER2 = new ByteReader("INVALID_ARGUMENT", "a transaction");
+var READER3 = new ByteReader("INVALID_ARGUMENT", "a transaction");
 var COMMAND = new CommandReader;
 var PUT = {
   type: CommandType.put,
@@ -16860,7 +16924,7 @@ var PUT = {
 };
 var PUTS_WRITER = new ByteWriter;
 function decodeTransaction(bytes) {
-  const reader = READER2.over(bytes);
+  const reader = READER3.over(bytes);
   const conditions = [];
   for (let left = countOf(reader);left > 0; left--)
     conditions.push(decodeCondition(reader));
@@ -16918,6 +16982,54 @@ function checkedCommand(from) {
   if (COMMAND.type === CommandType.combineBits)
     decodeCombinedBits(COMMAND.value());
   return command;
+}
+
+// src/record/collections/field-expiry-format.ts
+var TIME_BYTES = 7;
+var BY_TIME = "\x00";
+var BY_FIELD = "\x01";
+function encodeTime(ms) {
+  return u32Text(Math.floor(ms / 2 ** 32)).slice(1) + u32Text(ms >>> 0);
+}
+function decodeTime(text, at = 0) {
+  return u32At(`\x00${text.slice(at, at + 3)}`, 0) * 2 ** 32 + u32At(text, at + 3);
+}
+function timeKey(ms, field) {
+  return BY_TIME + encodeTime(ms) + field;
+}
+function decodeTimeKey(key) {
+  return { ms: decodeTime(key, BY_TIME.length), field: key.slice(BY_TIME.length + TIME_BYTES) };
+}
+function fieldKey(field) {
+  return BY_FIELD + field;
+}
+function encodeHashTimes({ keyMs, firstMs, lastMs }) {
+  return encodeTime(keyMs) + encodeTime(firstMs) + encodeTime(lastMs);
+}
+function decodeHashTimes(meta) {
+  return { keyMs: decodeTime(meta), firstMs: decodeTime(meta, TIME_BYTES), lastMs: decodeTime(meta, 2 * TIME_BYTES) };
+}
+function versionExpiryOf({ keyMs, lastMs }) {
+  return Math.min(keyMs || lastMs, lastMs || keyMs);
+}
+function hashTimesIn(kind, bytes, start = 0, end = bytes.length) {
+  const at = kind === VersionKind.hash ? expiringMetaOf(bytes, start, end) : null;
+  return at && decodeHashTimes(at.value);
+}
+function hasExpiredFields({ kind, value }, nowMs) {
+  return kind === VersionKind.hash && (hashTimesIn(kind, value)?.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+}
+function keyExpiryOf(version, head) {
+  const { kind, expiryMs } = version;
+  return kind !== VersionKind.hash || expiryMs === 0 ? expiryMs : hashTimesIn(kind, head())?.keyMs ?? expiryMs;
+}
+function withKeyExpiry(kind, head, keyMs) {
+  const times = hashTimesIn(kind, head);
+  if (times === null)
+    return { head, expiryMs: keyMs };
+  const changed = head.slice();
+  writeLatin1(encodeTime(keyMs), changed, expiringMetaOf(head, 0, head.length).keyEnd);
+  return { head: changed, expiryMs: versionExpiryOf({ ...times, keyMs }) };
 }
 
 // src/core/defects.ts
@@ -17138,6 +17250,10 @@ function hasArity({ count }, arity) {
 }
 
 // src/keys/key-context.ts
+function expiryOfPut({ expiryMs, modifiers }, context) {
+  return expiryMs !== 0 || (modifiers & MODIFIER_PERSIST) !== 0 ? expiryMs : context.defaultExpiryMs;
+}
+
 class Refusal {
   result;
   constructor(result) {
@@ -18784,54 +18900,6 @@ function firstOf(items, count, isWanted) {
         break;
   }
   return first;
-}
-
-// src/record/collections/field-expiry-format.ts
-var TIME_BYTES = 7;
-var BY_TIME = "\x00";
-var BY_FIELD = "\x01";
-function encodeTime(ms) {
-  return u32Text(Math.floor(ms / 2 ** 32)).slice(1) + u32Text(ms >>> 0);
-}
-function decodeTime(text, at = 0) {
-  return u32At(`\x00${text.slice(at, at + 3)}`, 0) * 2 ** 32 + u32At(text, at + 3);
-}
-function timeKey(ms, field) {
-  return BY_TIME + encodeTime(ms) + field;
-}
-function decodeTimeKey(key) {
-  return { ms: decodeTime(key, BY_TIME.length), field: key.slice(BY_TIME.length + TIME_BYTES) };
-}
-function fieldKey(field) {
-  return BY_FIELD + field;
-}
-function encodeHashTimes({ keyMs, firstMs, lastMs }) {
-  return encodeTime(keyMs) + encodeTime(firstMs) + encodeTime(lastMs);
-}
-function decodeHashTimes(meta) {
-  return { keyMs: decodeTime(meta), firstMs: decodeTime(meta, TIME_BYTES), lastMs: decodeTime(meta, 2 * TIME_BYTES) };
-}
-function versionExpiryOf({ keyMs, lastMs }) {
-  return Math.min(keyMs || lastMs, lastMs || keyMs);
-}
-function hashTimesIn(kind, bytes, start = 0, end = bytes.length) {
-  const at = kind === VersionKind.hash ? expiringMetaOf(bytes, start, end) : null;
-  return at && decodeHashTimes(at.value);
-}
-function hasExpiredFields({ kind, value }, nowMs) {
-  return kind === VersionKind.hash && (hashTimesIn(kind, value)?.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
-}
-function keyExpiryOf(version, head) {
-  const { kind, expiryMs } = version;
-  return kind !== VersionKind.hash || expiryMs === 0 ? expiryMs : hashTimesIn(kind, head())?.keyMs ?? expiryMs;
-}
-function withKeyExpiry(kind, head, keyMs) {
-  const times = hashTimesIn(kind, head);
-  if (times === null)
-    return { head, expiryMs: keyMs };
-  const changed = head.slice();
-  writeLatin1(encodeTime(keyMs), changed, expiringMetaOf(head, 0, head.length).keyEnd);
-  return { head: changed, expiryMs: versionExpiryOf({ ...times, keyMs }) };
 }
 
 // src/keys/collections/field-expiry/expiring-hash.ts
@@ -20494,12 +20562,12 @@ var PAGE_OVERHEAD_BYTES = 160;
 var PAGE_BYTES_MIN2 = 9;
 var KEPT_BYTES2 = 64 * 1024;
 var WRITER3 = new ByteWriter;
-var READER3 = new ByteReader("PROTOCOL", "a patch");
+var READER4 = new ByteReader("PROTOCOL", "a patch");
 function isPatch(cause) {
   return cause === CommandType.patch;
 }
 function decodePatch({ bytes, start, end }) {
-  const from = READER3.over(bytes, start, end);
+  const from = READER4.over(bytes, start, end);
   const [kind, cause, events, value] = [from.u8(), from.u8(), byteString(from.blob()), from.blob()];
   if (kind === VersionKind.pointer || !Object.values(VersionKind).includes(kind))
     throw from.invalid("an unknown kind");
@@ -20513,7 +20581,7 @@ function decodePatch({ bytes, start, end }) {
   return { kind, cause, events, value, pages };
 }
 function measurePatch({ bytes, start, end }) {
-  const from = READER3.over(bytes, start, end);
+  const from = READER4.over(bytes, start, end);
   const kind = from.u8();
   from.u8();
   from.skip(from.u32());
@@ -21079,7 +21147,7 @@ class Keyspace {
   }
   replace(key, kind) {
     const collection = new Collection(key, kind, null, this);
-    this.#set(key, collection, 0);
+    this.#set(key, collection, this.#versions.defaultExpiryMs ?? 0);
     return collection;
   }
   remove(key) {
@@ -21099,7 +21167,7 @@ class Keyspace {
   setString(key, value) {
     if (value.length > this.valueBytesMax)
       throw new Refusal(this.#excess.writing);
-    this.#set(key, value, this.expiryOf(key));
+    this.#set(key, value, this.kindOf(key) === null ? this.#versions.defaultExpiryMs ?? 0 : this.expiryOf(key));
   }
   expiryOf(key) {
     return this.#slot(key).expiryMs;
@@ -22028,7 +22096,73 @@ function evenBits(spread) {
   return bits;
 }
 
+// src/keys/strings/comparisons.ts
+var COMPARISONS_FEATURE = 79;
+var LENGTH_BYTES5 = 4;
+var COMPARING_WRITES = [
+  {
+    number: CommandType.putIfEqual,
+    place: "keys",
+    feature: COMPARISONS_FEATURE,
+    keys: "own",
+    rights: Right.read | Right.write,
+    reads: "value",
+    growth: newValueBytes,
+    copied: "whole",
+    expiry: "given",
+    event: "set",
+    answersValue: (modifiers) => (modifiers & MODIFIER_GET) !== 0,
+    provesWrite: ({ kind }) => kind === "ok",
+    apply: applyPut,
+    call: null
+  },
+  {
+    number: CommandType.deleteIfEqual,
+    place: "keys",
+    feature: COMPARISONS_FEATURE,
+    keys: "own",
+    rights: Right.read | Right.write,
+    reads: "value",
+    growth: "none",
+    copied: 0,
+    expiry: "kept",
+    event: "del",
+    answersValue: NEVER,
+    provesWrite: IF_ONE,
+    apply: applyDelete,
+    call: { syntax: "delifeq <key> <value>", arity: 3, parse: (words) => words.view(2) }
+  }
+];
+function newValueBytes({ bytes, start, end }) {
+  return end - start < LENGTH_BYTES5 ? -1 : end - start - LENGTH_BYTES5 - readU32(bytes, start);
+}
+function applyPut(context) {
+  const { modifiers, bytes, valueStart, valueEnd, expiryMs } = context.command;
+  const byteCount = newValueBytes({ bytes, start: valueStart, end: valueEnd });
+  if (byteCount < 0)
+    return invalid("the command lacks the value to compare with");
+  if (!context.isPresent())
+    return NIL;
+  const old = (modifiers & MODIFIER_GET) === 0 ? null : { kind: "bytes", bytes: context.presentValue() };
+  const newStart = valueEnd - byteCount;
+  if (!hasValue(context, bytes.subarray(valueStart + LENGTH_BYTES5, newStart)))
+    return old ?? NIL;
+  const keepsExpiry = (modifiers & MODIFIER_KEEPTTL) !== 0;
+  return context.put(bytes, newStart, valueEnd, keepsExpiry ? context.keyExpiryMs() : expiryMs) ? old ?? OK : null;
+}
+function applyDelete(context) {
+  if (!context.isPresent() || !hasValue(context, context.command.value()))
+    return integerResult(0);
+  return context.remove() ? integerResult(1) : null;
+}
+function hasValue({ store }, expected) {
+  if (store.valueEnd - store.valueStart !== expected.length)
+    return false;
+  return equalBytes(store.valueBytes.subarray(store.valueStart, store.valueEnd), expected);
+}
+
 // src/keys/collections/sorted-sets/member-commands.ts
+var LOGGED_NO_SCORES = "\x00noscores";
 var SORTED_SET_MEMBER_COMMANDS = [
   {
     number: 70,
@@ -22121,12 +22255,14 @@ var SORTED_SET_MEMBER_COMMANDS = [
   },
   {
     number: 79,
-    syntax: "zscan <key> <cursor> [MATCH <pattern>] [COUNT <count>]",
+    syntax: "zscan <key> <cursor> [MATCH <pattern>] [COUNT <count>] [NOSCORES]",
     arity: -3,
     summary: "Returns the next members of a sorted set, with their scores",
     flags: "readonly @sortedset",
     docs: "sorted-set 2.8.0 O(1)",
     tips: "nondeterministic_output",
+    beforeLog: withLoggedNoScores,
+    optionFeature: (args) => placesOfNoScores(args).length > 0 ? COMPARISONS_FEATURE : null,
     run: scan2
   },
   {
@@ -22307,13 +22443,31 @@ function popMany(keys, args, isBlocking) {
 function randomMembers(keys, args) {
   return sampleReply(keys, args, () => findMembers(keys, args[1], VersionKind.zset), "withscores", ({ value }) => scoreReply(decodeScore(value)));
 }
+function placesOfNoScores(args) {
+  const places = [];
+  for (let at = 3;at < args.length; at++) {
+    if (args[at] === LOGGED_NO_SCORES || wordAt(args, at) === "noscores")
+      places.push(at);
+    else
+      at += 1;
+  }
+  return places;
+}
+function withLoggedNoScores(args) {
+  const logged = [...args];
+  for (const at of placesOfNoScores(args))
+    logged[at] = LOGGED_NO_SCORES;
+  return logged;
+}
 function scan2(keys, args) {
+  const places = new Set(placesOfNoScores(args).filter((at) => args[at] === LOGGED_NO_SCORES));
+  const others = args.filter((_, at) => !places.has(at));
   const tree = scannedTree(keys, args, VersionKind.zset);
-  const [cursor, found] = scanReply(tree, args, ({ key, value }) => [value + key]);
+  const [cursor, found] = scanReply(tree, others, ({ key, value }) => [value + key]);
   const isWhole = (score) => tree.count <= SMALL_MEMBERS_MAX && score % 1 === 0 && Math.abs(score) <= 2 ** 62;
   const textOf = (score) => isWhole(score) ? String(BigInt(score)) : scoreText2(score);
   const members = found.sort().map(decodeScored);
-  return [cursor, members.flatMap(({ member, score }) => [member, textOf(score)])];
+  return [cursor, members.flatMap(({ member, score }) => places.size > 0 ? [member] : [member, textOf(score)])];
 }
 
 // src/keys/collections/sorted-sets/geo-commands.ts
@@ -23602,6 +23756,7 @@ var CAPABILITIES = {
     because: "holds only strings",
     instead: orRaft("strings only")
   },
+  caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
   removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
   proofs: {
     refusedBy: ["plain", "single", "quorum"],
@@ -24492,14 +24647,14 @@ var JSON_WRITES = [
     event: "set",
     answersValue: NEVER,
     provesWrite: IF_ONE,
-    apply: (context) => orError(() => applyDelete(context)),
+    apply: (context) => orError(() => applyDelete2(context)),
     call: { syntax: "json.del <key> [<path>]", arity: -2, parse: (words) => orError(() => parseDelete(words)) }
   }
 ];
 var JSON_READS = [
   {
     number: 9,
-    place: "asker",
+    place: "requester",
     rights: Right.read,
     call: {
       syntax: "json.get <key> [INDENT <text>] [NEWLINE <text>] [SPACE <text>] [<path> ...]",
@@ -24547,7 +24702,7 @@ function applySet(context) {
   const { condition, path, json } = command;
   const { segments } = parseQuery(text(path));
   const isPresent = context.isPresent();
-  const expiryMs = isPresent ? context.store.expiryMs : 0;
+  const expiryMs = isPresent ? context.store.expiryMs : context.defaultExpiryMs;
   if (segments.length === 0) {
     if (condition === (isPresent ? MODIFIER_NX : MODIFIER_XX))
       return NIL;
@@ -24589,7 +24744,7 @@ function additions(document, search, segments, json) {
 function parseDelete(words) {
   return words.count > 3 ? SYNTAX_ERROR : utf8(parseQuery(words.count === 2 ? "$" : words.text(2)).text);
 }
-function applyDelete(context) {
+function applyDelete2(context) {
   const { segments } = parseQuery(text(context.command.value()));
   if (!context.isPresent())
     return integerResult(0);
@@ -24937,13 +25092,13 @@ var BIT_READS = [
   },
   {
     number: 6,
-    place: "asker",
+    place: "requester",
     rights: Right.read,
     call: { syntax: "bitcount <key> [<start> <end> [BYTE|BIT]]", arity: -2, parse: parseBitCount }
   },
   {
     number: 7,
-    place: "asker",
+    place: "requester",
     rights: Right.read,
     call: { syntax: "bitpos <key> 0|1 [<start> [<end> [BYTE|BIT]]]", arity: -3, parse: parseBitPosition }
   }
@@ -25328,7 +25483,7 @@ function combineBits(changes) {
   if (result.length > changes.valueBytesMax)
     return TOO_LARGE;
   if (result.length > 0)
-    changes.put(result, 0, result.length, 0);
+    changes.put(result, 0, result.length, changes.defaultExpiryMs);
   else if (changes.exists())
     changes.remove();
   return integerResult(result.length);
@@ -25386,6 +25541,7 @@ function showCount(count, one, many = `${one}s`) {
 var HISTORY_FEATURE = 11;
 var PLACEMENT_FEATURE = 22;
 var INTEGRITY_FEATURE = 24;
+var CACHE_FEATURE = 80;
 var DEFAULT_BATCH = 1000;
 var DAY_MS = 86400000;
 var RETENTION_MS_MAX = 36500 * DAY_MS;
@@ -25434,6 +25590,16 @@ var REPLICAS = {
   syntax: `a whole number up to ${REPLICAS_MAX}; 0 is the default, ${DEFAULT_REPLICAS}`
 };
 var LEVEL = { ...choice(LEVELS2), parse: parseLevel };
+var MAXMEMORY_POLICY = choice([
+  "noeviction",
+  "allkeys-lru",
+  "allkeys-lfu",
+  "allkeys-random",
+  "volatile-lru",
+  "volatile-lfu",
+  "volatile-random",
+  "volatile-ttl"
+]);
 function choice(words) {
   return {
     form: "text",
@@ -25601,24 +25767,78 @@ var TABLE = [
     feature: QUORUM_FEATURE,
     isChangeable: true,
     isCopiedToShards: false
+  },
+  {
+    field: "evict",
+    name: "evict",
+    word: "evict",
+    label: "Eviction",
+    description: "Which keys make room when the quota is reached: none, any (lru), or those with an expiry.",
+    type: choice(["none", "lru", "expiring"]),
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "defaultTtlMs",
+    name: "defaultTtl",
+    word: "ttl",
+    label: "Default expiry",
+    description: "The time to live of each put and each new key that names no expiry.",
+    type: RETENTION,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: true
+  },
+  {
+    field: "maxmemory",
+    name: "maxmemory",
+    word: "maxmemory",
+    label: "Redis's maxmemory",
+    description: "The size limit that CONFIG SET has set. It holds in addition to the quota.",
+    type: BYTE_LIMIT,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false
+  },
+  {
+    field: "maxmemoryPolicy",
+    name: "maxmemoryPolicy",
+    word: "maxmemory-policy",
+    label: "Redis's maxmemory-policy",
+    description: "The policy that CONFIG SET has set. It evicts keys only under maxmemory.",
+    type: MAXMEMORY_POLICY,
+    right: "admin",
+    feature: CACHE_FEATURE,
+    isChangeable: true,
+    isCopiedToShards: false
   }
 ];
 var BUCKET_SETTINGS = TABLE;
 var CHANGEABLE_SETTINGS = BUCKET_SETTINGS.filter(({ isChangeable }) => isChangeable);
 var UNSET = Object.fromEntries(TABLE.map(({ field, type }) => [field, type.unset]));
 var QUORUM_FIELDS = ["replicas", "readLevel", "writeLevel"];
+var CACHE_FIELDS = ["evict", "defaultTtlMs", "maxmemory", "maxmemoryPolicy"];
 var ORDERED_FIELDS = [
   "quotaBytes",
   "quotaKeys",
   "historyMs",
   "changesMs",
   "placement",
-  "integrity"
+  "integrity",
+  ...CACHE_FIELDS
 ];
 function isLimit({ right }) {
   return right === "cluster";
 }
-function quorumConflictIn(settings) {
+function kindConflictIn(settings) {
+  const ofCache = BUCKET_SETTINGS.find((row) => CACHE_FIELDS.includes(row.field) && isSet(row, settings[row.field] ?? row.type.unset));
+  const refusal = ofCache === undefined ? null : kindRefusal(settings, "caching", `the setting ${ofCache.name}`);
+  if (refusal !== null)
+    return refusal;
   const [unfit] = Object.keys(settingsWhere(settings, (row, value) => isSet(row, value) && !fitsKind(row.field, isQuorum(settings))));
   const name = BUCKET_SETTINGS.find(({ field }) => field === unfit)?.name;
   if (name === undefined)
@@ -25801,7 +26021,7 @@ var Kind = { value: 1, timedValue: 2, tombstone: 3, dueTombstone: 4 };
 var KIND_OFFSET2 = 10;
 var TIMES_OFFSET = 11;
 var EXPIRY_OFFSET = 19;
-var LENGTH_BYTES5 = 4;
+var LENGTH_BYTES6 = 4;
 var HEADER_BYTES6 = [undefined, 11, 27, 11, 19];
 function isVersion(bytes, start = 0, end = bytes.length) {
   return end - start >= TIMES_OFFSET && end - start >= (HEADER_BYTES6[bytes[start + KIND_OFFSET2]] ?? Infinity);
@@ -25814,7 +26034,7 @@ function headerOf(version) {
 }
 function summaryOf({ bytes, start, end }) {
   const headerBytes = headerBytesOf(bytes, start);
-  const summary = slabBytes(headerBytes + LENGTH_BYTES5);
+  const summary = slabBytes(headerBytes + LENGTH_BYTES6);
   copyBytes(bytes, start, start + headerBytes, summary, 0);
   writeWord(summary, headerBytes, end - start - headerBytes);
   return summary;
@@ -25940,6 +26160,22 @@ var EXPIRY_WRITES = [
     provesWrite: NEVER,
     apply: () => OK,
     call: null
+  },
+  {
+    number: CommandType.evict,
+    place: "keys",
+    feature: CACHE_FEATURE,
+    keys: "own",
+    rights: Right.cluster,
+    reads: "metadata",
+    growth: "none",
+    copied: 0,
+    expiry: "kept",
+    event: "evicted",
+    answersValue: NEVER,
+    provesWrite: NEVER,
+    apply: applyEvict,
+    call: null
   }
 ];
 function applyExpire(context) {
@@ -25967,6 +26203,14 @@ function applyGetExpire(context) {
     isDone = context.rewrite(0);
   return isDone ? { kind: "bytes", bytes } : null;
 }
+function applyEvict(context) {
+  const { view, valueStart, valueEnd } = context.command;
+  if (valueEnd - valueStart !== 8 || !context.exists())
+    return integerResult(0);
+  if (!context.hasStamp(view.getUint32(valueStart, true), view.getUint32(valueStart + 4, true)))
+    return integerResult(0);
+  return context.remove() ? integerResult(1) : null;
+}
 function setExpiry(context, expiryMs) {
   return expiryMs <= context.nowMs ? context.remove() : context.rewrite(expiryMs);
 }
@@ -25988,6 +26232,7 @@ var ZERO4 = { mantissa: 0n, exponent: 0 };
 var NO_FLOAT = errorResult("NOT_A_FLOAT", "value is not a valid float");
 var NOT_FINITE = errorResult("OVERFLOW", "increment would produce NaN or Infinity");
 var OVERFLOW = errorResult("OVERFLOW", "increment or decrement would overflow");
+var EXPIRING_COUNTERS_FEATURE = 85;
 var scratch2 = new Uint8Array(TEXT_BYTES_MAX2);
 var AMOUNT = new Uint8Array(8);
 var AMOUNT_VIEW = viewOf(AMOUNT);
@@ -26005,8 +26250,24 @@ var COUNTER_WRITES = [
     event: "incrby",
     answersValue: NEVER,
     provesWrite: ALWAYS,
-    apply: applyIncrement,
+    apply: (context) => applyIncrement(context, context.defaultExpiryMs),
     call: { syntax: "incrby <key> <amount>", arity: 3, parse: parseAmount }
+  },
+  {
+    number: CommandType.incrementExpiring,
+    place: "keys",
+    feature: EXPIRING_COUNTERS_FEATURE,
+    keys: "own",
+    rights: Right.read | Right.write,
+    reads: "value",
+    growth: () => TEXT_BYTES_MAX2,
+    copied: TEXT_BYTES_MAX2,
+    expiry: "given",
+    event: "incrby",
+    answersValue: NEVER,
+    provesWrite: ALWAYS,
+    apply: (context) => applyIncrement(context, context.command.expiryMs),
+    call: null
   },
   {
     number: CommandType.incrementFloat,
@@ -26037,10 +26298,10 @@ function parseFloatAmount(words) {
   const amount = words.view(2);
   return parseExtendedFloat(amount, 0, amount.length) === null ? NO_FLOAT : amount;
 }
-function applyIncrement(context) {
+function applyIncrement(context, newExpiryMs) {
   const { command, store } = context;
   let old = 0n;
-  let expiryMs = 0;
+  let expiryMs = newExpiryMs;
   if (context.isPresent()) {
     const isLong = store.valueEnd - store.valueStart > TEXT_BYTES_MAX2;
     old = isLong ? null : parseI64(store.valueBytes, store.valueStart, store.valueEnd);
@@ -26073,7 +26334,7 @@ function applyIncrementFloat(context) {
   const bytes = utf8(formatExtendedFloat(sum));
   if (bytes.length > context.valueBytesMax)
     return VALUE_TOO_LONG;
-  return context.put(bytes, 0, bytes.length, isPresent ? store.expiryMs : 0) ? { kind: "bytes", bytes } : null;
+  return context.put(bytes, 0, bytes.length, isPresent ? store.expiryMs : context.defaultExpiryMs) ? { kind: "bytes", bytes } : null;
 }
 function floatGrowth({ bytes, start, end }) {
   for (let i = start;i < end; i++)
@@ -26097,7 +26358,7 @@ var VALUE_WRITES = [
     event: "set",
     answersValue: NEVER,
     provesWrite: ALWAYS,
-    apply: applyPut,
+    apply: applyPut2,
     call: { syntax: "set <key> <value>", arity: 3, parse: (words) => words.view(2) }
   },
   {
@@ -26145,7 +26406,7 @@ var VALUE_WRITES = [
     event: "del",
     answersValue: NEVER,
     provesWrite: IF_ONE,
-    apply: applyDelete2,
+    apply: applyDelete3,
     call: { syntax: "del <key>", arity: 2, parse: () => EMPTY_BYTES }
   },
   {
@@ -26168,7 +26429,7 @@ var VALUE_WRITES = [
 var VALUE_READS = [
   {
     number: 1,
-    place: "asker",
+    place: "requester",
     rights: Right.read,
     call: { syntax: "get <key>", arity: 2, parse: () => (bytes) => bytes ? { kind: "bytes", bytes } : NIL }
   },
@@ -26178,11 +26439,11 @@ var VALUE_READS = [
     rights: Right.read,
     call: { syntax: "strlen <key>", arity: 2, parse: () => (value) => integerResult(value?.length ?? 0) }
   },
-  { number: 3, place: "asker", rights: Right.read, call: { syntax: "jget <key> <path>", arity: 3, parse: parseField } }
+  { number: 3, place: "requester", rights: Right.read, call: { syntax: "jget <key> <path>", arity: 3, parse: parseField } }
 ];
-function applyPut(context) {
-  const { bytes, valueStart, valueEnd, expiryMs } = context.command;
-  return context.put(bytes, valueStart, valueEnd, expiryMs) ? OK : null;
+function applyPut2(context) {
+  const { bytes, valueStart, valueEnd } = context.command;
+  return context.put(bytes, valueStart, valueEnd, expiryOfPut(context.command, context)) ? OK : null;
 }
 function applyConditionalPut(context) {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
@@ -26192,9 +26453,9 @@ function applyConditionalPut(context) {
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0)
     return old;
-  let expiryMs = context.command.expiryMs;
+  let expiryMs = expiryOfPut(context.command, context);
   if ((modifiers & MODIFIER_KEEPTTL) !== 0)
-    expiryMs = isPresent ? context.keyExpiryMs() : 0;
+    expiryMs = isPresent ? context.keyExpiryMs() : context.defaultExpiryMs;
   if (!context.put(bytes, valueStart, valueEnd, expiryMs))
     return null;
   return wantsOld ? old : OK;
@@ -26210,7 +26471,7 @@ function applyAppend(context) {
   const isWritten = context.overwrite(isPresent, oldBytes, bytes, valueStart, valueEnd);
   return isWritten ? integerResult(byteCount) : null;
 }
-function applyDelete2(context) {
+function applyDelete3(context) {
   try {
     if (!context.exists())
       return integerResult(0);
@@ -26369,6 +26630,7 @@ function lengthAt2(document, opening) {
 // src/keys/command-table.ts
 var WRITES = [
   ...VALUE_WRITES,
+  ...COMPARING_WRITES,
   ...COUNTER_WRITES,
   ...EXPIRY_WRITES,
   ...PART_WRITES,
@@ -26717,13 +26979,17 @@ function foldedBytes(code) {
   return REMEMBERED[code];
 }
 function lookUp(code) {
+  const plain = plainCharacter(code);
+  return plain && byteString(utf8(plain));
+}
+function plainCharacter(code) {
   rules ??= readRules();
   if (isInRuns(rules.separators, code))
     return null;
   if (isInRuns(rules.ignored, code))
     return "";
   const character = String.fromCodePoint(code);
-  return byteString(utf8(rules.folds.get(character) ?? character));
+  return rules.folds.get(character) ?? character;
 }
 function readRules() {
   const boundsIn = (list) => list.split(" ").map((code) => Number.parseInt(code, 16));
@@ -26758,6 +27024,7 @@ var ENTRIES_MAX = 256;
 var REPEATED_KEY_BYTES_MAX = 64 * 1024;
 var ENTRY_GARBAGE_BYTES = 384;
 var MARKED_VALUE_BYTES = 10;
+var SEARCHABLE_VALUE_BYTES = 14;
 var PARTS = new WeakMap;
 var NO_ENTRIES = [];
 var SHAPES = [];
@@ -26792,7 +27059,7 @@ function entriesOf({ index, head, fields, read }, { key, document }) {
   }
   let rows = [""];
   let strays = NO_ENTRIES;
-  let marks = null;
+  let words = [];
   for (let at = 0;at < fields.length; at++) {
     let found = document.fewValuesOf(read[at], ENTRIES_MAX);
     if (found === null)
@@ -26805,7 +27072,7 @@ function entriesOf({ index, head, fields, read }, { key, document }) {
     if (found.length === 0 && at === 0)
       return strays;
     if (hasWords(fields[at]))
-      marks = marksOf(found);
+      words = found;
     if (found.length <= 1) {
       for (let i = 0;i < rows.length; i++)
         rows[i] += cutValue(found[0] ?? MISSING);
@@ -26819,11 +27086,12 @@ function entriesOf({ index, head, fields, read }, { key, document }) {
   }
   noteAllocated(rows.length * (ENTRY_GARBAGE_BYTES + 2 * (rows[0].length + key.length)));
   const isOnly = rows.length + strays.length === 1;
-  const entries = rows.map((row) => ({ key: head + row + key, value: withMarks(shapeOf(row.length, isOnly), marks) }));
+  const valueFor = entryValues(fields, words, isOnly);
+  const entries = rows.map((row) => ({ key: head + row + key, value: valueFor(row) }));
   return strays.length === 0 ? entries : [...entries, ...strays];
 }
 function tagOf({ type }) {
-  if (type === "words")
+  if (type === "searchable" || type === "words")
     return TAGS.string;
   return type === "string" || type === "number" || type === "boolean" ? TAGS[type] : null;
 }
@@ -26837,11 +27105,15 @@ function isOnlyEntry(value) {
   return (value[0] & 1) === 1;
 }
 function lacksMarks(value, marks) {
-  if (value.length !== MARKED_VALUE_BYTES)
+  if (value.length < MARKED_VALUE_BYTES)
     return false;
   const first = value[2] | value[3] << 8 | value[4] << 16 | value[5] << 24;
   const later = value[6] | value[7] << 8 | value[8] << 16 | value[9] << 24;
   return (marks[0] & ~first | marks[1] & ~later) !== 0;
+}
+function isLaterEntry(value, startBytes, isReverse) {
+  const at = MARKED_VALUE_BYTES + (isReverse ? 2 : 0);
+  return value.length === SEARCHABLE_VALUE_BYTES && (value[at] | value[at + 1] << 8) >= startBytes;
 }
 function isWide({ key }) {
   return key[HEAD_BYTES3] === WIDE;
@@ -26849,10 +27121,35 @@ function isWide({ key }) {
 function wideEntry(head, key) {
   return { key: head + WIDE + key, value: shapeOf(WIDE.length, false) };
 }
-function withMarks(shape, marks) {
-  if (marks === null)
-    return shape;
-  const value = new Uint8Array(MARKED_VALUE_BYTES);
+function entryValues(fields, words, isOnly) {
+  const place = fields.findIndex(hasWords);
+  if (place < 0)
+    return (row) => shapeOf(row.length, isOnly);
+  const marks = marksOf(words);
+  if (fields[place].type === "words")
+    return (row) => withMarks(shapeOf(row.length, isOnly), marks, MARKED_VALUE_BYTES);
+  const sorted = [...new Set(words)].sort();
+  const ranks = new Map(sorted.map((word, rank) => [word, rank]));
+  return (row) => {
+    const value = withMarks(shapeOf(row.length, isOnly), marks, SEARCHABLE_VALUE_BYTES);
+    let start = 0;
+    for (let passed = 0;passed < place; passed++)
+      start = endOfValue(row, start);
+    const word = row.slice(start, endOfValue(row, start));
+    const rank = ranks.get(word) ?? 0;
+    value[MARKED_VALUE_BYTES] = sharedBytes2(word, sorted[rank - 1] ?? "");
+    value[MARKED_VALUE_BYTES + 2] = sharedBytes2(word, sorted[rank + 1] ?? "");
+    return value;
+  };
+}
+function sharedBytes2(word, other) {
+  let count = 0;
+  while (count < other.length && word[count] === other[count])
+    count++;
+  return count;
+}
+function withMarks(shape, marks, byteCount) {
+  const value = new Uint8Array(byteCount);
   value.set(shape);
   for (let i = 0;i < 8; i++)
     value[2 + i] = marks[i >>> 2] >>> 8 * (i & 3);
@@ -26941,10 +27238,10 @@ function liveIndexes({ indexes }) {
   return indexes.filter(({ state }) => state !== "failed");
 }
 function taskOf(record) {
-  const terms = { isReverse: false, from: record.from && byteString(record.from) };
+  const common = { isReverse: false, from: record.from && byteString(record.from) };
   const index = record.indexes.find(({ state }) => state === "building" || state === "checking");
   if (index !== undefined)
-    return { index, walk: { space: "values", ranges: index.definition.prefixes.map(rangeOfPrefix), ...terms } };
+    return { index, walk: { space: "values", ranges: index.definition.prefixes.map(rangeOfPrefix), ...common } };
   if (!record.hasGarbage)
     return null;
   const numbers = liveIndexes(record).map(({ definition }) => definition.number);
@@ -26953,7 +27250,7 @@ function taskOf(record) {
     high: at < numbers.length ? headOf2(numbers[at]) : ""
   });
   const ranges = [0, ...numbers].map(gapAfter).filter(({ low, high }) => low !== high);
-  return { index: null, walk: { space: "entries", ranges, ...terms } };
+  return { index: null, walk: { space: "entries", ranges, ...common } };
 }
 function withDefinitions(record, definitions) {
   const known = new Map(record.indexes.map((index) => [index.definition.number, index]));
@@ -27688,7 +27985,7 @@ function replaceBucket(context, name, given) {
     return CAUSED.switching;
   if (known.id !== replacedId)
     return OTHER_ID;
-  const conflict = quorumConflictIn(profile);
+  const conflict = kindConflictIn(profile);
   if (conflict !== null)
     return errorResult("INVALID_ARGUMENT", conflict);
   const id = nextId(context);
@@ -27806,7 +28103,7 @@ function knownBucket(context, name) {
   return entry === null ? null : { ...entry, entryBytes: value?.length ?? 0 };
 }
 function setBucket(context, name, profile, entry) {
-  const conflict = entry !== null && isRecord(profile) ? quorumConflictIn(profile) : null;
+  const conflict = entry !== null && isRecord(profile) ? kindConflictIn(profile) : null;
   if (conflict !== null)
     return errorResult("INVALID_ARGUMENT", conflict);
   const own = { byteCount: FIXED_BYTES3 + 6 * name.length + (entry?.length ?? 0), versionCount: WRITES_MAX };
@@ -28172,7 +28469,7 @@ function pinIn(key, value) {
 var SLACK_BYTES_MAX = 64 * 1024;
 var SLACK_FACTOR = 64;
 
-class BeyondGrant {
+class BeyondReservation {
   neededBytes;
   constructor(neededBytes) {
     this.neededBytes = neededBytes;
@@ -28180,13 +28477,13 @@ class BeyondGrant {
 }
 var bytesMax = Number.POSITIVE_INFINITY;
 var copiedBytes = 0;
-function metered(grantBytes, read) {
-  bytesMax = grantBytes + Math.min(SLACK_BYTES_MAX, SLACK_FACTOR * grantBytes);
+function metered(reservationBytes, read) {
+  bytesMax = reservationBytes + Math.min(SLACK_BYTES_MAX, SLACK_FACTOR * reservationBytes);
   copiedBytes = 0;
   try {
     return read();
   } catch (cause) {
-    if (cause instanceof BeyondGrant)
+    if (cause instanceof BeyondReservation)
       return cause;
     throw cause;
   } finally {
@@ -28196,7 +28493,7 @@ function metered(grantBytes, read) {
 function willCopy(byteCount, restBytes = 0) {
   copiedBytes += byteCount;
   if (copiedBytes > bytesMax)
-    throw new BeyondGrant(copiedBytes + restBytes);
+    throw new BeyondReservation(copiedBytes + restBytes);
 }
 
 // src/shard/collection-versions.ts
@@ -29499,7 +29796,7 @@ function readLocked(context, { keys, ranges }) {
   } catch (cause) {
     if (!(cause instanceof EnvelopeError))
       throw cause;
-    context.onReadDamage(cause);
+    context.damage.onReadDamage(cause);
     return [errorResult(cause.code, cause.message)];
   }
 }
@@ -29842,6 +30139,9 @@ class TransactionContext {
   get nowMs() {
     return this.#outer.nowMs;
   }
+  get defaultExpiryMs() {
+    return this.#outer.defaultExpiryMs;
+  }
   get store() {
     return this;
   }
@@ -29901,7 +30201,7 @@ class TransactionContext {
   overwrite(isPresent, offset, bytes, start, end) {
     const value = isPresent ? this.#foundValue() : ChangingValue.of(bytes, 0, 0);
     value.write(offset, bytes, start, end);
-    this.#change(null, value, isPresent ? this.expiryMs : 0);
+    this.#change(null, value, isPresent ? this.expiryMs : this.defaultExpiryMs);
     return true;
   }
   keyExpiryMs() {
@@ -30341,12 +30641,12 @@ class DueTimers {
 }
 
 // src/shard/changes/feed-store.ts
-var READER4 = new ByteReader("CORRUPTION", "a change feed");
+var READER5 = new ByteReader("CORRUPTION", "a change feed");
 function findInFeed(store, bucket, key, nowMs) {
   const feed = companionId(COMPANIONS.feed, bucket);
   if (!store.findKey(feed, key) || !isVisible(store.kind, store.expiryMs, nowMs))
     return null;
-  return READER4.over(store.valueBytes, store.valueStart, store.valueEnd);
+  return READER5.over(store.valueBytes, store.valueStart, store.valueEnd);
 }
 function headOf3(store, bucket) {
   return findInFeed(store, bucket, HEAD_KEY, 0)?.u64() ?? 0;
@@ -30787,7 +31087,8 @@ class Tap {
     const events = eventsOf(version);
     const event = events.at(-1);
     const isNew = wasAbsent && version.kind !== VersionKind.tombstone;
-    const keepsExpiry = command.type === CommandType.conditionalPut && (command.flags & FLAG_EXPIRY) === 0;
+    const mayKeepExpiry = command.type === CommandType.conditionalPut || command.type === CommandType.putIfEqual;
+    const keepsExpiry = mayKeepExpiry && (command.flags & FLAG_EXPIRY) === 0;
     const setsExpiry = event === "set" && version.expiryMs !== 0 && !keepsExpiry;
     const lastFlags = (setsExpiry ? SETS_EXPIRY : 0) | flagsOf(version, event);
     for (let i = 0;i < events.length; i++) {
@@ -30849,6 +31150,8 @@ function eventOf(version) {
   const { kind, expiryMs } = version;
   const cause = version.cause & ~Cause.withExpiry;
   const row = writeRow(cause);
+  if (cause === CommandType.evict)
+    return "evicted";
   if (kind === VersionKind.tombstone)
     return row?.growth === "moves" ? "rename_from" : "del";
   const event = row?.event ?? "set";
@@ -30891,15 +31194,13 @@ class ShardChanges {
   tap;
   writtenKeys;
   #context;
-  #damage;
   #timers;
   #feeds;
-  constructor(context, companions, damage) {
+  constructor(context, companions, place) {
     this.#context = context;
-    this.#damage = damage;
     this.#timers = new DueTimers(context.store);
     this.tap = new Tap(context);
-    this.writtenKeys = new WrittenKeys(context, damage);
+    this.writtenKeys = new WrittenKeys(context, place);
     const writer = new FeedWriter(context, companions, this.tap, this.#timers);
     companions.add(writer);
     this.#feeds = writer.buckets;
@@ -30947,7 +31248,7 @@ class ShardChanges {
     } catch (cause) {
       if (!(cause instanceof EnvelopeError))
         throw cause;
-      this.#damage.onDamage(cause);
+      this.#context.damage.onDamage(cause);
       return null;
     }
   }
@@ -30956,13 +31257,11 @@ class ShardChanges {
 // src/shard/companion-writes.ts
 class CompanionWrites {
   #context;
-  #damage;
   #companions = [];
   #version = new NewVersion;
   #steps = null;
-  constructor(context, damage) {
+  constructor(context) {
     this.#context = context;
-    this.#damage = damage;
   }
   add(companion) {
     this.#companions.push(companion);
@@ -31004,15 +31303,15 @@ class CompanionWrites {
         continue;
       companion.forget(bucket);
       const space = companionId(companion.kind, bucket);
-      if (!this.#damage.onDamage(cause) || !this.#damage.onUndecided(space, companion.bounds))
+      if (!this.#context.damage.onDamage(cause) || !this.#context.damage.onUndecided(space, companion.bounds))
         throw cause;
     }
   }
   distrust(companion, bucket, key) {
     companion.forget(bucket);
-    this.#damage.onUndecided(companionId(companion.kind, bucket), companion.bounds);
+    this.#context.damage.onUndecided(companionId(companion.kind, bucket), companion.bounds);
     if (key !== null)
-      this.#damage.onUndecided(bucket, [key]);
+      this.#context.damage.onUndecided(bucket, [key]);
   }
   *#write(staged) {
     const { store, command } = this.#context;
@@ -31044,7 +31343,7 @@ class CompanionWrites {
 
 // src/shard/page-damage.ts
 var ALL_KEYS = [EMPTY_BYTES, new Uint8Array(256).fill(255)];
-function noteRefusedPages({ command, store }, damage) {
+function noteRefusedPages({ command, store, damage }) {
   const { type, bucket } = command;
   if (type !== CommandType.transaction && !isCollectionWrite(type))
     return true;
@@ -31053,7 +31352,7 @@ function noteRefusedPages({ command, store }, damage) {
     return true;
   return damage.onUndecided(bucket, [command.key()]) && damage.onUndecided(pageSpaceOf(bucket), ALL_KEYS);
 }
-function noteDifferentPages(store, id, damage, reason) {
+function noteDifferentPages({ store, damage }, id, reason) {
   const bucket = owningBucket(id);
   const space = pageSpaceOf(bucket);
   const hasPages = () => {
@@ -31457,12 +31756,10 @@ class ComparedPages {
   commitIndex = () => Number.POSITIVE_INFINITY;
   #context;
   #companions;
-  #damage;
   #kept = [];
-  constructor(context, companions, damage) {
+  constructor(context, companions) {
     this.#context = context;
     this.#companions = companions;
-    this.#damage = damage;
   }
   find(index, id) {
     return this.#kept.find((kept) => kept.index === index && kept.id === id)?.page ?? null;
@@ -31478,7 +31775,7 @@ class ComparedPages {
       return integerResult(index);
     const page = caught(() => hashPage(context, asked));
     if (page instanceof EnvelopeError)
-      context.onReadDamage(page);
+      context.damage.onReadDamage(page);
     else
       this.#kept = [...this.#kept.slice(1 - KEPT_PAGES_MAX), { index, id: asked.id, page }];
     return integerResult(index);
@@ -31491,9 +31788,9 @@ class ComparedPages {
     const page = this.find(index, id);
     if (page === null || equalBytes(partOf3(page, bucket).sum, sum))
       return OK;
-    if (!this.#damage.onUndecided(bucket, [low, high], DIFFERENT))
+    if (!this.#context.damage.onUndecided(bucket, [low, high], DIFFERENT))
       return OK;
-    noteDifferentPages(this.#context.store, bucket, this.#damage, DIFFERENT);
+    noteDifferentPages(this.#context, bucket, DIFFERENT);
     const cause = caught(() => this.#context.store.undecided.checkBucket(bucket));
     if (cause instanceof EnvelopeError)
       this.#companions.damaged(owningBucket(bucket), cause);
@@ -31573,18 +31870,14 @@ class Applier {
   #commandCount = 0;
   #entryBytes = 0;
   #result = OK;
-  onDamage = () => false;
-  onSessionLost = () => false;
-  onUndecided = () => false;
-  onRefused = () => true;
   #ahead = new CommandReader;
   #keysAhead = new KeysAhead;
   constructor(context, modules) {
     this.#context = context;
-    this.#companions = new CompanionWrites(context, this);
+    this.#companions = new CompanionWrites(context);
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
-    this.pages = new ComparedPages(context, this.#companions, this);
+    this.pages = new ComparedPages(context, this.#companions);
     this.modules = new ModuleParts(modules, { context, companions: this.#companions, applied: this });
   }
   get ordinal() {
@@ -31715,7 +32008,7 @@ class Applier {
       return FENCED;
     if (!context.hasRoom(OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX))
       return null;
-    const result = this.#withoutDamage(bucket, this.onSessionLost, () => hasRoomForOnce(context) ? applyCommand(context) : null);
+    const result = this.#withoutDamage(bucket, context.damage.onSessionLost, () => hasRoomForOnce(context) ? applyCommand(context) : null);
     if (result !== null)
       keepOutcome(context, result);
     return result;
@@ -31742,18 +32035,19 @@ class Applier {
         result = judges[i].judge(result);
       return result;
     } catch (cause) {
+      const { damage } = this.#context;
       const mayRefuse = bucket !== SYSTEM_BUCKET && bucket !== SESSION_BUCKET;
-      if (!(cause instanceof EnvelopeError) || !mayRefuse || !this.onDamage(cause) || !mayForget())
+      if (!(cause instanceof EnvelopeError) || !mayRefuse || !damage.onDamage(cause) || !mayForget())
         throw cause;
       const { command, store } = this.#context;
       store.receipts.loseEntry();
-      if (command.type === CommandType.transaction && !this.onUndecided(bucket, encodedKeys(command.value())))
+      if (command.type === CommandType.transaction && !damage.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
-      if (command.type !== CommandType.transaction && !this.onRefused(cause, bucket, command.key()))
+      if (command.type !== CommandType.transaction && !damage.onRefused(cause, bucket, command.key()))
         throw cause;
-      if (judges.length > 0 && !this.onUndecided(bucket, [command.key()]))
+      if (judges.length > 0 && !damage.onUndecided(bucket, [command.key()]))
         throw cause;
-      if (!noteRefusedPages(this.#context, this))
+      if (!noteRefusedPages(this.#context))
         throw cause;
       this.#companions.damaged(bucket, cause);
       return errorResult(cause.code, cause.message);
@@ -31821,13 +32115,11 @@ class CommandContext {
   wantsResults = false;
   longResultBytes = 0;
   waiting = null;
-  onReadDamage = () => {
-    return;
-  };
-  mayDeleteUnread = () => false;
+  damage;
   hasCatalog;
   #version = new NewVersion;
-  constructor(store, fences, valueBytesMax, hasCatalog) {
+  constructor(store, fences, valueBytesMax, hasCatalog, damage) {
+    this.damage = damage;
     this.store = store;
     this.fences = fences;
     this.valueBytesMax = valueBytesMax;
@@ -31836,8 +32128,16 @@ class CommandContext {
       written: (version) => this.system.push({ key: version.key().slice(), value: version.copyValue() })
     });
   }
+  mayDeleteUnread(cause) {
+    return this.damage.mayDeleteUnread(cause);
+  }
   get nowMs() {
     return stampMilliseconds(this.command.stampHigh, this.command.stampLow);
+  }
+  get defaultExpiryMs() {
+    const { defaultTtlsMs } = this.store.settings;
+    const ttlMs = defaultTtlsMs.size === 0 ? undefined : defaultTtlsMs.get(this.command.bucket);
+    return ttlMs === undefined ? 0 : this.nowMs + ttlMs;
   }
   get allowsBulk() {
     return (this.command.modifiers & MODIFIER_BULK) !== 0;
@@ -31878,25 +32178,29 @@ class CommandContext {
   onlyStrings() {
     return onlyStringsIn(this.store.settings.of(this.command.bucket)?.more.integrity, false);
   }
+  hasStamp(high, low) {
+    return this.store.stampHigh === high && this.store.stampLow === low;
+  }
   presentValue() {
     return this.store.valueBytes.slice(this.store.valueStart, this.store.valueEnd);
   }
   putCommand(keyHash, put = this.command) {
-    const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiryMs } = put;
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd } = put;
     const version = this.#versionOf(this.command.bucket, bytes, keyStart, keyEnd, keyHash);
     version.cause = put.type;
-    return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryMs));
+    return this.store.write(version.setValue(bytes, valueStart, valueEnd, expiryOfPut(put, this)));
   }
   put(bytes, start, end, expiryMs) {
     return this.store.write(this.#versionOfKey().setValue(bytes, start, end, expiryMs));
   }
   remove() {
+    this.store.hasEvicted ||= this.command.type === CommandType.evict;
     return this.store.write(this.#versionOfKey().setTombstone());
   }
   overwrite(isPresent, offset, bytes, start, end) {
     const { store, command } = this;
     const oldBytes = isPresent ? store.valueEnd - store.valueStart : 0;
-    const expiryMs = isPresent ? store.expiryMs : 0;
+    const expiryMs = isPresent ? store.expiryMs : this.defaultExpiryMs;
     const byteCount = Math.max(oldBytes, offset + end - start);
     if (byteCount < store.longBytes) {
       const whole = new Uint8Array(byteCount);
@@ -33102,15 +33406,15 @@ class WantedKey {
   bucket = 0;
   metadataOnly = false;
   isStamped = false;
-  grantBytes = 0;
+  reservationBytes = 0;
   start = 0;
   end = 0;
-  static encode(hash, { bucket, metadataOnly, isStamped, key }, grantBytes, into) {
+  static encode(hash, { bucket, metadataOnly, isStamped, key }, reservationBytes, into) {
     into.u32(hash);
     into.u32(bucket);
     into.u8(metadataOnly ? 1 : 0);
     into.u8(isStamped ? 1 : 0);
-    into.u32(grantBytes);
+    into.u32(reservationBytes);
     encodeRange2(key.bytes, key.start, key.end, into);
   }
   decode(from) {
@@ -33118,7 +33422,7 @@ class WantedKey {
     this.bucket = from.u32();
     this.metadataOnly = from.flag();
     this.isStamped = from.flag();
-    this.grantBytes = from.u32();
+    this.reservationBytes = from.u32();
     this.start = from.skip(from.u32());
     this.end = from.offset;
     return this;
@@ -33553,6 +33857,7 @@ class MemtableSet {
 class AppliedSettings {
   withHistory = new Set;
   withUnique = new Set;
+  defaultTtlsMs = new Map;
   #buckets = new Map;
   #listeners = [];
   of(bucket) {
@@ -33569,6 +33874,11 @@ class AppliedSettings {
       else
         this.withHistory.delete(id);
     }
+    const { defaultTtlMs = 0 } = settings.more;
+    if (defaultTtlMs > 0)
+      this.defaultTtlsMs.set(settings.bucket, defaultTtlMs);
+    else
+      this.defaultTtlsMs.delete(settings.bucket);
     for (const listener of this.#listeners)
       listener(settings.bucket, settings);
   }
@@ -33921,7 +34231,7 @@ function nameOf5(bucket, key) {
 }
 
 // src/record/receipt-format.ts
-var ROUNDS_PER_PROCESS = 2 ** 21;
+var EPOCHS_PER_PROCESS = 2 ** 21;
 var MODIFIER_IF_WRITTEN = 1;
 var OUTCOME = record({
   answers: list(blob, 4),
@@ -33941,7 +34251,7 @@ var PAGE_BYTES5 = 256 * 1024;
 var ENCODED_OK = encodeWhole(RESULT, OK);
 
 class ReceiptRun {
-  round;
+  epoch;
   first;
   index;
   bornMs;
@@ -33949,8 +34259,8 @@ class ReceiptRun {
   results = EMPTY_BYTES;
   pasts = null;
   byteCount = OBJECT_BYTES;
-  constructor(round, first, index, bornMs) {
-    this.round = round;
+  constructor(epoch, first, index, bornMs) {
+    this.epoch = epoch;
     this.first = first;
     this.index = index;
     this.bornMs = bornMs;
@@ -33962,7 +34272,7 @@ class Receipts {
   byteCount = 0;
   #bytesMax;
   #changed;
-  #rounds = new Map;
+  #epochs = new Map;
   #open = null;
   #results = new ByteWriter;
   #pastCount = 0;
@@ -33992,7 +34302,7 @@ class Receipts {
     if (this.#ageMs - this.#sweptMs < PAUSE_MS_MAX2)
       return;
     this.#sweptMs = this.#ageMs;
-    for (const runs of this.#rounds.values())
+    for (const runs of this.#epochs.values())
       while (runs.length > 0 && runs[0].bornMs < this.#ageMs - AGE_MS_MAX)
         this.#evict(runs);
   }
@@ -34040,7 +34350,7 @@ class Receipts {
   }
   forgetAll(stamp) {
     this.#endRun();
-    for (const runs of this.#rounds.values())
+    for (const runs of this.#epochs.values())
       while (runs.length > 0)
         this.#evict(runs);
     this.#lostStamp = laterStamp(stamp, this.#lostStamp);
@@ -34052,14 +34362,14 @@ class Receipts {
   keptStamps() {
     if (this.#pastCount === 0)
       return [];
-    const runs = [...this.#rounds.values(), this.#open ?? []].flat();
+    const runs = [...this.#epochs.values(), this.#open ?? []].flat();
     return runs.flatMap(({ pasts }) => pasts?.map(stampBefore) ?? []);
   }
-  find(round, numbers) {
+  find(epoch, numbers) {
     this.#splitRun();
     const wanted = new Set(numbers);
     const found = new Map;
-    for (const run of this.#rounds.get(round) ?? [])
+    for (const run of this.#epochs.get(epoch) ?? [])
       for (const [number, { answers, past }] of outcomesOf2(run, wanted))
         found.set(number, { answers: [...found.get(number)?.answers ?? [], ...answers], past });
     const outcomes = [];
@@ -34071,19 +34381,19 @@ class Receipts {
     }
     return { wholeFromIndex: this.#wholeFromIndex, outcomes };
   }
-  #beginRun({ round, requestNumber, confirmedNumber }) {
+  #beginRun({ epoch, requestNumber, confirmedNumber }) {
     this.#endRun();
-    const runs = this.#rounds.get(round);
+    const runs = this.#epochs.get(epoch);
     while (runs !== undefined && runs.length > 0 && runs[0].first + runs[0].count <= confirmedNumber)
       this.#drop(runs.shift());
-    this.#open = new ReceiptRun(round, requestNumber, this.#index, this.#ageMs);
+    this.#open = new ReceiptRun(epoch, requestNumber, this.#index, this.#ageMs);
   }
   #splitRun() {
     const run = this.#open;
     if (run === null || run.count === 0)
       return;
     this.#endRun();
-    this.#open = new ReceiptRun(run.round, run.first + run.count, this.#index, this.#ageMs);
+    this.#open = new ReceiptRun(run.epoch, run.first + run.count, this.#index, this.#ageMs);
   }
   #endRun() {
     const run = this.#open;
@@ -34095,22 +34405,22 @@ class Receipts {
       run.byteCount += run.results.length;
       this.#results.reset(2 * PAGE_BYTES5);
     }
-    const runs = this.#rounds.get(run.round);
+    const runs = this.#epochs.get(run.epoch);
     if (runs === undefined)
-      this.#rounds.set(run.round, [run]);
+      this.#epochs.set(run.epoch, [run]);
     else
       runs.push(run);
     this.byteCount += run.byteCount;
     while (this.byteCount > this.#bytesMax)
-      this.#evict(this.#oldestRound());
+      this.#evict(this.#oldestEpoch());
   }
-  #oldestRound() {
-    return this.#rounds.values().reduce((oldest, runs) => runs[0].index < oldest[0].index ? runs : oldest);
+  #oldestEpoch() {
+    return this.#epochs.values().reduce((oldest, runs) => runs[0].index < oldest[0].index ? runs : oldest);
   }
   #evict(runs) {
     const run = runs.shift();
     if (runs.length === 0)
-      this.#rounds.delete(run.round);
+      this.#epochs.delete(run.epoch);
     this.#wholeFromIndex = Math.max(this.#wholeFromIndex, run.index + 1);
     this.#lostStamp = laterStamp(run.pasts?.at(-1) ?? ZERO_STAMP, this.#lostStamp);
     this.#drop(run);
@@ -34200,6 +34510,7 @@ class VersionStore {
   undecided;
   longBytes;
   onWrite = null;
+  hasEvicted = false;
   kind = VersionKind.tombstone;
   stampHigh = 0;
   stampLow = 0;
@@ -34284,6 +34595,14 @@ class VersionStore {
     this.#observers.set(bucket, [...this.#observers.get(bucket) ?? [], observer]);
     this.#observedBits |= 1 << bucket;
   }
+  unobserve(bucket, observer) {
+    const others = this.#observers.get(bucket)?.filter((other) => other !== observer) ?? [];
+    if (others.length > 0)
+      this.#observers.set(bucket, others);
+    else
+      this.#observers.delete(bucket);
+    this.observeAll(this.#observerOfAll?.[0] ?? null);
+  }
   observeAll(observer) {
     this.writeOpen();
     this.#observerOfAll = observer === null ? undefined : [observer];
@@ -34330,6 +34649,8 @@ class VersionStore {
   }
   #writeObserved(version, observers) {
     const isNew = observers.some(({ needsIsNew }) => needsIsNew) && caught(() => this.#replacesValue(version)) === false;
+    for (const observer of observers)
+      observer.willWrite?.(version);
     if (!this.#active.insert(version))
       return false;
     for (const observer of observers)
@@ -34503,28 +34824,27 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const places = values === undefined ? null : new ValuePlaces(log, values);
   const store = new VersionStore(tree, { memory, state, firstArena }, places, env.clock, options);
   const fences = new Fences;
-  const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD);
+  const damage = {
+    onDamage(cause) {
+      quarantine.refusalCount += 1;
+      return cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
+    },
+    onReadDamage(cause) {
+      store.receipts.loseEntry();
+      quarantine.note(cause);
+    },
+    onSessionLost: () => quarantine.noteSessions(),
+    onUndecided: (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs),
+    onRefused: (cause, bucket, key) => lone.repeatedMs === null || quarantine.noteRefused(cause, bucket, key, lone.repeatedMs),
+    mayDeleteUnread: (cause) => isAlone() && quarantine.note(cause)
+  };
+  const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD, damage);
   const { flushed } = tree;
   const applier = new Applier(context, env.modules);
   applier.continueBehind(flushed);
   const isAlone = () => isLone(options, applier);
   const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
-  applier.onDamage = (cause) => {
-    quarantine.refusalCount += 1;
-    return cause instanceof LedgerGap || quarantine.note(cause) && quarantine.isDurable;
-  };
-  context.mayDeleteUnread = (cause) => isAlone() && quarantine.note(cause);
-  context.onReadDamage = (cause) => {
-    store.receipts.loseEntry();
-    return quarantine.note(cause);
-  };
-  applier.onSessionLost = () => quarantine.noteSessions();
   const lone = new LoneMember(options, log.lastIndex, applier, quarantine);
-  applier.onUndecided = (bucket, keys, reason) => lone.mayJustRefuse || quarantine.noteUndecided(bucket, keys, reason, lone.repeatedMs);
-  applier.onRefused = (cause, bucket, key) => {
-    const { repeatedMs } = lone;
-    return repeatedMs === null || quarantine.noteRefused(cause, bucket, key, repeatedMs);
-  };
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
   loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
@@ -34574,7 +34894,7 @@ function withPossibleIo({ disk, log }, { shard, directory, log: options }) {
   return { ...options, isDirect: false };
 }
 function withPossibleReads({ disk, log }, { shard, directory, tree }) {
-  if (disk.encryption !== undefined)
+  if (disk.mapsByCopy === true)
     return { ...tree, tableIo: "direct" };
   const obstacle = tree.tableIo === "direct" ? disk.directReadObstacle(directory) : null;
   if (obstacle === null)
@@ -37133,7 +37453,7 @@ class Gets {
       if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES3)
         continue;
       for (;typeof outcome !== "number" && i < count - 1 && isSame(keys, this.#wanted[i], this.#wanted[i + 1]); i++) {
-        if (this.#wanted[i + 1].grantBytes < this.#answerBytes)
+        if (this.#wanted[i + 1].reservationBytes < this.#answerBytes)
           break;
         encodeSameAnswer(this.#writer);
       }
@@ -37164,7 +37484,7 @@ class Gets {
     }
   }
   #encode(store, keys, i, nowMs) {
-    const { bucket, start, end, hash, metadataOnly, isStamped, grantBytes } = this.#wanted[i];
+    const { bucket, start, end, hash, metadataOnly, isStamped, reservationBytes } = this.#wanted[i];
     const batched = this.#batched[i];
     const isKnown = batched?.isComplete === true && batched.lookUp.found?.kind !== VersionKind.pointer;
     const found = isKnown ? batched.lookUp.found : store.find(bucket, keys, start, end, hash) ? store : null;
@@ -37173,7 +37493,7 @@ class Gets {
       answer = NIL;
     else if (isCollection(found.kind))
       answer = metadataOnly || isStamped ? describe2(found, metadataOnly, isStamped) : WRONG_TYPE;
-    else if (!metadataOnly && found.valueEnd - found.valueStart > grantBytes)
+    else if (!metadataOnly && found.valueEnd - found.valueStart > reservationBytes)
       return found.valueEnd - found.valueStart;
     else if (isStamped) {
       const value = metadataOnly ? EMPTY_BYTES : found.valueBytes.subarray(found.valueStart, found.valueEnd);
@@ -37186,7 +37506,7 @@ class Gets {
       return encodeValue2(found, this.#writer);
     }
     this.#answerBytes = resultBytes(answer);
-    if (this.#answerBytes > grantBytes)
+    if (this.#answerBytes > reservationBytes)
       return this.#answerBytes;
     encodeOtherAnswer(answer, this.#writer);
     return null;
@@ -37205,7 +37525,7 @@ var BLOB_BYTES_MIN = 4;
 var KEPT_BYTES4 = 16 * 1024;
 var SUMMARY_QUERY = Uint8Array.of(254);
 var WRITER5 = new ByteWriter;
-var READER5 = new ByteReader("PROTOCOL", "a query");
+var READER6 = new ByteReader("PROTOCOL", "a query");
 
 class WordList {
   count;
@@ -37245,7 +37565,7 @@ function answerQuery(encoded, found) {
   };
 }
 function decodeQuery(encoded) {
-  const from = READER5.over(encoded);
+  const from = READER6.over(encoded);
   const run = caught(() => {
     const call = readRow(from.u8())?.call;
     const words = new WordList(Array.from({ length: from.count(BLOB_BYTES_MIN) }, () => from.blob()));
@@ -38101,7 +38421,7 @@ function answerRead(parts, read, nowMs) {
     case "past":
       return answerPast({ store, fences, valueBytesMax, applied: stampOf(applier), nowMs }, read.bucket, read.query);
     case "receipts":
-      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.round, read.numbers)) };
+      return { kind: "bytes", bytes: encodeWhole(FOUND_RECEIPTS, store.receipts.find(read.epoch, read.numbers)) };
     case "before":
       return getBefore(context, read);
     case "garbage":
@@ -38251,7 +38571,7 @@ class ReadRequests {
   #waiting = [];
   #walks = [];
   #deferred = new Map;
-  #lastTicket = 0;
+  #lastDeferralId = 0;
   #gets = null;
   constructor(parts, clock, reply, ofServices) {
     this.#ofServices = ofServices;
@@ -38279,14 +38599,14 @@ class ReadRequests {
     for (const read of waiting.splice(0, count))
       this.#answer(read);
   }
-  resume({ ticket, requestId, grantBytes }) {
-    const task = this.#deferred.get(ticket);
-    this.#deferred.delete(ticket);
+  resume({ deferralId, requestId, reservationBytes }) {
+    const task = this.#deferred.get(deferralId);
+    this.#deferred.delete(deferralId);
     task.requestId = requestId;
-    task.grantBytes = grantBytes;
-    if (grantBytes === 0)
+    task.reservationBytes = reservationBytes;
+    if (reservationBytes === 0)
       task.state?.release();
-    else if (grantBytes <= AT_ONCE_BYTES_MAX)
+    else if (reservationBytes <= AT_ONCE_BYTES_MAX)
       this.#repeat(task);
     else
       this.#walks.push({ task, walk: null });
@@ -38306,12 +38626,12 @@ class ReadRequests {
     const { requestId } = request;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
     if (request.type === "read")
-      return this.#begin({ requestId, grantBytes: request.grantBytes, read: request.read, nowMs, state: null }, nowMs);
+      return this.#begin({ requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null }, nowMs);
     const { keys } = request;
     this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
       send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
-      defer: (place, wanted, neededBytes) => this.#defer({ requestId, grantBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place)
+      defer: (place, wanted, neededBytes) => this.#defer({ requestId, reservationBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place)
     });
   }
   #begin(task, nowMs) {
@@ -38319,7 +38639,7 @@ class ReadRequests {
     if (read.type === "integrity" && read.query.kind === "hashedPage") {
       const { index, id } = read.query;
       this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
-    } else if (read.type === "index" || read.type === "integrity")
+    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache")
       this.#askModule(task, read.type, read, nowMs);
     else
       this.#run(task, () => answerRead(this.#parts, read, nowMs));
@@ -38342,11 +38662,11 @@ class ReadRequests {
   #run(task, read) {
     let outcome;
     try {
-      outcome = metered(task.grantBytes, read);
+      outcome = metered(task.reservationBytes, read);
     } catch (cause) {
       outcome = this.#failure(cause);
     }
-    if (outcome instanceof BeyondGrant)
+    if (outcome instanceof BeyondReservation)
       this.#defer(task, outcome.neededBytes);
     else if ("step" in outcome)
       this.#walks.push({ task, walk: outcome });
@@ -38355,7 +38675,7 @@ class ReadRequests {
   }
   #finish(task, result) {
     const byteCount = resultBytes(result);
-    if (byteCount > task.grantBytes)
+    if (byteCount > task.reservationBytes)
       return this.#defer(task, isOfOneKey(task.read) ? byteCount : 2 * byteCount);
     task.state?.release();
     this.#reply({ type: "readResult", requestId: task.requestId, result });
@@ -38365,9 +38685,9 @@ class ReadRequests {
     const { read, requestId, nowMs } = task;
     if (isOfOneKey(read))
       task.state ??= store.readPoints.keepState(read.bucket, store.lastStamp, nowMs);
-    const ticket = ++this.#lastTicket;
-    this.#deferred.set(ticket, task);
-    this.#reply({ type: "readDeferred", requestId, place, ticket, neededBytes });
+    const deferralId = ++this.#lastDeferralId;
+    this.#deferred.set(deferralId, task);
+    this.#reply({ type: "readDeferred", requestId, place, deferralId, neededBytes });
   }
   #failure(cause) {
     if (!(cause instanceof EnvelopeError))
@@ -38927,6 +39247,184 @@ function hashOf3(start) {
   }
   return hash;
 }
+// src/indexing/searchable-table.json
+var searchable_table_default = {
+  folds: "-=\"'-`\xB4\u02B9\u02BA\u02BB\u02BC\u02BD\u02BE\u02BF\u0374\u058A\u05BE\u05F3\u05F4\u1FEF\u2010\u2011\u2012\u2013\u2018\u2019\u201D\u2032\u207B\u208B\u2212\u30A0\uFE32\uFE63\uFF02\uFF07\uFF0D\uFF40,.=.\xB7\u0387\u0970\u2024\u2027\u30FB\uFE52\uFF0E\uFF65,1 4=\xBC,1 2=\xBD,3 4=\xBE,l.=\u013F\u0140,-n=\u0149,\u05DB=\u05DA\uFB3A,\u05DE=\u05DD\uFB26,\u05E0=\u05DF,\u05E4=\u05E3\uFB43,\u05E6=\u05E5,\u05D5\u05D5=\u05F0,\u05D5\u05D9=\u05F1,\u05D9\u05D9=\u05F2\uFB1F,\u0647=\u0629\u06C0\u06C1\u06C2\u06C3\u06D5\uFBA4\uFBA5\uFBA6\uFBA7\uFBA8\uFBA9\uFE93\uFE94\uD83B\uDE24\uD83B\uDE64\uD83B\uDE84,\u064A=\u0649\u06CC\uFBE8\uFBE9\uFBFC\uFBFD\uFBFE\uFBFF\uFC5D\uFC90\uFEEF\uFEF0\uD83B\uDE09\uD83B\uDE29\uD83B\uDE49\uD83B\uDE69\uD83B\uDE89\uD83B\uDEA9,0=\u0660\u06F0\u07C0\u0966\u09E6\u0A66\u0AE6\u0B66\u0BE6\u0C66\u0CE6\u0D66\u0DE6\u0E50\u0ED0\u0F20\u1040\u1090\u17E0\u1810\u1946\u19D0\u1A80\u1A90\u1B50\u1BB0\u1C40\u1C50\uA620\uA8D0\uA900\uA9D0\uA9F0\uAA50\uABF0\uD801\uDCA0\uD803\uDD30\uD803\uDD40\uD804\uDC66\uD804\uDCF0\uD804\uDD36\uD804\uDDD0\uD804\uDEF0\uD805\uDC50\uD805\uDCD0\uD805\uDE50\uD805\uDEC0\uD805\uDED0\uD805\uDEDA\uD805\uDF30\uD806\uDCE0\uD806\uDD50\uD806\uDFF0\uD807\uDC50\uD807\uDD50\uD807\uDDA0\uD807\uDDE0\uD807\uDF50\uD818\uDD30\uD81A\uDE60\uD81A\uDEC0\uD81A\uDF50\uD81B\uDD70\uD833\uDCF0\uD835\uDFCE\uD835\uDFD8\uD835\uDFE2\uD835\uDFEC\uD835\uDFF6\uD838\uDD40\uD838\uDEF0\uD839\uDCF0\uD839\uDDF1\uD83A\uDD50\uD83E\uDFF0,1=\u0661\u06F1\u07C1\u0967\u09E7\u0A67\u0AE7\u0B67\u0BE7\u0C67\u0CE7\u0D67\u0DE7\u0E51\u0ED1\u0F21\u1041\u1091\u17E1\u1811\u1947\u19D1\u1A81\u1A91\u1B51\u1BB1\u1C41\u1C51\uA621\uA8D1\uA901\uA9D1\uA9F1\uAA51\uABF1\uD801\uDCA1\uD803\uDD31\uD803\uDD41\uD804\uDC67\uD804\uDCF1\uD804\uDD37\uD804\uDDD1\uD804\uDEF1\uD805\uDC51\uD805\uDCD1\uD805\uDE51\uD805\uDEC1\uD805\uDED1\uD805\uDEDB\uD805\uDF31\uD806\uDCE1\uD806\uDD51\uD806\uDFF1\uD807\uDC51\uD807\uDD51\uD807\uDDA1\uD807\uDDE1\uD807\uDF51\uD818\uDD31\uD81A\uDE61\uD81A\uDEC1\uD81A\uDF51\uD81B\uDD71\uD833\uDCF1\uD835\uDFCF\uD835\uDFD9\uD835\uDFE3\uD835\uDFED\uD835\uDFF7\uD838\uDD41\uD838\uDEF1\uD839\uDCF1\uD839\uDDF2\uD83A\uDD51\uD83E\uDFF1,2=\u0662\u06F2\u07C2\u0968\u09E8\u0A68\u0AE8\u0B68\u0BE8\u0C68\u0CE8\u0D68\u0DE8\u0E52\u0ED2\u0F22\u1042\u1092\u17E2\u1812\u1948\u19D2\u1A82\u1A92\u1B52\u1BB2\u1C42\u1C52\uA622\uA8D2\uA902\uA9D2\uA9F2\uAA52\uABF2\uD801\uDCA2\uD803\uDD32\uD803\uDD42\uD804\uDC68\uD804\uDCF2\uD804\uDD38\uD804\uDDD2\uD804\uDEF2\uD805\uDC52\uD805\uDCD2\uD805\uDE52\uD805\uDEC2\uD805\uDED2\uD805\uDEDC\uD805\uDF32\uD806\uDCE2\uD806\uDD52\uD806\uDFF2\uD807\uDC52\uD807\uDD52\uD807\uDDA2\uD807\uDDE2\uD807\uDF52\uD818\uDD32\uD81A\uDE62\uD81A\uDEC2\uD81A\uDF52\uD81B\uDD72\uD833\uDCF2\uD835\uDFD0\uD835\uDFDA\uD835\uDFE4\uD835\uDFEE\uD835\uDFF8\uD838\uDD42\uD838\uDEF2\uD839\uDCF2\uD839\uDDF3\uD83A\uDD52\uD83E\uDFF2,3=\u0663\u06F3\u07C3\u0969\u09E9\u0A69\u0AE9\u0B69\u0BE9\u0C69\u0CE9\u0D69\u0DE9\u0E53\u0ED3\u0F23\u1043\u1093\u17E3\u1813\u1949\u19D3\u1A83\u1A93\u1B53\u1BB3\u1C43\u1C53\uA623\uA8D3\uA903\uA9D3\uA9F3\uAA53\uABF3\uD801\uDCA3\uD803\uDD33\uD803\uDD43\uD804\uDC69\uD804\uDCF3\uD804\uDD39\uD804\uDDD3\uD804\uDEF3\uD805\uDC53\uD805\uDCD3\uD805\uDE53\uD805\uDEC3\uD805\uDED3\uD805\uDEDD\uD805\uDF33\uD806\uDCE3\uD806\uDD53\uD806\uDFF3\uD807\uDC53\uD807\uDD53\uD807\uDDA3\uD807\uDDE3\uD807\uDF53\uD818\uDD33\uD81A\uDE63\uD81A\uDEC3\uD81A\uDF53\uD81B\uDD73\uD833\uDCF3\uD835\uDFD1\uD835\uDFDB\uD835\uDFE5\uD835\uDFEF\uD835\uDFF9\uD838\uDD43\uD838\uDEF3\uD839\uDCF3\uD839\uDDF4\uD83A\uDD53\uD83E\uDFF3,4=\u0664\u06F4\u07C4\u096A\u09EA\u0A6A\u0AEA\u0B6A\u0BEA\u0C6A\u0CEA\u0D6A\u0DEA\u0E54\u0ED4\u0F24\u1044\u1094\u17E4\u1814\u194A\u19D4\u1A84\u1A94\u1B54\u1BB4\u1C44\u1C54\uA624\uA8D4\uA904\uA9D4\uA9F4\uAA54\uABF4\uD801\uDCA4\uD803\uDD34\uD803\uDD44\uD804\uDC6A\uD804\uDCF4\uD804\uDD3A\uD804\uDDD4\uD804\uDEF4\uD805\uDC54\uD805\uDCD4\uD805\uDE54\uD805\uDEC4\uD805\uDED4\uD805\uDEDE\uD805\uDF34\uD806\uDCE4\uD806\uDD54\uD806\uDFF4\uD807\uDC54\uD807\uDD54\uD807\uDDA4\uD807\uDDE4\uD807\uDF54\uD818\uDD34\uD81A\uDE64\uD81A\uDEC4\uD81A\uDF54\uD81B\uDD74\uD833\uDCF4\uD835\uDFD2\uD835\uDFDC\uD835\uDFE6\uD835\uDFF0\uD835\uDFFA\uD838\uDD44\uD838\uDEF4\uD839\uDCF4\uD839\uDDF5\uD83A\uDD54\uD83E\uDFF4,5=\u0665\u06F5\u07C5\u096B\u09EB\u0A6B\u0AEB\u0B6B\u0BEB\u0C6B\u0CEB\u0D6B\u0DEB\u0E55\u0ED5\u0F25\u1045\u1095\u17E5\u1815\u194B\u19D5\u1A85\u1A95\u1B55\u1BB5\u1C45\u1C55\uA625\uA8D5\uA905\uA9D5\uA9F5\uAA55\uABF5\uD801\uDCA5\uD803\uDD35\uD803\uDD45\uD804\uDC6B\uD804\uDCF5\uD804\uDD3B\uD804\uDDD5\uD804\uDEF5\uD805\uDC55\uD805\uDCD5\uD805\uDE55\uD805\uDEC5\uD805\uDED5\uD805\uDEDF\uD805\uDF35\uD806\uDCE5\uD806\uDD55\uD806\uDFF5\uD807\uDC55\uD807\uDD55\uD807\uDDA5\uD807\uDDE5\uD807\uDF55\uD818\uDD35\uD81A\uDE65\uD81A\uDEC5\uD81A\uDF55\uD81B\uDD75\uD833\uDCF5\uD835\uDFD3\uD835\uDFDD\uD835\uDFE7\uD835\uDFF1\uD835\uDFFB\uD838\uDD45\uD838\uDEF5\uD839\uDCF5\uD839\uDDF6\uD83A\uDD55\uD83E\uDFF5,6=\u0666\u06F6\u07C6\u096C\u09EC\u0A6C\u0AEC\u0B6C\u0BEC\u0C6C\u0CEC\u0D6C\u0DEC\u0E56\u0ED6\u0F26\u1046\u1096\u17E6\u1816\u194C\u19D6\u1A86\u1A96\u1B56\u1BB6\u1C46\u1C56\uA626\uA8D6\uA906\uA9D6\uA9F6\uAA56\uABF6\uD801\uDCA6\uD803\uDD36\uD803\uDD46\uD804\uDC6C\uD804\uDCF6\uD804\uDD3C\uD804\uDDD6\uD804\uDEF6\uD805\uDC56\uD805\uDCD6\uD805\uDE56\uD805\uDEC6\uD805\uDED6\uD805\uDEE0\uD805\uDF36\uD806\uDCE6\uD806\uDD56\uD806\uDFF6\uD807\uDC56\uD807\uDD56\uD807\uDDA6\uD807\uDDE6\uD807\uDF56\uD818\uDD36\uD81A\uDE66\uD81A\uDEC6\uD81A\uDF56\uD81B\uDD76\uD833\uDCF6\uD835\uDFD4\uD835\uDFDE\uD835\uDFE8\uD835\uDFF2\uD835\uDFFC\uD838\uDD46\uD838\uDEF6\uD839\uDCF6\uD839\uDDF7\uD83A\uDD56\uD83E\uDFF6,7=\u0667\u06F7\u07C7\u096D\u09ED\u0A6D\u0AED\u0B6D\u0BED\u0C6D\u0CED\u0D6D\u0DED\u0E57\u0ED7\u0F27\u1047\u1097\u17E7\u1817\u194D\u19D7\u1A87\u1A97\u1B57\u1BB7\u1C47\u1C57\uA627\uA8D7\uA907\uA9D7\uA9F7\uAA57\uABF7\uD801\uDCA7\uD803\uDD37\uD803\uDD47\uD804\uDC6D\uD804\uDCF7\uD804\uDD3D\uD804\uDDD7\uD804\uDEF7\uD805\uDC57\uD805\uDCD7\uD805\uDE57\uD805\uDEC7\uD805\uDED7\uD805\uDEE1\uD805\uDF37\uD806\uDCE7\uD806\uDD57\uD806\uDFF7\uD807\uDC57\uD807\uDD57\uD807\uDDA7\uD807\uDDE7\uD807\uDF57\uD818\uDD37\uD81A\uDE67\uD81A\uDEC7\uD81A\uDF57\uD81B\uDD77\uD833\uDCF7\uD835\uDFD5\uD835\uDFDF\uD835\uDFE9\uD835\uDFF3\uD835\uDFFD\uD838\uDD47\uD838\uDEF7\uD839\uDCF7\uD839\uDDF8\uD83A\uDD57\uD83E\uDFF7,8=\u0668\u06F8\u07C8\u096E\u09EE\u0A6E\u0AEE\u0B6E\u0BEE\u0C6E\u0CEE\u0D6E\u0DEE\u0E58\u0ED8\u0F28\u1048\u1098\u17E8\u1818\u194E\u19D8\u1A88\u1A98\u1B58\u1BB8\u1C48\u1C58\uA628\uA8D8\uA908\uA9D8\uA9F8\uAA58\uABF8\uD801\uDCA8\uD803\uDD38\uD803\uDD48\uD804\uDC6E\uD804\uDCF8\uD804\uDD3E\uD804\uDDD8\uD804\uDEF8\uD805\uDC58\uD805\uDCD8\uD805\uDE58\uD805\uDEC8\uD805\uDED8\uD805\uDEE2\uD805\uDF38\uD806\uDCE8\uD806\uDD58\uD806\uDFF8\uD807\uDC58\uD807\uDD58\uD807\uDDA8\uD807\uDDE8\uD807\uDF58\uD818\uDD38\uD81A\uDE68\uD81A\uDEC8\uD81A\uDF58\uD81B\uDD78\uD833\uDCF8\uD835\uDFD6\uD835\uDFE0\uD835\uDFEA\uD835\uDFF4\uD835\uDFFE\uD838\uDD48\uD838\uDEF8\uD839\uDCF8\uD839\uDDF9\uD83A\uDD58\uD83E\uDFF8,9=\u0669\u06F9\u07C9\u096F\u09EF\u0A6F\u0AEF\u0B6F\u0BEF\u0C6F\u0CEF\u0D6F\u0DEF\u0E59\u0ED9\u0F29\u1049\u1099\u17E9\u1819\u194F\u19D9\u1A89\u1A99\u1B59\u1BB9\u1C49\u1C59\uA629\uA8D9\uA909\uA9D9\uA9F9\uAA59\uABF9\uD801\uDCA9\uD803\uDD39\uD803\uDD49\uD804\uDC6F\uD804\uDCF9\uD804\uDD3F\uD804\uDDD9\uD804\uDEF9\uD805\uDC59\uD805\uDCD9\uD805\uDE59\uD805\uDEC9\uD805\uDED9\uD805\uDEE3\uD805\uDF39\uD806\uDCE9\uD806\uDD59\uD806\uDFF9\uD807\uDC59\uD807\uDD59\uD807\uDDA9\uD807\uDDE9\uD807\uDF59\uD818\uDD39\uD81A\uDE69\uD81A\uDEC9\uD81A\uDF59\uD81B\uDD79\uD833\uDCF9\uD835\uDFD7\uD835\uDFE1\uD835\uDFEB\uD835\uDFF5\uD835\uDFFF\uD838\uDD49\uD838\uDEF9\uD839\uDCF9\uD839\uDDFA\uD83A\uDD59\uD83E\uDFF9,\u0627=\u0671\uFB50\uFB51\uD83B\uDE00\uD83B\uDE80,\u0643=\u06A9\uFB8E\uFB8F\uFB90\uFB91\uD83B\uDE0A\uD83B\uDE2A\uD83B\uDE6A,\u0902=\u0901,\u0928=\u0929,\u0930=\u0931,\u0933=\u0934,=\u093C\u09BC\u0A3C\u0ABC\u0B3C\u0C3C\u0CBC\u1037\u1B34\u1BE6\u1C37\uA9B3\uD804\uDCBA\uD804\uDD73\uD804\uDDCA\uD804\uDE36\uD804\uDEE9\uD804\uDF3B\uD804\uDF3C\uD805\uDC46\uD805\uDCC3\uD805\uDDC0\uD805\uDEB7\uD806\uDC3A\uD806\uDD43\uD807\uDD42\uD83A\uDD4A,\u0915=\u0958,\u0916=\u0959,\u0917=\u095A,\u091C=\u095B,\u0921=\u095C,\u0922=\u095D,\u092B=\u095E,\u092F=\u095F,\u09A4\u09CD=\u09CE,\u09A1=\u09DC,\u09A2=\u09DD,\u09AF=\u09DF,\u0A32=\u0A33,\u0A38=\u0A36,\u0A16=\u0A59,\u0A17=\u0A5A,\u0A1C=\u0A5B,\u0A2B=\u0A5E,\u0B21=\u0B5C,\u0B22=\u0B5D,\u0D23\u0D4D=\u0D7A,\u0D28\u0D4D=\u0D7B,\u0D30\u0D4D=\u0D7C,\u0D32\u0D4D=\u0D7D,\u0D33\u0D4D=\u0D7E,\u0D15\u0D4D=\u0D7F,a-=\u1E9A,+=\u200B\u200C,+rs+=\u20A8,+a c+=\u2100,+a s+=\u2101,+ c+=\u2103,+c o+=\u2105,+c u+=\u2106,+ f+=\u2109,+no+=\u2116,+sm+=\u2120,+tel+=\u2121,+tm+=\u2122,+i+=\u2139\u24BE\u24D8\uD833\uDCDE\uD83C\uDD38,+fax+=\u213B,1 7=\u2150,1 9=\u2151,1 10=\u2152,1 3=\u2153,2 3=\u2154,1 5=\u2155,2 5=\u2156,3 5=\u2157,4 5=\u2158,1 6=\u2159,5 6=\u215A,1 8=\u215B,3 8=\u215C,5 8=\u215D,7 8=\u215E,1 =\u215F\uD83C\uDD02,0 3=\u2189, 1 =\u2474, 2 =\u2475, 3 =\u2476, 4 =\u2477, 5 =\u2478, 6 =\u2479, 7 =\u247A, 8 =\u247B, 9 =\u247C, 10 =\u247D, 11 =\u247E, 12 =\u247F, 13 =\u2480, 14 =\u2481, 15 =\u2482, 16 =\u2483, 17 =\u2484, 18 =\u2485, 19 =\u2486, 20 =\u2487,1.=\u2488,2.=\u2489,3.=\u248A,4.=\u248B,5.=\u248C,6.=\u248D,7.=\u248E,8.=\u248F,9.=\u2490,10.=\u2491,11.=\u2492,12.=\u2493,13.=\u2494,14.=\u2495,15.=\u2496,16.=\u2497,17.=\u2498,18.=\u2499,19.=\u249A,20.=\u249B,+ a +=\u249C\uD83C\uDD10,+ b +=\u249D\uD83C\uDD11,+ c +=\u249E\uD83C\uDD12,+ d +=\u249F\uD83C\uDD13,+ e +=\u24A0\uD83C\uDD14,+ f +=\u24A1\uD83C\uDD15,+ g +=\u24A2\uD83C\uDD16,+ h +=\u24A3\uD83C\uDD17,+ i +=\u24A4\uD83C\uDD18,+ j +=\u24A5\uD83C\uDD19,+ k +=\u24A6\uD83C\uDD1A,+ l +=\u24A7\uD83C\uDD1B,+ m +=\u24A8\uD83C\uDD1C,+ n +=\u24A9\uD83C\uDD1D,+ o +=\u24AA\uD83C\uDD1E,+ p +=\u24AB\uD83C\uDD1F,+ q +=\u24AC\uD83C\uDD20,+ r +=\u24AD\uD83C\uDD21,+ s +=\u24AE\uD83C\uDD22\uD83C\uDD2A,+ t +=\u24AF\uD83C\uDD23,+ u +=\u24B0\uD83C\uDD24,+ v +=\u24B1\uD83C\uDD25,+ w +=\u24B2\uD83C\uDD26,+ x +=\u24B3\uD83C\uDD27,+ y +=\u24B4\uD83C\uDD28,+ z +=\u24B5\uD83C\uDD29,+a+=\u24B6\u24D0\uD833\uDCD6\uD83C\uDD30,+b+=\u24B7\u24D1\uD833\uDCD7\uD83C\uDD31,+c+=\u24B8\u24D2\uD833\uDCD8\uD83C\uDD2B\uD83C\uDD32,+d+=\u24B9\u24D3\uD833\uDCD9\uD83C\uDD33,+e+=\u24BA\u24D4\uD833\uDCDA\uD83C\uDD34,+f+=\u24BB\u24D5\uD833\uDCDB\uD83C\uDD35,+g+=\u24BC\u24D6\uD833\uDCDC\uD83C\uDD36,+h+=\u24BD\u24D7\uD833\uDCDD\uD83C\uDD37,+j+=\u24BF\u24D9\uD833\uDCDF\uD83C\uDD39,+k+=\u24C0\u24DA\uD833\uDCE0\uD83C\uDD3A,+l+=\u24C1\u24DB\uD833\uDCE1\uD83C\uDD3B,+m+=\u24C2\u24DC\uD833\uDCE2\uD83C\uDD3C,+n+=\u24C3\u24DD\uD833\uDCE3\uD83C\uDD3D,+o+=\u24C4\u24DE\uD833\uDCE4\uD83C\uDD3E,+p+=\u24C5\u24DF\uD833\uDCE5\uD83C\uDD3F,+q+=\u24C6\u24E0\uD833\uDCE6\uD83C\uDD40,+r+=\u24C7\u24E1\uD833\uDCE7\uD83C\uDD2C\uD83C\uDD41,+s+=\u24C8\u24E2\uD833\uDCE8\uD83C\uDD42,+t+=\u24C9\u24E3\uD833\uDCE9\uD83C\uDD43,+u+=\u24CA\u24E4\uD833\uDCEA\uD83C\uDD44,+v+=\u24CB\u24E5\uD833\uDCEB\uD83C\uDD45,+w+=\u24CC\u24E6\uD833\uDCEC\uD83C\uDD46,+x+=\u24CD\u24E7\uD833\uDCED\uD83C\uDD47,+y+=\u24CE\u24E8\uD833\uDCEE\uD83C\uDD48,+z+=\u24CF\u24E9\uD833\uDCEF\uD83C\uDD49,\u6BCD=\u2E9F,\u9F9F=\u2EF3,\u4E00=\u2F00,\u4E28=\u2F01,\u4E36=\u2F02,\u4E3F=\u2F03,\u4E59=\u2F04,\u4E85=\u2F05,\u4E8C=\u2F06,\u4EA0=\u2F07,\u4EBA=\u2F08,\u513F=\u2F09,\u5165=\u2F0A,\u516B=\u2F0B,\u5182=\u2F0C,\u5196=\u2F0D,\u51AB=\u2F0E,\u51E0=\u2F0F,\u51F5=\u2F10\uD87E\uDC1D,\u5200=\u2F11,\u529B=\u2F12\uF98A,\u52F9=\u2F13,\u5315=\u2F14,\u531A=\u2F15,\u5338=\u2F16,\u5341=\u2F17,\u535C=\u2F18,\u5369=\u2F19,\u5382=\u2F1A,\u53B6=\u2F1B,\u53C8=\u2F1C,\u53E3=\u2F1D,\u56D7=\u2F1E,\u571F=\u2F1F,\u58EB=\u2F20,\u5902=\u2F21,\u590A=\u2F22,\u5915=\u2F23,\u5927=\u2F24,\u5973=\u2F25\uF981,\u5B50=\u2F26,\u5B80=\u2F27,\u5BF8=\u2F28,\u5C0F=\u2F29,\u5C22=\u2F2A\uD87E\uDC75,\u5C38=\u2F2B,\u5C6E=\u2F2C\uFA3C\uD87E\uDC78,\u5C71=\u2F2D,\u5DDB=\u2F2E,\u5DE5=\u2F2F,\u5DF1=\u2F30,\u5DFE=\u2F31,\u5E72=\u2F32,\u5E7A=\u2F33,\u5E7F=\u2F34,\u5EF4=\u2F35,\u5EFE=\u2F36\uD87E\uDC90,\u5F0B=\u2F37,\u5F13=\u2F38,\u5F50=\u2F39,\u5F61=\u2F3A,\u5F73=\u2F3B,\u5FC3=\u2F3C,\u6208=\u2F3D,\u6236=\u2F3E,\u624B=\u2F3F,\u652F=\u2F40,\u6534=\u2F41,\u6587=\u2F42,\u6597=\u2F43,\u65A4=\u2F44,\u65B9=\u2F45,\u65E0=\u2F46,\u65E5=\u2F47,\u66F0=\u2F48,\u6708=\u2F49,\u6728=\u2F4A,\u6B20=\u2F4B,\u6B62=\u2F4C,\u6B79=\u2F4D\uFA95,\u6BB3=\u2F4E,\u6BCB=\u2F4F,\u6BD4=\u2F50,\u6BDB=\u2F51,\u6C0F=\u2F52,\u6C14=\u2F53,\u6C34=\u2F54,\u706B=\u2F55,\u722A=\u2F56,\u7236=\u2F57,\u723B=\u2F58,\u723F=\u2F59,\u7247=\u2F5A,\u7259=\u2F5B,\u725B=\u2F5C,\u72AC=\u2F5D,\u7384=\u2F5E,\u7389=\u2F5F,\u74DC=\u2F60,\u74E6=\u2F61,\u7518=\u2F62,\u751F=\u2F63,\u7528=\u2F64,\u7530=\u2F65,\u758B=\u2F66,\u7592=\u2F67,\u7676=\u2F68,\u767D=\u2F69,\u76AE=\u2F6A,\u76BF=\u2F6B,\u76EE=\u2F6C,\u77DB=\u2F6D,\u77E2=\u2F6E,\u77F3=\u2F6F,\u793A=\u2F70,\u79B8=\u2F71,\u79BE=\u2F72,\u7A74=\u2F73,\u7ACB=\u2F74\uF9F7,\u7AF9=\u2F75,\u7C73=\u2F76,\u7CF8=\u2F77,\u7F36=\u2F78,\u7F51=\u2F79,\u7F8A=\u2F7A,\u7FBD=\u2F7B\uFA1E,\u8001=\u2F7C\uF934,\u800C=\u2F7D,\u8012=\u2F7E,\u8033=\u2F7F,\u807F=\u2F80,\u8089=\u2F81,\u81E3=\u2F82,\u81EA=\u2F83,\u81F3=\u2F84,\u81FC=\u2F85,\u820C=\u2F86,\u821B=\u2F87,\u821F=\u2F88,\u826E=\u2F89,\u8272=\u2F8A,\u8278=\u2F8B,\u864D=\u2F8C,\u866B=\u2F8D,\u8840=\u2F8E,\u884C=\u2F8F\uFA08,\u8863=\u2F90\uD87E\uDDC4,\u897E=\u2F91,\u898B=\u2F92\uFA0A,\u89D2=\u2F93,\u8A00=\u2F94,\u8C37=\u2F95,\u8C46=\u2F96,\u8C55=\u2F97\uD87E\uDDD2,\u8C78=\u2F98,\u8C9D=\u2F99,\u8D64=\u2F9A,\u8D70=\u2F9B,\u8DB3=\u2F9C,\u8EAB=\u2F9D,\u8ECA=\u2F9E\uF902,\u8F9B=\u2F9F,\u8FB0=\u2FA0\uF971,\u8FB5=\u2FA1,\u9091=\u2FA2,\u9149=\u2FA3,\u91C6=\u2FA4,\u91CC=\u2FA5\uF9E9,\u91D1=\u2FA6\uF90A,\u9577=\u2FA7,\u9580=\u2FA8,\u961C=\u2FA9,\u96B6=\u2FAA,\u96B9=\u2FAB,\u96E8=\u2FAC,\u9751=\u2FAD,\u975E=\u2FAE,\u9762=\u2FAF,\u9769=\u2FB0,\u97CB=\u2FB1,\u97ED=\u2FB2,\u97F3=\u2FB3,\u9801=\u2FB4,\u98A8=\u2FB5,\u98DB=\u2FB6,\u98DF=\u2FB7,\u9996=\u2FB8,\u9999=\u2FB9,\u99AC=\u2FBA,\u9AA8=\u2FBB,\u9AD8=\u2FBC,\u9ADF=\u2FBD,\u9B25=\u2FBE,\u9B2F=\u2FBF,\u9B32=\u2FC0,\u9B3C=\u2FC1,\u9B5A=\u2FC2,\u9CE5=\u2FC3,\u9E75=\u2FC4,\u9E7F=\u2FC5\uF940,\u9EA5=\u2FC6,\u9EBB=\u2FC7\uD87E\uDE15,\u9EC3=\u2FC8,\u9ECD=\u2FC9,\u9ED1=\u2FCA,\u9EF9=\u2FCB\uD87E\uDE17,\u9EFD=\u2FCC,\u9F0E=\u2FCD,\u9F13=\u2FCE,\u9F20=\u2FCF,\u9F3B=\u2FD0\uD87E\uDE1C,\u9F4A=\u2FD1,\u9F52=\u2FD2,\u9F8D=\u2FD3\uF9C4,\u9F9C=\u2FD4\uF907\uF908\uFACE,\u9FA0=\u2FD5,\u3099=\u309B,\u309A=\u309C,\u3041=\u30A1\uFF67,\u3042=\u30A2\uFF71,\u3043=\u30A3\uFF68,\u3044=\u30A4\uFF72,\u3045=\u30A5\uFF69,\u3046=\u30A6\uFF73,\u3047=\u30A7\uFF6A,\u3048=\u30A8\uFF74,\u3049=\u30A9\uFF6B,\u304A=\u30AA\uFF75,\u304B=\u30AB\uFF76,\u304B\u3099=\u30AC,\u304D=\u30AD\uFF77,\u304D\u3099=\u30AE,\u304F=\u30AF\uFF78,\u304F\u3099=\u30B0,\u3051=\u30B1\uFF79,\u3051\u3099=\u30B2,\u3053=\u30B3\uFF7A,\u3053\u3099=\u30B4,\u3055=\u30B5\uFF7B,\u3055\u3099=\u30B6,\u3057=\u30B7\uFF7C,\u3057\u3099=\u30B8,\u3059=\u30B9\uFF7D,\u3059\u3099=\u30BA,\u305B=\u30BB\uFF7E,\u305B\u3099=\u30BC,\u305D=\u30BD\uFF7F,\u305D\u3099=\u30BE,\u305F=\u30BF\uFF80,\u305F\u3099=\u30C0,\u3061=\u30C1\uFF81,\u3061\u3099=\u30C2,\u3063=\u30C3\uFF6F,\u3064=\u30C4\uFF82,\u3064\u3099=\u30C5,\u3066=\u30C6\uFF83,\u3066\u3099=\u30C7,\u3068=\u30C8\uFF84,\u3068\u3099=\u30C9,\u306A=\u30CA\uFF85,\u306B=\u30CB\uFF86,\u306C=\u30CC\uFF87,\u306D=\u30CD\uFF88,\u306E=\u30CE\uFF89,\u306F=\u30CF\uFF8A,\u306F\u3099=\u30D0,\u306F\u309A=\u30D1,\u3072=\u30D2\uFF8B,\u3072\u3099=\u30D3,\u3072\u309A=\u30D4,\u3075=\u30D5\uFF8C,\u3075\u3099=\u30D6,\u3075\u309A=\u30D7,\u3078=\u30D8\uFF8D,\u3078\u3099=\u30D9,\u3078\u309A=\u30DA,\u307B=\u30DB\uFF8E,\u307B\u3099=\u30DC,\u307B\u309A=\u30DD,\u307E=\u30DE\uFF8F,\u307F=\u30DF\uFF90,\u3080=\u30E0\uFF91,\u3081=\u30E1\uFF92,\u3082=\u30E2\uFF93,\u3083=\u30E3\uFF6C,\u3084=\u30E4\uFF94,\u3085=\u30E5\uFF6D,\u3086=\u30E6\uFF95,\u3087=\u30E7\uFF6E,\u3088=\u30E8\uFF96,\u3089=\u30E9\uFF97,\u308A=\u30EA\uFF98,\u308B=\u30EB\uFF99,\u308C=\u30EC\uFF9A,\u308D=\u30ED\uFF9B,\u308E=\u30EE,\u308F=\u30EF\uFF9C,\u3090=\u30F0,\u3091=\u30F1,\u3092=\u30F2\uFF66,\u3093=\u30F3\uFF9D,\u3046\u3099=\u30F4,\u3095=\u30F5,\u3096=\u30F6,\u308F\u3099=\u30F7,\u3090\u3099=\u30F8,\u3091\u3099=\u30F9,\u3092\u3099=\u30FA,\u309D=\u30FD,\u309D\u3099=\u30FE,\u3053\u3068=\u30FF,+\u4E0A+=\u3196\u32A4,+\u4E2D+=\u3197\u32A5\uD83C\uDE2D,+\u4E0B+=\u3198\u32A6,+\u7532+=\u3199,+\u4E59+=\u319A,+\u4E19+=\u319B,+\u4E01+=\u319C,+\u5929+=\u319D\uD83C\uDE17,+\u5730+=\u319E,+\u4EBA+=\u319F,+ \u1100 +=\u3200,+ \u1102 +=\u3201,+ \u1103 +=\u3202,+ \u1105 +=\u3203,+ \u1106 +=\u3204,+ \u1107 +=\u3205,+ \u1109 +=\u3206,+ \u110B +=\u3207,+ \u110C +=\u3208,+ \u110E +=\u3209,+ \u110F +=\u320A,+ \u1110 +=\u320B,+ \u1111 +=\u320C,+ \u1112 +=\u320D,+ \u1100\u1161 +=\u320E,+ \u1102\u1161 +=\u320F,+ \u1103\u1161 +=\u3210,+ \u1105\u1161 +=\u3211,+ \u1106\u1161 +=\u3212,+ \u1107\u1161 +=\u3213,+ \u1109\u1161 +=\u3214,+ \u110B\u1161 +=\u3215,+ \u110C\u1161 +=\u3216,+ \u110E\u1161 +=\u3217,+ \u110F\u1161 +=\u3218,+ \u1110\u1161 +=\u3219,+ \u1111\u1161 +=\u321A,+ \u1112\u1161 +=\u321B,+ \u110C\u116E +=\u321C,+ \u110B\u1169\u110C\u1165\u11AB +=\u321D,+ \u110B\u1169\u1112\u116E +=\u321E, \u4E00 =\u3220, \u4E8C =\u3221, \u4E09 =\u3222, \u56DB =\u3223, \u4E94 =\u3224, \u516D =\u3225, \u4E03 =\u3226, \u516B =\u3227, \u4E5D =\u3228, \u5341 =\u3229,+ \u6708 +=\u322A,+ \u706B +=\u322B,+ \u6C34 +=\u322C,+ \u6728 +=\u322D,+ \u91D1 +=\u322E,+ \u571F +=\u322F,+ \u65E5 +=\u3230,+ \u682A +=\u3231,+ \u6709 +=\u3232,+ \u793E +=\u3233,+ \u540D +=\u3234,+ \u7279 +=\u3235,+ \u8CA1 +=\u3236,+ \u795D +=\u3237,+ \u52B4 +=\u3238,+ \u4EE3 +=\u3239,+ \u547C +=\u323A,+ \u5B66 +=\u323B,+ \u76E3 +=\u323C,+ \u4F01 +=\u323D,+ \u8CC7 +=\u323E,+ \u5354 +=\u323F,+ \u796D +=\u3240,+ \u4F11 +=\u3241,+ \u81EA +=\u3242,+ \u81F3 +=\u3243,+\u554F+=\u3244,+\u5E7C+=\u3245,+\u6587+=\u3246,+\u7B8F+=\u3247,+pte+=\u3250,+\u1100+=\u3260,+\u1102+=\u3261,+\u1103+=\u3262,+\u1105+=\u3263,+\u1106+=\u3264,+\u1107+=\u3265,+\u1109+=\u3266,+\u110B+=\u3267,+\u110C+=\u3268,+\u110E+=\u3269,+\u110F+=\u326A,+\u1110+=\u326B,+\u1111+=\u326C,+\u1112+=\u326D,+\u1100\u1161+=\u326E,+\u1102\u1161+=\u326F,+\u1103\u1161+=\u3270,+\u1105\u1161+=\u3271,+\u1106\u1161+=\u3272,+\u1107\u1161+=\u3273,+\u1109\u1161+=\u3274,+\u110B\u1161+=\u3275,+\u110C\u1161+=\u3276,+\u110E\u1161+=\u3277,+\u110F\u1161+=\u3278,+\u1110\u1161+=\u3279,+\u1111\u1161+=\u327A,+\u1112\u1161+=\u327B,+\u110E\u1161\u11B7\u1100\u1169+=\u327C,+\u110C\u116E\u110B\u1174+=\u327D,+\u110B\u116E+=\u327E,+\u6708+=\u328A\uD83C\uDE37,+\u706B+=\u328B,+\u6C34+=\u328C,+\u6728+=\u328D,+\u91D1+=\u328E,+\u571F+=\u328F,+\u65E5+=\u3290,+\u682A+=\u3291,+\u6709+=\u3292\uD83C\uDE36,+\u793E+=\u3293,+\u540D+=\u3294,+\u7279+=\u3295,+\u8CA1+=\u3296,+\u795D+=\u3297,+\u52B4+=\u3298,+\u79D8+=\u3299,+\u7537+=\u329A,+\u5973+=\u329B,+\u9069+=\u329C,+\u512A+=\u329D,+\u5370+=\u329E,+\u6CE8+=\u329F,+\u9805+=\u32A0,+\u4F11+=\u32A1,+\u5199+=\u32A2,+\u6B63+=\u32A3,+\u5DE6+=\u32A7\uD83C\uDE2C,+\u53F3+=\u32A8\uD83C\uDE2E,+\u533B+=\u32A9,+\u5B97+=\u32AA,+\u5B66+=\u32AB,+\u76E3+=\u32AC,+\u4F01+=\u32AD,+\u8CC7+=\u32AE,+\u5354+=\u32AF,+\u591C+=\u32B0,+1\u6708+=\u32C0,+2\u6708+=\u32C1,+3\u6708+=\u32C2,+4\u6708+=\u32C3,+5\u6708+=\u32C4,+6\u6708+=\u32C5,+7\u6708+=\u32C6,+8\u6708+=\u32C7,+9\u6708+=\u32C8,+10\u6708+=\u32C9,+11\u6708+=\u32CA,+12\u6708+=\u32CB,+hg+=\u32CC,+erg+=\u32CD,+ev+=\u32CE,+ltd+=\u32CF,+\u3042+=\u32D0,+\u3044+=\u32D1,+\u3046+=\u32D2,+\u3048+=\u32D3,+\u304A+=\u32D4,+\u304B+=\u32D5,+\u304D+=\u32D6,+\u304F+=\u32D7,+\u3051+=\u32D8,+\u3053+=\u32D9,+\u3055+=\u32DA\uD83C\uDE02,+\u3057+=\u32DB,+\u3059+=\u32DC,+\u305B+=\u32DD,+\u305D+=\u32DE,+\u305F+=\u32DF,+\u3061+=\u32E0,+\u3064+=\u32E1,+\u3066+=\u32E2,+\u3068+=\u32E3,+\u306A+=\u32E4,+\u306B+=\u32E5,+\u306C+=\u32E6,+\u306D+=\u32E7,+\u306E+=\u32E8,+\u306F+=\u32E9,+\u3072+=\u32EA,+\u3075+=\u32EB,+\u3078+=\u32EC,+\u307B+=\u32ED,+\u307E+=\u32EE,+\u307F+=\u32EF,+\u3080+=\u32F0,+\u3081+=\u32F1,+\u3082+=\u32F2,+\u3084+=\u32F3,+\u3086+=\u32F4,+\u3088+=\u32F5,+\u3089+=\u32F6,+\u308A+=\u32F7,+\u308B+=\u32F8,+\u308C+=\u32F9,+\u308D+=\u32FA,+\u308F+=\u32FB,+\u3090+=\u32FC,+\u3091+=\u32FD,+\u3092+=\u32FE,+\u4EE4\u548C+=\u32FF,+\u3042\u306F\u309A\u30FC\u3068+=\u3300,+\u3042\u308B\u3075\u3041+=\u3301,+\u3042\u3093\u3078\u309A\u3042+=\u3302,+\u3042\u30FC\u308B+=\u3303,+\u3044\u306B\u3093\u304F\u3099+=\u3304,+\u3044\u3093\u3061+=\u3305,+\u3046\u3049\u3093+=\u3306,+\u3048\u3059\u304F\u30FC\u3068\u3099+=\u3307,+\u3048\u30FC\u304B\u30FC+=\u3308,+\u304A\u3093\u3059+=\u3309,+\u304A\u30FC\u3080+=\u330A,+\u304B\u3044\u308A+=\u330B,+\u304B\u3089\u3063\u3068+=\u330C,+\u304B\u308D\u308A\u30FC+=\u330D,+\u304B\u3099\u308D\u3093+=\u330E,+\u304B\u3099\u3093\u307E+=\u330F,+\u304D\u3099\u304B\u3099+=\u3310,+\u304D\u3099\u306B\u30FC+=\u3311,+\u304D\u3085\u308A\u30FC+=\u3312,+\u304D\u3099\u308B\u305F\u3099\u30FC+=\u3313,+\u304D\u308D+=\u3314,+\u304D\u308D\u304F\u3099\u3089\u3080+=\u3315,+\u304D\u308D\u3081\u30FC\u3068\u308B+=\u3316,+\u304D\u308D\u308F\u3063\u3068+=\u3317,+\u304F\u3099\u3089\u3080+=\u3318,+\u304F\u3099\u3089\u3080\u3068\u3093+=\u3319,+\u304F\u308B\u305B\u3099\u3044\u308D+=\u331A,+\u304F\u308D\u30FC\u306D+=\u331B,+\u3051\u30FC\u3059+=\u331C,+\u3053\u308B\u306A+=\u331D,+\u3053\u30FC\u307B\u309A+=\u331E,+\u3055\u3044\u304F\u308B+=\u331F,+\u3055\u3093\u3061\u30FC\u3080+=\u3320,+\u3057\u308A\u3093\u304F\u3099+=\u3321,+\u305B\u3093\u3061+=\u3322,+\u305B\u3093\u3068+=\u3323,+\u305F\u3099\u30FC\u3059+=\u3324,+\u3066\u3099\u3057+=\u3325,+\u3068\u3099\u308B+=\u3326,+\u3068\u3093+=\u3327,+\u306A\u306E+=\u3328,+\u306E\u3063\u3068+=\u3329,+\u306F\u3044\u3064+=\u332A,+\u306F\u309A\u30FC\u305B\u3093\u3068+=\u332B,+\u306F\u309A\u30FC\u3064+=\u332C,+\u306F\u3099\u30FC\u308C\u308B+=\u332D,+\u3072\u309A\u3042\u3059\u3068\u308B+=\u332E,+\u3072\u309A\u304F\u308B+=\u332F,+\u3072\u309A\u3053+=\u3330,+\u3072\u3099\u308B+=\u3331,+\u3075\u3041\u3089\u3063\u3068\u3099+=\u3332,+\u3075\u3043\u30FC\u3068+=\u3333,+\u3075\u3099\u3063\u3057\u3047\u308B+=\u3334,+\u3075\u3089\u3093+=\u3335,+\u3078\u304F\u305F\u30FC\u308B+=\u3336,+\u3078\u309A\u305D+=\u3337,+\u3078\u309A\u306B\u3072+=\u3338,+\u3078\u308B\u3064+=\u3339,+\u3078\u309A\u3093\u3059+=\u333A,+\u3078\u309A\u30FC\u3057\u3099+=\u333B,+\u3078\u3099\u30FC\u305F+=\u333C,+\u307B\u309A\u3044\u3093\u3068+=\u333D,+\u307B\u3099\u308B\u3068+=\u333E,+\u307B\u3093+=\u333F,+\u307B\u309A\u3093\u3068\u3099+=\u3340,+\u307B\u30FC\u308B+=\u3341,+\u307B\u30FC\u3093+=\u3342,+\u307E\u3044\u304F\u308D+=\u3343,+\u307E\u3044\u308B+=\u3344,+\u307E\u3063\u306F+=\u3345,+\u307E\u308B\u304F+=\u3346,+\u307E\u3093\u3057\u3087\u3093+=\u3347,+\u307F\u304F\u308D\u3093+=\u3348,+\u307F\u308A+=\u3349,+\u307F\u308A\u306F\u3099\u30FC\u308B+=\u334A,+\u3081\u304B\u3099+=\u334B,+\u3081\u304B\u3099\u3068\u3093+=\u334C,+\u3081\u30FC\u3068\u308B+=\u334D,+\u3084\u30FC\u3068\u3099+=\u334E,+\u3084\u30FC\u308B+=\u334F,+\u3086\u3042\u3093+=\u3350,+\u308A\u3063\u3068\u308B+=\u3351,+\u308A\u3089+=\u3352,+\u308B\u3072\u309A\u30FC+=\u3353,+\u308B\u30FC\u3075\u3099\u308B+=\u3354,+\u308C\u3080+=\u3355,+\u308C\u3093\u3068\u3051\u3099\u3093+=\u3356,+\u308F\u3063\u3068+=\u3357,+0\u70B9+=\u3358,+1\u70B9+=\u3359,+2\u70B9+=\u335A,+3\u70B9+=\u335B,+4\u70B9+=\u335C,+5\u70B9+=\u335D,+6\u70B9+=\u335E,+7\u70B9+=\u335F,+8\u70B9+=\u3360,+9\u70B9+=\u3361,+10\u70B9+=\u3362,+11\u70B9+=\u3363,+12\u70B9+=\u3364,+13\u70B9+=\u3365,+14\u70B9+=\u3366,+15\u70B9+=\u3367,+16\u70B9+=\u3368,+17\u70B9+=\u3369,+18\u70B9+=\u336A,+19\u70B9+=\u336B,+20\u70B9+=\u336C,+21\u70B9+=\u336D,+22\u70B9+=\u336E,+23\u70B9+=\u336F,+24\u70B9+=\u3370,+hpa+=\u3371,+da+=\u3372,+au+=\u3373,+bar+=\u3374,+ov+=\u3375,+pc+=\u3376,+dm+=\u3377,+dm2+=\u3378,+dm3+=\u3379,+iu+=\u337A,+\u5E73\u6210+=\u337B,+\u662D\u548C+=\u337C,+\u5927\u6B63+=\u337D,+\u660E\u6CBB+=\u337E,+\u682A\u5F0F\u4F1A\u793E+=\u337F,+pa+=\u3380\u33A9,+na+=\u3381,+\u03BCa+=\u3382,+ma+=\u3383,+ka+=\u3384,+kb+=\u3385,+mb+=\u3386\u33D4,+gb+=\u3387,+cal+=\u3388,+kcal+=\u3389,+pf+=\u338A,+nf+=\u338B,+\u03BCf+=\u338C,+\u03BCg+=\u338D,+mg+=\u338E,+kg+=\u338F,+hz+=\u3390,+khz+=\u3391,+mhz+=\u3392,+ghz+=\u3393,+thz+=\u3394,+\u03BCl+=\u3395,+ml+=\u3396,+dl+=\u3397,+kl+=\u3398,+fm+=\u3399,+nm+=\u339A,+\u03BCm+=\u339B,+mm+=\u339C,+cm+=\u339D,+km+=\u339E\u33CE,+mm2+=\u339F,+cm2+=\u33A0,+m2+=\u33A1,+km2+=\u33A2,+mm3+=\u33A3,+cm3+=\u33A4,+m3+=\u33A5,+km3+=\u33A6,+m s+=\u33A7,+m s2+=\u33A8,+kpa+=\u33AA,+mpa+=\u33AB,+gpa+=\u33AC,+rad+=\u33AD,+rad s+=\u33AE,+rad s2+=\u33AF,+ps+=\u33B0,+ns+=\u33B1,+\u03BCs+=\u33B2,+ms+=\u33B3,+pv+=\u33B4,+nv+=\u33B5,+\u03BCv+=\u33B6,+mv+=\u33B7\u33B9\uD83C\uDD4B,+kv+=\u33B8,+pw+=\u33BA,+nw+=\u33BB,+\u03BCw+=\u33BC,+mw+=\u33BD\u33BF,+kw+=\u33BE,+k\u03C9+=\u33C0,+m\u03C9+=\u33C1,+a.m.+=\u33C2,+bq+=\u33C3,+cc+=\u33C4,+cd+=\u33C5\uD83C\uDD2D,+c kg+=\u33C6,+co.+=\u33C7,+db+=\u33C8,+gy+=\u33C9,+ha+=\u33CA,+hp+=\u33CB,+in+=\u33CC,+kk+=\u33CD,+kt+=\u33CF,+lm+=\u33D0,+ln+=\u33D1,+log+=\u33D2,+lx+=\u33D3,+mil+=\u33D5,+mol+=\u33D6,+ph+=\u33D7,+p.m.+=\u33D8,+ppm+=\u33D9,+pr+=\u33DA,+sr+=\u33DB,+sv+=\u33DC,+wb+=\u33DD,+v m+=\u33DE,+a m+=\u33DF,+1\u65E5+=\u33E0,+2\u65E5+=\u33E1,+3\u65E5+=\u33E2,+4\u65E5+=\u33E3,+5\u65E5+=\u33E4,+6\u65E5+=\u33E5,+7\u65E5+=\u33E6,+8\u65E5+=\u33E7,+9\u65E5+=\u33E8,+10\u65E5+=\u33E9,+11\u65E5+=\u33EA,+12\u65E5+=\u33EB,+13\u65E5+=\u33EC,+14\u65E5+=\u33ED,+15\u65E5+=\u33EE,+16\u65E5+=\u33EF,+17\u65E5+=\u33F0,+18\u65E5+=\u33F1,+19\u65E5+=\u33F2,+20\u65E5+=\u33F3,+21\u65E5+=\u33F4,+22\u65E5+=\u33F5,+23\u65E5+=\u33F6,+24\u65E5+=\u33F7,+25\u65E5+=\u33F8,+26\u65E5+=\u33F9,+27\u65E5+=\u33FA,+28\u65E5+=\u33FB,+29\u65E5+=\u33FC,+30\u65E5+=\u33FD,+31\u65E5+=\u33FE,+gal+=\u33FF,\u8C48=\uF900,\u66F4=\uF901,\u8CC8=\uF903,\u6ED1=\uF904,\u4E32=\uF905,\u53E5=\uF906,\u5951=\uF909,\u5587=\uF90B,\u5948=\uF90C,\u61F6=\uF90D\uD87E\uDCB1,\u7669=\uF90E,\u7F85=\uF90F,\u863F=\uF910,\u87BA=\uF911,\u88F8=\uF912,\u908F=\uF913,\u6A02=\uF914\uF95C\uF9BF,\u6D1B=\uF915,\u70D9=\uF916,\u73DE=\uF917,\u843D=\uF918,\u916A=\uF919,\u99F1=\uF91A,\u4E82=\uF91B,\u5375=\uF91C,\u6B04=\uF91D,\u721B=\uF91E,\u862D=\uF91F,\u9E1E=\uF920,\u5D50=\uF921,\u6FEB=\uF922,\u85CD=\uF923,\u8964=\uF924,\u62C9=\uF925,\u81D8=\uF926,\u881F=\uF927,\u5ECA=\uF928\uD87E\uDC8E,\u6717=\uF929\uFA92\uD87E\uDCD8,\u6D6A=\uF92A,\u72FC=\uF92B,\u90CE=\uF92C,\u4F86=\uF92D,\u51B7=\uF92E,\u52DE=\uF92F,\u64C4=\uF930,\u6AD3=\uF931,\u7210=\uF932,\u76E7=\uF933,\u8606=\uF935,\u865C=\uF936\uD87E\uDDB4,\u8DEF=\uF937,\u9732=\uF938,\u9B6F=\uF939,\u9DFA=\uF93A,\u788C=\uF93B\uD87E\uDD4F,\u797F=\uF93C,\u7DA0=\uF93D,\u83C9=\uF93E,\u9304=\uF93F,\u8AD6=\uF941,\u58DF=\uF942,\u5F04=\uF943,\u7C60=\uF944,\u807E=\uF945,\u7262=\uF946,\u78CA=\uF947,\u8CC2=\uF948,\u96F7=\uF949,\u58D8=\uF94A,\u5C62=\uF94B,\u6A13=\uF94C,\u6DDA=\uF94D,\u6F0F=\uF94E,\u7D2F=\uF94F,\u7E37=\uF950,\u964B=\uF951,\u52D2=\uF952,\u808B=\uF953,\u51DC=\uF954,\u51CC=\uF955,\u7A1C=\uF956,\u7DBE=\uF957,\u83F1=\uF958,\u9675=\uF959,\u8B80=\uF95A,\u62CF=\uF95B,\u8AFE=\uF95D\uFABD,\u4E39=\uF95E,\u5BE7=\uF95F\uF9AA\uD87E\uDC6F,\u6012=\uF960,\u7387=\uF961\uF9DB,\u7570=\uF962\uD87E\uDD38,\u5317=\uF963\uD87E\uDC2B,\u78FB=\uF964,\u4FBF=\uF965,\u5FA9=\uF966,\u4E0D=\uF967,\u6CCC=\uF968,\u6578=\uF969,\u7D22=\uF96A,\u53C3=\uF96B,\u585E=\uF96C,\u7701=\uF96D,\u8449=\uF96E,\u8AAA=\uF96F\uF9A1,\u6BBA=\uF970\uFA96\uD87E\uDCF5,\u6C88=\uF972,\u62FE=\uF973,\u82E5=\uF974\uD87E\uDD98,\u63A0=\uF975,\u7565=\uF976,\u4EAE=\uF977,\u5169=\uF978,\u51C9=\uF979,\u6881=\uF97A,\u7CE7=\uF97B,\u826F=\uF97C,\u8AD2=\uF97D,\u91CF=\uF97E,\u52F5=\uF97F,\u5442=\uF980,\u5EEC=\uF982,\u65C5=\uF983,\u6FFE=\uF984,\u792A=\uF985,\u95AD=\uF986,\u9A6A=\uF987,\u9E97=\uF988,\u9ECE=\uF989,\u66C6=\uF98B,\u6B77=\uF98C,\u8F62=\uF98D,\u5E74=\uF98E,\u6190=\uF98F,\u6200=\uF990,\u649A=\uF991,\u6F23=\uF992,\u7149=\uF993,\u7489=\uF994,\u79CA=\uF995,\u7DF4=\uF996\uFA57\uFAB0,\u806F=\uF997,\u8F26=\uF998,\u84EE=\uF999,\u9023=\uF99A,\u934A=\uF99B,\u5217=\uF99C,\u52A3=\uF99D,\u54BD=\uF99E,\u70C8=\uF99F,\u88C2=\uF9A0,\u5EC9=\uF9A2,\u5FF5=\uF9A3,\u637B=\uF9A4,\u6BAE=\uF9A5,\u7C3E=\uF9A6,\u7375=\uF9A7,\u4EE4=\uF9A8,\u56F9=\uF9A9,\u5DBA=\uF9AB,\u601C=\uF9AC,\u73B2=\uF9AD,\u7469=\uF9AE,\u7F9A=\uF9AF,\u8046=\uF9B0,\u9234=\uF9B1,\u96F6=\uF9B2,\u9748=\uF9B3,\u9818=\uF9B4,\u4F8B=\uF9B5,\u79AE=\uF9B6,\u91B4=\uF9B7,\u96B8=\uF9B8,\u60E1=\uF9B9,\u4E86=\uF9BA,\u50DA=\uF9BB,\u5BEE=\uF9BC,\u5C3F=\uF9BD,\u6599=\uF9BE,\u71CE=\uF9C0,\u7642=\uF9C1,\u84FC=\uF9C2,\u907C=\uF9C3,\u6688=\uF9C5,\u962E=\uF9C6,\u5289=\uF9C7,\u677B=\uF9C8,\u67F3=\uF9C9,\u6D41=\uF9CA\uFA97\uD87E\uDD02,\u6E9C=\uF9CB,\u7409=\uF9CC,\u7559=\uF9CD,\u786B=\uF9CE,\u7D10=\uF9CF,\u985E=\uF9D0,\u516D=\uF9D1,\u622E=\uF9D2,\u9678=\uF9D3,\u502B=\uF9D4,\u5D19=\uF9D5,\u6DEA=\uF9D6,\u8F2A=\uF9D7,\u5F8B=\uF9D8,\u6144=\uF9D9,\u6817=\uF9DA,\u9686=\uF9DC,\u5229=\uF9DD,\u540F=\uF9DE,\u5C65=\uF9DF,\u6613=\uF9E0,\u674E=\uF9E1,\u68A8=\uF9E2,\u6CE5=\uF9E3,\u7406=\uF9E4,\u75E2=\uF9E5,\u7F79=\uF9E6,\u88CF=\uF9E7,\u88E1=\uF9E8,\u96E2=\uF9EA,\u533F=\uF9EB,\u6EBA=\uF9EC,\u541D=\uF9ED,\u71D0=\uF9EE,\u7498=\uF9EF,\u85FA=\uF9F0,\u96A3=\uF9F1,\u9C57=\uF9F2,\u9E9F=\uF9F3,\u6797=\uF9F4,\u6DCB=\uF9F5,\u81E8=\uF9F6,\u7B20=\uF9F8,\u7C92=\uF9F9,\u72C0=\uF9FA,\u7099=\uF9FB,\u8B58=\uF9FC,\u4EC0=\uF9FD,\u8336=\uF9FE,\u523A=\uF9FF,\u5207=\uFA00\uD87E\uDC50,\u5EA6=\uFA01,\u62D3=\uFA02,\u7CD6=\uFA03,\u5B85=\uFA04,\u6D1E=\uFA05,\u66B4=\uFA06,\u8F3B=\uFA07,\u964D=\uFA09,\u5ED3=\uFA0B,\u5140=\uFA0C,\u55C0=\uFA0D,\u585A=\uFA10\uFA7C,\u6674=\uFA12\uFA91,\u51DE=\uFA15,\u732A=\uFA16\uFAA0,\u76CA=\uFA17\uFAA6,\u793C=\uFA18,\u795E=\uFA19,\u7965=\uFA1A,\u798F=\uFA1B\uD87E\uDD56,\u9756=\uFA1C\uFAC8,\u7CBE=\uFA1D,\u8612=\uFA20,\u8AF8=\uFA22\uFABA,\u9038=\uFA25\uFA67,\u90FD=\uFA26,\u98EF=\uFA2A,\u98FC=\uFA2B,\u9928=\uFA2C,\u9DB4=\uFA2D,\u90DE=\uFA2E,\u96B7=\uFA2F,\u4FAE=\uFA30\uD87E\uDC05,\u50E7=\uFA31\uD87E\uDC0A,\u514D=\uFA32\uD87E\uDC0E,\u52C9=\uFA33\uD87E\uDC26,\u52E4=\uFA34\uD87E\uDC27,\u5351=\uFA35\uD87E\uDC2D,\u559D=\uFA36\uFA78,\u5606=\uFA37\uD87E\uDC4C,\u5668=\uFA38,\u5840=\uFA39,\u58A8=\uFA3A,\u5C64=\uFA3B,\u6094=\uFA3D\uD87E\uDCA3,\u6168=\uFA3E,\u618E=\uFA3F\uFA89\uD87E\uDCAB,\u61F2=\uFA40\uFA8B\uD87E\uDCB0,\u654F=\uFA41\uD87E\uDCC8,\u65E2=\uFA42,\u6691=\uFA43\uD87E\uDCCF,\u6885=\uFA44\uD87E\uDCE2,\u6D77=\uFA45\uD87E\uDD01,\u6E1A=\uFA46,\u6F22=\uFA47\uFA9A,\u716E=\uFA48\uFA9C,\u722B=\uFA49,\u7422=\uFA4A,\u7891=\uFA4B,\u793E=\uFA4C,\u7949=\uFA4D,\u7948=\uFA4E,\u7950=\uFA4F,\u7956=\uFA50\uD87E\uDD53,\u795D=\uFA51,\u798D=\uFA52,\u798E=\uFA53,\u7A40=\uFA54\uD87E\uDD59,\u7A81=\uFA55,\u7BC0=\uFA56\uFAAD,\u7E09=\uFA58,\u7E41=\uFA59,\u7F72=\uFA5A,\u8005=\uFA5B\uFAB2\uD87E\uDD7A,\u81ED=\uFA5C,\u8279=\uFA5D\uFA5E,\u8457=\uFA5F\uD87E\uDD9F,\u8910=\uFA60,\u8996=\uFA61\uFAB8,\u8B01=\uFA62\uFABC,\u8B39=\uFA63\uFABF,\u8CD3=\uFA64,\u8D08=\uFA65\uFAC1,\u8FB6=\uFA66,\u96E3=\uFA68\uFAC7,\u97FF=\uFA69\uFACA,\u983B=\uFA6A\uFACC,\u6075=\uFA6B,\uD850\uDEEE=\uFA6C,\u8218=\uFA6D,\u4E26=\uFA70,\u51B5=\uFA71\uD87E\uDC1B,\u5168=\uFA72,\u4F80=\uFA73,\u5145=\uFA74,\u5180=\uFA75,\u52C7=\uFA76\uD87E\uDC25,\u52FA=\uFA77\uD87E\uDC28,\u5555=\uFA79,\u5599=\uFA7A\uD87E\uDC47,\u55E2=\uFA7B,\u58B3=\uFA7D,\u5944=\uFA7E,\u5954=\uFA7F,\u5A62=\uFA80,\u5B28=\uFA81,\u5ED2=\uFA82,\u5ED9=\uFA83,\u5F69=\uFA84,\u5FAD=\uFA85,\u60D8=\uFA86,\u614E=\uFA87\uD87E\uDCA8,\u6108=\uFA88,\u6160=\uFA8A,\u6234=\uFA8C,\u63C4=\uFA8D,\u641C=\uFA8E,\u6452=\uFA8F,\u6556=\uFA90,\u671B=\uFA93\uD87E\uDCD9,\u6756=\uFA94,\u6EDB=\uFA98,\u6ECB=\uFA99\uD87E\uDD0B,\u701E=\uFA9B\uD87E\uDD14,\u77A7=\uFA9D,\u7235=\uFA9E\uD87E\uDD21,\u72AF=\uFA9F,\u7471=\uFAA1\uD87E\uDD30,\u7506=\uFAA2,\u753B=\uFAA3,\u761D=\uFAA4,\u761F=\uFAA5,\u76DB=\uFAA7,\u76F4=\uFAA8\uD87E\uDD40,\u774A=\uFAA9\uD87E\uDD48,\u7740=\uFAAA,\u78CC=\uFAAB\uD87E\uDD50,\u7AB1=\uFAAC,\u7C7B=\uFAAE,\u7D5B=\uFAAF,\u7F3E=\uFAB1,\u8352=\uFAB3,\u83EF=\uFAB4,\u8779=\uFAB5\uD87E\uDDBB,\u8941=\uFAB6,\u8986=\uFAB7,\u8ABF=\uFAB9,\u8ACB=\uFABB,\u8AED=\uFABE\uD87E\uDDD0,\u8B8A=\uFAC0\uD87E\uDDD1,\u8F38=\uFAC2\uD87E\uDDDF,\u9072=\uFAC3,\u9199=\uFAC4,\u9276=\uFAC5,\u967C=\uFAC6,\u97DB=\uFAC9,\u980B=\uFACB\uD87E\uDDFE\uD87E\uDDFF,\u9B12=\uFACD\uD87E\uDE0A,\uD84A\uDC4A=\uFACF,\uD84A\uDC44=\uFAD0,\uD84C\uDFD5=\uFAD1,\u3B9D=\uFAD2\uD87E\uDCE7,\u4018=\uFAD3,\u4039=\uFAD4\uD87E\uDD49,\uD854\uDE49=\uFAD5,\uD857\uDCD0=\uFAD6,\uD85F\uDED3=\uFAD7,\u9F43=\uFAD8,\u9F8E=\uFAD9,\u064A\u0647=\uFBEC\uFBED,\u064A\u064A=\uFBF9\uFBFA\uFBFB\uFC03\uFC59\uFC68\uFC95,\u0628\u064A=\uFC09\uFC6E,\u062A\u064A=\uFC0F\uFC74,\u062B\u064A=\uFC13\uFC7A,\u0641\u064A=\uFC31\uFC7C,\u0642\u064A=\uFC35\uFC7E,\u0643\u064A=\uFC3D\uFC83,\u0644\u064A=\uFC43\uFC86,\u0645\u064A=\uFC49,\u0646\u064A=\uFC4F\uFC8E,\u0647\u064A=\uFC53,\u0637\u064A=\uFCF5\uFD11,\u0639\u064A=\uFCF7\uFD13,\u063A\u064A=\uFCF9\uFD15,\u0633\u064A=\uFCFB\uFD17,\u0634\u064A=\uFCFD\uFD19,\u062D\u064A=\uFCFF\uFD1B,\u062C\u064A=\uFD01\uFD1D,\u062E\u064A=\uFD03\uFD1F,\u0635\u064A=\uFD05\uFD21,\u0636\u064A=\uFD07\uFD23,\u062D\u0645\u064A=\uFD5B,\u0633\u062C\u064A=\uFD5E,\u0636\u062D\u064A=\uFD6E,\u0639\u0645\u064A=\uFD78,\u063A\u0645\u064A=\uFD7B,\u0644\u062D\u064A=\uFD82,\u0646\u062D\u064A=\uFD96,\u0646\u062C\u064A=\uFD99,\u0646\u0645\u064A=\uFD9B,\u062A\u062C\u064A=\uFDA0,\u062A\u062E\u064A=\uFDA2,\u062A\u0645\u064A=\uFDA4,\u062C\u062D\u064A=\uFDA6,\u062C\u0645\u064A=\uFDA7,\u0633\u062E\u064A=\uFDA8,\u0635\u0644\u064A=\uFDF9,\u0635\u0644\u064A \u0627\u0644\u0644\u0647 \u0639\u0644\u064A\u0647 \u0648\u0633\u0644\u0645=\uFDFA,\u062C\u0644 \u062C\u0644\u0627\u0644\u0647=\uFDFB,+\u0631\u064A\u0627\u0644+=\uFDFC,\uD801\uDDD2=\uD801\uDDC9,\uD801\uDDDA=\uD801\uDDE4,\u02D0=\uD801\uDF81,\u02D1=\uD801\uDF82,ae=\uD801\uDF83,\u0299=\uD801\uDF84,\u0253=\uD801\uDF85,\u02A3=\uD801\uDF87,\uAB66=\uD801\uDF88,\u02A5=\uD801\uDF89,\u02A4=\uD801\uDF8A,\u0256=\uD801\uDF8B,\u0257=\uD801\uDF8C,\u1D91=\uD801\uDF8D,\u0258=\uD801\uDF8E,\u025E=\uD801\uDF8F,\u02A9=\uD801\uDF90,\u0264=\uD801\uDF91,\u0262=\uD801\uDF92,\u0260=\uD801\uDF93,\u029B=\uD801\uDF94,h=\uD801\uDF95\uD835\uDC07\uD835\uDC21\uD835\uDC3B\uD835\uDC6F\uD835\uDC89\uD835\uDCBD\uD835\uDCD7\uD835\uDCF1\uD835\uDD25\uD835\uDD59\uD835\uDD73\uD835\uDD8D\uD835\uDDA7\uD835\uDDC1\uD835\uDDDB\uD835\uDDF5\uD835\uDE0F\uD835\uDE29\uD835\uDE43\uD835\uDE5D\uD835\uDE77\uD835\uDE91,\u029C=\uD801\uDF96,\u0267=\uD801\uDF97,\u0284=\uD801\uDF98,\u02AA=\uD801\uDF99,\u02AB=\uD801\uDF9A,\u026C=\uD801\uDF9B,\uD837\uDF04=\uD801\uDF9C,\uA78E=\uD801\uDF9D,\u026E=\uD801\uDF9E,\uD837\uDF05=\uD801\uDF9F,\u028E=\uD801\uDFA0,\uD837\uDF06=\uD801\uDFA1,o=\uD801\uDFA2\uD835\uDC0E\uD835\uDC28\uD835\uDC42\uD835\uDC5C\uD835\uDC76\uD835\uDC90\uD835\uDCAA\uD835\uDCDE\uD835\uDCF8\uD835\uDD12\uD835\uDD2C\uD835\uDD46\uD835\uDD60\uD835\uDD7A\uD835\uDD94\uD835\uDDAE\uD835\uDDC8\uD835\uDDE2\uD835\uDDFC\uD835\uDE16\uD835\uDE30\uD835\uDE4A\uD835\uDE64\uD835\uDE7E\uD835\uDE98,\u0276=\uD801\uDFA3,\u0277=\uD801\uDFA4,q=\uD801\uDFA5\uD835\uDC10\uD835\uDC2A\uD835\uDC44\uD835\uDC5E\uD835\uDC78\uD835\uDC92\uD835\uDCAC\uD835\uDCC6\uD835\uDCE0\uD835\uDCFA\uD835\uDD14\uD835\uDD2E\uD835\uDD62\uD835\uDD7C\uD835\uDD96\uD835\uDDB0\uD835\uDDCA\uD835\uDDE4\uD835\uDDFE\uD835\uDE18\uD835\uDE32\uD835\uDE4C\uD835\uDE66\uD835\uDE80\uD835\uDE9A,\u027A=\uD801\uDFA6,\uD837\uDF08=\uD801\uDFA7,\u027D=\uD801\uDFA8,\u027E=\uD801\uDFA9,\u0280=\uD801\uDFAA,\u02A8=\uD801\uDFAB,\u02A6=\uD801\uDFAC,\uAB67=\uD801\uDFAD,\u02A7=\uD801\uDFAE,\u0288=\uD801\uDFAF,\u2C71=\uD801\uDFB0,\u028F=\uD801\uDFB2,\u02A1=\uD801\uDFB3,\u02A2=\uD801\uDFB4,\u0298=\uD801\uDFB5,\u01C0=\uD801\uDFB6,\u01C1=\uD801\uDFB7,\u01C2=\uD801\uDFB8,\uD837\uDF0A=\uD801\uDFB9,\uD837\uDF1E=\uD801\uDFBA,\uD804\uDC99=\uD804\uDC9A,\uD804\uDC9B=\uD804\uDC9C,\uD804\uDCA5=\uD804\uDCAB,\uD804\uDD31\uD804\uDD27=\uD804\uDD2E,\uD804\uDD32\uD804\uDD27=\uD804\uDD2F,\uD804\uDF47\uD804\uDF3E=\uD804\uDF4B,\uD804\uDF47\uD804\uDF57=\uD804\uDF4C,\uD804\uDF82\uD804\uDFC9=\uD804\uDF83,\uD804\uDF84\uD804\uDFBB=\uD804\uDF85,\uD804\uDF8B\uD804\uDFC2=\uD804\uDF8E,\uD804\uDF90\uD804\uDFC9=\uD804\uDF91,\uD804\uDFC2\uD804\uDFC2=\uD804\uDFC5,\uD804\uDFC2\uD804\uDFB8=\uD804\uDFC7,\uD804\uDFC2\uD804\uDFC9=\uD804\uDFC8,\uD805\uDCB9\uD805\uDCBA=\uD805\uDCBB,\uD805\uDCB9\uD805\uDCB0=\uD805\uDCBC,\uD805\uDCB9\uD805\uDCBD=\uD805\uDCBE,\uD805\uDDB8\uD805\uDDAF=\uD805\uDDBA,\uD805\uDDB9\uD805\uDDAF=\uD805\uDDBB,\uD806\uDD35\uD806\uDD30=\uD806\uDD38,\uD818\uDD1E\uD818\uDD1E=\uD818\uDD21,\uD818\uDD1E\uD818\uDD29=\uD818\uDD22,\uD818\uDD1E\uD818\uDD1F=\uD818\uDD23,\uD818\uDD29\uD818\uDD1F=\uD818\uDD24,\uD818\uDD1E\uD818\uDD20=\uD818\uDD25,\uD818\uDD1E\uD818\uDD1E\uD818\uDD1F=\uD818\uDD26,\uD818\uDD1E\uD818\uDD29\uD818\uDD1F=\uD818\uDD27,\uD818\uDD1E\uD818\uDD1E\uD818\uDD20=\uD818\uDD28,\uD81B\uDD67\uD81B\uDD67=\uD81B\uDD68,\uD81B\uDD63\uD81B\uDD67=\uD81B\uDD69,\uD81B\uDD63\uD81B\uDD67\uD81B\uDD67=\uD81B\uDD6A,a=\uD835\uDC00\uD835\uDC1A\uD835\uDC34\uD835\uDC4E\uD835\uDC68\uD835\uDC82\uD835\uDC9C\uD835\uDCB6\uD835\uDCD0\uD835\uDCEA\uD835\uDD04\uD835\uDD1E\uD835\uDD38\uD835\uDD52\uD835\uDD6C\uD835\uDD86\uD835\uDDA0\uD835\uDDBA\uD835\uDDD4\uD835\uDDEE\uD835\uDE08\uD835\uDE22\uD835\uDE3C\uD835\uDE56\uD835\uDE70\uD835\uDE8A,b=\uD835\uDC01\uD835\uDC1B\uD835\uDC35\uD835\uDC4F\uD835\uDC69\uD835\uDC83\uD835\uDCB7\uD835\uDCD1\uD835\uDCEB\uD835\uDD05\uD835\uDD1F\uD835\uDD39\uD835\uDD53\uD835\uDD6D\uD835\uDD87\uD835\uDDA1\uD835\uDDBB\uD835\uDDD5\uD835\uDDEF\uD835\uDE09\uD835\uDE23\uD835\uDE3D\uD835\uDE57\uD835\uDE71\uD835\uDE8B,c=\uD835\uDC02\uD835\uDC1C\uD835\uDC36\uD835\uDC50\uD835\uDC6A\uD835\uDC84\uD835\uDC9E\uD835\uDCB8\uD835\uDCD2\uD835\uDCEC\uD835\uDD20\uD835\uDD54\uD835\uDD6E\uD835\uDD88\uD835\uDDA2\uD835\uDDBC\uD835\uDDD6\uD835\uDDF0\uD835\uDE0A\uD835\uDE24\uD835\uDE3E\uD835\uDE58\uD835\uDE72\uD835\uDE8C,d=\uD835\uDC03\uD835\uDC1D\uD835\uDC37\uD835\uDC51\uD835\uDC6B\uD835\uDC85\uD835\uDC9F\uD835\uDCB9\uD835\uDCD3\uD835\uDCED\uD835\uDD07\uD835\uDD21\uD835\uDD3B\uD835\uDD55\uD835\uDD6F\uD835\uDD89\uD835\uDDA3\uD835\uDDBD\uD835\uDDD7\uD835\uDDF1\uD835\uDE0B\uD835\uDE25\uD835\uDE3F\uD835\uDE59\uD835\uDE73\uD835\uDE8D,e=\uD835\uDC04\uD835\uDC1E\uD835\uDC38\uD835\uDC52\uD835\uDC6C\uD835\uDC86\uD835\uDCD4\uD835\uDCEE\uD835\uDD08\uD835\uDD22\uD835\uDD3C\uD835\uDD56\uD835\uDD70\uD835\uDD8A\uD835\uDDA4\uD835\uDDBE\uD835\uDDD8\uD835\uDDF2\uD835\uDE0C\uD835\uDE26\uD835\uDE40\uD835\uDE5A\uD835\uDE74\uD835\uDE8E,f=\uD835\uDC05\uD835\uDC1F\uD835\uDC39\uD835\uDC53\uD835\uDC6D\uD835\uDC87\uD835\uDCBB\uD835\uDCD5\uD835\uDCEF\uD835\uDD09\uD835\uDD23\uD835\uDD3D\uD835\uDD57\uD835\uDD71\uD835\uDD8B\uD835\uDDA5\uD835\uDDBF\uD835\uDDD9\uD835\uDDF3\uD835\uDE0D\uD835\uDE27\uD835\uDE41\uD835\uDE5B\uD835\uDE75\uD835\uDE8F,g=\uD835\uDC06\uD835\uDC20\uD835\uDC3A\uD835\uDC54\uD835\uDC6E\uD835\uDC88\uD835\uDCA2\uD835\uDCD6\uD835\uDCF0\uD835\uDD0A\uD835\uDD24\uD835\uDD3E\uD835\uDD58\uD835\uDD72\uD835\uDD8C\uD835\uDDA6\uD835\uDDC0\uD835\uDDDA\uD835\uDDF4\uD835\uDE0E\uD835\uDE28\uD835\uDE42\uD835\uDE5C\uD835\uDE76\uD835\uDE90,i=\uD835\uDC08\uD835\uDC22\uD835\uDC3C\uD835\uDC56\uD835\uDC70\uD835\uDC8A\uD835\uDCBE\uD835\uDCD8\uD835\uDCF2\uD835\uDD26\uD835\uDD40\uD835\uDD5A\uD835\uDD74\uD835\uDD8E\uD835\uDDA8\uD835\uDDC2\uD835\uDDDC\uD835\uDDF6\uD835\uDE10\uD835\uDE2A\uD835\uDE44\uD835\uDE5E\uD835\uDE78\uD835\uDE92\uD835\uDEA4,j=\uD835\uDC09\uD835\uDC23\uD835\uDC3D\uD835\uDC57\uD835\uDC71\uD835\uDC8B\uD835\uDCA5\uD835\uDCBF\uD835\uDCD9\uD835\uDCF3\uD835\uDD0D\uD835\uDD27\uD835\uDD41\uD835\uDD5B\uD835\uDD75\uD835\uDD8F\uD835\uDDA9\uD835\uDDC3\uD835\uDDDD\uD835\uDDF7\uD835\uDE11\uD835\uDE2B\uD835\uDE45\uD835\uDE5F\uD835\uDE79\uD835\uDE93,k=\uD835\uDC0A\uD835\uDC24\uD835\uDC3E\uD835\uDC58\uD835\uDC72\uD835\uDC8C\uD835\uDCA6\uD835\uDCC0\uD835\uDCDA\uD835\uDCF4\uD835\uDD0E\uD835\uDD28\uD835\uDD42\uD835\uDD5C\uD835\uDD76\uD835\uDD90\uD835\uDDAA\uD835\uDDC4\uD835\uDDDE\uD835\uDDF8\uD835\uDE12\uD835\uDE2C\uD835\uDE46\uD835\uDE60\uD835\uDE7A\uD835\uDE94,l=\uD835\uDC0B\uD835\uDC25\uD835\uDC3F\uD835\uDC59\uD835\uDC73\uD835\uDC8D\uD835\uDCC1\uD835\uDCDB\uD835\uDCF5\uD835\uDD0F\uD835\uDD29\uD835\uDD43\uD835\uDD5D\uD835\uDD77\uD835\uDD91\uD835\uDDAB\uD835\uDDC5\uD835\uDDDF\uD835\uDDF9\uD835\uDE13\uD835\uDE2D\uD835\uDE47\uD835\uDE61\uD835\uDE7B\uD835\uDE95,m=\uD835\uDC0C\uD835\uDC26\uD835\uDC40\uD835\uDC5A\uD835\uDC74\uD835\uDC8E\uD835\uDCC2\uD835\uDCDC\uD835\uDCF6\uD835\uDD10\uD835\uDD2A\uD835\uDD44\uD835\uDD5E\uD835\uDD78\uD835\uDD92\uD835\uDDAC\uD835\uDDC6\uD835\uDDE0\uD835\uDDFA\uD835\uDE14\uD835\uDE2E\uD835\uDE48\uD835\uDE62\uD835\uDE7C\uD835\uDE96,n=\uD835\uDC0D\uD835\uDC27\uD835\uDC41\uD835\uDC5B\uD835\uDC75\uD835\uDC8F\uD835\uDCA9\uD835\uDCC3\uD835\uDCDD\uD835\uDCF7\uD835\uDD11\uD835\uDD2B\uD835\uDD5F\uD835\uDD79\uD835\uDD93\uD835\uDDAD\uD835\uDDC7\uD835\uDDE1\uD835\uDDFB\uD835\uDE15\uD835\uDE2F\uD835\uDE49\uD835\uDE63\uD835\uDE7D\uD835\uDE97,p=\uD835\uDC0F\uD835\uDC29\uD835\uDC43\uD835\uDC5D\uD835\uDC77\uD835\uDC91\uD835\uDCAB\uD835\uDCC5\uD835\uDCDF\uD835\uDCF9\uD835\uDD13\uD835\uDD2D\uD835\uDD61\uD835\uDD7B\uD835\uDD95\uD835\uDDAF\uD835\uDDC9\uD835\uDDE3\uD835\uDDFD\uD835\uDE17\uD835\uDE31\uD835\uDE4B\uD835\uDE65\uD835\uDE7F\uD835\uDE99,r=\uD835\uDC11\uD835\uDC2B\uD835\uDC45\uD835\uDC5F\uD835\uDC79\uD835\uDC93\uD835\uDCC7\uD835\uDCE1\uD835\uDCFB\uD835\uDD2F\uD835\uDD63\uD835\uDD7D\uD835\uDD97\uD835\uDDB1\uD835\uDDCB\uD835\uDDE5\uD835\uDDFF\uD835\uDE19\uD835\uDE33\uD835\uDE4D\uD835\uDE67\uD835\uDE81\uD835\uDE9B,s=\uD835\uDC12\uD835\uDC2C\uD835\uDC46\uD835\uDC60\uD835\uDC7A\uD835\uDC94\uD835\uDCAE\uD835\uDCC8\uD835\uDCE2\uD835\uDCFC\uD835\uDD16\uD835\uDD30\uD835\uDD4A\uD835\uDD64\uD835\uDD7E\uD835\uDD98\uD835\uDDB2\uD835\uDDCC\uD835\uDDE6\uD835\uDE00\uD835\uDE1A\uD835\uDE34\uD835\uDE4E\uD835\uDE68\uD835\uDE82\uD835\uDE9C,t=\uD835\uDC13\uD835\uDC2D\uD835\uDC47\uD835\uDC61\uD835\uDC7B\uD835\uDC95\uD835\uDCAF\uD835\uDCC9\uD835\uDCE3\uD835\uDCFD\uD835\uDD17\uD835\uDD31\uD835\uDD4B\uD835\uDD65\uD835\uDD7F\uD835\uDD99\uD835\uDDB3\uD835\uDDCD\uD835\uDDE7\uD835\uDE01\uD835\uDE1B\uD835\uDE35\uD835\uDE4F\uD835\uDE69\uD835\uDE83\uD835\uDE9D,u=\uD835\uDC14\uD835\uDC2E\uD835\uDC48\uD835\uDC62\uD835\uDC7C\uD835\uDC96\uD835\uDCB0\uD835\uDCCA\uD835\uDCE4\uD835\uDCFE\uD835\uDD18\uD835\uDD32\uD835\uDD4C\uD835\uDD66\uD835\uDD80\uD835\uDD9A\uD835\uDDB4\uD835\uDDCE\uD835\uDDE8\uD835\uDE02\uD835\uDE1C\uD835\uDE36\uD835\uDE50\uD835\uDE6A\uD835\uDE84\uD835\uDE9E,v=\uD835\uDC15\uD835\uDC2F\uD835\uDC49\uD835\uDC63\uD835\uDC7D\uD835\uDC97\uD835\uDCB1\uD835\uDCCB\uD835\uDCE5\uD835\uDCFF\uD835\uDD19\uD835\uDD33\uD835\uDD4D\uD835\uDD67\uD835\uDD81\uD835\uDD9B\uD835\uDDB5\uD835\uDDCF\uD835\uDDE9\uD835\uDE03\uD835\uDE1D\uD835\uDE37\uD835\uDE51\uD835\uDE6B\uD835\uDE85\uD835\uDE9F,w=\uD835\uDC16\uD835\uDC30\uD835\uDC4A\uD835\uDC64\uD835\uDC7E\uD835\uDC98\uD835\uDCB2\uD835\uDCCC\uD835\uDCE6\uD835\uDD00\uD835\uDD1A\uD835\uDD34\uD835\uDD4E\uD835\uDD68\uD835\uDD82\uD835\uDD9C\uD835\uDDB6\uD835\uDDD0\uD835\uDDEA\uD835\uDE04\uD835\uDE1E\uD835\uDE38\uD835\uDE52\uD835\uDE6C\uD835\uDE86\uD835\uDEA0,x=\uD835\uDC17\uD835\uDC31\uD835\uDC4B\uD835\uDC65\uD835\uDC7F\uD835\uDC99\uD835\uDCB3\uD835\uDCCD\uD835\uDCE7\uD835\uDD01\uD835\uDD1B\uD835\uDD35\uD835\uDD4F\uD835\uDD69\uD835\uDD83\uD835\uDD9D\uD835\uDDB7\uD835\uDDD1\uD835\uDDEB\uD835\uDE05\uD835\uDE1F\uD835\uDE39\uD835\uDE53\uD835\uDE6D\uD835\uDE87\uD835\uDEA1,y=\uD835\uDC18\uD835\uDC32\uD835\uDC4C\uD835\uDC66\uD835\uDC80\uD835\uDC9A\uD835\uDCB4\uD835\uDCCE\uD835\uDCE8\uD835\uDD02\uD835\uDD1C\uD835\uDD36\uD835\uDD50\uD835\uDD6A\uD835\uDD84\uD835\uDD9E\uD835\uDDB8\uD835\uDDD2\uD835\uDDEC\uD835\uDE06\uD835\uDE20\uD835\uDE3A\uD835\uDE54\uD835\uDE6E\uD835\uDE88\uD835\uDEA2,z=\uD835\uDC19\uD835\uDC33\uD835\uDC4D\uD835\uDC67\uD835\uDC81\uD835\uDC9B\uD835\uDCB5\uD835\uDCCF\uD835\uDCE9\uD835\uDD03\uD835\uDD37\uD835\uDD6B\uD835\uDD85\uD835\uDD9F\uD835\uDDB9\uD835\uDDD3\uD835\uDDED\uD835\uDE07\uD835\uDE21\uD835\uDE3B\uD835\uDE55\uD835\uDE6F\uD835\uDE89\uD835\uDEA3,\u0237=\uD835\uDEA5,\u03B1=\uD835\uDEA8\uD835\uDEC2\uD835\uDEE2\uD835\uDEFC\uD835\uDF1C\uD835\uDF36\uD835\uDF56\uD835\uDF70\uD835\uDF90\uD835\uDFAA,\u03B2=\uD835\uDEA9\uD835\uDEC3\uD835\uDEE3\uD835\uDEFD\uD835\uDF1D\uD835\uDF37\uD835\uDF57\uD835\uDF71\uD835\uDF91\uD835\uDFAB,\u03B3=\uD835\uDEAA\uD835\uDEC4\uD835\uDEE4\uD835\uDEFE\uD835\uDF1E\uD835\uDF38\uD835\uDF58\uD835\uDF72\uD835\uDF92\uD835\uDFAC,\u03B4=\uD835\uDEAB\uD835\uDEC5\uD835\uDEE5\uD835\uDEFF\uD835\uDF1F\uD835\uDF39\uD835\uDF59\uD835\uDF73\uD835\uDF93\uD835\uDFAD,\u03B5=\uD835\uDEAC\uD835\uDEC6\uD835\uDEDC\uD835\uDEE6\uD835\uDF00\uD835\uDF16\uD835\uDF20\uD835\uDF3A\uD835\uDF50\uD835\uDF5A\uD835\uDF74\uD835\uDF8A\uD835\uDF94\uD835\uDFAE\uD835\uDFC4,\u03B6=\uD835\uDEAD\uD835\uDEC7\uD835\uDEE7\uD835\uDF01\uD835\uDF21\uD835\uDF3B\uD835\uDF5B\uD835\uDF75\uD835\uDF95\uD835\uDFAF,\u03B7=\uD835\uDEAE\uD835\uDEC8\uD835\uDEE8\uD835\uDF02\uD835\uDF22\uD835\uDF3C\uD835\uDF5C\uD835\uDF76\uD835\uDF96\uD835\uDFB0,\u03B8=\uD835\uDEAF\uD835\uDEB9\uD835\uDEC9\uD835\uDEDD\uD835\uDEE9\uD835\uDEF3\uD835\uDF03\uD835\uDF17\uD835\uDF23\uD835\uDF2D\uD835\uDF3D\uD835\uDF51\uD835\uDF5D\uD835\uDF67\uD835\uDF77\uD835\uDF8B\uD835\uDF97\uD835\uDFA1\uD835\uDFB1\uD835\uDFC5,\u03B9=\uD835\uDEB0\uD835\uDECA\uD835\uDEEA\uD835\uDF04\uD835\uDF24\uD835\uDF3E\uD835\uDF5E\uD835\uDF78\uD835\uDF98\uD835\uDFB2,\u03BA=\uD835\uDEB1\uD835\uDECB\uD835\uDEDE\uD835\uDEEB\uD835\uDF05\uD835\uDF18\uD835\uDF25\uD835\uDF3F\uD835\uDF52\uD835\uDF5F\uD835\uDF79\uD835\uDF8C\uD835\uDF99\uD835\uDFB3\uD835\uDFC6,\u03BB=\uD835\uDEB2\uD835\uDECC\uD835\uDEEC\uD835\uDF06\uD835\uDF26\uD835\uDF40\uD835\uDF60\uD835\uDF7A\uD835\uDF9A\uD835\uDFB4,\u03BC=\uD835\uDEB3\uD835\uDECD\uD835\uDEED\uD835\uDF07\uD835\uDF27\uD835\uDF41\uD835\uDF61\uD835\uDF7B\uD835\uDF9B\uD835\uDFB5,\u03BD=\uD835\uDEB4\uD835\uDECE\uD835\uDEEE\uD835\uDF08\uD835\uDF28\uD835\uDF42\uD835\uDF62\uD835\uDF7C\uD835\uDF9C\uD835\uDFB6,\u03BE=\uD835\uDEB5\uD835\uDECF\uD835\uDEEF\uD835\uDF09\uD835\uDF29\uD835\uDF43\uD835\uDF63\uD835\uDF7D\uD835\uDF9D\uD835\uDFB7,\u03BF=\uD835\uDEB6\uD835\uDED0\uD835\uDEF0\uD835\uDF0A\uD835\uDF2A\uD835\uDF44\uD835\uDF64\uD835\uDF7E\uD835\uDF9E\uD835\uDFB8,\u03C0=\uD835\uDEB7\uD835\uDED1\uD835\uDEE1\uD835\uDEF1\uD835\uDF0B\uD835\uDF1B\uD835\uDF2B\uD835\uDF45\uD835\uDF55\uD835\uDF65\uD835\uDF7F\uD835\uDF8F\uD835\uDF9F\uD835\uDFB9\uD835\uDFC9,\u03C1=\uD835\uDEB8\uD835\uDED2\uD835\uDEE0\uD835\uDEF2\uD835\uDF0C\uD835\uDF1A\uD835\uDF2C\uD835\uDF46\uD835\uDF54\uD835\uDF66\uD835\uDF80\uD835\uDF8E\uD835\uDFA0\uD835\uDFBA\uD835\uDFC8,\u03C3=\uD835\uDEBA\uD835\uDED3\uD835\uDED4\uD835\uDEF4\uD835\uDF0D\uD835\uDF0E\uD835\uDF2E\uD835\uDF47\uD835\uDF48\uD835\uDF68\uD835\uDF81\uD835\uDF82\uD835\uDFA2\uD835\uDFBB\uD835\uDFBC,\u03C4=\uD835\uDEBB\uD835\uDED5\uD835\uDEF5\uD835\uDF0F\uD835\uDF2F\uD835\uDF49\uD835\uDF69\uD835\uDF83\uD835\uDFA3\uD835\uDFBD,\u03C5=\uD835\uDEBC\uD835\uDED6\uD835\uDEF6\uD835\uDF10\uD835\uDF30\uD835\uDF4A\uD835\uDF6A\uD835\uDF84\uD835\uDFA4\uD835\uDFBE,\u03C6=\uD835\uDEBD\uD835\uDED7\uD835\uDEDF\uD835\uDEF7\uD835\uDF11\uD835\uDF19\uD835\uDF31\uD835\uDF4B\uD835\uDF53\uD835\uDF6B\uD835\uDF85\uD835\uDF8D\uD835\uDFA5\uD835\uDFBF\uD835\uDFC7,\u03C7=\uD835\uDEBE\uD835\uDED8\uD835\uDEF8\uD835\uDF12\uD835\uDF32\uD835\uDF4C\uD835\uDF6C\uD835\uDF86\uD835\uDFA6\uD835\uDFC0,\u03C8=\uD835\uDEBF\uD835\uDED9\uD835\uDEF9\uD835\uDF13\uD835\uDF33\uD835\uDF4D\uD835\uDF6D\uD835\uDF87\uD835\uDFA7\uD835\uDFC1,\u03C9=\uD835\uDEC0\uD835\uDEDA\uD835\uDEFA\uD835\uDF14\uD835\uDF34\uD835\uDF4E\uD835\uDF6E\uD835\uDF88\uD835\uDFA8\uD835\uDFC2,\u03DD=\uD835\uDFCA\uD835\uDFCB,\u0430=\uD838\uDC30\uD838\uDC51,\u0431=\uD838\uDC31\uD838\uDC52,\u0432=\uD838\uDC32\uD838\uDC53,\u0433=\uD838\uDC33\uD838\uDC54,\u0434=\uD838\uDC34\uD838\uDC55,\u0435=\uD838\uDC35\uD838\uDC56,\u0436=\uD838\uDC36\uD838\uDC57,\u0437=\uD838\uDC37\uD838\uDC58,\u0438=\uD838\uDC38\uD838\uDC59,\u043A=\uD838\uDC39\uD838\uDC5A,\u043B=\uD838\uDC3A\uD838\uDC5B,\u043C=\uD838\uDC3B,\u043E=\uD838\uDC3C\uD838\uDC5C,\u043F=\uD838\uDC3D\uD838\uDC5D,\u0440=\uD838\uDC3E,\u0441=\uD838\uDC3F\uD838\uDC5E,\u0442=\uD838\uDC40,\u0443=\uD838\uDC41\uD838\uDC5F,\u0444=\uD838\uDC42\uD838\uDC60,\u0445=\uD838\uDC43\uD838\uDC61,\u0446=\uD838\uDC44\uD838\uDC62,\u0447=\uD838\uDC45\uD838\uDC63,\u0448=\uD838\uDC46\uD838\uDC64,\u044B=\uD838\uDC47\uD838\uDC66,\u044D=\uD838\uDC48,\u044E=\uD838\uDC49,\uA689=\uD838\uDC4A,\u04D9=\uD838\uDC4B,\u0456=\uD838\uDC4C\uD838\uDC68,\u0458=\uD838\uDC4D,\u04E9=\uD838\uDC4E,\u04AF=\uD838\uDC4F,\u04CF=\uD838\uDC50,\u044A=\uD838\uDC65,\u0491=\uD838\uDC67,\u0455=\uD838\uDC69,\u045F=\uD838\uDC6A,\u04AB=\uD838\uDC6B,\uA651=\uD838\uDC6C,\u04B1=\uD838\uDC6D,\u0628=\uD83B\uDE01\uD83B\uDE21\uD83B\uDE61\uD83B\uDE81\uD83B\uDEA1,\u062C=\uD83B\uDE02\uD83B\uDE22\uD83B\uDE42\uD83B\uDE62\uD83B\uDE82\uD83B\uDEA2,\u062F=\uD83B\uDE03\uD83B\uDE83\uD83B\uDEA3,\u0648=\uD83B\uDE05\uD83B\uDE85\uD83B\uDEA5,\u0632=\uD83B\uDE06\uD83B\uDE86\uD83B\uDEA6,\u062D=\uD83B\uDE07\uD83B\uDE27\uD83B\uDE47\uD83B\uDE67\uD83B\uDE87\uD83B\uDEA7,\u0637=\uD83B\uDE08\uD83B\uDE68\uD83B\uDE88\uD83B\uDEA8,\u0644=\uD83B\uDE0B\uD83B\uDE2B\uD83B\uDE4B\uD83B\uDE8B\uD83B\uDEAB,\u0645=\uD83B\uDE0C\uD83B\uDE2C\uD83B\uDE6C\uD83B\uDE8C\uD83B\uDEAC,\u0646=\uD83B\uDE0D\uD83B\uDE2D\uD83B\uDE4D\uD83B\uDE6D\uD83B\uDE8D\uD83B\uDEAD,\u0633=\uD83B\uDE0E\uD83B\uDE2E\uD83B\uDE4E\uD83B\uDE6E\uD83B\uDE8E\uD83B\uDEAE,\u0639=\uD83B\uDE0F\uD83B\uDE2F\uD83B\uDE4F\uD83B\uDE6F\uD83B\uDE8F\uD83B\uDEAF,\u0641=\uD83B\uDE10\uD83B\uDE30\uD83B\uDE70\uD83B\uDE90\uD83B\uDEB0,\u0635=\uD83B\uDE11\uD83B\uDE31\uD83B\uDE51\uD83B\uDE71\uD83B\uDE91\uD83B\uDEB1,\u0642=\uD83B\uDE12\uD83B\uDE32\uD83B\uDE52\uD83B\uDE72\uD83B\uDE92\uD83B\uDEB2,\u0631=\uD83B\uDE13\uD83B\uDE93\uD83B\uDEB3,\u0634=\uD83B\uDE14\uD83B\uDE34\uD83B\uDE54\uD83B\uDE74\uD83B\uDE94\uD83B\uDEB4,\u062A=\uD83B\uDE15\uD83B\uDE35\uD83B\uDE75\uD83B\uDE95\uD83B\uDEB5,\u062B=\uD83B\uDE16\uD83B\uDE36\uD83B\uDE76\uD83B\uDE96\uD83B\uDEB6,\u062E=\uD83B\uDE17\uD83B\uDE37\uD83B\uDE57\uD83B\uDE77\uD83B\uDE97\uD83B\uDEB7,\u0630=\uD83B\uDE18\uD83B\uDE98\uD83B\uDEB8,\u0636=\uD83B\uDE19\uD83B\uDE39\uD83B\uDE59\uD83B\uDE79\uD83B\uDE99\uD83B\uDEB9,\u0638=\uD83B\uDE1A\uD83B\uDE7A\uD83B\uDE9A\uD83B\uDEBA,\u063A=\uD83B\uDE1B\uD83B\uDE3B\uD83B\uDE5B\uD83B\uDE7B\uD83B\uDE9B\uD83B\uDEBB,\u066E=\uD83B\uDE1C\uD83B\uDE7C,\u06BA=\uD83B\uDE1D\uD83B\uDE5D,\u06A1=\uD83B\uDE1E\uD83B\uDE7E,\u066F=\uD83B\uDE1F\uD83B\uDE5F,0.=\uD83C\uDD00,0 =\uD83C\uDD01,2 =\uD83C\uDD03,3 =\uD83C\uDD04,4 =\uD83C\uDD05,5 =\uD83C\uDD06,6 =\uD83C\uDD07,7 =\uD83C\uDD08,8 =\uD83C\uDD09,9 =\uD83C\uDD0A,+wz+=\uD83C\uDD2E,+hv+=\uD83C\uDD4A,+sd+=\uD83C\uDD4C,+ss+=\uD83C\uDD4D,+ppv+=\uD83C\uDD4E,+wc+=\uD83C\uDD4F,+mc+=\uD83C\uDD6A,+md+=\uD83C\uDD6B,+mr+=\uD83C\uDD6C,+dj+=\uD83C\uDD90,+\u307B\u304B+=\uD83C\uDE00,+\u3053\u3053+=\uD83C\uDE01,+\u624B+=\uD83C\uDE10,+\u5B57+=\uD83C\uDE11,+\u53CC+=\uD83C\uDE12,+\u3066\u3099+=\uD83C\uDE13,+\u4E8C+=\uD83C\uDE14,+\u591A+=\uD83C\uDE15,+\u89E3+=\uD83C\uDE16,+\u4EA4+=\uD83C\uDE18,+\u6620+=\uD83C\uDE19,+\u7121+=\uD83C\uDE1A,+\u6599+=\uD83C\uDE1B,+\u524D+=\uD83C\uDE1C,+\u5F8C+=\uD83C\uDE1D,+\u518D+=\uD83C\uDE1E,+\u65B0+=\uD83C\uDE1F,+\u521D+=\uD83C\uDE20,+\u7D42+=\uD83C\uDE21,+\u751F+=\uD83C\uDE22,+\u8CA9+=\uD83C\uDE23,+\u58F0+=\uD83C\uDE24,+\u5439+=\uD83C\uDE25,+\u6F14+=\uD83C\uDE26,+\u6295+=\uD83C\uDE27,+\u6355+=\uD83C\uDE28,+\u4E00+=\uD83C\uDE29,+\u4E09+=\uD83C\uDE2A,+\u904A+=\uD83C\uDE2B,+\u6307+=\uD83C\uDE2F,+\u8D70+=\uD83C\uDE30,+\u6253+=\uD83C\uDE31,+\u7981+=\uD83C\uDE32,+\u7A7A+=\uD83C\uDE33,+\u5408+=\uD83C\uDE34,+\u6E80+=\uD83C\uDE35,+\u7533+=\uD83C\uDE38,+\u5272+=\uD83C\uDE39,+\u55B6+=\uD83C\uDE3A,+\u914D+=\uD83C\uDE3B,+ \u672C +=\uD83C\uDE40,+ \u4E09 +=\uD83C\uDE41,+ \u4E8C +=\uD83C\uDE42,+ \u5B89 +=\uD83C\uDE43,+ \u70B9 +=\uD83C\uDE44,+ \u6253 +=\uD83C\uDE45,+ \u76D7 +=\uD83C\uDE46,+ \u52DD +=\uD83C\uDE47,+ \u6557 +=\uD83C\uDE48,+\u5F97+=\uD83C\uDE50,+\u53EF+=\uD83C\uDE51,\u4E3D=\uD87E\uDC00,\u4E38=\uD87E\uDC01,\u4E41=\uD87E\uDC02,\uD840\uDD22=\uD87E\uDC03,\u4F60=\uD87E\uDC04,\u4FBB=\uD87E\uDC06,\u5002=\uD87E\uDC07,\u507A=\uD87E\uDC08,\u5099=\uD87E\uDC09,\u50CF=\uD87E\uDC0B,\u349E=\uD87E\uDC0C,\uD841\uDE3A=\uD87E\uDC0D,\u5154=\uD87E\uDC0F,\u5164=\uD87E\uDC10,\u5177=\uD87E\uDC11,\uD841\uDD1C=\uD87E\uDC12,\u34B9=\uD87E\uDC13,\u5167=\uD87E\uDC14,\u518D=\uD87E\uDC15,\uD841\uDD4B=\uD87E\uDC16,\u5197=\uD87E\uDC17,\u51A4=\uD87E\uDC18,\u4ECC=\uD87E\uDC19,\u51AC=\uD87E\uDC1A,\uD864\uDDDF=\uD87E\uDC1C,\u5203=\uD87E\uDC1E,\u34DF=\uD87E\uDC1F,\u523B=\uD87E\uDC20,\u5246=\uD87E\uDC21,\u5272=\uD87E\uDC22,\u5277=\uD87E\uDC23,\u3515=\uD87E\uDC24,\u5305=\uD87E\uDC29,\u5306=\uD87E\uDC2A,\u5349=\uD87E\uDC2C,\u535A=\uD87E\uDC2E,\u5373=\uD87E\uDC2F,\u537D=\uD87E\uDC30,\u537F=\uD87E\uDC31\uD87E\uDC32\uD87E\uDC33,\uD842\uDE2C=\uD87E\uDC34,\u7070=\uD87E\uDC35,\u53CA=\uD87E\uDC36,\u53DF=\uD87E\uDC37,\uD842\uDF63=\uD87E\uDC38,\u53EB=\uD87E\uDC39,\u53F1=\uD87E\uDC3A,\u5406=\uD87E\uDC3B,\u549E=\uD87E\uDC3C,\u5438=\uD87E\uDC3D,\u5448=\uD87E\uDC3E,\u5468=\uD87E\uDC3F,\u54A2=\uD87E\uDC40,\u54F6=\uD87E\uDC41,\u5510=\uD87E\uDC42,\u5553=\uD87E\uDC43,\u5563=\uD87E\uDC44,\u5584=\uD87E\uDC45\uD87E\uDC46,\u55AB=\uD87E\uDC48,\u55B3=\uD87E\uDC49,\u55C2=\uD87E\uDC4A,\u5716=\uD87E\uDC4B,\u5717=\uD87E\uDC4D,\u5651=\uD87E\uDC4E,\u5674=\uD87E\uDC4F,\u58EE=\uD87E\uDC51,\u57CE=\uD87E\uDC52,\u57F4=\uD87E\uDC53,\u580D=\uD87E\uDC54,\u578B=\uD87E\uDC55,\u5832=\uD87E\uDC56,\u5831=\uD87E\uDC57,\u58AC=\uD87E\uDC58,\uD845\uDCE4=\uD87E\uDC59,\u58F2=\uD87E\uDC5A,\u58F7=\uD87E\uDC5B,\u5906=\uD87E\uDC5C,\u591A=\uD87E\uDC5D,\u5922=\uD87E\uDC5E,\u5962=\uD87E\uDC5F,\uD845\uDEA8=\uD87E\uDC60,\uD845\uDEEA=\uD87E\uDC61,\u59EC=\uD87E\uDC62,\u5A1B=\uD87E\uDC63,\u5A27=\uD87E\uDC64,\u59D8=\uD87E\uDC65,\u5A66=\uD87E\uDC66,\u36EE=\uD87E\uDC67,\u36FC=\uD87E\uDC68,\u5B08=\uD87E\uDC69,\u5B3E=\uD87E\uDC6A\uD87E\uDC6B,\uD846\uDDC8=\uD87E\uDC6C,\u5BC3=\uD87E\uDC6D,\u5BD8=\uD87E\uDC6E,\u5BF3=\uD87E\uDC70,\uD846\uDF18=\uD87E\uDC71,\u5BFF=\uD87E\uDC72,\u5C06=\uD87E\uDC73,\u5F53=\uD87E\uDC74,\u3781=\uD87E\uDC76,\u5C60=\uD87E\uDC77,\u5CC0=\uD87E\uDC79,\u5C8D=\uD87E\uDC7A,\uD847\uDDE4=\uD87E\uDC7B,\u5D43=\uD87E\uDC7C,\uD847\uDDE6=\uD87E\uDC7D,\u5D6E=\uD87E\uDC7E,\u5D6B=\uD87E\uDC7F,\u5D7C=\uD87E\uDC80,\u5DE1=\uD87E\uDC81,\u5DE2=\uD87E\uDC82,\u382F=\uD87E\uDC83,\u5DFD=\uD87E\uDC84,\u5E28=\uD87E\uDC85,\u5E3D=\uD87E\uDC86,\u5E69=\uD87E\uDC87,\u3862=\uD87E\uDC88,\uD848\uDD83=\uD87E\uDC89,\u387C=\uD87E\uDC8A,\u5EB0=\uD87E\uDC8B,\u5EB3=\uD87E\uDC8C,\u5EB6=\uD87E\uDC8D,\uD868\uDF92=\uD87E\uDC8F,\uD848\uDF31=\uD87E\uDC91\uD87E\uDC92,\u8201=\uD87E\uDC93\uD87E\uDD8B,\u5F22=\uD87E\uDC94\uD87E\uDC95,\u38C7=\uD87E\uDC96,\uD84C\uDEB8=\uD87E\uDC97,\uD858\uDDDA=\uD87E\uDC98,\u5F62=\uD87E\uDC99,\u5F6B=\uD87E\uDC9A,\u38E3=\uD87E\uDC9B,\u5F9A=\uD87E\uDC9C,\u5FCD=\uD87E\uDC9D,\u5FD7=\uD87E\uDC9E,\u5FF9=\uD87E\uDC9F,\u6081=\uD87E\uDCA0,\u393A=\uD87E\uDCA1,\u391C=\uD87E\uDCA2,\uD849\uDED4=\uD87E\uDCA4,\u60C7=\uD87E\uDCA5,\u6148=\uD87E\uDCA6,\u614C=\uD87E\uDCA7\uD87E\uDCA9,\u617A=\uD87E\uDCAA,\u61B2=\uD87E\uDCAC,\u61A4=\uD87E\uDCAD,\u61AF=\uD87E\uDCAE,\u61DE=\uD87E\uDCAF,\u6210=\uD87E\uDCB2,\u621B=\uD87E\uDCB3,\u625D=\uD87E\uDCB4,\u62B1=\uD87E\uDCB5,\u62D4=\uD87E\uDCB6,\u6350=\uD87E\uDCB7,\uD84A\uDF0C=\uD87E\uDCB8,\u633D=\uD87E\uDCB9,\u62FC=\uD87E\uDCBA,\u6368=\uD87E\uDCBB,\u6383=\uD87E\uDCBC,\u63E4=\uD87E\uDCBD,\uD84A\uDFF1=\uD87E\uDCBE,\u6422=\uD87E\uDCBF,\u63C5=\uD87E\uDCC0,\u63A9=\uD87E\uDCC1,\u3A2E=\uD87E\uDCC2,\u6469=\uD87E\uDCC3,\u647E=\uD87E\uDCC4,\u649D=\uD87E\uDCC5,\u6477=\uD87E\uDCC6,\u3A6C=\uD87E\uDCC7,\u656C=\uD87E\uDCC9,\uD84C\uDC0A=\uD87E\uDCCA,\u65E3=\uD87E\uDCCB,\u66F8=\uD87E\uDCCC,\u6649=\uD87E\uDCCD,\u3B19=\uD87E\uDCCE,\u3B08=\uD87E\uDCD0,\u3AE4=\uD87E\uDCD1,\u5192=\uD87E\uDCD2,\u5195=\uD87E\uDCD3,\u6700=\uD87E\uDCD4,\u669C=\uD87E\uDCD5,\u80AD=\uD87E\uDCD6,\u43D9=\uD87E\uDCD7,\u6721=\uD87E\uDCDA,\u675E=\uD87E\uDCDB,\u6753=\uD87E\uDCDC,\uD84C\uDFC3=\uD87E\uDCDD,\u3B49=\uD87E\uDCDE,\u67FA=\uD87E\uDCDF,\u6785=\uD87E\uDCE0,\u6852=\uD87E\uDCE1,\uD84D\uDC6D=\uD87E\uDCE3,\u688E=\uD87E\uDCE4,\u681F=\uD87E\uDCE5,\u6914=\uD87E\uDCE6,\u6942=\uD87E\uDCE8,\u69A3=\uD87E\uDCE9,\u69EA=\uD87E\uDCEA,\u6AA8=\uD87E\uDCEB,\uD84D\uDEA3=\uD87E\uDCEC,\u6ADB=\uD87E\uDCED,\u3C18=\uD87E\uDCEE,\u6B21=\uD87E\uDCEF,\uD84E\uDCA7=\uD87E\uDCF0,\u6B54=\uD87E\uDCF1,\u3C4E=\uD87E\uDCF2,\u6B72=\uD87E\uDCF3,\u6B9F=\uD87E\uDCF4,\u6BBB=\uD87E\uDCF6,\uD84E\uDE8D=\uD87E\uDCF7,\uD847\uDD0B=\uD87E\uDCF8,\uD84E\uDEFA=\uD87E\uDCF9,\u6C4E=\uD87E\uDCFA,\uD84F\uDCBC=\uD87E\uDCFB,\u6CBF=\uD87E\uDCFC,\u6CCD=\uD87E\uDCFD,\u6C67=\uD87E\uDCFE,\u6D16=\uD87E\uDCFF,\u6D3E=\uD87E\uDD00,\u6D69=\uD87E\uDD03,\u6D78=\uD87E\uDD04,\u6D85=\uD87E\uDD05,\uD84F\uDD1E=\uD87E\uDD06,\u6D34=\uD87E\uDD07,\u6E2F=\uD87E\uDD08,\u6E6E=\uD87E\uDD09,\u3D33=\uD87E\uDD0A,\u6EC7=\uD87E\uDD0C,\uD84F\uDED1=\uD87E\uDD0D,\u6DF9=\uD87E\uDD0E,\u6F6E=\uD87E\uDD0F,\uD84F\uDF5E=\uD87E\uDD10,\uD84F\uDF8E=\uD87E\uDD11,\u6FC6=\uD87E\uDD12,\u7039=\uD87E\uDD13,\u701B=\uD87E\uDD15,\u3D96=\uD87E\uDD16,\u704A=\uD87E\uDD17,\u707D=\uD87E\uDD18,\u7077=\uD87E\uDD19,\u70AD=\uD87E\uDD1A,\uD841\uDD25=\uD87E\uDD1B,\u7145=\uD87E\uDD1C,\uD850\uDE63=\uD87E\uDD1D,\u719C=\uD87E\uDD1E,\uD850\uDFAB=\uD87E\uDD1F,\u7228=\uD87E\uDD20,\u7250=\uD87E\uDD22,\uD851\uDE08=\uD87E\uDD23,\u7280=\uD87E\uDD24,\u7295=\uD87E\uDD25,\uD851\uDF35=\uD87E\uDD26,\uD852\uDC14=\uD87E\uDD27,\u737A=\uD87E\uDD28,\u738B=\uD87E\uDD29,\u3EAC=\uD87E\uDD2A,\u73A5=\uD87E\uDD2B,\u3EB8=\uD87E\uDD2C\uD87E\uDD2D,\u7447=\uD87E\uDD2E,\u745C=\uD87E\uDD2F,\u7485=\uD87E\uDD31,\u74CA=\uD87E\uDD32,\u3F1B=\uD87E\uDD33,\u7524=\uD87E\uDD34,\uD853\uDC36=\uD87E\uDD35,\u753E=\uD87E\uDD36,\uD853\uDC92=\uD87E\uDD37,\uD848\uDD9F=\uD87E\uDD39,\u7610=\uD87E\uDD3A,\uD853\uDFA1=\uD87E\uDD3B,\uD853\uDFB8=\uD87E\uDD3C,\uD854\uDC44=\uD87E\uDD3D,\u3FFC=\uD87E\uDD3E,\u4008=\uD87E\uDD3F,\uD854\uDCF3=\uD87E\uDD41,\uD854\uDCF2=\uD87E\uDD42,\uD854\uDD19=\uD87E\uDD43,\uD854\uDD33=\uD87E\uDD44,\u771E=\uD87E\uDD45,\u771F=\uD87E\uDD46\uD87E\uDD47,\u778B=\uD87E\uDD4A,\u4046=\uD87E\uDD4B,\u4096=\uD87E\uDD4C,\uD855\uDC1D=\uD87E\uDD4D,\u784E=\uD87E\uDD4E,\u40E3=\uD87E\uDD51,\uD855\uDE26=\uD87E\uDD52,\uD855\uDE9A=\uD87E\uDD54,\uD855\uDEC5=\uD87E\uDD55,\u79EB=\uD87E\uDD57,\u412F=\uD87E\uDD58,\u7A4A=\uD87E\uDD5A,\u7A4F=\uD87E\uDD5B,\uD856\uDD7C=\uD87E\uDD5C,\uD856\uDEA7=\uD87E\uDD5D\uD87E\uDD5E,\u7AEE=\uD87E\uDD5F,\u4202=\uD87E\uDD60,\uD856\uDFAB=\uD87E\uDD61,\u7BC6=\uD87E\uDD62,\u7BC9=\uD87E\uDD63,\u4227=\uD87E\uDD64,\uD857\uDC80=\uD87E\uDD65,\u7CD2=\uD87E\uDD66,\u42A0=\uD87E\uDD67,\u7CE8=\uD87E\uDD68,\u7CE3=\uD87E\uDD69,\u7D00=\uD87E\uDD6A,\uD857\uDF86=\uD87E\uDD6B,\u7D63=\uD87E\uDD6C,\u4301=\uD87E\uDD6D,\u7DC7=\uD87E\uDD6E,\u7E02=\uD87E\uDD6F,\u7E45=\uD87E\uDD70,\u4334=\uD87E\uDD71,\uD858\uDE28=\uD87E\uDD72,\uD858\uDE47=\uD87E\uDD73,\u4359=\uD87E\uDD74,\uD858\uDED9=\uD87E\uDD75,\u7F7A=\uD87E\uDD76,\uD858\uDF3E=\uD87E\uDD77,\u7F95=\uD87E\uDD78,\u7FFA=\uD87E\uDD79,\uD859\uDCDA=\uD87E\uDD7B,\uD859\uDD23=\uD87E\uDD7C,\u8060=\uD87E\uDD7D,\uD859\uDDA8=\uD87E\uDD7E,\u8070=\uD87E\uDD7F,\uD84C\uDF5F=\uD87E\uDD80,\u43D5=\uD87E\uDD81,\u80B2=\uD87E\uDD82,\u8103=\uD87E\uDD83,\u440B=\uD87E\uDD84,\u813E=\uD87E\uDD85,\u5AB5=\uD87E\uDD86,\uD859\uDFA7=\uD87E\uDD87,\uD859\uDFB5=\uD87E\uDD88,\uD84C\uDF93=\uD87E\uDD89,\uD84C\uDF9C=\uD87E\uDD8A,\u8204=\uD87E\uDD8C,\u8F9E=\uD87E\uDD8D,\u446B=\uD87E\uDD8E,\u8291=\uD87E\uDD8F,\u828B=\uD87E\uDD90,\u829D=\uD87E\uDD91,\u52B3=\uD87E\uDD92,\u82B1=\uD87E\uDD93,\u82B3=\uD87E\uDD94,\u82BD=\uD87E\uDD95,\u82E6=\uD87E\uDD96,\uD85A\uDF3C=\uD87E\uDD97,\u831D=\uD87E\uDD99,\u8363=\uD87E\uDD9A,\u83AD=\uD87E\uDD9B,\u8323=\uD87E\uDD9C,\u83BD=\uD87E\uDD9D,\u83E7=\uD87E\uDD9E,\u8353=\uD87E\uDDA0,\u83CA=\uD87E\uDDA1,\u83CC=\uD87E\uDDA2,\u83DC=\uD87E\uDDA3,\uD85B\uDC36=\uD87E\uDDA4,\uD85B\uDD6B=\uD87E\uDDA5,\uD85B\uDCD5=\uD87E\uDDA6,\u452B=\uD87E\uDDA7,\u84F1=\uD87E\uDDA8,\u84F3=\uD87E\uDDA9,\u8516=\uD87E\uDDAA,\uD85C\uDFCA=\uD87E\uDDAB,\u8564=\uD87E\uDDAC,\uD85B\uDF2C=\uD87E\uDDAD,\u455D=\uD87E\uDDAE,\u4561=\uD87E\uDDAF,\uD85B\uDFB1=\uD87E\uDDB0,\uD85C\uDCD2=\uD87E\uDDB1,\u456B=\uD87E\uDDB2,\u8650=\uD87E\uDDB3,\u8667=\uD87E\uDDB5,\u8669=\uD87E\uDDB6,\u86A9=\uD87E\uDDB7,\u8688=\uD87E\uDDB8,\u870E=\uD87E\uDDB9,\u86E2=\uD87E\uDDBA,\u8728=\uD87E\uDDBC,\u876B=\uD87E\uDDBD,\u8786=\uD87E\uDDBE,\u45D7=\uD87E\uDDBF,\u87E1=\uD87E\uDDC0,\u8801=\uD87E\uDDC1,\u45F9=\uD87E\uDDC2,\u8860=\uD87E\uDDC3,\uD85D\uDE67=\uD87E\uDDC5,\u88D7=\uD87E\uDDC6,\u88DE=\uD87E\uDDC7,\u4635=\uD87E\uDDC8,\u88FA=\uD87E\uDDC9,\u34BB=\uD87E\uDDCA,\uD85E\uDCAE=\uD87E\uDDCB,\uD85E\uDD66=\uD87E\uDDCC,\u46BE=\uD87E\uDDCD,\u46C7=\uD87E\uDDCE,\u8AA0=\uD87E\uDDCF,\uD85F\uDCA8=\uD87E\uDDD3,\u8CAB=\uD87E\uDDD4,\u8CC1=\uD87E\uDDD5,\u8D1B=\uD87E\uDDD6,\u8D77=\uD87E\uDDD7,\uD85F\uDF2F=\uD87E\uDDD8,\uD842\uDC04=\uD87E\uDDD9,\u8DCB=\uD87E\uDDDA,\u8DBC=\uD87E\uDDDB,\u8DF0=\uD87E\uDDDC,\uD842\uDCDE=\uD87E\uDDDD,\u8ED4=\uD87E\uDDDE,\uD861\uDDD2=\uD87E\uDDE0,\uD861\uDDED=\uD87E\uDDE1,\u9094=\uD87E\uDDE2,\u90F1=\uD87E\uDDE3,\u9111=\uD87E\uDDE4,\uD861\uDF2E=\uD87E\uDDE5,\u911B=\uD87E\uDDE6,\u9238=\uD87E\uDDE7,\u92D7=\uD87E\uDDE8,\u92D8=\uD87E\uDDE9,\u927C=\uD87E\uDDEA,\u93F9=\uD87E\uDDEB,\u9415=\uD87E\uDDEC,\uD862\uDFFA=\uD87E\uDDED,\u958B=\uD87E\uDDEE,\u4995=\uD87E\uDDEF,\u95B7=\uD87E\uDDF0,\uD863\uDD77=\uD87E\uDDF1,\u49E6=\uD87E\uDDF2,\u96C3=\uD87E\uDDF3,\u5DB2=\uD87E\uDDF4,\u9723=\uD87E\uDDF5,\uD864\uDD45=\uD87E\uDDF6,\uD864\uDE1A=\uD87E\uDDF7,\u4A6E=\uD87E\uDDF8,\u4A76=\uD87E\uDDF9,\u97E0=\uD87E\uDDFA,\uD865\uDC0A=\uD87E\uDDFB,\u4AB2=\uD87E\uDDFC,\uD865\uDC96=\uD87E\uDDFD,\u9829=\uD87E\uDE00,\uD865\uDDB6=\uD87E\uDE01,\u98E2=\uD87E\uDE02,\u4B33=\uD87E\uDE03,\u9929=\uD87E\uDE04,\u99A7=\uD87E\uDE05,\u99C2=\uD87E\uDE06,\u99FE=\uD87E\uDE07,\u4BCE=\uD87E\uDE08,\uD866\uDF30=\uD87E\uDE09,\u9C40=\uD87E\uDE0B,\u9CFD=\uD87E\uDE0C,\u4CCE=\uD87E\uDE0D,\u4CED=\uD87E\uDE0E,\u9D67=\uD87E\uDE0F,\uD868\uDCCE=\uD87E\uDE10,\u4CF8=\uD87E\uDE11,\uD868\uDD05=\uD87E\uDE12,\uD868\uDE0E=\uD87E\uDE13,\uD868\uDE91=\uD87E\uDE14,\u4D56=\uD87E\uDE16,\u9EFE=\uD87E\uDE18,\u9F05=\uD87E\uDE19,\u9F0F=\uD87E\uDE1A,\u9F16=\uD87E\uDE1B,\uD869\uDE00=\uD87E\uDE1D",
+  marks: "\u0E31\u0E34\u0E35\u0E36\u0E37\u0EB1\u0EB4\u0EB5\u0EB6\u0EB7\u0EBB \u1CD4\u1CE2\u1CE3\u1CE4\u1CE5\u1CE6\u1CE7\u1CE8\uD802\uDE39\uD81A\uDEF0\uD81A\uDEF1\uD81A\uDEF2\uD81A\uDEF3\uD81A\uDEF4\uD82F\uDC9E\uD834\uDD67\uD834\uDD68\uD834\uDD69 \uD81B\uDFF0\uD81B\uDFF1 \u3099\u309A \u094D\u09CD\u0A4D\u0ACD\u0B4D\u0BCD\u0C4D\u0CCD\u0D3B\u0D3C\u0D4D\u0DCA\u0E3A\u0EBA\u0F84\u1039\u103A\u1714\u1715\u1734\u17D2\u1A60\u1B44\u1BAA\u1BAB\u1BF2\u1BF3\u2D7F\uA806\uA82C\uA8C4\uA953\uA9C0\uAAF6\uABED\uD802\uDE3F\uD804\uDC46\uD804\uDC70\uD804\uDC7F\uD804\uDCB9\uD804\uDD33\uD804\uDD34\uD804\uDDC0\uD804\uDE35\uD804\uDEEA\uD804\uDF4D\uD804\uDFCE\uD804\uDFCF\uD804\uDFD0\uD805\uDC42\uD805\uDCC2\uD805\uDDBF\uD805\uDE3F\uD805\uDEB6\uD805\uDF2B\uD806\uDC39\uD806\uDD3D\uD806\uDD3E\uD806\uDDE0\uD806\uDE34\uD806\uDE47\uD806\uDE99\uD807\uDC3F\uD807\uDD44\uD807\uDD45\uD807\uDD97\uD807\uDF41\uD807\uDF42\uD818\uDD2F \uFB1E \u08F0 \u08F1 \u08F2 \u0711 \u0C55 \u0C56 \u0E38\u0E39 \u0E48\u0E49\u0E4A\u0E4B \u0EB8\u0EB9 \u0EC8\u0EC9\u0ECA\u0ECB \u0F71 \u0F72\u0F7A\u0F7B\u0F7C\u0F7D\u0F80 \u0F74 \u0F39\uD834\uDD65\uD834\uDD66\uD834\uDD6E\uD834\uDD6F\uD834\uDD70\uD834\uDD71\uD834\uDD72 \u302A \u0731\u0734\u0737\u0738\u0739\u073B\u073C\u073E\u0742\u0744\u0746\u0748\u07F2\u07FD\u0859\u085A\u085B\u0899\u089A\u089B\u08CF\u08D0\u08D1\u08D2\u08D3\u08E3\u08E6\u08E9\u08ED\u08EE\u08EF\u08F6\u08F9\u08FA\u0952\u0F18\u0F19\u0F35\u0F37\u0FC6\u108D\u193B\u1A18\u1A7F\u1B6C\u1CD5\u1CD6\u1CD7\u1CD8\u1CD9\u1CDC\u1CDD\u1CDE\u1CDF\u1CED\uA92B\uA92C\uA92D\uAAB4\uD800\uDDFD\uD800\uDEE0\uD802\uDE0D\uD802\uDE3A\uD802\uDEE6\uD803\uDEFA\uD803\uDEFB\uD803\uDEFD\uD803\uDEFE\uD803\uDEFF\uD803\uDF46\uD803\uDF47\uD803\uDF4B\uD803\uDF4D\uD803\uDF4E\uD803\uDF4F\uD803\uDF50\uD803\uDF83\uD803\uDF85\uD834\uDD7B\uD834\uDD7C\uD834\uDD7D\uD834\uDD7E\uD834\uDD7F\uD834\uDD80\uD834\uDD81\uD834\uDD82\uD834\uDD8A\uD834\uDD8B\uD839\uDCEE\uD839\uDDEF\uD83A\uDCD0\uD83A\uDCD1\uD83A\uDCD2\uD83A\uDCD3\uD83A\uDCD4\uD83A\uDCD5\uD83A\uDCD6 \u1939\u302D \u302E\u302F \uD834\uDD6D \u18A9\u302B \u0730\u0732\u0733\u0735\u0736\u073A\u073D\u073F\u0740\u0741\u0743\u0745\u0747\u0749\u074A\u07EB\u07EC\u07ED\u07EE\u07EF\u07F0\u07F1\u07F3\u0816\u0817\u0818\u0819\u081B\u081C\u081D\u081E\u081F\u0820\u0821\u0822\u0823\u0825\u0826\u0827\u0829\u082A\u082B\u082C\u082D\u0897\u0898\u089C\u089D\u089E\u089F\u08CA\u08CB\u08CC\u08CD\u08CE\u08D4\u08D5\u08D6\u08D7\u08D8\u08D9\u08DA\u08DB\u08DC\u08DD\u08DE\u08DF\u08E0\u08E1\u08E4\u08E5\u08E7\u08E8\u08EA\u08EB\u08EC\u08F3\u08F4\u08F5\u08F7\u08F8\u08FB\u08FC\u08FD\u08FE\u08FF\u0951\u0953\u0954\u09FE\u0F82\u0F83\u0F86\u0F87\u135D\u135E\u135F\u17DD\u193A\u1A17\u1A75\u1A76\u1A77\u1A78\u1A79\u1A7A\u1A7B\u1A7C\u1B6B\u1B6D\u1B6E\u1B6F\u1B70\u1B71\u1B72\u1B73\u1CD0\u1CD1\u1CD2\u1CDA\u1CDB\u1CE0\u1CF4\u1CF8\u1CF9\u2CEF\u2CF0\u2CF1\u2DE0\u2DE1\u2DE2\u2DE3\u2DE4\u2DE5\u2DE6\u2DE7\u2DE8\u2DE9\u2DEA\u2DEB\u2DEC\u2DED\u2DEE\u2DEF\u2DF0\u2DF1\u2DF2\u2DF3\u2DF4\u2DF5\u2DF6\u2DF7\u2DF8\u2DF9\u2DFA\u2DFB\u2DFC\u2DFD\u2DFE\u2DFF\uA66F\uA674\uA675\uA676\uA677\uA678\uA679\uA67A\uA67B\uA67C\uA67D\uA69E\uA69F\uA6F0\uA6F1\uA8E0\uA8E1\uA8E2\uA8E3\uA8E4\uA8E5\uA8E6\uA8E7\uA8E8\uA8E9\uA8EA\uA8EB\uA8EC\uA8ED\uA8EE\uA8EF\uA8F0\uA8F1\uAAB0\uAAB2\uAAB3\uAAB7\uAAB8\uAABE\uAABF\uAAC1\uD800\uDF76\uD800\uDF77\uD800\uDF78\uD800\uDF79\uD800\uDF7A\uD802\uDE0F\uD802\uDE38\uD802\uDEE5\uD803\uDD24\uD803\uDD25\uD803\uDD26\uD803\uDD27\uD803\uDD69\uD803\uDD6A\uD803\uDD6B\uD803\uDD6C\uD803\uDD6D\uD803\uDEAB\uD803\uDEAC\uD803\uDF48\uD803\uDF49\uD803\uDF4A\uD803\uDF4C\uD803\uDF82\uD803\uDF84\uD804\uDD00\uD804\uDD01\uD804\uDD02\uD804\uDF66\uD804\uDF67\uD804\uDF68\uD804\uDF69\uD804\uDF6A\uD804\uDF6B\uD804\uDF6C\uD804\uDF70\uD804\uDF71\uD804\uDF72\uD804\uDF73\uD804\uDF74\uD805\uDC5E\uD81A\uDF30\uD81A\uDF31\uD81A\uDF32\uD81A\uDF33\uD81A\uDF34\uD81A\uDF35\uD81A\uDF36\uD834\uDD85\uD834\uDD86\uD834\uDD87\uD834\uDD88\uD834\uDD89\uD834\uDDAA\uD834\uDDAB\uD834\uDDAC\uD834\uDDAD\uD834\uDE42\uD834\uDE43\uD834\uDE44\uD838\uDC00\uD838\uDC01\uD838\uDC02\uD838\uDC03\uD838\uDC04\uD838\uDC05\uD838\uDC06\uD838\uDC08\uD838\uDC09\uD838\uDC0A\uD838\uDC0B\uD838\uDC0C\uD838\uDC0D\uD838\uDC0E\uD838\uDC0F\uD838\uDC10\uD838\uDC11\uD838\uDC12\uD838\uDC13\uD838\uDC14\uD838\uDC15\uD838\uDC16\uD838\uDC17\uD838\uDC18\uD838\uDC1B\uD838\uDC1C\uD838\uDC1D\uD838\uDC1E\uD838\uDC1F\uD838\uDC20\uD838\uDC21\uD838\uDC23\uD838\uDC24\uD838\uDC26\uD838\uDC27\uD838\uDC28\uD838\uDC29\uD838\uDC2A\uD838\uDC8F\uD838\uDD30\uD838\uDD31\uD838\uDD32\uD838\uDD33\uD838\uDD34\uD838\uDD35\uD838\uDD36\uD838\uDEAE\uD838\uDEEC\uD838\uDEED\uD838\uDEEE\uD838\uDEEF\uD839\uDCEF\uD839\uDDEE\uD839\uDEE3\uD839\uDEE6\uD839\uDEEE\uD839\uDEEF\uD839\uDEF5\uD83A\uDD44\uD83A\uDD45\uD83A\uDD46\uD83A\uDD47\uD83A\uDD48\uD83A\uDD49 \u302C\uD839\uDCEC\uD839\uDCED \u0E4C\u0E4D\u0ECC\u0ECD",
+  pairs: "\u304B\u3099\u304C \u304D\u3099\u304E \u304F\u3099\u3050 \u3051\u3099\u3052 \u3053\u3099\u3054 \u3055\u3099\u3056 \u3057\u3099\u3058 \u3059\u3099\u305A \u305B\u3099\u305C \u305D\u3099\u305E \u305F\u3099\u3060 \u3061\u3099\u3062 \u3064\u3099\u3065 \u3066\u3099\u3067 \u3068\u3099\u3069 \u306F\u3099\u3070 \u306F\u309A\u3071 \u3072\u3099\u3073 \u3072\u309A\u3074 \u3075\u3099\u3076 \u3075\u309A\u3077 \u3078\u3099\u3079 \u3078\u309A\u307A \u307B\u3099\u307C \u307B\u309A\u307D \u3046\u3099\u3094 \u309D\u3099\u309E \u0E40\u0E40\u0E41 \u0EC0\u0EC0\u0EC1"
+};
+
+// src/indexing/searchable-text.ts
+var REMEMBERED_CODES2 = 12544;
+var COMPOSED_CODE_MIN = 1792;
+var PLAIN_BUT_FOR_CASE = /^[-. 0-9A-Za-z]*$/;
+var CHARACTER_GARBAGE_BYTES = 48;
+var HANGUL = { syllable: 44032, lead: 4352, vowel: 4449, tail: 4519, vowelCount: 21, tailCount: 28 };
+var JAMO = /[\u1100-\u1112][\u1161-\u1175][\u11a8-\u11c2]?|[\uac00-\ud7a3][\u11a8-\u11c2]/g;
+var rules2;
+var REMEMBERED2 = new Array(REMEMBERED_CODES2);
+function plainForm(text, before = "", readsSymbols = true) {
+  if (before === "" && PLAIN_BUT_FOR_CASE.test(text))
+    return text.toLowerCase();
+  let plain = before;
+  let isSimple = before === "";
+  for (let at = 0;at < text.length; at++) {
+    const code = text.codePointAt(at);
+    if (code > 65535)
+      at++;
+    if (code >= COMPOSED_CODE_MIN)
+      isSimple = false;
+    const folded = foldedCharacter(code);
+    plain += !readsSymbols && folded.length > 1 && folded[0] === "+" ? " " : folded;
+  }
+  noteAllocated(CHARACTER_GARBAGE_BYTES * text.length);
+  return isSimple ? plain : composed(plain);
+}
+function foldedCharacter(code) {
+  if (code >= REMEMBERED_CODES2)
+    return lookUp2(code);
+  REMEMBERED2[code] ??= lookUp2(code);
+  return REMEMBERED2[code];
+}
+function lookUp2(code) {
+  rules2 ??= readRules2();
+  return rules2.folds.get(String.fromCodePoint(code)) ?? plainCharacter(code) ?? " ";
+}
+function composed(plain) {
+  const { ranks, marks, pairs, pair } = rules2;
+  return plain.replace(/\+\++/g, "+").replace(/\+?([-.])\+?/g, "$1").replace(marks, (run) => [...run].sort((a, b) => ranks.get(a) - ranks.get(b)).join("")).replace(pair, (two) => pairs.get(two)).replace(JAMO, syllableOf);
+}
+function syllableOf(jamo) {
+  const { syllable, lead, vowel, tail, vowelCount, tailCount } = HANGUL;
+  const first = jamo.charCodeAt(0);
+  const tailNumber = Math.max(0, jamo.charCodeAt(jamo.length - 1) - tail);
+  if (first >= syllable)
+    return (first - syllable) % tailCount === 0 ? String.fromCharCode(first + tailNumber) : jamo;
+  const open = (first - lead) * vowelCount + jamo.charCodeAt(1) - vowel;
+  return String.fromCharCode(syllable + open * tailCount + tailNumber);
+}
+function readRules2() {
+  const folds = new Map;
+  for (const fold of searchable_table_default.folds.split(",")) {
+    const [plain, characters] = fold.split("=");
+    for (const character of characters)
+      folds.set(character, plain);
+  }
+  const ranks = new Map(searchable_table_default.marks.split(" ").flatMap((marks, rank) => [...marks].map((mark) => [mark, rank])));
+  const pairs = new Map(searchable_table_default.pairs.split(" ").map((three) => [three.slice(0, 2), three[2]]));
+  const marks = new RegExp(`[${[...ranks.keys()].join("")}]{2,8}`, "gu");
+  return { folds, ranks, marks, pairs, pair: new RegExp([...pairs.keys()].join("|"), "g") };
+}
+
+// src/indexing/searchable-words.ts
+var UNSPACED_LENGTH_MAX = 16;
+var PIECE_LENGTH = 2048;
+var LENGTH_BEFORE = 8;
+var LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
+var UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
+var WITHIN_SYLLABLE = /[\u0e30-\u0e3a\u0e45\u0e47-\u0e4e\u0eb0-\u0ebc\u0ec8-\u0ece\u102b-\u103e\u17b4-\u17d3]|(?<=[\u0e40-\u0e44\u0ec0-\u0ec4\u1039\u17d2])/y;
+var BETWEEN_NUMBERS = /(?<=\d)\.(?=\d)|(?<=(?<![\d-])\d\d?)-(?=\d\d?(?![\d-]))/y;
+var BETWEEN_HANGUL = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])/y;
+var ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})/;
+var NASAL = /\u0919\u094D(?=[\u0915-\u0918])|\u091E\u094D(?=[\u091A-\u091D])|\u0923\u094D(?=[\u091F-\u0922])|\u0928\u094D(?=[\u091F-\u0922\u0924-\u0927])|\u092E\u094D(?=[\u092A-\u092D])/g;
+var ASCII2 = /^[ -~]*$/;
+var ANUSVARA = "\u0902";
+function* searchableWords(text) {
+  let plain = "";
+  let from = 0;
+  for (let start = 0;start < text.length; ) {
+    const end = start + PIECE_LENGTH + Number(isLowSurrogate(text.charCodeAt(start + PIECE_LENGTH)));
+    plain = plainForm(text.slice(start, end), plain);
+    const to = end >= text.length ? plain.length : Math.max(from, plain.length - LENGTH_AFTER);
+    yield wordsBetween2(plain, from, to);
+    from = Math.min(to, LENGTH_BEFORE);
+    plain = plain.slice(to - from);
+    start = end;
+  }
+}
+function distinctSearchableWords(text, countMax) {
+  const words = new Set;
+  const plain = text.length <= PIECE_LENGTH ? plainForm(text) : null;
+  for (const some of plain === null ? searchableWords(text) : [wordsBetween2(plain, 0, plain.length)])
+    for (const word of some)
+      if (words.add(word).size >= countMax)
+        return [...words];
+  return [...words];
+}
+function wordsBetween2(plain, from, to) {
+  const values = [];
+  const isAscii = ASCII2.test(plain);
+  let before = kindAt(plain, from - 1);
+  for (let at = from;at < to; at++) {
+    const kind = kindAt(plain, at);
+    const beginsPart = kind !== before;
+    before = kind;
+    if (kind === "gap" || !(beginsPart || kind === "unspaced" && beginsSyllable(plain, at)))
+      continue;
+    const word = wordAt2(plain, at, beginsPart);
+    noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
+    if (isAscii) {
+      values.push(`${TAGS.string}${word}\x00`);
+      continue;
+    }
+    for (const spelling of spellingsOf(word))
+      values.push(`${startOf4(spelling)}\x00`);
+    if (ARTICLE.test(word))
+      values.push(`${startOf4(word.replace(ARTICLE, ""))}\x00`);
+  }
+  return values;
+}
+function wordAt2(plain, start, beginsPart) {
+  const lengthMax = kindAt(plain, start) === "spaced" ? WORD_BYTES_MAX : UNSPACED_LENGTH_MAX;
+  let word = "";
+  for (let at = start;; ) {
+    const end = endOfPart(plain, at, lengthMax - word.length);
+    word += plain.slice(at, end);
+    const continues = joinsAt(plain, end) ? beginsPart || plain[end] === "+" : beginsPart && lengthMax === UNSPACED_LENGTH_MAX && isAt2(BETWEEN_HANGUL, plain, end);
+    if (!continues || word.length === lengthMax)
+      return word;
+    at = end + 1;
+  }
+}
+function spellingsOf(word) {
+  const other = word.charCodeAt(0) >>> 7 === ANUSVARA.charCodeAt(0) >>> 7 ? word.replace(NASAL, ANUSVARA) : word;
+  return other === word ? [word] : [word, other];
+}
+function startOf4(word) {
+  if (ASCII2.test(word))
+    return TAGS.string + word;
+  return TAGS.string + byteString(utf8(word)).slice(0, WORD_BYTES_MAX);
+}
+function endOfPart(plain, start, lengthMax) {
+  const kind = kindAt(plain, start);
+  const limit = Math.min(plain.length, start + lengthMax);
+  let end = start + 1;
+  while (end < limit && kindAt(plain, end) === kind)
+    end++;
+  return end;
+}
+function joinsAt(plain, at) {
+  if (kindAt(plain, at) !== "gap" || at < 0 || at >= plain.length || plain[at] === " ")
+    return false;
+  const kind = kindAt(plain, at + 1);
+  return kind !== "gap" && kind === kindAt(plain, at - 1) && !isAt2(BETWEEN_NUMBERS, plain, at);
+}
+function beginsSyllable(plain, at) {
+  return !isLowSurrogate(plain.charCodeAt(at)) && !isAt2(WITHIN_SYLLABLE, plain, at);
+}
+function kindAt(plain, at) {
+  const code = at >= 0 && at < plain.length ? plain.charCodeAt(at) : 0;
+  if (code < 3584)
+    return code < 48 ? "gap" : "spaced";
+  return isAt2(UNSPACED, plain, isLowSurrogate(code) ? at - 1 : at) ? "unspaced" : "spaced";
+}
+function isAt2(pattern, plain, at) {
+  pattern.lastIndex = at;
+  return pattern.test(plain);
+}
+function isLowSurrogate(code) {
+  return code >= 56320 && code <= 57343;
+}
 
 // src/indexing/json-document.ts
 var TESTED_VALUES_MAX = 1e7;
@@ -39070,7 +39568,7 @@ class JsonDocument {
     if (bytes[at] === OPEN_BRACKET2 && (typeof step === "string" || depth === field.path.length)) {
       for (let element = skipSpace(bytes, at + 1);bytes[element] !== CLOSE_BRACKET2; ) {
         this.#tested.add(1);
-        if (step !== undefined || field.separator !== undefined || field.type === "words")
+        if (step !== undefined || field.separator !== undefined || hasWords(field))
           yield* this.#stream(field, element, step === undefined ? depth + 1 : depth);
         else
           this.#addValue(element, field, values);
@@ -39089,6 +39587,11 @@ class JsonDocument {
       for (const value of eachWord(stringAt(bytes, at))) {
         this.#tested.add(1);
         yield value;
+      }
+    } else if (bytes[at] === QUOTE2 && field.type === "searchable") {
+      for (const some of searchableWords(stringAt(bytes, at))) {
+        this.#tested.add(some.length);
+        yield* some;
       }
     } else if (bytes[at] === QUOTE2 && field.separator !== undefined) {
       yield* this.#tested.piecesOf(stringAt(bytes, at), field);
@@ -39129,8 +39632,8 @@ class JsonDocument {
     if (first === QUOTE2) {
       if (type === "text")
         values.push(wordsOf3(stringAt(bytes, at)));
-      else if (type === "words")
-        this.#addWords(at, values);
+      else if (hasWords(field))
+        this.#addWords(at, field, values);
       else if (type === "string" || type === "any")
         this.#addString(at, field, values);
     } else if (first === LETTER_T || first === LETTER_F) {
@@ -39145,11 +39648,12 @@ class JsonDocument {
         values.push(value);
     }
   }
-  #addWords(at, values) {
-    const words = this.#lastWords?.at === at ? this.#lastWords.words : distinctWords(stringAt(this.#bytes, at), this.#elementsLeft + 2);
+  #addWords(at, { type }, values) {
+    const distinct = type === "words" ? distinctWords : distinctSearchableWords;
+    const words = this.#lastWords?.at === at && this.#lastWords.type === type ? this.#lastWords.words : distinct(stringAt(this.#bytes, at), this.#elementsLeft + 2);
     this.#elementsLeft -= Math.max(0, words.length - 1);
     if (this.#elementsLeft >= 0)
-      this.#lastWords = { at, words };
+      this.#lastWords = { at, type, words };
     for (const value of words)
       values.push(value);
   }
@@ -39492,16 +39996,27 @@ class Groups {
 var HIT_BYTES_MAX2 = 512 * 1024;
 var CONDITIONS_PER_PARSE = 8;
 function queryStep(rows, step) {
-  const { head, ranges, isReverse, sorted, strays, marks, merge } = step.plan;
+  const { head, ranges, isReverse, sorted, strays, merge } = step.plan;
   const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
   const found = new StepHits(rows, step);
-  const skips = marks && ((value) => lacksMarks(value, marks));
+  const skips = skipsOf(step.plan);
   const reached = head === "" ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found) : (merge ? walkMerged : walkEntries)(rows, { space: "entries", ranges, isReverse, from, skips }, step, found);
   const hasWide = head !== "" && step.from === null && rows.get("entries", bytesOfString(head + HAS_WIDE), 0) !== null;
   const hasStrays = !!strays && step.from === null && !rows.walk("entries", strays.range, false, () => false);
   const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
-  const answer = { hits, matchCount: found.matchCount, reached, hasWide, hasStrays };
+  const answer = { hits, matchCount: found.matchCount, repeatCount: found.repeatCount, reached, hasWide, hasStrays };
   return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+}
+function skipsOf({ walked, marks, isReverse }) {
+  const intervals = walked.find(({ field }) => field.type === "searchable")?.intervals;
+  if (!intervals)
+    return marks && ((value) => lacksMarks(value, marks));
+  const startBytes = intervals.reduce((most, { low }) => Math.max(most, low.length), 0);
+  return (value) => isLaterEntry(value, startBytes, isReverse) || marks !== undefined && lacksMarks(value, marks);
+}
+function onlyTermBytes({ walked }) {
+  const intervals = walked.length === 1 && walked[0].field.type === "searchable" ? walked[0].intervals : null;
+  return intervals?.length === 1 ? intervals[0].low.length : 0;
 }
 
 class StepHits {
@@ -39510,6 +40025,7 @@ class StepHits {
   weight;
   groups;
   matchCount = 0;
+  repeatCount = 0;
   entryVisitsLeft;
   #step;
   #rows;
@@ -39533,11 +40049,13 @@ class StepHits {
     return this.hits[limit - 1].position;
   }
   test(key, version, met) {
-    const { plan } = this.#step;
+    const { plan, limit } = this.#step;
     const document = this.#documentOf(version);
     const position = positionOf(plan, key, document, met);
     if (position !== null)
       this.groups?.addDocument(document, plan.grouping.field);
+    else if (limit === 0 && document !== null && plan.walked.some(({ field }) => hasWords(field)))
+      this.repeatCount += Number(sortedBy(plan.walked, plan.isReverse, document)?.concat(key) !== met);
     return position;
   }
   countEntry(entryKey) {
@@ -39631,6 +40149,7 @@ function walkBatch(rows, walk, plan, found, batch) {
   const { isExact, prefixes, grouping } = plan;
   const { wantedCount, positionStart } = batch;
   const mayProve = isExact && positionStart >= 0 && !grouping;
+  const termBytes = onlyTermBytes(plan);
   const budget = new Budget(found.entryVisitsLeft);
   const candidates = [];
   const keys = [];
@@ -39640,7 +40159,8 @@ function walkBatch(rows, walk, plan, found, batch) {
     const isOnly = isOnlyEntry(value);
     if (!covers(prefixes, key) || isOnly && found.countEntry(entryKey))
       return;
-    candidates.push({ entryKey, key, isOnly, stampHigh, stampLow });
+    const isFirst = isOnly || termBytes > 0 && !isLaterEntry(value, termBytes, plan.isReverse);
+    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow });
     if (keys.push(bytesOfString(key)) < wantedCount)
       return;
     unusedVisits = budget.left;
@@ -39651,12 +40171,12 @@ function walkBatch(rows, walk, plan, found, batch) {
     return reached;
   const versions = rows.values(keys);
   for (let at = 0;at < candidates.length; at++) {
-    const { entryKey, key, isOnly, stampHigh, stampLow } = candidates[at];
+    const { entryKey, key, isFirst, stampHigh, stampLow } = candidates[at];
     const version = versions.next().value;
     if (!version)
       continue;
     found.budget.read(version, found.weight);
-    const isProven = isOnly && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
+    const isProven = isFirst && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
     const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES3));
     if (position !== null)
       found.add(position, keys[at], version, true);
@@ -40134,7 +40654,7 @@ class ShardIndexes {
       const keyed = ofBucket.map(({ key, value }) => ({ key: byteString(key), document: value && documentOf(value) }));
       const refusal = caught(() => this.#refusalOf(bucket, keyed));
       if (refusal instanceof EnvelopeError)
-        this.#context.onReadDamage(refusal);
+        this.#context.damage.onReadDamage(refusal);
       if (refusal !== null)
         return refusal instanceof EnvelopeError ? errorResult(refusal.code, refusal.message) : refusal;
     }
@@ -41116,12 +41636,14 @@ var UNSAVED_STEPS_MIN = 1e4;
 
 class GraphHost {
   #disk;
+  #isReadOnly;
   #budget;
   #reply;
   #graphs = new Map;
   #unreported = new Set;
   constructor(disk, options, reply) {
     this.#disk = options.areSaved ? disk : null;
+    this.#isReadOnly = options.isReadOnly === true;
     this.#budget = sharedBudget(options);
     this.#reply = reply;
   }
@@ -41208,7 +41730,7 @@ class GraphHost {
     const { order } = hosted;
     if (file === "save" && hosted.unsavedSteps > 0)
       this.#save(hosted);
-    if (file === "remove")
+    if (file === "remove" && !this.#isReadOnly)
       this.#withDisk(order, (disk) => removeIfPresent(disk, order.path));
     hosted.set.close();
     this.#graphs.delete(graph);
@@ -41232,6 +41754,8 @@ class GraphHost {
     const { path, spareBytes } = hosted.order;
     const aside = `${path}.new`;
     hosted.unsavedSteps = 0;
+    if (this.#isReadOnly)
+      return;
     this.#withDisk(hosted.order, (disk) => {
       if (disk.freeBytes(path.slice(0, path.lastIndexOf("/"))) < hosted.set.reservedBytes + spareBytes)
         throw new EnvelopeError("DISKFULL", "the disk has too little room for the graph");
@@ -41546,11 +42070,12 @@ class Ranking {
   vector;
   #terms;
   #field;
-  #distanceMax = Number.POSITIVE_INFINITY;
+  #distanceMax;
   #hitBytes = 0;
   constructor(terms, field) {
     this.#terms = terms;
     this.#field = field;
+    this.#distanceMax = terms.radius ?? Number.POSITIVE_INFINITY;
     this.vector = Uint8Array.fromBase64(terms.vector);
   }
   consider(rows, key, budget) {
@@ -41563,7 +42088,7 @@ class Ranking {
   walk(rows, { ranges, from, distanceMax, visitsMax }) {
     const budget = new Budget(visitsMax);
     const met = new Set;
-    this.#distanceMax = distanceMax ?? Number.POSITIVE_INFINITY;
+    this.#distanceMax = Math.min(this.#distanceMax, distanceMax ?? Number.POSITIVE_INFINITY);
     const walk = { space: "entries", ranges, isReverse: false, from };
     const reached = walkStep(rows, walk, budget, (whole, entry, entryKey) => {
       const key = whole.slice(keyStartOf(entry.value));
@@ -41837,7 +42362,7 @@ class ShardVectors {
       wake();
       yield;
     }
-    const farthest = ranking.hits[terms.k - 1]?.[0] ?? Number.POSITIVE_INFINITY;
+    const farthest = ranking.hits[terms.k - 1]?.[0] ?? terms.radius ?? Number.POSITIVE_INFINITY;
     return { hits: farthest <= near.reach ? ranking.hits : null, isUsable: true };
   }
 }
@@ -42727,7 +43252,7 @@ class ShardStates {
     } catch (cause) {
       if (!(cause instanceof EnvelopeError))
         throw cause;
-      this.#context.onReadDamage(cause);
+      this.#context.damage.onReadDamage(cause);
       this.#markDamaged(bucket);
       return null;
     }
@@ -42886,9 +43411,227 @@ function applyChangeSchema(context) {
   return integerResult(version);
 }
 
+// src/bridge/cache-read-format.ts
+var SAMPLED_KEY_BYTES = 12;
+var AMOUNT2 = record({ byteCount: u64, keyCount: u64 });
+var CACHE_REPORT = record({
+  isCounted: flag,
+  size: AMOUNT2,
+  pinned: AMOUNT2,
+  sample: blob,
+  keys: blob,
+  next: nullable(blob),
+  deadCount: u32
+});
+
+// src/modules/cache/shard/cache-tally.ts
+var VISITS_MAX = 16384;
+var PAGE_BYTES_MAX5 = 256 * 1024;
+var SLOT_BITS2 = 7;
+var SAMPLE_KEYS = { min: 32, max: 512 };
+var PAGE4 = new ByteWriter;
+
+class CacheTally {
+  isSpoiled = false;
+  onlyExpiring;
+  #store;
+  #bucket;
+  #uncounted = EMPTY_BYTES;
+  #lasting = { byteCount: 0, keyCount: 0 };
+  #slots = new Map;
+  #nowMs = 0;
+  #sample = new Map;
+  #mask = 0;
+  #old = { stampHigh: 0, stampLow: 0, expiryMs: 0, byteCount: -1 };
+  constructor(store, bucket, onlyExpiring) {
+    this.#store = store;
+    this.#bucket = bucket;
+    this.onlyExpiring = onlyExpiring;
+    store.observe(bucket, this);
+  }
+  willWrite({ bucket, keyBytes, keyStart, keyEnd, keyHash }) {
+    const store = this.#store;
+    const old = this.#old;
+    old.byteCount = -1;
+    try {
+      if (!store.find(bucket, keyBytes, keyStart, keyEnd, keyHash) || store.kind === VersionKind.tombstone)
+        return;
+      old.byteCount = keyEnd - keyStart + valueBytesOf(store);
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError))
+        throw cause;
+      this.isSpoiled = true;
+    }
+    old.stampHigh = store.stampHigh;
+    old.stampLow = store.stampLow;
+    old.expiryMs = store.expiryMs;
+  }
+  written(version) {
+    if (this.#uncounted !== null && compareBytes(version.key(), this.#uncounted) >= 0)
+      return;
+    const { keyHash, keyStart, keyEnd, kind } = version;
+    if (this.#old.byteCount >= 0)
+      this.#change(this.#old, -this.#old.byteCount, -1);
+    if ((keyHash & this.#mask) === 0)
+      this.#sample.delete(keyHash >>> 0);
+    if (kind !== VersionKind.tombstone)
+      this.#add(version, keyHash, keyEnd - keyStart + valueBytesOf(version));
+  }
+  report({ from, keysMax }, nowMs) {
+    this.#nowMs = Math.max(this.#nowMs, nowMs);
+    if (this.#uncounted !== null)
+      this.#count(this.#uncounted);
+    const size = { ...this.#lasting };
+    for (const [dueMs, { byteCount, keyCount }] of this.#slots) {
+      if (dueMs <= this.#nowMs)
+        this.#slots.delete(dueMs);
+      else {
+        size.byteCount += byteCount;
+        size.keyCount += keyCount;
+      }
+    }
+    const isCounted = this.#uncounted === null;
+    const pinned = this.onlyExpiring ? this.#lasting : { byteCount: 0, keyCount: 0 };
+    const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from, deadCount: 0 };
+    return { isCounted, size, pinned, ...isCounted && keysMax > 0 ? this.#page(from, keysMax) : none };
+  }
+  #count(from) {
+    this.isSpoiled = true;
+    using cursor = this.#store.cursor();
+    const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
+    for (let left = VISITS_MAX;found.valid && left > 0; left--, found.next()) {
+      if (!isVisible(found.kind, found.expiryMs, this.#nowMs))
+        continue;
+      this.#add(found, murmur3(found.key, 0, found.keyBytes, this.#bucket), found.keyBytes + found.valueBytes);
+    }
+    this.#uncounted = found.valid ? found.key.slice() : null;
+    this.isSpoiled = false;
+  }
+  #page(from, keysMax) {
+    using cursor = this.#store.cursor();
+    const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
+    const keys = PAGE4;
+    keys.reset(2 * PAGE_BYTES_MAX5);
+    let keyCount = 0;
+    let deadCount = 0;
+    for (let left = VISITS_MAX;found.valid && left > 0; left--, found.next()) {
+      if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX5)
+        break;
+      if (!isVisible(found.kind, found.expiryMs, this.#nowMs))
+        deadCount += 1;
+      else if (this.#isEvictable(found)) {
+        keyCount += 1;
+        keys.blob(found.key);
+        keys.u32(found.stampHigh);
+        keys.u32(found.stampLow);
+        keys.u32(found.valueBytes);
+      }
+    }
+    const next = found.valid ? found.key.slice() : null;
+    return { sample: this.#encodeSample(), keys: keys.written(), next, deadCount };
+  }
+  #encodeSample() {
+    const sample = new ByteWriter(SAMPLE_KEYS.max * SAMPLED_KEY_BYTES);
+    for (const [hash, { stampHigh, stampLow, expiryMs }] of this.#sample) {
+      if (!isVisible(VersionKind.value, expiryMs, this.#nowMs))
+        this.#sample.delete(hash);
+      else {
+        sample.u32(hash);
+        sample.u32(stampHigh);
+        sample.u32(stampLow);
+      }
+    }
+    this.isSpoiled ||= this.#mask !== 0 && this.#sample.size < SAMPLE_KEYS.min;
+    return sample.written();
+  }
+  #add(version, hash, byteCount) {
+    this.#change(version, byteCount, 1);
+    if ((hash & this.#mask) !== 0 || !this.#isEvictable(version))
+      return;
+    const { stampHigh, stampLow, expiryMs } = version;
+    this.#sample.set(hash >>> 0, { stampHigh, stampLow, expiryMs });
+    if (this.#sample.size <= SAMPLE_KEYS.max)
+      return;
+    this.#mask = 2 * this.#mask + 1;
+    for (const other of this.#sample.keys())
+      if ((other & this.#mask) !== 0)
+        this.#sample.delete(other);
+  }
+  #change(version, byteCount, keyCount) {
+    let amount = this.#lasting;
+    if (version.expiryMs !== 0) {
+      const dueMs = slotOf2(version);
+      if (dueMs <= this.#nowMs)
+        return;
+      amount = this.#slots.get(dueMs) ?? this.#slots.getOrInsert(dueMs, { byteCount: 0, keyCount: 0 });
+    }
+    amount.byteCount += byteCount;
+    amount.keyCount += keyCount;
+  }
+  #isEvictable({ expiryMs }) {
+    return expiryMs !== 0 || !this.onlyExpiring;
+  }
+}
+function slotOf2({ stampHigh, stampLow, expiryMs }) {
+  const lifeMs = Math.max(1, expiryMs - stampMilliseconds(stampHigh, stampLow));
+  const widthMs = 2 ** Math.max(0, Math.floor(Math.log2(lifeMs)) - SLOT_BITS2);
+  return Math.floor(expiryMs / widthMs) * widthMs;
+}
+function valueBytesOf(version) {
+  const { kind, valueStart, valueEnd } = version;
+  return isCollection(kind) ? collectionBytes(version.valueBytes, valueStart) : valueEnd - valueStart;
+}
+
+// src/modules/cache/shard.ts
+var CACHE_IN_SHARD = {
+  open: () => ({ commands: {} }),
+  serve: ({ parts }) => new ShardCaches(parts)
+};
+
+class ShardCaches {
+  reads = {
+    cache: (read, nowMs, answering) => answering.run(() => this.#answer(read, nowMs))
+  };
+  dueInMs = Number.POSITIVE_INFINITY;
+  #tallies = new Map;
+  #parts;
+  constructor(parts) {
+    this.#parts = parts;
+  }
+  resume() {}
+  step() {
+    return false;
+  }
+  repaired() {
+    for (const tally of this.#tallies.values())
+      tally.isSpoiled = true;
+  }
+  continueOn(parts) {
+    this.#tallies.clear();
+    this.#parts = parts;
+  }
+  close() {
+    return true;
+  }
+  #answer(read, nowMs) {
+    const { bucket, onlyExpiring, isLast } = read;
+    const { store } = this.#parts;
+    const known = this.#tallies.get(bucket);
+    if (known !== undefined && (isLast || known.isSpoiled || known.onlyExpiring !== onlyExpiring)) {
+      store.unobserve(bucket, known);
+      this.#tallies.delete(bucket);
+    }
+    if (isLast)
+      return OK;
+    store.undecided.checkBucket(bucket);
+    const tally = this.#tallies.getOrInsertComputed(bucket, () => new CacheTally(store, bucket, onlyExpiring));
+    return { kind: "bytes", bytes: encodeWhole(CACHE_REPORT, tally.report(read, nowMs)) };
+  }
+}
+
 // src/node/shard-modules.ts
 function listWith(graphs) {
-  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD];
+  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD, CACHE_IN_SHARD];
 }
 var SHARD_MODULES = listWith();
 function modulesOfThread(options, wake) {
