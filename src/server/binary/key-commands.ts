@@ -146,7 +146,7 @@ export function transactionPart(operation: KeyOperation, nowMs: number, command:
     type,
     modifiers,
     key,
-    value: operation.type === "increment" ? value.slice() : value,
+    value: type === CommandType.increment || type === CommandType.incrementExpiring ? value.slice() : value,
     expiryMs,
   };
 }
