@@ -11,7 +11,7 @@ import { type ByteRange, CommandType, MODIFIER_GET, MODIFIER_KEEPTTL } from "../
 import { integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { IF_ONE, invalid, NEVER, type WriteRow } from "../command.ts";
-import type { KeyContext } from "../key-context.ts";
+import { expiryOfPut, type KeyContext } from "../key-context.ts";
 
 /** Also the option NOSCORES of ZSCAN. */
 export const COMPARISONS_FEATURE = 79;
@@ -45,15 +45,15 @@ function newValueBytes({ bytes, start, end }: ByteRange): number {
 }
 
 function applyPut(context: KeyContext): Result | null {
-  const { modifiers, bytes, valueStart, valueEnd, expiryMs } = context.command;
+  const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const byteCount = newValueBytes({ bytes, start: valueStart, end: valueEnd });
   if (byteCount < 0) return invalid("the command lacks the value to compare with");
   if (!context.isPresent()) return NIL;
   const old: Result | null = (modifiers & MODIFIER_GET) === 0 ? null : { kind: "bytes", bytes: context.presentValue() };
   const newStart = valueEnd - byteCount;
   if (!hasValue(context, bytes.subarray(valueStart + LENGTH_BYTES, newStart))) return old ?? NIL;
-  const keepsExpiry = (modifiers & MODIFIER_KEEPTTL) !== 0;
-  return context.put(bytes, newStart, valueEnd, keepsExpiry ? context.keyExpiryMs() : expiryMs) ? (old ?? OK) : null;
+  const expiryMs = (modifiers & MODIFIER_KEEPTTL) !== 0 ? context.keyExpiryMs() : expiryOfPut(context.command, context);
+  return context.put(bytes, newStart, valueEnd, expiryMs) ? (old ?? OK) : null;
 }
 
 function applyDelete(context: KeyContext): Result | null {

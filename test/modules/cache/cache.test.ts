@@ -163,6 +163,7 @@ test("the default expiry leaves a named expiry, a kept one and a removed one alo
   expect(await client.all(["moved", "list", "s", "t", "u"].map((key) => `TTL ${key}`))).toEqual(times(5, () => "-1"));
   expect(await client.ask("TTL own")).toMatch(/^999\d\d$/);
   expect(await client.ask("SET moved v", "TTL moved")).toMatch(/^3[56]\d\d$/);
+  expect(await client.ask("PERSIST moved", "SET moved w IFEQ v", "TTL moved")).toMatch(/^3[56]\d\d$/);
   expect(await client.ask("FLUSHDB", "SET k v", "TTL k")).toMatch(/^3[56]\d\d$/);
   expect(await client.ask(`BUCKET ALTER ${client.bucket} TTL 0`, "SET k v", "TTL k")).toBe("-1");
 });
