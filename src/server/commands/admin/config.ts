@@ -1,4 +1,5 @@
 /** CONFIG: shows the settings of this node, and changes the live ones. */
+import { Feature } from "../../../cluster/api/features.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { globMatches } from "../../../core/text/glob.ts";
@@ -78,6 +79,9 @@ function* applyChanges(client: ConnectedClient, changes: readonly Change[]): Wai
   const { port, bucketName } = client;
   const textsOf = (owner: Change["of"]) =>
     new Map(changes.filter(({ of }) => of === owner).map(({ name, text }) => [name, text]));
+  // Another node may just have turned eviction on. If the catalog cannot be read, the known settings decide.
+  if (textsOf("bucket").size > 0 && client.isAgreed(Feature.cache))
+    yield* catching(port.coordinator.buckets.lookUp(bucketName));
   // Programs send the defaults at their start. That needs no right on the bucket, and no newer build.
   const { settings } = port.coordinator.buckets.ref(bucketName);
   const isIdle = ([name, text]: [string, string]): boolean =>
