@@ -22137,7 +22137,7 @@ function newValueBytes({ bytes, start, end }) {
   return end - start < LENGTH_BYTES5 ? -1 : end - start - LENGTH_BYTES5 - readU32(bytes, start);
 }
 function applyPut(context) {
-  const { modifiers, bytes, valueStart, valueEnd, expiryMs } = context.command;
+  const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const byteCount = newValueBytes({ bytes, start: valueStart, end: valueEnd });
   if (byteCount < 0)
     return invalid("the command lacks the value to compare with");
@@ -22147,8 +22147,8 @@ function applyPut(context) {
   const newStart = valueEnd - byteCount;
   if (!hasValue(context, bytes.subarray(valueStart + LENGTH_BYTES5, newStart)))
     return old ?? NIL;
-  const keepsExpiry = (modifiers & MODIFIER_KEEPTTL) !== 0;
-  return context.put(bytes, newStart, valueEnd, keepsExpiry ? context.keyExpiryMs() : expiryMs) ? old ?? OK : null;
+  const expiryMs = (modifiers & MODIFIER_KEEPTTL) !== 0 ? context.keyExpiryMs() : expiryOfPut(context.command, context);
+  return context.put(bytes, newStart, valueEnd, expiryMs) ? old ?? OK : null;
 }
 function applyDelete(context) {
   if (!context.isPresent() || !hasValue(context, context.command.value()))
