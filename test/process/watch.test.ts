@@ -14,20 +14,12 @@ beforeAll(async () => {
 }, TEST_MS_MAX);
 afterAll(() => cluster.stop());
 
-/** Commands of another client between WATCH and EXEC, and whether EXEC is carried out then. `k` is watched and absent. */
-const CASES: readonly (readonly [carriedOut: boolean, ...commands: string[]])[] = [
+/** Whether EXEC is carried out, and the commands of another client between WATCH and EXEC. `k` is watched and absent. */
+type Case = readonly [carriedOut: boolean, ...commands: string[]];
+
+const REDIS_CASES: readonly Case[] = [
   [true],
-  [
-    true,
-    "DEL k",
-    "EXPIRE k 10",
-    "SET k 1 XX",
-    "SET k 1 IFEQ 1",
-    "DELIFEQ k 1",
-    "GETDEL k",
-    "SETRANGE k 0 ''",
-    "SET other 1",
-  ],
+  [true, "DEL k", "EXPIRE k 10", "SET k 1 XX", "GETDEL k", "SETRANGE k 0 ''", "SET other 1"],
   [false, "SET k 1", "DEL k"],
   [false, "SET k 1 PX 1", "PING"],
   [false, "INCR k", "GETDEL k"],
@@ -44,6 +36,8 @@ const CASES: readonly (readonly [carriedOut: boolean, ...commands: string[]])[] 
   [true, "SET other 1", "FLUSHDB"],
   [false, "SET other 1", "FLUSHDB", "SET k 1", "DEL k"],
 ];
+/** Only Valkey has the commands of the last case. */
+const CASES: readonly Case[] = [...REDIS_CASES, [true, "SET k 1 IFEQ 1", "DELIFEQ k 1"]];
 
 async function text(client: RespClient, line: string): Promise<string> {
   const words = line.split(" ").map((word) => (word === "''" ? "" : word));
@@ -53,9 +47,9 @@ async function text(client: RespClient, line: string): Promise<string> {
 }
 
 /** Whether EXEC is carried out, in each case. */
-async function outcomes(watcher: RespClient, other: RespClient): Promise<readonly boolean[]> {
+async function outcomes(cases: readonly Case[], watcher: RespClient, other: RespClient): Promise<readonly boolean[]> {
   const found: boolean[] = [];
-  for (const [, ...commands] of CASES) {
+  for (const [, ...commands] of cases) {
     await text(other, "DEL k other another");
     await text(watcher, "WATCH k");
     for (const command of commands) await text(other, command);
@@ -67,7 +61,7 @@ async function outcomes(watcher: RespClient, other: RespClient): Promise<readonl
   return found;
 }
 
-const EXPECTED = CASES.map(([carriedOut]) => carriedOut);
+const expected = (cases: readonly Case[]): boolean[] => cases.map(([carriedOut]) => carriedOut);
 
 test(
   "EXEC answers nil if the key was made since, through the leader and through followers",
@@ -81,7 +75,8 @@ test(
       [follower, (leader + 2) % 3],
     ] as const) {
       const [watcher, other] = [await cluster.client([watching]), await cluster.client([writing])];
-      expect(await outcomes(watcher, other), `WATCH at n${watching + 1}, writes at n${writing + 1}`).toEqual(EXPECTED);
+      const places = `WATCH at n${watching + 1}, writes at n${writing + 1}`;
+      expect(await outcomes(CASES, watcher, other), places).toEqual(expected(CASES));
       watcher.close();
       other.close();
     }
@@ -101,7 +96,7 @@ test.skipIf(REDIS_SERVER === null)("Redis answers the same", async () => {
       onPush: () => undefined,
     });
   const [watcher, other] = [await open(), await open()];
-  expect(await outcomes(watcher, other)).toEqual(EXPECTED);
+  expect(await outcomes(REDIS_CASES, watcher, other)).toEqual(expected(REDIS_CASES));
   watcher.close();
   other.close();
   await redis.stop();
