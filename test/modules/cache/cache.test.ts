@@ -239,3 +239,19 @@ test("the table of reads is taken from the pool while there is a cache", async (
   await client.ask(`BUCKET ALTER ${client.bucket} EVICT none`);
   await until(async () => (await figure(own, "pool_bytes")) === poolBytes);
 });
+
+test("pipelined commands see each CONFIG SET before them, and none after them", async () => {
+  using client = await inBucket("");
+  const [set, get] = ["SET k v", "CONFIG GET maxmemory"];
+  const replies = await client.all([
+    ...[set, "CONFIG SET maxmemory 1", get, set],
+    ...["CONFIG SET maxmemory 2mb", get, "CONFIG SET maxmemory 0", get, set],
+    ...["MULTI", "CONFIG SET maxmemory 1", "EXEC", set, "CONFIG SET maxmemory 0"],
+  ]);
+  const refused = expect.stringContaining("OOM");
+  expect(replies).toEqual([
+    ...["OK", "OK", "maxmemory 1", refused],
+    ...["OK", "maxmemory 2097152", "OK", "maxmemory 0", "OK"],
+    ...["OK", "QUEUED", "OK", refused, "OK"],
+  ]);
+});
