@@ -3,11 +3,14 @@
  * delete on the condition that the key's stamp is unchanged. So replicas stay equal, and a concurrent write wins. Main
  * thread only.
  */
-import type { Waiter } from "../../cluster/api/request.ts";
+import type { BucketRef, Waiter } from "../../cluster/api/request.ts";
 import type { ShardGroup } from "../../cluster/group/shard-group.ts";
 import type { ModuleHost, NodeModule, NodePart } from "../../cluster/node-module.ts";
 import type { NodeParts } from "../../cluster/node-parts.ts";
+import { CATALOG_SHARD } from "../../core/ids.ts";
+import { awaited, catching, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Result } from "../../record/result.ts";
 import { CacheGate } from "./node/cache-gate.ts";
 import type { HandHost } from "./node/hand.ts";
 import { ReadTable } from "./node/read-table.ts";
@@ -26,13 +29,15 @@ class NodeCaches implements NodePart, HandHost {
   };
   waitCount = 0;
   readonly #node: NodeParts;
+  readonly #dispatcher: ModuleHost["dispatcher"];
   readonly #gates: CacheGate[] = [];
   #evictedCount = 0;
   #reads: ReadTable | null = null;
   #tableBytes = 0;
 
-  constructor({ node }: ModuleHost) {
+  constructor({ node, dispatcher }: ModuleHost) {
     this.#node = node;
+    this.#dispatcher = dispatcher;
     this.clock = node.time;
   }
 
@@ -43,6 +48,17 @@ class NodeCaches implements NodePart, HandHost {
     memory.setAside(this.#tableBytes);
     this.#reads = new ReadTable(this.#tableBytes);
     return this.#reads;
+  }
+
+  /**
+   * The leader of the catalog learns each change before it is acknowledged, so it only has to know that it still leads.
+   * In that shard the hand's own read has shown this. A look-up there would be queued behind the waiting writes.
+   */
+  *refreshSettings({ name }: BucketRef, shard: number): Waiting<boolean> {
+    const { admission } = this.#node.groups.lanes[CATALOG_SHARD]!.group;
+    if (shard === CATALOG_SHARD) return admission !== null;
+    if (admission === null) return (yield* catching(this.#dispatcher.buckets.lookUp(name))) === undefined;
+    return (yield* awaited<Result>((done) => admission.confirm(done))).kind === "integer";
   }
 
   gate(group: ShardGroup): CacheGate {

@@ -46,6 +46,46 @@ test("a new leader keeps the keys of a cache, and evicts the oldest", () => {
   expect(["k98", "k159"].map(kindOf)).toEqual(["nil", "version"]);
 });
 
+/** A cache of 40 keys, whose leader does not lead the catalog. */
+function cacheApartFromCatalog() {
+  const cluster = new SimulatedCluster(3, { replicationFactor: 1, shardCount: 3 });
+  cluster.must("n1", ({ buckets }) => buckets.create("c", { quotaKeys: 40, evict: "lru", placement: "single" }));
+  const { shard } = cluster.nodes.n1.coordinator.buckets.ref("c");
+  const [keeper, leader] = [0, shard].map((at) => cluster.running.find(({ lanes }) => lanes[at].group.accepting).name);
+  expect(leader).not.toBe(keeper);
+  const ask = (request) =>
+    cluster.call(leader, (node, _, waiter) => request(node, waiter, 0, node.clients.newOrdering()));
+  const count = () =>
+    ask(readPage("c", shard, { after: null, examineMax: 999, pattern: null, mode: "count" })).matchCount;
+  const fill = (first: number, end: number) => {
+    for (let i = first; i < end; i++) cluster.put(leader, "c", `k${i}`, "v");
+  };
+  fill(0, 30);
+  return { cluster, keeper, leader, count, fill };
+}
+
+test.each([{ quotaKeys: 1000 }, { evict: "none", quotaKeys: 0 }, { evict: "expiring", quotaKeys: 60 }])(
+  "a leader evicts nothing by its old settings after %j was acknowledged",
+  (changes) => {
+    const { cluster, keeper, count, fill } = cacheApartFromCatalog();
+    cluster.must(keeper, ({ buckets }) => buckets.alter("c", changes));
+    fill(30, 60);
+    expect(count()).toBe(60);
+  },
+);
+
+test("a leader that cannot read the catalog takes writes, and evicts when it can again", () => {
+  const { cluster, keeper, leader, count, fill } = cacheApartFromCatalog();
+  cluster.wire.block(leader, keeper);
+  fill(30, 50);
+  cluster.settle();
+  fill(50, 60);
+  expect(count()).toBe(60);
+  cluster.wire.healAll();
+  cluster.settle(10_000);
+  expect(count()).toBeLessThanOrEqual(40);
+});
+
 test("a write wins against an eviction that was chosen before it", () => {
   const cluster = new SimulatedCluster(1, { replicationFactor: 1 });
   const ask = (request) =>

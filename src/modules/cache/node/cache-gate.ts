@@ -11,6 +11,7 @@ import { type Growth, WriteGrowth } from "../../../cluster/writes/write-growth.t
 import { type BucketSettings, cacheLimitOf } from "../../../core/bucket-settings.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { liesIn } from "../../../core/token-table.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 import { isCollectionWrite } from "../../../keys/collections/writes.ts";
 import { plainCommands } from "../../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType, rangeOf } from "../../../record/command-format.ts";
@@ -79,11 +80,7 @@ export class CacheGate implements Gate {
 
   /** A cache also shrinks without a write, after its limit was lowered or it has moved here. */
   tick(): void {
-    for (const [id, { hand }] of this.#caches) {
-      if (this.buckets.has(id)) continue;
-      hand?.end();
-      this.#caches.delete(id);
-    }
+    for (const id of this.#caches.keys()) if (!this.buckets.has(id)) this.#remove(id);
     if (!this.#group.accepting) return;
     for (const [id, bucket] of this.buckets) if (liesIn(bucket, this.#group.shard)) this.#handOf(id)?.tick();
   }
@@ -120,9 +117,23 @@ export class CacheGate implements Gate {
     if (rules === null) {
       cache.hand?.end();
       cache.hand = null;
-    } else if (cache.hand === null) cache.hand = new Hand(this.#host, this.#group, id, rules);
-    else cache.hand.rules = rules;
+    } else if (cache.hand === null) {
+      const place = { group: this.#group, bucket: id, refreshRules: () => this.#refreshRules(bucket, id) };
+      cache.hand = new Hand(this.#host, place, rules);
+    } else cache.hand.rules = rules;
     return cache.hand;
+  }
+
+  *#refreshRules(bucket: BucketRef, id: number): Waiting<boolean> {
+    const isRead = yield* this.#host.refreshSettings(bucket, this.#group.shard);
+    if (!this.buckets.has(id)) this.#remove(id);
+    else if (this.#caches.has(id)) this.#handOf(id);
+    return isRead;
+  }
+
+  #remove(id: number): void {
+    this.#caches.get(id)?.hand?.end();
+    this.#caches.delete(id);
   }
 
   /** An emptied bucket takes writes under its new id before its settings have reached the shards. */

@@ -7,13 +7,16 @@
  *   size    the last report of the shard, which is exact. Only this number causes evictions
  *   since   the growth of the later writes, in which every key counts as new. A write waits unless it fits beside both
  *
+ * This node's copy of the settings may be stale. So a round reads its page, then confirms the settings, and only then
+ * evicts. An eviction names the stamp from the page, so it spares every write that follows a change of the settings.
+ *
  * Other operations wait behind a waiting write, so no wait lasts long. While rounds make no progress, writes pass and
  * the cache exceeds its limit. Far above the limit, writes get half of the room that each round frees.
  *
  * Amounts are compared as a *level*: the share of the limit, by bytes or by keys, whichever is more. Main thread only.
  */
 import { CACHE_REPORT, type CacheReport, SAMPLED_KEY_BYTES, STAMP_BYTES } from "../../../bridge/cache-read-format.ts";
-import { type Waiter, waiterOf } from "../../../cluster/api/request.ts";
+import { type BucketRef, type Waiter, waiterOf } from "../../../cluster/api/request.ts";
 import { Write } from "../../../cluster/api/write.ts";
 import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import { NO_WAITER } from "../../../cluster/reads/read-batch.ts";
@@ -59,6 +62,8 @@ export interface HandHost {
   readonly clock: Clock;
   /** Makes the table at its first use. */
   reads(): ReadTable;
+  /** Learns all changes of the bucket's settings that were acknowledged before the call. False if it cannot. */
+  refreshSettings(bucket: BucketRef, shard: number): Waiting<boolean>;
   /** Gets the result of each eviction. */
   readonly evictions: Waiter;
   waitCount: number;
@@ -67,11 +72,19 @@ export interface HandHost {
 /** The limit of the whole bucket, the number of its shards, and its durability. */
 export type CacheRules = CacheLimit & { readonly width: number; readonly durability: number };
 
+interface HandPlace {
+  readonly group: ShardGroup;
+  readonly bucket: number;
+  /** Gives the hand the settings that are in force, or ends it. False if they cannot be read. */
+  refreshRules(): Waiting<boolean>;
+}
+
 export class Hand {
   #rules: CacheRules;
   readonly #host: HandHost;
   readonly #group: ShardGroup;
   readonly #bucket: number;
+  readonly #refreshRules: HandPlace["refreshRules"];
   /** Null until the shard has counted the bucket. */
   #size: Amount | null = null;
   #pinned = NOTHING;
@@ -99,10 +112,11 @@ export class Hand {
   #isRunning = false;
   #isEnded = false;
 
-  constructor(host: HandHost, group: ShardGroup, bucket: number, rules: CacheRules) {
+  constructor(host: HandHost, { group, bucket, refreshRules }: HandPlace, rules: CacheRules) {
     this.#host = host;
     this.#group = group;
     this.#bucket = bucket;
+    this.#refreshRules = refreshRules;
     this.#rules = rules;
   }
 
@@ -197,7 +211,12 @@ export class Hand {
 
   *#rounds(): Waiting {
     const { clock } = this.#host;
-    for (let report = yield* this.#ask(); report !== null; report = yield* this.#ask()) {
+    for (;;) {
+      const rules = this.#rules;
+      const report = yield* this.#ask();
+      if (report === null || (report.keys.length > 0 && !(yield* this.#confirmRules()))) break;
+      // The page was chosen by the old rules.
+      if (rules !== this.#rules) continue;
       this.#freed = report.isCounted ? this.#evict(report) : 0;
       this.#review(report, this.#freed);
       if (this.#freed > 0) continue;
@@ -226,6 +245,20 @@ export class Hand {
     if (this.#locked.keyCount > 0) this.#changeCount += 1;
     this.#reportedCount = changeCount;
     return report;
+  }
+
+  /** False if the hand has ended, or if the catalog gives no answer. Then the next tick tries again. */
+  *#confirmRules(): Waiting<boolean> {
+    const timer = this.#host.clock.after(WAIT_MS.forRoom, () => {
+      this.#isOverdue = true;
+    });
+    const isRead = yield* this.#refreshRules();
+    timer.cancel();
+    if (!isRead) {
+      this.#isOverdue = true;
+      this.#changeCount += 1;
+    }
+    return isRead && !this.#isEnded;
   }
 
   #readOf(keysMax: number) {
