@@ -77,12 +77,20 @@ function wordsBetween(plain: string, from: number, to: number): string[] {
   const values: string[] = [];
   const isAscii = ASCII.test(plain);
   let before = kindAt(plain, from - 1);
+  // Joined parts are read only once, because the word of each later part is a piece of the first one's.
+  let joined = "";
+  let offset = 0;
   for (let at = from; at < to; at++) {
     const kind = kindAt(plain, at);
     const beginsPart = kind !== before;
     before = kind;
+    if (kind === "spaced") offset += 1;
     if (kind === "gap" || !(beginsPart || (kind === "unspaced" && beginsSyllable(plain, at)))) continue;
-    const word = wordAt(plain, at, beginsPart);
+    if (kind === "spaced" && offset >= joined.length) {
+      joined = wordAt(plain, at, true);
+      offset = 0;
+    }
+    const word = kind === "spaced" ? joined.slice(offset, offset + WORD_BYTES_MAX) : wordAt(plain, at, beginsPart);
     noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
     if (isAscii) {
       values.push(`${TAGS.string}${word}\x00`);
@@ -94,16 +102,17 @@ function wordsBetween(plain: string, from: number, to: number): string[] {
   return values;
 }
 
-/** A word that begins within a part crosses only invisible borders. */
+/** A word that begins within a part crosses only invisible borders. The caller shortens one of a script with spaces. */
 function wordAt(plain: string, start: number, beginsPart: boolean): string {
-  const lengthMax = kindAt(plain, start) === "spaced" ? WORD_BYTES_MAX : UNSPACED_LENGTH_MAX;
+  const isSpaced = kindAt(plain, start) === "spaced";
+  const lengthMax = isSpaced ? plain.length : UNSPACED_LENGTH_MAX;
   let word = "";
   for (let at = start; ; ) {
     const end = endOfPart(plain, at, lengthMax - word.length);
     word += plain.slice(at, end);
     const continues = joinsAt(plain, end)
       ? beginsPart || plain[end] === "+"
-      : beginsPart && lengthMax === UNSPACED_LENGTH_MAX && isAt(BETWEEN_HANGUL, plain, end);
+      : beginsPart && !isSpaced && isAt(BETWEEN_HANGUL, plain, end);
     if (!continues || word.length === lengthMax) return word;
     at = end + 1;
   }

@@ -65,6 +65,13 @@ test("a term with a hyphen and an invisible border finds the text without either
   expect(isFound("a bc", "a-b\u200cc")).toBe(true);
 });
 
+test("a long word with many hyphens is not read again for each of its parts", () => {
+  using matching = spyOn(RegExp.prototype, "test");
+  const words = [...searchableWords("a-".repeat(500))].flat();
+  expect(matching.mock.calls.length).toBeLessThan(2 * 500);
+  expect(words.map((word) => word.length - 2)).toEqual(Array.from({ length: 500 }, (_, n) => Math.min(128, 500 - n)));
+});
+
 test("a search that finds a text by the rules of words also finds it by those of searchable", () => {
   const unit = fc.constantFrom(..."ab1é-'. ,™\u200c\u200b図書の서울กाहनالم𠮷");
   const property = fc.property(fc.string({ unit, size: "medium" }), fc.nat(9), fc.nat(40), (text, start, length) => {
