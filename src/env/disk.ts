@@ -107,3 +107,13 @@ export interface Disk {
    */
   lock(directory: string): DirectoryLock;
 }
+
+/** All bytes of the file. */
+export function readAndClose(file: DiskFile): Uint8Array<ArrayBuffer> {
+  try {
+    const bytes = new Uint8Array(file.size());
+    return bytes.subarray(0, file.read(bytes, 0));
+  } finally {
+    file.close();
+  }
+}

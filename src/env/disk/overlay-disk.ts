@@ -3,7 +3,7 @@
  * recovers from a crash as usual, and the directory stays as it is. Stored files are only ever opened for reading,
  * which rules out mappings: Bun opens their files for writing. One thread only.
  */
-import type { DirectoryLock, DiskFile, OpenMode } from "../disk.ts";
+import { type DirectoryLock, type DiskFile, type OpenMode, readAndClose } from "../disk.ts";
 import { Content, MemoryDisk } from "./memory-disk.ts";
 import { isNodeFile } from "./private-files.ts";
 import { RealDisk } from "./real-disk.ts";
@@ -39,13 +39,7 @@ export class OverlayDisk extends MemoryDisk {
   }
 
   override readWhole(path: string): Uint8Array<ArrayBuffer> {
-    const file = this.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      return bytes.subarray(0, file.read(bytes, 0));
-    } finally {
-      file.close();
-    }
+    return readAndClose(this.open(path, "read"));
   }
 
   override map(path: string): Uint8Array<ArrayBuffer> {

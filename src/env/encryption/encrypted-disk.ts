@@ -5,7 +5,15 @@
  * Any thread; objects are not shared between threads.
  */
 import { equalBytes } from "../../core/bytes/bytes.ts";
-import type { DataKey, DirectoryLock, Disk, DiskEncryption, DiskFile, OpenMode } from "../disk.ts";
+import {
+  type DataKey,
+  type DirectoryLock,
+  type Disk,
+  type DiskEncryption,
+  type DiskFile,
+  type OpenMode,
+  readAndClose,
+} from "../disk.ts";
 import { EncryptedFile } from "./encrypted-file.ts";
 import { encodeFileHeader, fileKey, isHeaderIntact, readFileHeader, SALT_BYTES } from "./encrypted-file-format.ts";
 import { areCopiesEqual, KEYRING_FILE } from "./keyring-format.ts";
@@ -99,13 +107,7 @@ class EncryptedDisk implements Disk {
   }
 
   readWhole(path: string): Uint8Array<ArrayBuffer> {
-    const file = this.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      return bytes.subarray(0, file.read(bytes, 0));
-    } finally {
-      file.close();
-    }
+    return readAndClose(this.open(path, "read"));
   }
 
   /** A decrypted copy, which suits only tools that visit one file after the other. */
