@@ -32,13 +32,15 @@ const REPLY_FACTOR = 4;
 const ALLOCATION_FACTOR = 16;
 /** The same for each byte of the stored data. A read may look at pages of which it answers only a part. */
 const DATA_FACTORS: Readonly<Record<Claim, number>> = { control: 0, small: 0, read: 1, work: 24, take: 24 };
+/** Both nodes split a searchable text into words, which leaves garbage. Only one piece of the text is alive at a time. */
+const SEARCHABLE_FACTOR = 192;
 
 /**
  * Reads that copy a bounded part before they ask for room, and drop it while they wait. A transaction does so because
- * it learns the size of its values only under its locks.
+ * it learns the size of its values only under its locks. A search for the nearest vectors learns the size of its result
+ * only after it has ranked a page of hits, and a search in a text only after it has read the words.
  */
-/** A search for the nearest vectors learns the size of its result only after it has ranked a page of hits. */
-const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batch|nearest |\$range/;
+const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batch|nearest |\$range|^searchable /;
 /**
  * Reads that do not wait, like writes. A read of several collections in MULTI goes through the log, and a follower
  * learns only from the leader's answer that a script has a long reply.
@@ -58,7 +60,8 @@ export function breachesOf(name: string, stated: Claim, measured: Measured): str
   const ownBytes = claim === "control" ? FIXED_TEXT_BYTES + requestBytes : SHORT_REPLY_BYTES;
   if (claim !== "take")
     atMost("it answers", replyBytes, ownBytes + (claim === "read" ? REPLY_FACTOR * chargedBytes : 0));
-  const allowedBytes = ALLOCATION_FACTOR * (requestBytes + chargedBytes) + DATA_FACTORS[claim] * DATA_BYTES;
+  const dataFactor = name.startsWith("searchable ") ? SEARCHABLE_FACTOR : DATA_FACTORS[claim];
+  const allowedBytes = ALLOCATION_FACTOR * (requestBytes + chargedBytes) + dataFactor * DATA_BYTES;
   atMost("it allocates", allocatedBytes, FREE_BYTES + allowedBytes);
   // Results that are about as long as their requests need no reservation.
   if (claim !== "read" || replyBytes <= SHORT_REPLY_BYTES + REPLY_FACTOR * requestBytes) return breaches;

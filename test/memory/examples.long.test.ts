@@ -13,7 +13,14 @@ import { breachesOf, type Claim, claimed } from "./claims.ts";
 import { COMMAND_EXAMPLES, EMPTYING_EXAMPLES, subjectOf } from "./command-examples.ts";
 import { CountingClient, httpRequest, type Send } from "./counting-clients.ts";
 import { MeasuredNodes } from "./measured-nodes.ts";
-import { requestExamples, routeExamples, routeUrl } from "./port-examples.ts";
+import {
+  requestExamples,
+  type RouteExample,
+  routeExamples,
+  routeUrl,
+  SEARCHABLE_EXAMPLES,
+  SEARCHABLE_INDEX,
+} from "./port-examples.ts";
 import {
   argumentsFor,
   LONG,
@@ -216,6 +223,18 @@ for (const claim of CLAIMS) {
     expect(breaches).toEqual([]);
   });
 }
+
+test("writing and searching a searchable text keep their claims", async () => {
+  const bucket = "texts";
+  await nodes.run(words(`BUCKET CREATE ${bucket} PLACEMENT single`));
+  const node = await nodes.leaderOf(bucket);
+  const request = (example: RouteExample): Send =>
+    httpRequest(words(example[0])[0], routeUrl(nodes.nodes[node].httpAddress, bucket, example), example[2]);
+  expect((await request(SEARCHABLE_INDEX)()).error).toBeNull();
+  await until(async () => (await request(SEARCHABLE_EXAMPLES.read[0])()).error === null);
+  for (const [claim, example] of claimed(SEARCHABLE_EXAMPLES))
+    expect(await check(claim, `searchable ${example[0]}`, DIRECT, node, request(example))).toEqual([]);
+});
 
 test("the commands that empty buckets keep their claim", async () => {
   for (const [claim, example] of claimed(EMPTYING_EXAMPLES))

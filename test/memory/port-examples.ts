@@ -116,6 +116,19 @@ export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): E
   };
 }
 
+export const SEARCHABLE_INDEX: RouteExample = [`PUT ${B}/indexes/{name}`, {}, { fields: { text: "searchable" } }];
+/** No entry proves a match of two terms, so the text is read. */
+const SEARCH = { where: { text: { search: "long value" } } };
+
+/** They run in this order, in a bucket of their own with that index. */
+export const SEARCHABLE_EXAMPLES: Examples<RouteExample> = {
+  work: [
+    [`PUT ${KEY}`, {}, LONG],
+    [`POST ${B}/count`, {}, SEARCH],
+  ],
+  read: [[`POST ${B}/find`, {}, SEARCH]],
+};
+
 /** Requests of one connection. The last one is the example, and those before it only prepare it. */
 export type RequestExample = readonly BinaryRequest[];
 
