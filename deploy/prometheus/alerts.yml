@@ -184,7 +184,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has lost data of quorum buckets, and counts for no level"
-          description: It is filled when all members are up. See docs/reference/recovery.md.
+          description: It is filled when all members are up. See docs/guide/quorum-buckets.md.
       - alert: EnvelopeDBClockNearLimit
         expr: abs(envelopedb_clock_behind_seconds) > 1800 and envelopedb_quorum_hosts > 1
         for: 1m

@@ -63,7 +63,7 @@ function* ofNode(name: string, quorum: NodeQuorumFigures): Iterable<Finding> {
     yield error(
       name,
       `${name} has lost data of ${showCount(damage.lacking.length, "quorum bucket")}, and counts for no level there.`,
-      "The other owners fill it when all members are up. Without other owners, see Damage in docs/reference/recovery.md",
+      "The other owners fill it when all members are up. Without other owners, see Damage in docs/guide/quorum-buckets.md",
     );
   }
   const { bytes } = hintTotals(quorum);

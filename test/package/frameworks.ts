@@ -71,7 +71,6 @@ async function expectReload(folder, ask) {
 
 export async function expectNextToWork(project) {
   const folder = await application(project, {
-    "app/layout.tsx": "export default ({ children }) => <html><body>{children}</body></html>;",
     "pages/api/conflict.ts": API_ROUTE,
     // The type check would take longer than the build, and the check for upgrades would use the network.
     "next.config.js":
