@@ -86,6 +86,13 @@ test.each([true, false])("readers share a directory, but not with a writer (lock
   await created(path);
 });
 
+test("the options can follow the path", async () => {
+  using directory = temporaryDirectory();
+  await created(directory.path);
+  await using db = await open(directory.path, READER);
+  await expect(db.bucket("0").clear()).rejects.toMatchObject({ code: "FORBIDDEN" });
+});
+
 test("a reader creates no database, and the option is checked", async () => {
   using directory = temporaryDirectory();
   const path = join(directory.path, "missing");
