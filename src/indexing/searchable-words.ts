@@ -30,8 +30,8 @@ const WITHIN_SYLLABLE =
   /[\u0e30-\u0e3a\u0e45\u0e47-\u0e4e\u0eb0-\u0ebc\u0ec8-\u0ece\u102b-\u103e\u17b4-\u17d3]|(?<=[\u0e40-\u0e44\u0ec0-\u0ec4\u1039\u17d2])/y;
 /** 3.5 is not 35, and 2-4 is not 24. Longer numbers with hyphens, such as those of telephones, are joined. */
 const BETWEEN_NUMBERS = /(?<=\d)\.(?=\d)|(?<=(?<![\d-])\d\d?)-(?=\d\d?(?![\d-]))/y;
-/** Korean compounds are written with and without a space. */
-const BETWEEN_HANGUL = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])/y;
+/** Korean compounds, and names in Han and kana, are written with and without a space. */
+const OPTIONAL_SPACE = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])|(?<=[\u3005-\u9fff]) (?=[\u3005-\u9fff])/y;
 /** The article of Arabic, alone or after a particle. */
 const ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})/;
 /** Hindi writes a nasal before a consonant of its own group either as a letter or as a dot. */
@@ -112,7 +112,7 @@ function wordAt(plain: string, start: number, beginsPart: boolean): string {
     word += plain.slice(at, end);
     const continues = joinsAt(plain, end)
       ? beginsPart || plain[end] === "+"
-      : beginsPart && !isSpaced && isAt(BETWEEN_HANGUL, plain, end);
+      : beginsPart && !isSpaced && isAt(OPTIONAL_SPACE, plain, end);
     if (!continues || word.length === lengthMax) return word;
     at = end + 1;
   }
