@@ -64,6 +64,11 @@ export interface SeveralKeysContext extends KeyContext, Omit<KeyVersions, "defau
   patch(patch: Patch): void;
 }
 
+/** The expiry that a bucket's `defaultTtl` gives at this time. 0 means none, for both. */
+export function defaultExpiryAt(nowMs: number, ttlMs: number): number {
+  return ttlMs === 0 ? 0 : Math.floor(nowMs) + ttlMs;
+}
+
 /** The expiry that a put gives its key. With MODIFIER_PERSIST it is the command's, even if that is none. */
 export function expiryOfPut({ expiryMs, modifiers }: CommandReader, context: KeyContext): number {
   return expiryMs !== 0 || (modifiers & MODIFIER_PERSIST) !== 0 ? expiryMs : context.defaultExpiryMs;

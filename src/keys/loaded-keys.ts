@@ -6,6 +6,7 @@ import { u40Text } from "../record/collections/page-format.ts";
 import type { StampedResult } from "../record/result.ts";
 import { isVisible, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
+import { defaultExpiryAt } from "./key-context.ts";
 import type { KeyState } from "./transaction-context.ts";
 import type { OnlyStrings } from "./collections/only-strings.ts";
 
@@ -81,8 +82,7 @@ export class LoadedKeys implements KeyState {
   }
 
   get defaultExpiryMs(): number {
-    const ttlMs = this.#options.surroundings.defaultTtlMs(this.#bucket);
-    return ttlMs === 0 ? 0 : Math.floor(this.clockMs ?? this.nowMs) + ttlMs;
+    return defaultExpiryAt(this.clockMs ?? this.nowMs, this.#options.surroundings.defaultTtlMs(this.#bucket));
   }
 
   get allowsFieldExpiry(): boolean {

@@ -21,7 +21,7 @@ import { decodePatch, isPatch, type Patch } from "../record/collections/patch-fo
 import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
 import { ChangingValue } from "../keys/changing-value.ts";
 import type { Fences } from "./store/fences.ts";
-import { expiryOfPut, type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
+import { defaultExpiryAt, expiryOfPut, type KeyContext, Refusal, WRONG_TYPE } from "../keys/key-context.ts";
 import type { TransactionContext } from "../keys/transaction-context.ts";
 import type { Result } from "../record/result.ts";
 import { storedPage, writePatch } from "./collection-versions.ts";
@@ -100,8 +100,7 @@ export class CommandContext implements KeyContext {
 
   get defaultExpiryMs(): number {
     const { defaultTtlsMs } = this.store.settings;
-    const ttlMs = defaultTtlsMs.size === 0 ? undefined : defaultTtlsMs.get(this.command.bucket);
-    return ttlMs === undefined ? 0 : this.nowMs + ttlMs;
+    return defaultTtlsMs.size === 0 ? 0 : defaultExpiryAt(this.nowMs, defaultTtlsMs.get(this.command.bucket) ?? 0);
   }
 
   get allowsBulk(): boolean {

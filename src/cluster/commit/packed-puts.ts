@@ -8,6 +8,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import type { Waiting } from "../../core/waiting.ts";
+import { defaultExpiryAt } from "../../keys/key-context.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
@@ -146,7 +147,7 @@ export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Wa
 function partOf(shard: number, members: readonly PackedPuts[], time: Attempt["node"]["time"]): CommitPart {
   const { id, settings } = members[0]!.bucket;
   const { aheadMs } = time;
-  const defaultMs = settings.defaultTtlMs === 0 ? 0 : Math.floor(time.wallMs()) + settings.defaultTtlMs;
+  const defaultMs = defaultExpiryAt(time.wallMs(), settings.defaultTtlMs);
   const hashes: number[] = [];
   LISTS.begin(id);
   for (const { words, shardOfPut, expiries } of members) {
