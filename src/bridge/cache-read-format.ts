@@ -4,7 +4,7 @@
  *   a sampled key     u32 hash, u32 high, u32 low of its stamp
  *   an evictable key  blob key, u32 high, u32 low of its stamp, u32 bytes of its value
  */
-import { blob, flag, nullable, record, u32, u64, type ValueOf } from "../core/bytes/message-fields.ts";
+import { blob, flag, nullable, record, u64, type ValueOf } from "../core/bytes/message-fields.ts";
 
 export const SAMPLED_KEY_BYTES = 12;
 export const STAMP_BYTES = 8;
@@ -22,7 +22,5 @@ export const CACHE_REPORT = record({
   /** Evictable keys in their order, and the key at which the next page begins; null at the end of the bucket. */
   keys: blob,
   next: nullable(blob),
-  /** The removed and expired keys that the page has passed. */
-  deadCount: u32,
 });
 export type CacheReport = ValueOf<typeof CACHE_REPORT>;

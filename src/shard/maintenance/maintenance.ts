@@ -49,9 +49,9 @@ const LINK_BYTES = 16;
 const USUAL_GROWTH_MAX = 4;
 /**
  * Tombstones are no debt, so under load their compactions would wait for idle time. With a cache they get so many bytes
- * of work for each written byte, which keeps its files near its quota.
+ * of work for each written byte, which keeps its files near its quota. So do flushes, which hold the replaced tables.
  */
-const EVICTION_RATIO = 4;
+const EVICTION_RATIO = 8;
 /** How often a job that is carried out elsewhere is looked at. */
 const ELSEWHERE_POLL_MS = 2;
 /** A stop flushes a memtable with more than this, or with more log behind it. Less is not worth a table. */
@@ -389,14 +389,17 @@ export class Maintenance {
     if (frozen === undefined) return 0;
     const { bytesMax, bytesUsed } = this.#store.active;
     const room = { leftBytes: bytesMax - bytesUsed, arenaBytes: bytesMax };
-    return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
+    return this.#withEvictions(flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room));
   }
 
   /** A collection frees at least as many bytes as it moves, so it keeps up if it moves as many as are written. */
   get #compactionRatio(): number {
-    const { active, hasEvicted } = this.#store;
-    const ratio = compactionRatio(active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
-    return hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
+    const ratio = compactionRatio(this.#store.active.bytesMax, this.#pressure);
+    return this.#withEvictions(ratio + Number(this.#tree.isCollectionBehind));
+  }
+
+  #withEvictions(ratio: number): number {
+    return this.#store.hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
   }
 
   #noteStall(): void {

@@ -12,12 +12,13 @@ export class RunningKey {
   /** Length of the common prefix with the previous key. */
   sharedBytes = 0;
   #bucket = -1;
+  #view = this.bytes;
 
   /** Positive if the new key sorts after the previous one, zero if they are equal. */
   moveTo(bucket: number, key: Uint8Array): number {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
-    if (end > this.bytes.length) this.bytes = copyWithRoom(this.bytes, 2 * end);
+    if (end > this.bytes.length) this.#view = this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
@@ -36,8 +37,9 @@ export class RunningKey {
     return order;
   }
 
-  /** A view, valid until the next move. */
+  /** A view, valid until the next move. Keys of one length share it. */
   view(): Uint8Array {
-    return this.bytes.subarray(0, this.byteCount);
+    if (this.#view.length !== this.byteCount) this.#view = this.bytes.subarray(0, this.byteCount);
+    return this.#view;
   }
 }

@@ -47,10 +47,11 @@ const PAGE_KEYS = { min: 64, max: 8192 };
 const WAIT_MS = { forCount: 250, forRoom: 1_000, besideLocks: 20 };
 const PAUSE_MS = 2;
 /**
- * Evicted keys stay in the memtable, where each lap passes them again. So a small cache has it flushed after so many
- * needless visits, which take about as long as that flush, and after at least so many evictions.
+ * Evicted keys stay in the memtable, where each lap passes them again, and their tombstones enlarge its table. So it is
+ * flushed when a cache has evicted as many keys as it holds, and at least so many. Over half of that table is then
+ * tombstones, so it is compacted at once. The old table, the new one and the output stay under three times the quota.
  */
-const FLUSH_AFTER = { visits: 65_536, evictions: 4096 };
+const FLUSH_EVICTIONS_MIN = 4096;
 const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
 
 const PINNED = errorResult(
@@ -107,7 +108,7 @@ export class Hand {
   /** The level that the last round has evicted, and the share of its visited keys that were cold. */
   #freed = 0;
   #coldShare = COLD_SHARE;
-  #sinceFlush = { visits: 0, evictions: 0 };
+  #evictedSinceFlush = 0;
   #isEvicting = false;
   #isRunning = false;
   #isEnded = false;
@@ -293,7 +294,7 @@ export class Hand {
   }
 
   /** Proposes evictions from the page, and moves the hand behind them. Returns the level that they free. */
-  #evict({ size, pinned, sample, keys, next, deadCount }: CacheReport): number {
+  #evict({ size, pinned, sample, keys, next }: CacheReport): number {
     const left = { ...size };
     const wanted = { ...this.#wanted };
     if (this.#wanted !== NOTHING) addTo(wanted, this.#locked);
@@ -318,19 +319,17 @@ export class Hand {
     }
     this.#from = (this.#isEvicting && !isHeld ? (next ?? EMPTY_BYTES) : page.key).slice();
     if (isHeld) this.#isEvicting = false;
-    this.#noteVisits(page.count, deadCount, size.keyCount - left.keyCount);
+    this.#noteEvicted(size.keyCount - left.keyCount, page.count, size.keyCount);
     // The next report has to show the evictions, or else the next tick tries again.
     this.#changeCount += isHeld || left.keyCount < size.keyCount ? 1 : 0;
     return this.#level(size) - this.#level(left);
   }
 
-  #noteVisits(liveCount: number, deadCount: number, evictedCount: number): void {
-    if (liveCount > 0) this.#coldShare = Math.max(COLD_SHARE / 4, evictedCount / liveCount);
-    const since = this.#sinceFlush;
-    since.visits += Math.max(0, deadCount - liveCount);
-    since.evictions += evictedCount;
-    if (since.visits < FLUSH_AFTER.visits || since.evictions < FLUSH_AFTER.evictions) return;
-    this.#sinceFlush = { visits: 0, evictions: 0 };
+  #noteEvicted(evictedCount: number, visitedCount: number, heldCount: number): void {
+    if (visitedCount > 0) this.#coldShare = Math.max(COLD_SHARE / 4, evictedCount / visitedCount);
+    this.#evictedSinceFlush += evictedCount;
+    if (this.#evictedSinceFlush < Math.max(FLUSH_EVICTIONS_MIN, heldCount)) return;
+    this.#evictedSinceFlush = 0;
     this.#group.maintain("flush", () => undefined);
   }
 

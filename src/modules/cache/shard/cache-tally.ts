@@ -31,7 +31,7 @@ const PAGE = new ByteWriter();
 
 type Amount = { byteCount: number; keyCount: number };
 type Version = Pick<NewVersion, "stampHigh" | "stampLow" | "expiryMs">;
-type Page = Pick<CacheReport, "sample" | "keys" | "next" | "deadCount">;
+type Page = Pick<CacheReport, "sample" | "keys" | "next">;
 
 export class CacheTally implements WriteObserver {
   /** Whether the bucket has to be counted again. */
@@ -97,7 +97,7 @@ export class CacheTally implements WriteObserver {
     }
     const isCounted = this.#uncounted === null;
     const pinned = this.onlyExpiring ? this.#lasting : { byteCount: 0, keyCount: 0 };
-    const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from, deadCount: 0 };
+    const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from };
     return { isCounted, size, pinned, ...(isCounted && keysMax > 0 ? this.#page(from, keysMax) : none) };
   }
 
@@ -120,20 +120,17 @@ export class CacheTally implements WriteObserver {
     const keys = PAGE;
     keys.reset(2 * PAGE_BYTES_MAX);
     let keyCount = 0;
-    let deadCount = 0;
     for (let left = VISITS_MAX; found.valid && left > 0; left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX) break;
-      if (!isVisible(found.kind, found.expiryMs, this.#nowMs)) deadCount += 1;
-      else if (this.#isEvictable(found)) {
-        keyCount += 1;
-        keys.blob(found.key);
-        keys.u32(found.stampHigh);
-        keys.u32(found.stampLow);
-        keys.u32(found.valueBytes);
-      }
+      if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found)) continue;
+      keyCount += 1;
+      keys.blob(found.key);
+      keys.u32(found.stampHigh);
+      keys.u32(found.stampLow);
+      keys.u32(found.valueBytes);
     }
     const next = found.valid ? found.key.slice() : null;
-    return { sample: this.#encodeSample(), keys: keys.written(), next, deadCount };
+    return { sample: this.#encodeSample(), keys: keys.written(), next };
   }
 
   #encodeSample(): Uint8Array {
