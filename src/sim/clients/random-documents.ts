@@ -4,7 +4,8 @@ import { type Doc, valuesOf } from "../checks/document-history.ts";
 
 export const PREFIXES = ["a/", "b/"];
 const COLORS = ["blue", "green", "red"];
-const WORDS = ["ab", "Abc", "b", "BA"];
+/** The types `words` and `searchable` have other entries for these, but the same hits, so either may answer a query. */
+const WORDS = ["ab", "Abc", "b-ab", "BA"];
 const SIZE_COUNT = 8;
 const TAG_COUNT = 6;
 /** So many entries fill a good part of a memtable, and more than 256 make a document wide. */
@@ -24,6 +25,8 @@ export const FIELD_SETS: readonly Readonly<Record<string, unknown>>[] = [
   { size: "number", point: { type: "vector", dimensions: 2, metric: "l2", algorithm: "flat" } },
   { title: "words" },
   { color: "string", title: "words" },
+  { title: "searchable" },
+  { color: "string", title: "searchable" },
 ];
 
 export interface RandomQuery {
@@ -93,7 +96,8 @@ function meets(value: unknown, wanted: unknown): boolean {
     lt,
     search,
   } = wanted as { in?: readonly unknown[]; gte: number; lt?: number; search?: string };
-  const hasTerm = (term: string): boolean => ` ${value}`.toLowerCase().includes(` ${term.toLowerCase()}`);
+  const hasTerm = (term: string): boolean =>
+    ` ${value}`.replaceAll("-", " ").toLowerCase().includes(` ${term.toLowerCase()}`);
   if (search !== undefined) return search.split(" ").every(hasTerm);
   return listed?.includes(value) ?? ((value as number) >= gte && (lt === undefined || (value as number) < lt));
 }
