@@ -1,7 +1,8 @@
 /** A RESP connection that compares the replies with the expected bytes as they arrive, and keeps none of them. */
 import { type Argument, encodeRequest } from "../../src/cli/resp/request.ts";
 
-const SILENCE_MS_MAX = 300_000;
+/** The last of 400 large transactions waits for all others. */
+const SILENCE_MS_MAX = 900_000;
 const QUOTED_BYTES_MAX = 160;
 
 /** Starts one client. It rejects if an answer is missing or wrong. */

@@ -9,12 +9,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { type AttemptId, newStream } from "../../record/system/commit-format.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, type Result } from "../../record/result.ts";
-import {
-  type Transaction,
-  TRANSACTION_KEYS_MAX,
-  TRANSACTION_OPERATIONS_MAX,
-  type Words,
-} from "../../record/transaction-format.ts";
+import { type Transaction, TRANSACTION_OPERATIONS_MAX, type Words } from "../../record/transaction-format.ts";
 import { inHashOrder } from "../api/key-order.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { WriteOptions } from "../api/write.ts";
@@ -28,6 +23,7 @@ import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
 import { versionsPerKey } from "./bulk-weight.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
+import { LargeTurns } from "./large-turns.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
 import { PackedPuts, runPacked, takesPackedPuts } from "./packed-puts.ts";
@@ -38,8 +34,6 @@ import { askShards, deliver, type ShardWork } from "./steps.ts";
 const PAUSE_MS = 10;
 const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
-/** With more keys and index entries in open transactions, further large ones wait. The port limits the others. */
-const OPEN_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
 
 export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
@@ -67,9 +61,8 @@ export class Commits {
   /** The last attempts of streams that may be used again. */
   readonly #idle: AttemptId[] = [];
   readonly #epochs: number[] = [];
-  readonly #waitingForRoom: (() => void)[] = [];
+  readonly #largeTurns: LargeTurns;
   readonly #queue: MergeQueue;
-  #openKeys = 0;
   readonly #counts = {
     transactions_open: 0,
     transactions_committed: 0,
@@ -80,6 +73,7 @@ export class Commits {
   constructor(node: RoutingParts, dispatcher: Dispatcher) {
     this.#node = node;
     this.#dispatcher = dispatcher;
+    this.#largeTurns = new LargeTurns((work) => node.later(work));
     this.#queue = new MergeQueue(node, {
       alone: (ordering, job, done) => this.#start(ordering, taskOf(job), node.settings.requestTimeoutMs, done),
       together: (members, timeoutMs, done) => this.#start(null, mergedTask(members), timeoutMs, done),
@@ -87,7 +81,7 @@ export class Commits {
   }
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
-    if (job.isMergeable && this.#mayQueue(ordering)) this.#enqueue(ordering, job, this.#opened(job, answer));
+    if (job.isMergeable && this.#mayQueue(ordering)) this.#enqueue(ordering, job, this.#opened(job.options, answer));
     else run(this.#run(ordering, taskOf(job), answer));
   }
 
@@ -113,7 +107,7 @@ export class Commits {
         waiter.resolve(tag, result);
         done();
       };
-      this.#enqueue(ordering, puts, this.#opened({ keyCount: puts.hashes.length, options }, answer));
+      this.#enqueue(ordering, puts, this.#opened(options, answer));
     });
     return true;
   }
@@ -157,20 +151,18 @@ export class Commits {
     if (!this.#node.features.isAgreed(Feature.twoPhaseCommit)) return answer(NOT_AGREED);
     // The connection's next request may have another level.
     const { writeLevel } = ordering;
-    if (isLarge(task) && this.#openKeys >= OPEN_KEYS_MAX) yield (resume) => this.#waitingForRoom.push(resume);
-    const end = this.#opened(task, answer);
-    end(yield* this.#attempts(ordering, task, writeLevel, this.#node.settings.requestTimeoutMs));
+    const end = this.#opened(task.options, answer);
+    const attempts = this.#attempts(ordering, task, writeLevel, this.#node.settings.requestTimeoutMs);
+    // The port limits the number of small transactions.
+    end(yield* isLarge(task) ? this.#largeTurns.inTurn(task.keyCount, attempts) : attempts);
   }
 
   /** Counts a transaction as open. Returns the function that ends and answers it. */
-  #opened({ keyCount, options }: Pick<Task, "keyCount" | "options">, answer: Done): Done {
-    this.#openKeys += keyCount;
+  #opened(options: Task["options"], answer: Done): Done {
     this.#counts.transactions_open += 1;
     return (result) => {
-      this.#openKeys -= keyCount;
       this.#counts.transactions_open -= 1;
       this.#counts[result.kind === "error" ? "transactions_failed" : "transactions_committed"] += 1;
-      if (this.#waitingForRoom.length > 0) this.#node.later(() => this.#admitWaiting());
       answer(result.kind === "written" && options?.isVersioned !== true ? result.result : result);
     };
   }
@@ -178,10 +170,6 @@ export class Commits {
   /** Makes the attempts for the queue, which gets no transaction with the level ALL. */
   #start(ordering: ConnectionOrdering | null, task: Task, timeoutMs: number, done: Done): void {
     run(this.#attempts(ordering, task, null, timeoutMs), done);
-  }
-
-  #admitWaiting(): void {
-    while (this.#openKeys < OPEN_KEYS_MAX && this.#waitingForRoom.length > 0) this.#waitingForRoom.shift()?.();
   }
 
   *#attempts(
@@ -235,7 +223,7 @@ export class Commits {
       else run(this.#close(attempt, id));
       if (ending.kind === "done") return ending.result;
       if (allowance?.isShort === true) {
-        yield* allowance.grow();
+        yield* isLarge(task) ? this.#largeTurns.aside(task.keyCount, allowance.grow()) : allowance.grow();
         deadlineMs = node.time.monotonicMs() + timeoutMs;
       }
       if (node.time.monotonicMs() >= deadlineMs) return ending.cause;

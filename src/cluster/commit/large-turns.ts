@@ -1,0 +1,58 @@
+/**
+ * Lets only a few large transactions of this node be open at once. Each one takes much processor time while it holds
+ * its locks, so many together would outlast their leases, and all would begin again. Main thread only.
+ */
+import type { Waiting } from "../../core/waiting.ts";
+
+/** With so many keys and index entries in open transactions, further ones wait. */
+const OPEN_KEYS_MAX = 32_768;
+/** So many may always be open, so that a single long one does not hold up all others. */
+const OPEN_COUNT_MIN = 2;
+
+export class LargeTurns {
+  readonly #later: (work: () => void) => void;
+  readonly #waiting: (() => void)[] = [];
+  #openCount = 0;
+  #openKeys = 0;
+
+  constructor(later: (work: () => void) => void) {
+    this.#later = later;
+  }
+
+  /** Runs `work` when its turn has come, in the order of arrival. */
+  *inTurn<T>(keyCount: number, work: Waiting<T>): Waiting<T> {
+    yield* this.#enter(keyCount);
+    try {
+      return yield* work;
+    } finally {
+      this.#leave(keyCount);
+    }
+  }
+
+  /** Gives the turn away during `wait`, which may last until a client reads its replies. */
+  *aside(keyCount: number, wait: Waiting): Waiting {
+    this.#leave(keyCount);
+    yield* wait;
+    yield* this.#enter(keyCount);
+  }
+
+  *#enter(keyCount: number): Waiting {
+    if (!this.#hasRoom || this.#waiting.length > 0) yield (resume) => this.#waiting.push(resume);
+    this.#openCount += 1;
+    this.#openKeys += keyCount;
+  }
+
+  #leave(keyCount: number): void {
+    this.#openCount -= 1;
+    this.#openKeys -= keyCount;
+    if (this.#waiting.length > 0) this.#later(() => this.#admit());
+  }
+
+  get #hasRoom(): boolean {
+    return this.#openCount < OPEN_COUNT_MIN || this.#openKeys < OPEN_KEYS_MAX;
+  }
+
+  #admit(): void {
+    while (this.#hasRoom && this.#waiting.length > 0) this.#waiting.shift()?.();
+  }
+}
