@@ -351,8 +351,9 @@ interface SalvageSummary {
 /**
  * Opens the database in a directory, or creates it. Rejects with DIRECTORY_IN_USE if this or another process has it
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
- * damaged, and with CONFIG for invalid settings or a missing or wrong key. A text stands for `{ path }`.
+ * damaged, and with CONFIG for invalid settings or a missing or wrong key.
  */
+declare function open(path: string, options?: Omit<DatabaseOptions, "path">): Promise<EmbeddedDatabase>;
 declare function open(options: DatabaseOptions | string): Promise<EmbeddedDatabase>;
 /**
  * Writes a new database from whatever can still be read in a damaged one, which stays unchanged. The report names what

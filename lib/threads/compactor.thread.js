@@ -1308,6 +1308,16 @@ function copyWithRoom(bytes, byteCount) {
   return larger;
 }
 
+// src/env/disk.ts
+function readAndClose(file) {
+  try {
+    const bytes = new Uint8Array(file.size());
+    return bytes.subarray(0, file.read(bytes, 0));
+  } finally {
+    file.close();
+  }
+}
+
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
 var SCRATCH_VIEWS = new Array(SCRATCH.length).fill(null);
@@ -1682,13 +1692,7 @@ class EncryptedDisk {
     return this.#ciphers.getOrInsertComputed(salt.toBase64(), () => new Xts(fileKey(this.encryption.key, salt)));
   }
   readWhole(path) {
-    const file = this.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      return bytes.subarray(0, file.read(bytes, 0));
-    } finally {
-      file.close();
-    }
+    return readAndClose(this.open(path, "read"));
   }
   map(path) {
     return this.readWhole(path);
@@ -3434,11 +3438,12 @@ class RunningKey {
   byteCount = 0;
   sharedBytes = 0;
   #bucket = -1;
+  #view = this.bytes;
   moveTo(bucket, key) {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
     if (end > this.bytes.length)
-      this.bytes = copyWithRoom(this.bytes, 2 * end);
+      this.#view = this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
@@ -3459,7 +3464,9 @@ class RunningKey {
     return order;
   }
   view() {
-    return this.bytes.subarray(0, this.byteCount);
+    if (this.#view.length !== this.byteCount)
+      this.#view = this.bytes.subarray(0, this.byteCount);
+    return this.#view;
   }
 }
 

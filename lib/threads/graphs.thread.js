@@ -1288,6 +1288,16 @@ function copyWithRoom(bytes, byteCount) {
   return larger;
 }
 
+// src/env/disk.ts
+function readAndClose(file) {
+  try {
+    const bytes = new Uint8Array(file.size());
+    return bytes.subarray(0, file.read(bytes, 0));
+  } finally {
+    file.close();
+  }
+}
+
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
 var SCRATCH_VIEWS = new Array(SCRATCH.length).fill(null);
@@ -1654,13 +1664,7 @@ class EncryptedDisk {
     return this.#ciphers.getOrInsertComputed(salt.toBase64(), () => new Xts(fileKey(this.encryption.key, salt)));
   }
   readWhole(path) {
-    const file = this.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      return bytes.subarray(0, file.read(bytes, 0));
-    } finally {
-      file.close();
-    }
+    return readAndClose(this.open(path, "read"));
   }
   map(path) {
     return this.readWhole(path);

@@ -1746,6 +1746,16 @@ function copyWithRoom(bytes, byteCount) {
   return larger;
 }
 
+// src/env/disk.ts
+function readAndClose(file) {
+  try {
+    const bytes = new Uint8Array(file.size());
+    return bytes.subarray(0, file.read(bytes, 0));
+  } finally {
+    file.close();
+  }
+}
+
 // src/core/bytes/crc32.ts
 var SCRATCH = new Uint8Array(new ArrayBuffer(1024));
 var SCRATCH_VIEWS = new Array(SCRATCH.length).fill(null);
@@ -2120,13 +2130,7 @@ class EncryptedDisk {
     return this.#ciphers.getOrInsertComputed(salt.toBase64(), () => new Xts(fileKey(this.encryption.key, salt)));
   }
   readWhole(path) {
-    const file = this.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      return bytes.subarray(0, file.read(bytes, 0));
-    } finally {
-      file.close();
-    }
+    return readAndClose(this.open(path, "read"));
   }
   map(path) {
     return this.readWhole(path);
@@ -8166,7 +8170,7 @@ var FENCED_BYTES_MIN = 1024 * 1024;
 var FREEING_AGE_MS = 1000;
 var LINK_BYTES = 16;
 var USUAL_GROWTH_MAX = 4;
-var EVICTION_RATIO = 4;
+var EVICTION_RATIO = 8;
 var ELSEWHERE_POLL_MS = 2;
 var STOP_MEMTABLE_BYTES = 256 * 1024;
 var STOP_LOG_BYTES = 1024 * 1024;
@@ -8427,12 +8431,14 @@ class Maintenance {
       return 0;
     const { bytesMax, bytesUsed } = this.#store.active;
     const room = { leftBytes: bytesMax - bytesUsed, arenaBytes: bytesMax };
-    return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
+    return this.#withEvictions(flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room));
   }
   get #compactionRatio() {
-    const { active, hasEvicted } = this.#store;
-    const ratio = compactionRatio(active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
-    return hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
+    const ratio = compactionRatio(this.#store.active.bytesMax, this.#pressure);
+    return this.#withEvictions(ratio + Number(this.#tree.isCollectionBehind));
+  }
+  #withEvictions(ratio) {
+    return this.#store.hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
   }
   #noteStall() {
     if (this.#isStalled)
@@ -10574,11 +10580,12 @@ class RunningKey {
   byteCount = 0;
   sharedBytes = 0;
   #bucket = -1;
+  #view = this.bytes;
   moveTo(bucket, key) {
     const before = this.byteCount;
     const end = BUCKET_BYTES + key.length;
     if (end > this.bytes.length)
-      this.bytes = copyWithRoom(this.bytes, 2 * end);
+      this.#view = this.bytes = copyWithRoom(this.bytes, 2 * end);
     const bytes = this.bytes;
     this.byteCount = end;
     if (bucket !== this.#bucket) {
@@ -10599,7 +10606,9 @@ class RunningKey {
     return order;
   }
   view() {
-    return this.bytes.subarray(0, this.byteCount);
+    if (this.#view.length !== this.byteCount)
+      this.#view = this.bytes.subarray(0, this.byteCount);
+    return this.#view;
   }
 }
 
@@ -17250,6 +17259,9 @@ function hasArity({ count }, arity) {
 }
 
 // src/keys/key-context.ts
+function defaultExpiryAt(nowMs, ttlMs) {
+  return ttlMs === 0 ? 0 : Math.floor(nowMs) + ttlMs;
+}
 function expiryOfPut({ expiryMs, modifiers }, context) {
   return expiryMs !== 0 || (modifiers & MODIFIER_PERSIST) !== 0 ? expiryMs : context.defaultExpiryMs;
 }
@@ -32136,8 +32148,7 @@ class CommandContext {
   }
   get defaultExpiryMs() {
     const { defaultTtlsMs } = this.store.settings;
-    const ttlMs = defaultTtlsMs.size === 0 ? undefined : defaultTtlsMs.get(this.command.bucket);
-    return ttlMs === undefined ? 0 : this.nowMs + ttlMs;
+    return defaultTtlsMs.size === 0 ? 0 : defaultExpiryAt(this.nowMs, defaultTtlsMs.get(this.command.bucket) ?? 0);
   }
   get allowsBulk() {
     return (this.command.modifiers & MODIFIER_BULK) !== 0;
@@ -39324,7 +39335,7 @@ var LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
 var UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
 var WITHIN_SYLLABLE = /[\u0e30-\u0e3a\u0e45\u0e47-\u0e4e\u0eb0-\u0ebc\u0ec8-\u0ece\u102b-\u103e\u17b4-\u17d3]|(?<=[\u0e40-\u0e44\u0ec0-\u0ec4\u1039\u17d2])/y;
 var BETWEEN_NUMBERS = /(?<=\d)\.(?=\d)|(?<=(?<![\d-])\d\d?)-(?=\d\d?(?![\d-]))/y;
-var BETWEEN_HANGUL = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])/y;
+var OPTIONAL_SPACE = /(?<=[\uac00-\ud7a3]{2}) (?=[\uac00-\ud7a3])|(?<=[\u3005-\u9fff]) (?=[\u3005-\u9fff])/y;
 var ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})/;
 var NASAL = /\u0919\u094D(?=[\u0915-\u0918])|\u091E\u094D(?=[\u091A-\u091D])|\u0923\u094D(?=[\u091F-\u0922])|\u0928\u094D(?=[\u091F-\u0922\u0924-\u0927])|\u092E\u094D(?=[\u092A-\u092D])/g;
 var ASCII2 = /^[ -~]*$/;
@@ -39355,13 +39366,21 @@ function wordsBetween2(plain, from, to) {
   const values = [];
   const isAscii = ASCII2.test(plain);
   let before = kindAt(plain, from - 1);
+  let joined = "";
+  let offset = 0;
   for (let at = from;at < to; at++) {
     const kind = kindAt(plain, at);
     const beginsPart = kind !== before;
     before = kind;
+    if (kind === "spaced")
+      offset += 1;
     if (kind === "gap" || !(beginsPart || kind === "unspaced" && beginsSyllable(plain, at)))
       continue;
-    const word = wordAt2(plain, at, beginsPart);
+    if (kind === "spaced" && offset >= joined.length) {
+      joined = wordAt2(plain, at, true);
+      offset = 0;
+    }
+    const word = kind === "spaced" ? joined.slice(offset, offset + WORD_BYTES_MAX) : wordAt2(plain, at, beginsPart);
     noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
     if (isAscii) {
       values.push(`${TAGS.string}${word}\x00`);
@@ -39375,12 +39394,13 @@ function wordsBetween2(plain, from, to) {
   return values;
 }
 function wordAt2(plain, start, beginsPart) {
-  const lengthMax = kindAt(plain, start) === "spaced" ? WORD_BYTES_MAX : UNSPACED_LENGTH_MAX;
+  const isSpaced = kindAt(plain, start) === "spaced";
+  const lengthMax = isSpaced ? plain.length : UNSPACED_LENGTH_MAX;
   let word = "";
   for (let at = start;; ) {
     const end = endOfPart(plain, at, lengthMax - word.length);
     word += plain.slice(at, end);
-    const continues = joinsAt(plain, end) ? beginsPart || plain[end] === "+" : beginsPart && lengthMax === UNSPACED_LENGTH_MAX && isAt2(BETWEEN_HANGUL, plain, end);
+    const continues = joinsAt(plain, end) ? beginsPart || plain[end] === "+" : beginsPart && !isSpaced && isAt2(OPTIONAL_SPACE, plain, end);
     if (!continues || word.length === lengthMax)
       return word;
     at = end + 1;
@@ -43420,8 +43440,7 @@ var CACHE_REPORT = record({
   pinned: AMOUNT2,
   sample: blob,
   keys: blob,
-  next: nullable(blob),
-  deadCount: u32
+  next: nullable(blob)
 });
 
 // src/modules/cache/shard/cache-tally.ts
@@ -43492,7 +43511,7 @@ class CacheTally {
     }
     const isCounted = this.#uncounted === null;
     const pinned = this.onlyExpiring ? this.#lasting : { byteCount: 0, keyCount: 0 };
-    const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from, deadCount: 0 };
+    const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from };
     return { isCounted, size, pinned, ...isCounted && keysMax > 0 ? this.#page(from, keysMax) : none };
   }
   #count(from) {
@@ -43513,22 +43532,19 @@ class CacheTally {
     const keys = PAGE4;
     keys.reset(2 * PAGE_BYTES_MAX5);
     let keyCount = 0;
-    let deadCount = 0;
     for (let left = VISITS_MAX;found.valid && left > 0; left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX5)
         break;
-      if (!isVisible(found.kind, found.expiryMs, this.#nowMs))
-        deadCount += 1;
-      else if (this.#isEvictable(found)) {
-        keyCount += 1;
-        keys.blob(found.key);
-        keys.u32(found.stampHigh);
-        keys.u32(found.stampLow);
-        keys.u32(found.valueBytes);
-      }
+      if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found))
+        continue;
+      keyCount += 1;
+      keys.blob(found.key);
+      keys.u32(found.stampHigh);
+      keys.u32(found.stampLow);
+      keys.u32(found.valueBytes);
     }
     const next = found.valid ? found.key.slice() : null;
-    return { sample: this.#encodeSample(), keys: keys.written(), next, deadCount };
+    return { sample: this.#encodeSample(), keys: keys.written(), next };
   }
   #encodeSample() {
     const sample = new ByteWriter(SAMPLE_KEYS.max * SAMPLED_KEY_BYTES);
