@@ -3,11 +3,12 @@
  * its locks, so many together would outlast their leases, and all would begin again. Main thread only.
  */
 import type { Waiting } from "../../core/waiting.ts";
+import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 
 /** With so many keys and index entries in open transactions, further ones wait. */
 const OPEN_KEYS_MAX = 32_768;
-/** So many may always be open, so that a single long one does not hold up all others. */
-const OPEN_COUNT_MIN = 2;
+/** A single transaction holds up the others only from this size on, which it reaches only with index entries. */
+const SINGLE_KEYS_MAX = 2 * TRANSACTION_KEYS_MAX;
 
 export class LargeTurns {
   readonly #later: (work: () => void) => void;
@@ -49,7 +50,7 @@ export class LargeTurns {
   }
 
   get #hasRoom(): boolean {
-    return this.#openCount < OPEN_COUNT_MIN || this.#openKeys < OPEN_KEYS_MAX;
+    return this.#openKeys < (this.#openCount === 1 ? SINGLE_KEYS_MAX : OPEN_KEYS_MAX);
   }
 
   #admit(): void {

@@ -54,7 +54,7 @@ test("a transaction that waits for memory lets another one run, and then needs a
   expect(steps.at(-1)).toBe("reader");
 });
 
-test("the largest transaction does not hold up the others", () => {
+test("a transaction with the most keys does not hold up the others", () => {
   const { end, openNextTurn } = arriving(131_072, 2_000, 2_000);
   expect(openNextTurn()).toEqual([0, 1]);
   end(1);
