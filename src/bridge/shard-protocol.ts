@@ -19,12 +19,6 @@ import type {
 export type { ReadRequest };
 export type ScanRequest = ReadOf<"scan">;
 
-/** An end of a range of keys. */
-export interface KeyBound {
-  readonly key: Uint8Array;
-  readonly isInclusive: boolean;
-}
-
 export type ShardRequest =
   /**
    * Consecutive verified entries, to be written as one group and made durable. A lower index than the log's last

@@ -1,7 +1,8 @@
 /** Converts a prefix and bounds of any kind to one range of keys: from `low` on, below `high`. Any thread. */
 import { compareBytes } from "./bytes/bytes.ts";
 
-interface Bound {
+/** An end of a range of keys. */
+export interface KeyBound {
   readonly key: Uint8Array;
   readonly isInclusive: boolean;
 }
@@ -9,8 +10,8 @@ interface Bound {
 /** Null: no bound. */
 export function keyBounds(
   prefix: Uint8Array,
-  lower: Bound | null,
-  upper: Bound | null,
+  lower: KeyBound | null,
+  upper: KeyBound | null,
 ): { readonly low: Uint8Array; readonly high: Uint8Array | null } {
   let low = prefix;
   if (lower !== null) {

@@ -3,7 +3,7 @@
  * Effects happen in the order of calls. Answers come at once or, with a random generator, later and in any order, as
  * they do from several shards.
  */
-import type { KeyBound } from "../../src/bridge/shard-protocol.ts";
+import type { KeyBound } from "../../src/core/key-bounds.ts";
 import {
   type BucketRef,
   type Ordering,

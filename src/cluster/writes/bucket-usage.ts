@@ -301,7 +301,7 @@ export class BucketUsage {
   }
 }
 
-function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {
+export function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {
   amount.byteCount += byteCount;
   amount.keyCount += keyCount;
 }

@@ -3,7 +3,7 @@
  * correct only for a shard without other voters: there every acknowledged write is in the shard's own log. Nothing is
  * held between two calls. Shard thread.
  */
-import type { KeyBound } from "../../bridge/shard-protocol.ts";
+import type { KeyBound } from "../../core/key-bounds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { nextRun } from "../../core/key-merge.ts";

@@ -2,8 +2,7 @@
  * The keys of a bucket that a scan covers: from `low` on, below `high`. Prefixes and all kinds of bounds are converted
  * to this. Any thread.
  */
-import type { KeyBound } from "../../bridge/shard-protocol.ts";
-import { keyBounds, successorOf } from "../../core/key-bounds.ts";
+import { type KeyBound, keyBounds, successorOf } from "../../core/key-bounds.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import type { VersionCursor } from "../../record/version.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { KeyBound } from "../../../src/bridge/shard-protocol.ts";
+import type { KeyBound } from "../../../src/core/key-bounds.ts";
 import { compareBytes, text } from "../../../src/core/bytes/bytes.ts";
 import type { Stamp } from "../../../src/core/stamp.ts";
 import { CommandType } from "../../../src/record/command-format.ts";

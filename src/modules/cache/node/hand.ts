@@ -20,7 +20,7 @@ import { type BucketRef, type Waiter, waiterOf } from "../../../cluster/api/requ
 import { Write } from "../../../cluster/api/write.ts";
 import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import { NO_WAITER } from "../../../cluster/reads/read-batch.ts";
-import type { Amount } from "../../../cluster/writes/bucket-usage.ts";
+import { addTo, type Amount } from "../../../cluster/writes/bucket-usage.ts";
 import type { CacheLimit } from "../../../core/bucket-settings.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
@@ -396,9 +396,4 @@ function thresholdOf(sample: Uint8Array, reads: ReadTable): number {
   const uses = new Float64Array(sample.length / SAMPLED_KEY_BYTES);
   for (let i = 0; i < uses.length; i++) uses[i] = reads.useOf(from.u32(), from.u32(), from.u32());
   return uses.sort()[Math.floor(COLD_SHARE * uses.length)]!;
-}
-
-function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {
-  amount.byteCount += byteCount;
-  amount.keyCount += keyCount;
 }

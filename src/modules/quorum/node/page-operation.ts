@@ -3,7 +3,7 @@
  * their pages up to the key that all of them have reached. A scan repairs nothing, and shows no single moment. Main
  * thread only.
  */
-import type { KeyBound } from "../../../bridge/shard-protocol.ts";
+import type { KeyBound } from "../../../core/key-bounds.ts";
 import { compareBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
