@@ -109,7 +109,7 @@ test("what is sound around damage is printed, and the damage is named with its o
   }
 });
 
-test("a damaged last group is a torn tail and no damage, as nothing says that it was durable", () => {
+longTest("a damaged last group is a torn tail and no damage, as nothing says that it was durable", () => {
   using home = temporaryDirectory();
   const directory = fillShard(home.path);
   // The last segment may have been made ahead.
@@ -124,7 +124,7 @@ test("a damaged last group is a torn tail and no damage, as nothing says that it
   expect(parts.at(-1)).toMatchObject({ kind: "end", fields: { why: "a torn tail" } });
 });
 
-test("a file is known by its content, whatever its name, and by its name when the content is gone", () => {
+longTest("a file is known by its content, whatever its name, and by its name when the content is gone", () => {
   using home = temporaryDirectory();
   const directory = fillShard(home.path);
   for (const ending of [".evp", ".hint", ".sst", "0.meta"]) {

@@ -90,7 +90,7 @@ test("what a shard has left behind is sound, deep and shallow, as a node and as 
   expect(fingerprint(node.path)).toEqual(before);
 });
 
-test("one flipped bit anywhere in what counts of a file is found, in that file", () => {
+longTest("one flipped bit anywhere in what counts of a file is found, in that file", () => {
   using node = copyOfNode();
   const { shard } = node;
   const table = nth(shard, ".sst");

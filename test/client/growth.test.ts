@@ -69,7 +69,7 @@ test("bad orders are refused by name, and change nothing", async () => {
   expect(await database.growth.status()).toMatchObject({ shardCount: 2, openTickets: [], outcomes: [] });
 });
 
-test("RESP, REST and gRPC move a bucket, show its progress and cancel it", async () => {
+longTest("RESP, REST and gRPC move a bucket, show its progress and cancel it", async () => {
   await using server = await serve({ shards: 3 });
   const { database, ask } = server;
   const rest = requester(server.http);

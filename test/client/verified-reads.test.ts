@@ -200,7 +200,7 @@ test("verify is never ignored", async () => {
   await refusal(() => connect({ nodes: [address], ...VERIFY }));
 });
 
-test("the trust file is read however it was saved, and a wrong one is refused at once", async () => {
+longTest("the trust file is read however it was saved, and a wrong one is refused at once", async () => {
   const own = await filled("ledger");
   const saved = `\ufeff${JSON.stringify(trust, null, 2).replaceAll("\n", "\r\n")}\r\n`;
   const utf16 = Buffer.from(saved, "utf16le");

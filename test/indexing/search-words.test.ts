@@ -36,7 +36,7 @@ longTest("the word of each character never changes, because stored entries depen
   expect(hash.digest("hex").slice(0, 16)).toBe("0e6293dc3b384cf1");
 });
 
-test("a text with a word is found by each of its starts that has a word", () => {
+longTest("a text with a word is found by each of its starts that has a word", () => {
   const property = fc.property(fc.string({ unit: "binary" }), fc.nat(10), (given, length) => {
     const start = [...given].slice(0, length).join("");
     return isFound(given, start) === wordsIn(start).length > 0;

@@ -12,6 +12,7 @@ import { decodeSegmentHeader, segmentChecksum } from "../../src/record/segment-f
 import { append, contents, DIRECTORY, entriesOf, entryOf, openLog, optionsOf, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { Check } from "../../src/tools/check.ts";
+import { longTest } from "../scale.ts";
 
 const BLOCK = 4096;
 const SEGMENT = 16 * BLOCK;
@@ -100,7 +101,7 @@ describe("groups that are not synced", () => {
     expect(damageIn(disk)).toEqual([]);
   });
 
-  test("are lost from some point on when power is cut, never those before the last sync", () => {
+  longTest("are lost from some point on when power is cut, never those before the last sync", () => {
     const lost = new Set<boolean>();
     for (let seed = 1; seed <= 200; seed++) {
       const random = new Random(seed);

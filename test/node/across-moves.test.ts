@@ -21,6 +21,7 @@ import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
+import { longTest } from "../scale.ts";
 
 const SPREAD = { kind: "spread" };
 const inShard = (shard: number) => ({ kind: "shard", shard });
@@ -95,7 +96,7 @@ async function restOfScan(step: (cursor: string) => Promise<unknown>, [cursor, k
   return [...new Set(found)].sort();
 }
 
-test("counts, listings and queries that meet a move in their last shard begin anew", async () => {
+longTest("counts, listings and queries that meet a move in their last shard begin anew", async () => {
   await using server = await start();
   const { client, peer, bucket } = server;
   await bucket.indexes.create("n", { fields: { n: "number" } });
@@ -123,7 +124,7 @@ test("counts, listings and queries that meet a move in their last shard begin an
   expect(await answers).toEqual(requests.map(([, expected]) => expected));
 });
 
-test("search and countBy wait for their features, and an index of words follows a move", async () => {
+longTest("search and countBy wait for their features, and an index of words follows a move", async () => {
   await using server = await start();
   const remote = server.client.bucket("b");
   const search = { where: { name: { search: "zo" } } };
@@ -149,7 +150,7 @@ test("search and countBy wait for their features, and an index of words follows 
   expect(await remote.indexes.verify("names")).toMatchObject({ ok: true, entries: 2 });
 });
 
-test("scans, cursors and snapshots continue through a growth, also on a node with an old view", async () => {
+longTest("scans, cursors and snapshots continue through a growth, also on a node with an old view", async () => {
   await using server = await start({}, { shards: 2 });
   const { ask, client, bucket, node } = server;
   const numbers = Array.from({ length: 1200 }, (_, i) => `n${1000 + i}`);
@@ -183,7 +184,7 @@ test("scans, cursors and snapshots continue through a growth, also on a node wit
   expect(expected[1].map((key) => server.shardOf(key))).toContain(3);
 });
 
-test("an MSET that was packed before a move writes to the new shards", async () => {
+longTest("an MSET that was packed before a move writes to the new shards", async () => {
   await using server = await start({}, { shards: 2 });
   const peers = [await server.peer(), await server.peer()];
   using queued = holding(MergeQueue.prototype, "add", () => true);
@@ -196,7 +197,7 @@ test("an MSET that was packed before a move writes to the new shards", async () 
   expect(await server.ask("MGET", ...KEYS)).toEqual(KEYS.map(() => "new"));
 });
 
-test("a collection that was renamed before a move is not committed apart from its pages", async () => {
+longTest("a collection that was renamed before a move is not committed apart from its pages", async () => {
   await using server = await start({ placement: "single" });
   const { ask, node } = server;
   const spread = { ...node.catalog.ref("b"), shard: null, width: 3 };
@@ -346,7 +347,7 @@ test("history and watches begin anew, and say why", async () => {
   expect(await ask("READ", "AT", "VERSION", `${later}`, "DBSIZE")).toBe("61");
 });
 
-test("listeners get no event of a move, and each expiry once; the switch hides no key", async () => {
+longTest("listeners get no event of a move, and each expiry once; the switch hides no key", async () => {
   await using server = await start({ placement: "single" });
   const { ask, peer, bucket, node, client } = server;
   await ask("CONFIG", "SET", "notify-keyspace-events", "EA");
@@ -382,7 +383,7 @@ test("listeners get no event of a move, and each expiry once; the switch hides n
   expect(keysOf(await Array.fromAsync(snapshot.bucket("b").scan({ prefix: "k" })))).toEqual(KEYS);
 });
 
-test("a database that was stopped in a switch has the keys when it opens", async () => {
+longTest("a database that was stopped in a switch has the keys when it opens", async () => {
   using directory = temporaryDirectory();
   {
     await using server = await serveGrowing({ path: directory.path, shards: 3, workers: 0 });

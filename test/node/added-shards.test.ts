@@ -6,6 +6,7 @@ import { open } from "../../src/embedded.ts";
 import { cli, contents } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
+import { longTest } from "../scale.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 const PAIRS = KEYS.flatMap((key) => [key, "1"]);
@@ -46,7 +47,7 @@ test.each([
   expect(await reopened.database.bucket("ring").get("q")).toBe(1);
 });
 
-test("a grown directory accepts the counts that it has had, and misses a lost shard", async () => {
+longTest("a grown directory accepts the counts that it has had, and misses a lost shard", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;
   {

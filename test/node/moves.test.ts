@@ -4,7 +4,7 @@ import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
 import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { longTest } from "../scale.ts";
+import { longTest, longTestEach } from "../scale.ts";
 import { FIRST_SEED as SEED } from "../seed.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
@@ -46,79 +46,85 @@ function beforeRounds(actions: (() => Promise<unknown>)[]) {
   });
 }
 
-test("a growth widens spread buckets with their versions, expiries and indexes, and leaves the others", async () => {
-  await using server = await start({ shards: 1 });
-  const { database, growth, node } = server;
-  await database.buckets.create("users");
-  await database.buckets.create("one", { placement: "single" });
-  await database.buckets.create("book", { integrity: "ledger" });
-  const users = database.bucket("users");
-  await users.indexes.create("age", { fields: { age: "number" } });
-  await Promise.all(numbered(300).map((i) => users.put(`u${i}`, { age: i % 10 }, i % 2 ? { ttlMs: 3_600_000 } : {})));
-  const entries = () => Promise.all(numbered(300).map((i) => users.getVersioned(`u${i}`)));
-  const before = await entries();
-  const plan = await outcome(growth.plan(4, {}));
-  expect(plan.widened.map(({ bucket }) => bucket)).toContain("users");
-  expect(plan.left.map(({ bucket, move }) => [bucket, move])).toEqual([
-    ["book", null],
-    ["one", SPREAD],
-  ]);
-  const ticket = await outcome(growth.grow(4, {}));
-  expect(await outcome(growth.grow(4, {}))).toBe(ticket);
-  await expect(outcome(growth.grow(5, {}))).rejects.toThrow("a growth to 4 shards is under way");
-  expect(await server.ended(ticket)).toBeNull();
-  expect(node.catalog.ref("users")).toMatchObject({ width: 4, moveCount: 1 });
-  expect(node.catalog.ref("one")).toMatchObject({ shard: 0, moveCount: 0 });
-  expect(await entries()).toEqual(before);
-  expect(await users.find({ where: { age: 3 } }).count()).toBe(30);
-  await database.buckets.empty("users");
-  expect(node.catalog.ref("users")).toMatchObject({ width: 4, moveCount: 1 });
-  await expect(outcome(growth.grow(2, {}))).rejects.toThrow("cannot fall to 2");
-});
+longTest(
+  "a growth widens spread buckets with their versions, expiries and indexes, and leaves the others",
+  async () => {
+    await using server = await start({ shards: 1 });
+    const { database, growth, node } = server;
+    await database.buckets.create("users");
+    await database.buckets.create("one", { placement: "single" });
+    await database.buckets.create("book", { integrity: "ledger" });
+    const users = database.bucket("users");
+    await users.indexes.create("age", { fields: { age: "number" } });
+    await Promise.all(numbered(300).map((i) => users.put(`u${i}`, { age: i % 10 }, i % 2 ? { ttlMs: 3_600_000 } : {})));
+    const entries = () => Promise.all(numbered(300).map((i) => users.getVersioned(`u${i}`)));
+    const before = await entries();
+    const plan = await outcome(growth.plan(4, {}));
+    expect(plan.widened.map(({ bucket }) => bucket)).toContain("users");
+    expect(plan.left.map(({ bucket, move }) => [bucket, move])).toEqual([
+      ["book", null],
+      ["one", SPREAD],
+    ]);
+    const ticket = await outcome(growth.grow(4, {}));
+    expect(await outcome(growth.grow(4, {}))).toBe(ticket);
+    await expect(outcome(growth.grow(5, {}))).rejects.toThrow("a growth to 4 shards is under way");
+    expect(await server.ended(ticket)).toBeNull();
+    expect(node.catalog.ref("users")).toMatchObject({ width: 4, moveCount: 1 });
+    expect(node.catalog.ref("one")).toMatchObject({ shard: 0, moveCount: 0 });
+    expect(await entries()).toEqual(before);
+    expect(await users.find({ where: { age: 3 } }).count()).toBe(30);
+    await database.buckets.empty("users");
+    expect(node.catalog.ref("users")).toMatchObject({ width: 4, moveCount: 1 });
+    await expect(outcome(growth.grow(2, {}))).rejects.toThrow("cannot fall to 2");
+  },
+);
 
-test(`rounds bring deletions, and the pages of collections that are changed or renamed (seed ${SEED})`, async () => {
-  await using server = await start();
-  const { ask } = server;
-  const random = new Random(SEED);
-  await ask("BUCKET", "CREATE", "b", "PLACEMENT", "single");
-  await ask("USE", "b");
-  const model = new Map<string, Set<string>>();
-  const member = () => `${random.u32()}`.padEnd(60, "x");
-  // This set has a new name in each round. So its pages change their target, and most of them nothing else.
-  const travelling = numbered(300).map(member);
-  let renamedCount = 0;
-  await ask("SADD", "t0", ...travelling);
-  const change = async (): Promise<void> => {
-    await ask("SREM", `t${renamedCount}`, ...travelling.splice(0, 20));
-    await ask("RENAME", `t${renamedCount}`, `t${++renamedCount}`);
-    for (let i = 0; i < 10; i++) {
-      const [key, other] = [`s${random.below(8)}`, `s${random.below(8)}`];
-      const members = model.get(key);
-      const choice = members === undefined ? 0 : random.below(5);
-      if (choice < 2) {
-        const added = numbered(150).map(member);
-        await ask("SADD", key, ...added);
-        model.set(key, new Set([...(members ?? []), ...added]));
-      } else if (choice === 2 && members.size > 100) {
-        const removed = [...members].slice(0, 100);
-        await ask("SREM", key, ...removed);
-        model.set(key, members.difference(new Set(removed)));
-      } else {
-        await (choice === 3 ? ask("DEL", key) : ask("RENAME", key, other));
-        model.delete(key);
-        if (choice !== 3) model.set(other, members);
+longTest(
+  `rounds bring deletions, and the pages of collections that are changed or renamed (seed ${SEED})`,
+  async () => {
+    await using server = await start();
+    const { ask } = server;
+    const random = new Random(SEED);
+    await ask("BUCKET", "CREATE", "b", "PLACEMENT", "single");
+    await ask("USE", "b");
+    const model = new Map<string, Set<string>>();
+    const member = () => `${random.u32()}`.padEnd(60, "x");
+    // This set has a new name in each round. So its pages change their target, and most of them nothing else.
+    const travelling = numbered(300).map(member);
+    let renamedCount = 0;
+    await ask("SADD", "t0", ...travelling);
+    const change = async (): Promise<void> => {
+      await ask("SREM", `t${renamedCount}`, ...travelling.splice(0, 20));
+      await ask("RENAME", `t${renamedCount}`, `t${++renamedCount}`);
+      for (let i = 0; i < 10; i++) {
+        const [key, other] = [`s${random.below(8)}`, `s${random.below(8)}`];
+        const members = model.get(key);
+        const choice = members === undefined ? 0 : random.below(5);
+        if (choice < 2) {
+          const added = numbered(150).map(member);
+          await ask("SADD", key, ...added);
+          model.set(key, new Set([...(members ?? []), ...added]));
+        } else if (choice === 2 && members.size > 100) {
+          const removed = [...members].slice(0, 100);
+          await ask("SREM", key, ...removed);
+          model.set(key, members.difference(new Set(removed)));
+        } else {
+          await (choice === 3 ? ask("DEL", key) : ask("RENAME", key, other));
+          model.delete(key);
+          if (choice !== 3) model.set(other, members);
+        }
       }
-    }
-  };
-  await change();
-  using _ = beforeRounds([change, change, change, change]);
-  expect(await server.move("b", SPREAD)).toBeNull();
-  model.set(`t${renamedCount}`, new Set(travelling));
-  for (const key of [`t${renamedCount}`, ...numbered(8).map((i) => `s${i}`)])
-    expect(new Set(await server.database.bucket("b").call("SMEMBERS", key).then(texts))).toEqual(
-      model.get(key) ?? new Set(),
-    );
-});
+    };
+    await change();
+    using _ = beforeRounds([change, change, change, change]);
+    expect(await server.move("b", SPREAD)).toBeNull();
+    model.set(`t${renamedCount}`, new Set(travelling));
+    for (const key of [`t${renamedCount}`, ...numbered(8).map((i) => `s${i}`)])
+      expect(new Set(await server.database.bucket("b").call("SMEMBERS", key).then(texts))).toEqual(
+        model.get(key) ?? new Set(),
+      );
+  },
+);
 
 const texts = (items: unknown[]) =>
   items.map((item) => (item instanceof Uint8Array ? Buffer.from(item).toString() : item));
@@ -150,7 +156,7 @@ test("writers lose nothing and repeat nothing while a bucket moves back and fort
   expect([await ask("GET", "n"), await ask("GET", "d")]).toEqual([`${increments}`, `${pipelines}`]);
 });
 
-test("a unique index moves between shards, and is not spread", async () => {
+longTest("a unique index moves between shards, and is not spread", async () => {
   await using server = await start();
   await server.database.buckets.create("u", { placement: "single" });
   const bucket = server.database.bucket("u");
@@ -167,7 +173,7 @@ test("a unique index moves between shards, and is not spread", async () => {
   await bucket.put("c", { mail: "c" });
 });
 
-test.each([
+longTestEach([
   ["emptying", (server) => server.ask("FLUSHDB"), "emptied, dropped or altered", "0"],
   ["cancelling", (server) => outcome(server.growth.cancel("0")), "cancelled", "1"],
 ])("%s a bucket ends its move, and frees the copy and the pins", async (_, interfere, failure, size) => {
@@ -189,7 +195,7 @@ test.each([
   await until(async () => (await pins()).keys.length === 0);
 });
 
-test("a move that cannot be done is refused by name", async () => {
+longTest("a move that cannot be done is refused by name", async () => {
   await using server = await start();
   const { buckets } = server.database;
   await buckets.create("past", { historyMs: 60_000 });
@@ -208,7 +214,7 @@ test("a move that cannot be done is refused by name", async () => {
   await expect(server.move("0", inShard(0))).rejects.toThrow("too little disk space");
 });
 
-test("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
+longTest("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
   await using server = await start({ shards: 1, path: ":memory:" });
   const { database, growth, node } = server;
   await database.buckets.create("feed", { changesMs: 60_000 });

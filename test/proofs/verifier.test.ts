@@ -5,7 +5,7 @@ import { readCheckpoint } from "../../src/proofs/verifier.ts";
 import { ProofError, verifyCheckpoint, verifyHead, verifyProof } from "../../src/verify.ts";
 import { newSeed } from "../seed.ts";
 import { base64, keyList, ledger, NONCE, SIGNERS, signed, signer, state, TIME_MS, TRUST } from "./model.ts";
-import { scaled } from "../scale.ts";
+import { longTest, scaled } from "../scale.ts";
 
 const [n1, n2, n3] = SIGNERS;
 const ENTRIES = Array.from({ length: 20 }, (_, n) => [`k${n}`, `v${n}`, n % 2 === 0 ? 0 : TIME_MS + n]);
@@ -17,7 +17,7 @@ async function reasonOf(verifying) {
   return error.message;
 }
 
-test("every record of a ledger is provable, and every ledger extends its prefixes and no other", async () => {
+longTest("every record of a ledger is provable, and every ledger extends its prefixes and no other", async () => {
   for (let size = 1; size <= 13; size++) {
     for (let number = 0; number < size; number++) {
       const after = readCheckpoint(ledger(number + 1).head.note);

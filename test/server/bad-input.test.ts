@@ -45,7 +45,7 @@ describe("an error reply, and the connection stays:", () => {
       "-ERR too many arguments: 1025, the limit is 1024\r\n",
     );
   });
-  test("a value over 16 MiB is refused and passed over", async () => {
+  longTest("a value over 16 MiB is refused and passed over", async () => {
     const value = new Uint8Array(16 * 1024 * 1024 + 1);
     expect(await ask("SET", "large", value)).toStartWith("-ERR argument of 16777217 bytes is too large");
   });

@@ -76,7 +76,7 @@ test("a nonce is read in both alphabets of base64, even unescaped in a query", a
   expect(await say("LEDGER INFO")).toContain("not created with INTEGRITY ledger");
 });
 
-test("a long value arrives whole in a record and in its proof", async () => {
+longTest("a long value arrives whole in a record and in its proof", async () => {
   const value = "ü".repeat(200_000);
   const { number } = (await served.ask(`POST ${AUDIT}/keys/long/add`, value)).json;
   expect(linesOf(await served.ask(`GET ${AUDIT}/ledger/records?from=${number}`))[0].value).toBe(value);
@@ -84,7 +84,7 @@ test("a long value arrives whole in a record and in its proof", async () => {
   expect(Buffer.from(proved.value).toString()).toBe(value);
 });
 
-test("REST follows a ledger, and the wait counts as no slow operation", async () => {
+longTest("REST follows a ledger, and the wait counts as no slow operation", async () => {
   await addThreeRecords();
   const { records } = await say("LEDGER INFO");
   const response = await fetch(`http://${served.address}${AUDIT}/ledger/records?from=${records}&follow&limit=2`);

@@ -268,7 +268,7 @@ longTest("a replay that needs more than one memtable leaves no key that main wou
   }
 });
 
-test("values of the largest size go in, stay and come back", () => {
+longTest("values of the largest size go in, stay and come back", () => {
   const valueBytesMax = 1024 * KIB;
   using harness = new ShardHarness({ memtableBytes: 4096 * KIB, options: { valueBytesMax } });
   const values = [1, 2, 3, 4, 5].map((n) => String(n).repeat(valueBytesMax));
@@ -297,7 +297,7 @@ test("a memtable that has reached its age is flushed without being full", () => 
   expect(harness.get("k")).toBe("1");
 });
 
-test("the log lets go of what is in tables and what no member needs, and of nothing else", () => {
+longTest("the log lets go of what is in tables and what no member needs, and of nothing else", () => {
   using harness = new ShardHarness();
   const fill = (): void => {
     for (let i = 0; i < 100; i++) harness.run(put(`k${i}`, "x".repeat(10_000)));

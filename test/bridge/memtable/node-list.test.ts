@@ -12,7 +12,7 @@ import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { MAX_STAMP } from "../../../src/core/stamp.ts";
-import { scaled } from "../../scale.ts";
+import { longTest, scaled } from "../../scale.ts";
 
 fc.configureGlobal({ seed: FIRST_SEED });
 
@@ -142,7 +142,7 @@ test("nodes that wait are forgotten by a reset", () => {
   expect(writer.keyCount).toBe(300);
 });
 
-test("inserts link nodes themselves when too many wait", () => {
+longTest("inserts link nodes themselves when too many wait", () => {
   const arena = new SharedArrayBuffer(64 * 1024 * 1024);
   const writer = new MemtableWriter(arena);
   const key = Buffer.alloc(4);

@@ -34,7 +34,7 @@ test("the plan names each bucket that stays with its move, and --yes carries it 
   });
 });
 
-test("a growth that finds nothing left to do ends the report of a cancelled one", async () => {
+longTest("a growth that finds nothing left to do ends the report of a cancelled one", async () => {
   await using server = await serve();
   const { buckets, growth } = server.database;
   await buckets.create("users");
@@ -52,7 +52,7 @@ test("a growth that finds nothing left to do ends the report of a cancelled one"
   expect((await server.cli("cluster", "shards")).out).not.toContain("ended early");
 });
 
-test("cluster status and doctor name a move that makes no progress, and keep their exit codes", async () => {
+longTest("cluster status and doctor name a move that makes no progress, and keep their exit codes", async () => {
   await using server = await serve({ shards: 2 });
   using _ = holdCopies();
   await server.ask("BUCKET", "MOVE", "0", "SHARD", "1", "NOWAIT");

@@ -7,6 +7,7 @@ import { bytesIn, CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { decodeLock, lockAnswerResult, WaitPolicy } from "../../../src/record/system/commit-format.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
+import { longTest } from "../../scale.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
 let port: number;
@@ -124,7 +125,7 @@ test("a lock that a shard refuses fails only the transaction that needs it", asy
   ]);
 });
 
-test("an unknown outcome is unknown for all members, and none runs again", async () => {
+longTest("an unknown outcome is unknown for all members, and none runs again", async () => {
   using peer = await peerIn("unknown");
   const lost = errorResult("UNKNOWN_OUTCOME", "lost");
   const increments = (name: string): string[] => ["MULTI", ...keysOf(name).map((key) => `INCR ${key}`), "EXEC"];

@@ -8,6 +8,7 @@ import { SimNode } from "../../../src/sim/sim-node.ts";
 import { Scheduler } from "../../../src/sim/world/scheduler.ts";
 import { Wire } from "../../../src/sim/world/sim-network.ts";
 import { Trace } from "../../../src/sim/world/trace.ts";
+import { longTestEach } from "../../scale.ts";
 
 const ELECTION_MS = 300;
 const TIMES = { heartbeatMs: 150, electionMs: ELECTION_MS, requestTimeoutMs: 5000 };
@@ -49,7 +50,7 @@ test("all nodes name one member, also those without a replica, and a change of l
   expect([voter.isLeader, switches]).toEqual([true, []]);
 });
 
-test.each(["kill", "pause"])("after a %s of the master all switch once, and its return changes nothing", (fault) => {
+longTestEach(["kill", "pause"])("after a %s of the master all switch once, and its return changes nothing", (fault) => {
   const { master, leader, switches, named, pass, expectOneSwitch } = start();
   if (fault === "kill") master.kill();
   else master.pause(6 * ELECTION_MS);

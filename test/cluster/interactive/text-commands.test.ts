@@ -5,7 +5,7 @@ import * as bytes from "../../../src/core/bytes/bytes.ts";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
-import { longTestEach } from "../../scale.ts";
+import { longTest, longTestEach } from "../../scale.ts";
 import { holdTime } from "../../held-time.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
@@ -160,7 +160,7 @@ test("SELECT and USE inside MULTI apply to the commands behind them, and last on
   expect(await last("MULTI; USE missing; SET m 9; EXEC; GET m", 2)).toEqual([error("EXECABORT"), "1"]);
 });
 
-test("rights hold inside transactions, for locks and for LOCKS", async () => {
+longTest("rights hold inside transactions, for locks and for LOCKS", async () => {
   await using own = await open({ path: ":memory:", shards: 4 });
   const address = (await own.serve({ client: "127.0.0.1:0" })).client;
   using admin = textClient(address);

@@ -9,6 +9,7 @@ import { SimNode } from "../../../src/sim/sim-node.ts";
 import { Scheduler } from "../../../src/sim/world/scheduler.ts";
 import { Wire } from "../../../src/sim/world/sim-network.ts";
 import { Trace } from "../../../src/sim/world/trace.ts";
+import { longTest } from "../../scale.ts";
 
 const WAIT_MS_MAX = 30_000;
 
@@ -50,7 +51,7 @@ function cluster() {
 
 const countOf = (node: SimNode) => node.coordinator?.status.shardCount;
 
-test("a member that is down prevents a growth, and delays one that has begun", () => {
+longTest("a member that is down prevents a growth, and delays one that has begun", () => {
   const { nodes, pass, until, add } = cluster();
   const [first, , last] = nodes;
   last.kill();

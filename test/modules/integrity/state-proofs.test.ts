@@ -9,6 +9,7 @@ import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { commitKey, encodeLock, WaitPolicy, Wanted } from "../../../src/record/system/commit-format.ts";
 import { PROVE } from "../../../src/record/system/prove-format.ts";
 import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
+import { longTest } from "../../scale.ts";
 
 test("a prove waits for the two-phase commits that write its bucket, whose clients may have their answers", () => {
   const gate = new LockGate({ term: 1 });
@@ -29,7 +30,7 @@ test("a prove waits for the two-phase commits that write its bucket, whose clien
   expect(resumeCount).toBe(1);
 });
 
-test("a node that has not heard of the emptying of a bucket proves the new bucket", async () => {
+longTest("a node that has not heard of the emptying of a bucket proves the new bucket", async () => {
   const cluster = new SimulatedCluster(3, { replicationFactor: 1 });
   cluster.create("n1", "config", "state");
   cluster.put("n1", "config", "k", "old");

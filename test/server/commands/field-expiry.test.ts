@@ -5,6 +5,7 @@ import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { until } from "../../until.ts";
+import { longTest, longTestEach } from "../../scale.ts";
 
 const FAR_MS = "4000000000000";
 
@@ -41,7 +42,7 @@ test("the key has its own expiry, and goes with its last field", async () => {
   expect([await run("TYPE h"), await run("KEYS *")]).toEqual(["none", ["moved"]]);
 });
 
-test("a search misses an expired field, and the collector frees its space", async () => {
+longTest("a search misses an expired field, and the collector frees its space", async () => {
   await using served = await started();
   const { run, ask } = served;
   await run("FT.CREATE colors ON HASH SCHEMA color NUMERIC");
@@ -57,7 +58,7 @@ test("a search misses an expired field, and the collector frees its space", asyn
   expect([await found(), await run("OBJECT ENCODING h")]).toEqual([["0"], "listpack"]);
 });
 
-test.each(["jsonl", "resp"])("an export as %s keeps the expiries of fields", async (format) => {
+longTestEach(["jsonl", "resp"])("an export as %s keeps the expiries of fields", async (format) => {
   await using served = await started();
   using folder = temporaryDirectory();
   const { run, cli } = served;
@@ -92,35 +93,38 @@ test.each(["Eh", "Ex"])("with the events %s, a hash that goes with its last fiel
   expect([...heard]).toEqual(["key-ready", "key-fields"]);
 });
 
-test("a user needs the right to write for each change of an expiry, and the right to read for each value", async () => {
-  await using served = await started();
-  using user = served.connect();
-  await user.ask("USER ADD root PASSWORD long-enough GRANT * * read,write,admin,cluster", "AUTH root long-enough");
-  await user.ask("USER ADD ann PASSWORD long-enough GRANT 0 r* read GRANT 0 w* write GRANT 0 b* read,write");
-  expect(await user.ask("AUTH ann long-enough")).toBe("OK");
-  const allowedKeys = async (line: string) => {
-    let keys = "";
-    for (const key of "rwbn") if (!(await user.ask(line.replace("#", key))).startsWith("NOPERM")) keys += key;
-    return keys;
-  };
-  const expected = {
-    "HTTL # FIELDS 1 a": "rb",
-    "HPEXPIRETIME # FIELDS 1 a": "rb",
-    "HEXPIRE # 9 FIELDS 1 a": "wb",
-    "HPERSIST # FIELDS 1 a": "wb",
-    "HSETEX # EX 9 FIELDS 1 a 1": "wb",
-    "HGETEX # FIELDS 1 a": "b",
-    "HGETDEL # FIELDS 1 a": "b",
-    "JSON.NUMINCRBY # $ 1": "b",
-    "JSON.ARRAPPEND # $ 1": "b",
-  };
-  for (const [line, keys] of Object.entries(expected)) expect(await allowedKeys(line), line).toBe(keys);
-  for (const line of ["DBSIZE", "KEYS *"]) expect(await user.ask("MULTI", line, "EXEC")).toStartWith("EXECABORT");
-  for (const words of ["'MEMORY','USAGE','w'", "'OBJECT','ENCODING','w'"])
-    expect(await user.ask(`EVAL return(redis.pcall(${words})) 0`)).toContain("The user executing the script can't");
-});
+longTest(
+  "a user needs the right to write for each change of an expiry, and the right to read for each value",
+  async () => {
+    await using served = await started();
+    using user = served.connect();
+    await user.ask("USER ADD root PASSWORD long-enough GRANT * * read,write,admin,cluster", "AUTH root long-enough");
+    await user.ask("USER ADD ann PASSWORD long-enough GRANT 0 r* read GRANT 0 w* write GRANT 0 b* read,write");
+    expect(await user.ask("AUTH ann long-enough")).toBe("OK");
+    const allowedKeys = async (line: string) => {
+      let keys = "";
+      for (const key of "rwbn") if (!(await user.ask(line.replace("#", key))).startsWith("NOPERM")) keys += key;
+      return keys;
+    };
+    const expected = {
+      "HTTL # FIELDS 1 a": "rb",
+      "HPEXPIRETIME # FIELDS 1 a": "rb",
+      "HEXPIRE # 9 FIELDS 1 a": "wb",
+      "HPERSIST # FIELDS 1 a": "wb",
+      "HSETEX # EX 9 FIELDS 1 a 1": "wb",
+      "HGETEX # FIELDS 1 a": "b",
+      "HGETDEL # FIELDS 1 a": "b",
+      "JSON.NUMINCRBY # $ 1": "b",
+      "JSON.ARRAPPEND # $ 1": "b",
+    };
+    for (const [line, keys] of Object.entries(expected)) expect(await allowedKeys(line), line).toBe(keys);
+    for (const line of ["DBSIZE", "KEYS *"]) expect(await user.ask("MULTI", line, "EXEC")).toStartWith("EXECABORT");
+    for (const words of ["'MEMORY','USAGE','w'", "'OBJECT','ENCODING','w'"])
+      expect(await user.ask(`EVAL return(redis.pcall(${words})) 0`)).toContain("The user executing the script can't");
+  },
+);
 
-test("a restore and a move keep the expiries, and the collector removes expired fields afterwards", async () => {
+longTest("a restore and a move keep the expiries, and the collector removes expired fields afterwards", async () => {
   await using served = await started({ shards: 2, logLevel: "silent" });
   using folder = temporaryDirectory();
   const { run, cli } = served;

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { blocksIn } from "../../docs/pages.ts";
 import { eventsOf, linesOf, type Served, serve, until } from "./served.ts";
 import { holdTime } from "../../held-time.ts";
+import { longTest } from "../../scale.ts";
 
 const KEYS = "/v1/buckets/0/keys";
 let served: Served;
@@ -33,7 +34,7 @@ test("a bucket is created, changed, counted, emptied and dropped, and keeps its 
   expect((await ask(`PATCH ${path}`, { rate: 1 })).outcome).toBe("404 NO_BUCKET");
 });
 
-test("any bytes are a key or a value, and no browser takes a value for a page", async () => {
+longTest("any bytes are a key or a value, and no browser takes a value for a page", async () => {
   const all = Uint8Array.from({ length: 256 }, (_, i) => i);
   const value = new Uint8Array(Buffer.alloc(3_000_001, all.subarray(5)));
   await ask(`PUT ${KEYS}/${all.toHex().replace(/../g, "%$&")}`, value, { "content-type": "text/html" });
@@ -193,7 +194,7 @@ test.skipIf(Bun.which("curl") === null)("the examples of the manual work", async
   expect(json.results[1].value).toBe("-1");
 });
 
-test("requests beyond a rate wait or get 429, and neither refused nor late ones are executed", async () => {
+longTest("requests beyond a rate wait or get 429, and neither refused nor late ones are executed", async () => {
   await ask("PUT /v1/buckets/slow", { rate: 1 });
   using time = holdTime();
   const operations = Array(1_000).fill({ type: "get", key: "n" });

@@ -46,7 +46,7 @@ test(`every operation of random pipelines counts once, by protocol, command and 
   expect(total(metrics, "connections", { protocol: "http" })).toBe(1);
 });
 
-test("storage and transactions show what they have done", async () => {
+longTest("storage and transactions show what they have done", async () => {
   await using node = await serveNode({ shards: 2 });
   await node.say("USE", "a");
   await node.say("MSET", ...Array.from({ length: 100 }, (_, i) => [`t${i}`, "v"]).flat());

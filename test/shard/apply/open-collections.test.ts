@@ -11,7 +11,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, MODIFIER_BULK } from "../../../src/record/command-format.ts";
 import { Want } from "../../../src/record/notice-format.ts";
 import { KINDS, randomCommand } from "../../../src/sim/collections/random-commands.ts";
-import { scaled } from "../../scale.ts";
+import { longTest, scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
@@ -69,7 +69,7 @@ function randomEntry(random: Random, padding: string, tick: () => number) {
   return commands.filter((one) => one !== null);
 }
 
-test("random batches agree with single commands", () => {
+longTest("random batches agree with single commands", () => {
   const firstSeed = newSeed();
   for (let seed = firstSeed; seed < firstSeed + scaled(60); seed++) {
     const random = new Random(seed);

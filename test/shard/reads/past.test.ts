@@ -13,7 +13,7 @@ import { newSeed } from "../../seed.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { COLLECTED, separated } from "../store/separation-kit.ts";
 import { BUCKET, command, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
-import { longTest } from "../../scale.ts";
+import { longTest, longTestEach } from "../../scale.ts";
 
 const GONE = "HISTORY_GONE";
 const [VOLATILE, DURABLE] = [2, 3];
@@ -235,33 +235,36 @@ function stepsOf(run: () => void): number {
   return links.mock.calls.length + entries.mock.calls.length;
 }
 
-test.each(["a memtable", "a table", "both"])("a read of the past does not walk the newer versions in %s", (place) => {
-  using shard = new ShardHarness({ memtableBytes: 8 << 20 });
-  shard.run(keep(HOUR_MS));
-  const stamps = Array.from({ length: 40 }, (_, i) => {
-    shard.stamps.pass(1);
-    shard.run(...new Array(500).fill(put("k", "between")), put("k", `${i}`));
-    if (i === (place === "both" ? 20 : 39) && place !== "a memtable") shard.maintain("compact");
-    return shard.stamps.next();
-  });
-  shard.run(pin(shard.stamps.next(), VOLATILE));
-  const get = (stamp: Stamp) =>
-    shard.read({
-      type: "past",
-      bucket: BUCKET,
-      query: { kind: "get", key: utf8("k"), stamp, isPinned: false, metadataOnly: false },
+longTestEach(["a memtable", "a table", "both"])(
+  "a read of the past does not walk the newer versions in %s",
+  (place) => {
+    using shard = new ShardHarness({ memtableBytes: 8 << 20 });
+    shard.run(keep(HOUR_MS));
+    const stamps = Array.from({ length: 40 }, (_, i) => {
+      shard.stamps.pass(1);
+      shard.run(...new Array(500).fill(put("k", "between")), put("k", `${i}`));
+      if (i === (place === "both" ? 20 : 39) && place !== "a memtable") shard.maintain("compact");
+      return shard.stamps.next();
     });
-  expect(stamps.map(get)).toMatchObject(stamps.map((_, i) => ({ value: utf8(`${i}`) })));
-  const stamp = stamps[1]!;
-  const versions = { kind: "versions", key: utf8("k"), before: stamp, entriesMax: 1, bytesMax: 999 } as const;
-  const counts = [
-    () => get(stamp),
-    () => expect(scan(shard, stamp, false)).toEqual(["k=1"]),
-    () => expect(scan(shard, stamp, false, true)).toEqual(["k=1"]),
-    () => expect(page(shard, versions)).toMatchObject({ entries: [{ value: utf8("1") }] }),
-  ].map(stepsOf);
-  expect(Math.max(...counts)).toBeWithin(1, 1000);
-});
+    shard.run(pin(shard.stamps.next(), VOLATILE));
+    const get = (stamp: Stamp) =>
+      shard.read({
+        type: "past",
+        bucket: BUCKET,
+        query: { kind: "get", key: utf8("k"), stamp, isPinned: false, metadataOnly: false },
+      });
+    expect(stamps.map(get)).toMatchObject(stamps.map((_, i) => ({ value: utf8(`${i}`) })));
+    const stamp = stamps[1]!;
+    const versions = { kind: "versions", key: utf8("k"), before: stamp, entriesMax: 1, bytesMax: 999 } as const;
+    const counts = [
+      () => get(stamp),
+      () => expect(scan(shard, stamp, false)).toEqual(["k=1"]),
+      () => expect(scan(shard, stamp, false, true)).toEqual(["k=1"]),
+      () => expect(page(shard, versions)).toMatchObject({ entries: [{ value: utf8("1") }] }),
+    ].map(stepsOf);
+    expect(Math.max(...counts)).toBeWithin(1, 1000);
+  },
+);
 
 test.each([false, true])("a pinned moment is found below many versions (in a table: %p)", (isFlushed) => {
   using shard = new ShardHarness({ memtableBytes: 8 << 20 });

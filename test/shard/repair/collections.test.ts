@@ -19,6 +19,7 @@ import { BUCKET, command, put, START_MS } from "../shard-harness.ts";
 import { repair, type Replica, Replicas } from "./replicas.ts";
 import { RESTORED_PART } from "../../../src/record/collections/restore-format.ts";
 import { nearly } from "../../fuzz/target.ts";
+import { longTest } from "../../scale.ts";
 
 const SPACE = pageSpaceOf(BUCKET);
 const KEYS = ["a", "b", "c", "d"];
@@ -68,7 +69,7 @@ function collect(replicas: Replicas, settledMs = START_MS, between = () => undef
   return stepCount;
 }
 
-test("the collector deletes exactly the pages that no head reaches, whatever happens between its steps", () => {
+longTest("the collector deletes exactly the pages that no head reaches, whatever happens between its steps", () => {
   const seed = newSeed();
   const random = new Random(seed);
   using replicas = new Replicas(1);

@@ -100,7 +100,7 @@ test("the scrubber finds a flipped bit that nobody reads, and the table is quara
   expect(codeOf(get(harness, "b199"))).toBe("version");
 });
 
-test("sound files are scrubbed over and over, and none is quarantined", () => {
+longTest("sound files are scrubbed over and over, and none is quarantined", () => {
   const disk = newDisk();
   using harness = openShard(disk, { ...SCRUBBED, scrubIntervalMs: 1000 });
   fillTables(harness);

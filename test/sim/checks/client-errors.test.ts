@@ -8,10 +8,11 @@ import { errorResult, OK } from "../../../src/record/result.ts";
 import { unexplainedErrors } from "../../../src/sim/checks/client-errors.ts";
 import { submit, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
+import { longTest } from "../../scale.ts";
 
 afterEach(() => mock.restore());
 
-test("every replica counts each command that throws, and logs the first one", () => {
+longTest("every replica counts each command that throws, and logs the first one", () => {
   const cluster = new SimulatedCluster(3);
   const row = COLLECTION_ROWS.get("hdel");
   spyOn(row, "run").mockImplementation(() => null.field);

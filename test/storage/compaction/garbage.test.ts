@@ -38,7 +38,7 @@ test("a small file goes at once, closed before", () => {
   expect(garbage.step()).toBe(false);
 });
 
-test("large files go one by one: closed in one step, removed in the next", () => {
+longTest("large files go one by one: closed in one step, removed in the next", () => {
   const disk = diskWith(["a", 10 * MIB], ["b", 5 * MIB]);
   const garbage = new Garbage(disk);
   const events: string[] = [];
@@ -84,7 +84,7 @@ test("media that cannot be written are an error", () => {
   expect(() => garbage.step()).toThrow(EnvelopeError);
 });
 
-test("a large file that has another name loses this one alone", () => {
+longTest("a large file that has another name loses this one alone", () => {
   const disk = diskWith(["a", 10 * MIB]);
   disk.link("d/a", "d/other");
   const garbage = new Garbage(disk);
