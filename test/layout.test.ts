@@ -14,7 +14,8 @@ import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
 const ROOT = join(import.meta.dir, "..");
 const COMMENT_COLUMNS_MAX = 120;
 /** The files that make and connect the parts of a node, its shards and its ports. */
-const WIRING = /^src\/((cluster|server|shard|embedded)\/[^/]*|node\/.*|modules\/\w+\/(node|shard|ports)\.ts)$/;
+const WIRING =
+  /^src\/((cluster|server|server\/connection|shard|embedded)\/[^/]*|node\/.*|modules\/\w+\/(node|shard|ports)\.ts)$/;
 const WIRING_FIELDS_MAX = 25;
 const ARCHITECTURE = "docs/internals/architecture.md";
 
@@ -321,10 +322,10 @@ test("no two classes have the same name", () => {
 });
 
 test("no class of the wiring has over 25 fields", () => {
-  const field = /^ {2}(?:readonly )?#?\w+[?!]?(?::| =)/gm;
+  const field = /^ {2}(?:(?:protected|private|override|readonly) )*#?\w+[?!]?(?::| =)/gm;
   const crowded = production
     .filter((path) => WIRING.test(path))
-    .flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?class (\w+).*?^\}/gms)])
+    .flatMap((path) => [...sourceOf(path).matchAll(/^(?:export )?(?:abstract )?class (\w+).*?^\}/gms)])
     .filter(([body]) => (body.match(field)?.length ?? 0) > WIRING_FIELDS_MAX);
   expect(crowded.map(([, name]) => name)).toEqual([]);
 });

@@ -18,7 +18,7 @@ const [FIRST, LAST = FIRST] = (process.env["EDB_MEMORY_SEEDS"] ?? "1-3").split("
 const WORK_BYTES = Number(process.env["EDB_MEMORY_WORK_MIB"] ?? 24) * MIB;
 const NODE_COUNT = Number(process.env["EDB_MEMORY_NODES"] ?? 1);
 /** Clients share their keys, and a command may pass a limit or be unfit for its way. Such errors are no faults. */
-const FAULT = /BUSY|OVERLOADED|UNKNOWN|UNAVAILABLE|DEADLINE|PROTOCOL|connection|socket/;
+const FAULT = /BUSY|OVERLOADED|UNKNOWN|UNAVAILABLE|TRYAGAIN|DEADLINE|PROTOCOL|connection|socket/;
 /** No time limit ends a request on a slow machine. */
 const PATIENCE = ["--request-timeout-ms", "170000", "--script-time-ms", "170000", "--election-ms", "5000"];
 const HAS_FIGURES = existsSync("/proc/self/status");

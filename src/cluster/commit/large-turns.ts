@@ -33,8 +33,12 @@ export class LargeTurns {
   /** Gives the turn away during `wait`, which may last until a client reads its replies. */
   *aside(keyCount: number, wait: Waiting): Waiting {
     this.#leave(keyCount);
-    yield* wait;
-    yield* this.#enter(keyCount);
+    try {
+      yield* wait;
+    } finally {
+      // `inTurn` leaves the turn after an error, too.
+      yield* this.#enter(keyCount);
+    }
   }
 
   *#enter(keyCount: number): Waiting {

@@ -13,6 +13,15 @@ export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReve
   readonly limit: number;
 };
 
+/** The place of one attempt in the memory that the transactions of all clients share. */
+export interface RoomSeat {
+  /** Calls `resume` when the attempt may add so many bytes, or after `close`. */
+  grow(byteCount: number, resume: () => void): void;
+  /** Reports what the attempt holds after a call. */
+  hold(byteCount: number, holdsLocks: boolean): void;
+  close(): void;
+}
+
 export interface TransactionOptions {
   readonly timeoutMs: number;
   /** The user whose share of moments the transaction uses; empty without a login. */
@@ -26,6 +35,8 @@ export interface TransactionOptions {
   mayRead?(bucket: string, key: Uint8Array): boolean;
   /** Called at the timeout unless the transaction was committed or rolled back, even if it has failed before. */
   expired?(): void;
+  /** Without it, no call waits for memory. */
+  readonly openSeat?: (() => RoomSeat) | undefined;
 }
 
 /**

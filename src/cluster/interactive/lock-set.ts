@@ -48,6 +48,10 @@ export class LockSet {
     this.#owner = owner;
   }
 
+  get isHolding(): boolean {
+    return this.#isHolding;
+  }
+
   /** Throws TOO_LARGE. */
   want(lock: WantedLock): void {
     const name = nameOf(lock);

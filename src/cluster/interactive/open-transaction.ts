@@ -16,7 +16,7 @@ import { type Ordering, resultOf } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
 import { Draft } from "./draft.ts";
 import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
-import type { InteractiveTransaction, PageQuery, TransactionOptions } from "./interactive.ts";
+import type { InteractiveTransaction, PageQuery, RoomSeat, TransactionOptions } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
@@ -62,6 +62,7 @@ export class OpenTransaction implements InteractiveTransaction {
   readonly #ordering: Ordering;
   readonly #reads: ReadSet;
   readonly #locks: LockSet;
+  readonly #seat: RoomSeat | undefined;
   readonly #timer: Timer;
   readonly #deadlineMs: number;
   readonly #calls: Call[] = [];
@@ -85,6 +86,7 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#ordering = host.coordinator.clients.newOrdering(host.coordinator.memory.open("request"));
     this.#reads = new ReadSet(host, this.#ordering, options);
     this.#locks = new LockSet(host, lineage.owner);
+    this.#seat = options.openSeat?.();
     this.#draft = new Draft(host, this.#ordering.account);
     this.#timer = time.after(options.timeoutMs, () => this.#expire());
     this.#deadlineMs = time.monotonicMs() + options.timeoutMs;
@@ -271,6 +273,11 @@ export class OpenTransaction implements InteractiveTransaction {
     try {
       if (result === null) {
         this.#openDraft();
+        const seat = this.#seat;
+        if (seat !== undefined && byteCount > 0) {
+          yield (resume) => seat.grow(byteCount, resume);
+          this.#openDraft();
+        }
         const own = yield* steps;
         result = this.#ending === COMMITTED ? own : (this.#ending ?? own);
       }
@@ -279,6 +286,7 @@ export class OpenTransaction implements InteractiveTransaction {
       result = this.#ending ?? this.#fail(cause);
     }
     this.#queuedBytes -= byteCount;
+    if (this.#ending === null) this.#seat?.hold(this.heldBytes - this.#queuedBytes, this.#locks.isHolding);
     done(result);
     // What the transaction has loaded counts as memory of its connection from here on.
     const { account } = this.#ordering;
@@ -325,6 +333,7 @@ export class OpenTransaction implements InteractiveTransaction {
     this.#draft = null;
     this.#reads.close();
     this.#locks.close();
+    this.#seat?.close();
     // A commit that has been sent still needs its account.
     if (!this.#isCommitSent) this.#ordering.account.close();
   }

@@ -14,6 +14,7 @@ import type { CompressionName } from "../../wire/binary-messages.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { STOPPED_BEFORE_RESULT } from "../command/texts.ts";
 import type { Guard } from "./guard.ts";
+import type { TransactionAccount } from "../port/transaction-room.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 /** Deadlines with a smaller distance are handled together. */
@@ -231,4 +232,6 @@ export interface ReplySink {
   readonly isFull: boolean;
   /** The tenant that pays for the steps of queries; absent inside the process. */
   readonly pace?: Pace;
+  /** Without it, interactive transactions do not wait for room. */
+  readonly transactionAccount?: TransactionAccount;
 }

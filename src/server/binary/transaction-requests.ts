@@ -107,6 +107,7 @@ export class TransactionRequests {
       owner: this.#session.guard.sessionOwner,
       mayLock: (bucket, key) => this.#session.guard.mayLock(bucket, key),
       mayRead: (bucket, key) => this.#session.guard.principal.mayRead(bucket, key),
+      openSeat: this.#session.sink.transactionAccount?.openSeat,
       expired: () => this.#open.delete(number),
     };
     const transaction =

@@ -37,6 +37,7 @@ import type { Invocation, Scripting } from "./scripting.ts";
 import type { ReadChoice, Session } from "../port/session.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
+import type { TransactionAccount } from "../port/transaction-room.ts";
 import type { SlotMaps } from "../slots/slot-map.ts";
 import type { Messaging } from "../messages/messaging.ts";
 
@@ -225,6 +226,7 @@ export interface ConnectedClient
   /** Whether the client has connected to the port for Redis Cluster. */
   readonly isClusterClient: boolean;
   readonly transactions: TransactionState;
+  readonly transactionAccount: TransactionAccount;
   readonly share: ConnectionShare;
   readonly account: MemoryAccount;
   readonly port: CommandPort;

@@ -28,6 +28,7 @@ import { FRAME_PROGRESS_BYTES, FrameWatch } from "./frame-watch.ts";
 import { InputGate } from "./input-gate.ts";
 import { FIRST_BUCKET } from "../port/session.ts";
 import { outputBytesBeside, outputWorthBytesMax, requestsAheadBytes } from "../port/settings.ts";
+import { TransactionAccount } from "../port/transaction-room.ts";
 import type { TurnTaker } from "../port/turn-shares.ts";
 
 const SENT_AT_ONCE_BYTES = 16 * 1024;
@@ -35,6 +36,10 @@ const SENT_AT_ONCE_BYTES = 16 * 1024;
 const QUIET_COUNT = 4;
 /** The depth of a pipeline while the node is behind. Its own answers resume the connection. */
 const SHALLOW_COUNT = 16;
+
+/** A connection passes through these in order. While it finishes, it only answers and sends. */
+const Phase = { open: 0, finishing: 1, gone: 2, socketClosed: 3 } as const;
+type Phase = (typeof Phase)[keyof typeof Phase];
 
 /** The replies that a connection owes. */
 export interface OwedReplies {
@@ -51,8 +56,6 @@ export abstract class PortConnection
 {
   readonly id: number;
   readonly port: ConnectionPort;
-  readonly remoteAddress: string;
-  readonly localHost: string | undefined;
   readonly openedMs: number;
   lastInputMs: number;
   /** When its requests were last taken after a stall. */
@@ -67,17 +70,15 @@ export abstract class PortConnection
   readonly account: MemoryAccount;
   /** Its requests that have no answer. */
   readonly underway: UnderwayAccount;
+  /** The memory of its interactive transactions. */
+  readonly transactionAccount: TransactionAccount;
   readonly arrival: Arrival;
   countedBytes = 0;
   /** No request is taken until this one has ended. */
   wait: WaitingCommand | null = null;
   protected readonly connection: Connection;
   readonly #gate: InputGate;
-  /** Whether it takes requests. Afterwards it closes as soon as everything is answered and sent. */
-  isOpen = true;
-  isGone = false;
-  /** Both sides have closed, or the socket was reset. */
-  isSocketClosed = false;
+  #phase: Phase = Phase.open;
   #isDirty = false;
   #isSocketFull = false;
   #isPumping = false;
@@ -94,8 +95,6 @@ export abstract class PortConnection
     this.port = port;
     this.connection = connection;
     this.account = port.memory.pool.open("connection", () => this.touch());
-    this.remoteAddress = connection.remoteAddress;
-    this.localHost = connection.localHost;
     this.openedMs = clock.monotonicMs();
     this.lastInputMs = this.openedMs;
     this.frameWatch = new FrameWatch(clock);
@@ -103,8 +102,31 @@ export abstract class PortConnection
     this.#gate = new InputGate(connection, clock);
     this.arrival = port.intake.arrivals.open(this);
     this.underway = new UnderwayAccount(port.intake.underway, (tag) => this.isUnanswered(tag));
+    this.transactionAccount = new TransactionAccount(port.intake.transactions);
     this.login = new ConnectionLogin(port.access, clock, this);
     this.share = new ConnectionShare(port.intake.shares, this, this.login.tenantName(FIRST_BUCKET));
+  }
+
+  /** Whether it takes requests. Afterwards it closes as soon as everything is answered and sent. */
+  get isOpen(): boolean {
+    return this.#phase === Phase.open;
+  }
+
+  get isGone(): boolean {
+    return this.#phase >= Phase.gone;
+  }
+
+  /** Both sides have closed, or the socket was reset. */
+  get isSocketClosed(): boolean {
+    return this.#phase === Phase.socketClosed;
+  }
+
+  get remoteAddress(): string {
+    return this.connection.remoteAddress;
+  }
+
+  get localHost(): string | undefined {
+    return this.connection.localHost;
   }
 
   // ── implemented by each protocol ──
@@ -197,8 +219,8 @@ export abstract class PortConnection
 
   onClose(): void {
     if (this.#successor !== null) return this.#successor.onClose();
-    this.isSocketClosed = true;
     if (!this.isGone) this.#close();
+    this.#phase = Phase.socketClosed;
   }
 
   // ── for the room of arriving requests ──
@@ -209,7 +231,7 @@ export abstract class PortConnection
   }
 
   get inputState(): Sender["inputState"] {
-    if (this.mayHoldLocks) return "exempt";
+    if (this.transactionAccount.isUrgent) return "exempt";
     if (!this.#isStalled) return "reading";
     // The client may read only when it has sent all, and a blocked one must be seen to leave.
     if (this.#isSocketFull || this.wait !== null) return "exempt";
@@ -243,6 +265,8 @@ export abstract class PortConnection
     this.underway.count(this.underwayCount);
     if (!this.isOpen && !this.isGone) this.#closeIfDone();
     else if (this.#isStalled) this.tryContinue();
+    // A connection becomes urgent during a call, so the reply to that call brings it here.
+    if (this.arrival.isHeld && this.transactionAccount.isUrgent) this.port.intake.arrivals.update(this.arrival);
     if (!this.isGone) this.port.memory.count(this);
   }
 
@@ -291,7 +315,7 @@ export abstract class PortConnection
   /** Takes no more requests; closes when everything asked before is answered and sent. */
   finish(): void {
     if (!this.isOpen) return;
-    this.isOpen = false;
+    this.#phase = Phase.finishing;
     this.wait?.drop();
     this.port.intake.arrivals.close(this.arrival);
     this.touch();
@@ -382,8 +406,7 @@ export abstract class PortConnection
 
   /** Hands the socket to a connection of another protocol, before the first request. */
   protected giveWay(successor: PortConnection, bytes: Uint8Array): void {
-    this.isOpen = false;
-    this.isGone = true;
+    this.#phase = Phase.gone;
     this.login.end();
     this.share.end();
     this.port.intake.arrivals.close(this.arrival);
@@ -432,7 +455,8 @@ export abstract class PortConnection
   #lacksRoom(): boolean {
     const { underway } = this.port.intake;
     if (!underway.isFull || !this.hasFurtherInput || this.isQuiet) return false;
-    return !this.mayHoldLocks || this.underway.bytes >= underway.capacityBytes;
+    const mayPass = this.transactionAccount.isUrgent || (this.mayHoldLocks && this.arrivingBytes <= SHORT_BYTES);
+    return !mayPass || this.underway.bytes >= underway.capacityBytes;
   }
 
   /** Overdue requests do not wait for the rate. They are taken, and those beyond the rate are refused. */
@@ -501,8 +525,7 @@ export abstract class PortConnection
   }
 
   #close(): void {
-    this.isOpen = false;
-    this.isGone = true;
+    if (!this.isGone) this.#phase = Phase.gone;
     this.wait?.drop();
     this.port.intake.arrivals.close(this.arrival);
     this.port.intake.underway.forget(this);

@@ -3,6 +3,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Arrivals } from "./arrivals.ts";
 import { type ClientPortSettings, type IntakeLimit, intakeRoom } from "./settings.ts";
+import { TransactionRoom } from "./transaction-room.ts";
 import { TurnShares } from "./turn-shares.ts";
 import { Underway } from "./underway.ts";
 
@@ -22,6 +23,7 @@ export class PortIntake {
   readonly shares: TurnShares;
   readonly arrivals: Arrivals;
   readonly underway: Underway;
+  readonly transactions: TransactionRoom;
   readonly #port: IntakeHost;
   readonly #stalled = new Set<Stallable>();
   #reliefRegistered = false;
@@ -35,6 +37,7 @@ export class PortIntake {
     this.shares = new TurnShares(clock, settings.rateDelayMs, { isTurnAhead, rateOf });
     this.arrivals = new Arrivals(clock);
     this.underway = new Underway(clock);
+    this.transactions = new TransactionRoom(clock);
     this.limit(this.#limit);
   }
 
@@ -43,6 +46,7 @@ export class PortIntake {
     const { arrivingBytes, underwayBytes } = intakeRoom(this.#port.settings, limit);
     this.arrivals.resize(arrivingBytes, limit.share);
     this.underway.resize(underwayBytes, limit.share);
+    this.transactions.resize(underwayBytes, limit.share);
   }
 
   settingsChanged(): void {

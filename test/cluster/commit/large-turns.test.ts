@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { LargeTurns } from "../../../src/cluster/commit/large-turns.ts";
-import { run } from "../../../src/core/waiting.ts";
+import { EnvelopeError } from "../../../src/core/errors.ts";
+import { run, runCatching } from "../../../src/core/waiting.ts";
 
 /** Transactions of these sizes arrive together. `open` has those that have begun, by their numbers. */
 function arriving(...keyCounts: number[]) {
@@ -52,6 +53,21 @@ test("a transaction that waits for memory lets another one run, and then needs a
   expect(steps).toEqual(["memory", "first", "second"]);
   resumes.get("first")();
   expect(steps.at(-1)).toBe("reader");
+});
+
+test("a transaction whose wait for memory fails leaves its turn once", () => {
+  const turns = new LargeTurns((work) => work());
+  function* failing() {
+    yield (resume) => resume();
+    throw new EnvelopeError("OVERLOADED", "no memory");
+  }
+  runCatching(turns.inTurn(40_000, turns.aside(40_000, failing())));
+  let openCount = 0;
+  function* endless() {
+    yield () => openCount++;
+  }
+  for (let i = 0; i < 3; i++) run(turns.inTurn(30_000, endless()));
+  expect(openCount).toBe(2);
 });
 
 test("a transaction with the most keys does not hold up the others", () => {

@@ -107,6 +107,34 @@ test("a transaction that may hold locks sends long values and commits without wa
   }
 });
 
+test("interactive transactions that are larger together than the memory of all clients wait", async () => {
+  const served = await serve({ clientMemoryBytes: 16 * KIB * KIB }, { shards: 1 });
+  const value = Buffer.alloc(500 * KIB, "v");
+  const transaction = { transaction: 1 };
+  const put = { type: "put", key: utf8("key"), value, ...PLAIN };
+  const ways = {
+    resp: async () => {
+      using client = await CountingClient.open(served.client);
+      for (const words of [["BEGIN", "TIMEOUT", "170000"], ["SET", "key", value], ["COMMIT"]])
+        expect((await client.commands(words)()).error).toBeNull();
+    },
+    binary: async () => {
+      using client = await CountingClient.openBinary(served.client);
+      for (const request of [
+        { type: "begin", timeoutMs: 170_000 },
+        { type: "step", bucket: "0", operations: [put] },
+        { type: "commit", once: null },
+      ])
+        expect((await client.request({ ...request, ...transaction, deadlineMs: 0 })()).error).toBeNull();
+    },
+  };
+  try {
+    for (const write of Object.values(ways)) await Promise.all(times(48, write));
+  } finally {
+    await served.database.close();
+  }
+});
+
 test("pipelines become shallow while the node answers slowly", async () => {
   const port = await start(20, { clientMemoryBytes: 512 * KIB * KIB });
   server.coordinator.holding = true;

@@ -50,7 +50,7 @@ function begin(client: ConnectedClient, request: RequestArguments): void {
   if (timeoutMs < 1 || timeoutMs > TRANSACTION_MS_MAX)
     return client.replyError(`ERR the timeout is 1 to ${TRANSACTION_MS_MAX} milliseconds`);
   if (transactions.open !== null && !isRetry) return client.replyError("ERR BEGIN calls can not be nested");
-  const options = transactionOptionsOf(client, timeoutMs);
+  const options = { ...transactionOptionsOf(client, timeoutMs), openSeat: client.transactionAccount.openSeat };
   const transaction =
     (isRetry ? transactions.last?.repeated(options) : undefined) ?? client.coordinator.interactive.begin(options);
   transactions.open = transaction;
