@@ -16,6 +16,11 @@ export function endurance(fullCount: number): number {
   return process.env["EDB_ENDURANCE"] === "1" ? fullCount : Math.ceil(fullCount / 5);
 }
 
+/** `scaled` for costly seeds or rounds, of which the full scale runs only what `endurance` gives. */
+export function scaledEndurance(fullCount: number): number {
+  return IS_FULL_SCALE ? endurance(fullCount) : scaled(fullCount);
+}
+
 /** Declares an expensive test in a file of quick ones. It exists only at full scale. */
 export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
   if (IS_FULL_SCALE) test(name, body, timeoutMs);

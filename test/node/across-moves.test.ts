@@ -227,7 +227,7 @@ longTest("a collection that was renamed before a move is not committed apart fro
   for (const key of ["a", pairs[1][1], pairs[2][1]]) expect((await ask("SMEMBERS", key)).length).toBe(300);
 });
 
-test("scripts, transactions, waiters and sessions go on while a bucket moves back and forth", async () => {
+longTest("scripts, transactions, waiters and sessions go on while a bucket moves back and forth", async () => {
   await using server = await start({ placement: "single" });
   const { ask, client, peer, node } = server;
   await ask("XGROUP", "CREATE", "stream", "g", "$", "MKSTREAM");

@@ -12,10 +12,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 const PAIRS = KEYS.flatMap((key) => [key, "1"]);
 const LINES = KEYS.toSorted().map((key) => `${key}=1`);
 
-test.each([
-  { name: "the main thread", options: { workers: 0 }, threads: [0, 0, 0, 0] },
-  { name: "new and running workers", options: { workers: 2, encryptionKey: "ab".repeat(32) }, threads: [0, 1, 0, 1] },
-])("added shards run on $name, beside a quorum bucket, and stay after a restart", async ({ options, threads }) => {
+async function expectAddedShardsToRun(options: object, threads: number[]): Promise<void> {
   using directory = temporaryDirectory();
   const settings = { path: directory.path, shards: 1, ...options };
   {
@@ -45,7 +42,14 @@ test.each([
   expect(await contents(reopened.database, "0")).toEqual(LINES);
   expect(await contents(reopened.database, "wide")).toEqual(LINES);
   expect(await reopened.database.bucket("ring").get("q")).toBe(1);
-});
+}
+
+test("added shards run on the main thread, beside a quorum bucket, and stay after a restart", () =>
+  expectAddedShardsToRun({ workers: 0 }, [0, 0, 0, 0]));
+
+longTest("added shards run on new and running workers, beside a quorum bucket, and stay after a restart", () =>
+  expectAddedShardsToRun({ workers: 2, encryptionKey: "ab".repeat(32) }, [0, 1, 0, 1]),
+);
 
 longTest("a grown directory accepts the counts that it has had, and misses a lost shard", async () => {
   using directory = temporaryDirectory();

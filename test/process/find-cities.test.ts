@@ -6,6 +6,7 @@ import { connect, type Database, DuplicateError } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
+import { endurance } from "../scale.ts";
 
 const CITIES = join(import.meta.dir, "../../../shared/data/cities.jsonl.gz");
 const LOADED_TOGETHER = 2000;
@@ -88,7 +89,7 @@ function queryNear(city, random: Random) {
 }
 
 test.skipIf(!existsSync(CITIES))(
-  "1,000 random queries equal a filter over all records",
+  "random queries equal a filter over all records",
   async () => {
     const seed = newSeed();
     const random = new Random(seed);
@@ -131,7 +132,7 @@ test.skipIf(!existsSync(CITIES))(
     const all = [...model];
     const values = [...model.values()];
     const words = values.map(({ name }) => ` ${wordsOf(name).join(" ")}`);
-    for (let count = 0; count < 1000; count++) {
+    for (let count = 0; count < endurance(1000); count++) {
       const [options, isWanted] = queryNear(random.pick(all)[1], random);
       const query = { ...options, reverse: random.chance(0.5) };
       const expected = all.filter((_, i) => isWanted(values[i], words[i]));

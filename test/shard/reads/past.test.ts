@@ -86,7 +86,7 @@ class Model {
   }
 }
 
-test.each([
+longTestEach([
   [newSeed(), undefined],
   [newSeed(), COLLECTED],
 ])("a moment is answered as it was if it is kept, and refused otherwise (seed %d)", (seed, values) => {

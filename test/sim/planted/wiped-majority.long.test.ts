@@ -2,17 +2,19 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { runWipedMajority } from "./wiped-majority.ts";
+import { endurance } from "../../scale.ts";
 
 const SEEDS = 15;
 
 test("nodes with wiped disks serve nothing, and what was acknowledged is never missed", () => {
+  const seedCount = endurance(SEEDS);
   let answeredCount = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = 1; seed <= seedCount; seed++) {
     const run = runWipedMajority(seed);
     expect({ seed, violations: run.violations }).toEqual({ seed, violations: [] });
     answeredCount += run.answeredCount;
   }
-  expect(answeredCount).toBeGreaterThan(20 * SEEDS);
+  expect(answeredCount).toBeGreaterThan(20 * seedCount);
 });
 
 test("the simulator finds: a node with a new data directory takes part at once", async () => {
