@@ -96,7 +96,8 @@ test.skipIf(!existsSync(CITIES))(
     const lines = Buffer.from(Bun.gunzipSync(readFileSync(CITIES)))
       .toString()
       .trim()
-      .split("\n");
+      .split("\n")
+      .filter((_, i) => i % 5 < endurance(5));
     const model = new Map(lines.map((line) => JSON.parse(line)).map((city) => [String(city.id), city]));
     const keys = [...model.keys()];
     await database.buckets.create("cities");
