@@ -41,6 +41,11 @@ export class PortIntake {
     this.limit(this.#limit);
   }
 
+  /** The share of their room that the governor leaves to requests and scripts. */
+  get roomShare(): number {
+    return this.#limit.share;
+  }
+
   limit(limit: IntakeLimit): void {
     this.#limit = limit;
     const { arrivingBytes, underwayBytes } = intakeRoom(this.#port.settings, limit);

@@ -77,6 +77,7 @@ export function startScripts(
   const log = { debug() {}, info() {}, warn() {}, error() {} };
   const fixed = {
     maxMemoryBytes: 0,
+    intake: { roomShare: 1 },
     commands: COMMANDS,
     messaging: { channels: NO_CHANNELS },
     settings: { ...SETTINGS, scriptStallMs },

@@ -92,6 +92,11 @@ export class Batch implements Stage {
     return this.#spentMs > this.#slowMs && this.results.length < LIGHT_JOBS_MIN;
   }
 
+  /** The memory of its view and its replies. */
+  get heldBytes(): number {
+    return this.view.heldBytes + this.outputBytes;
+  }
+
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     for (const job of jobs) {
@@ -203,7 +208,7 @@ export class Batch implements Stage {
   *#suspend(run: ScriptRun, awaited: Waiting | null): Waiting {
     const { view, scheduler } = this;
     const slow = this.#slow;
-    const bytes = run.bytes + view.byteCount + this.outputBytes;
+    const bytes = run.bytes + this.heldBytes;
     const { principal } = run.caller.login;
     scheduler.hold(principal.name, bytes);
     if (slow !== null) scheduler.slowJobs.add(slow);

@@ -143,8 +143,17 @@ export class JobQueue extends ScriptQueue {
     yield* this.#conclude(jobs, batch);
   }
 
-  /** Commits a batch that has run, or prepares its repetition. */
+  /** A batch keeps its memory while it waits for locks and for its commit. */
   *#conclude(jobs: readonly Job[], batch: Batch): Waiting {
+    const user = jobs[0]!.caller.login.principal.name;
+    const { heldBytes } = batch;
+    this.scheduler.hold(user, heldBytes);
+    yield* this.#commitOrRepeat(jobs, batch);
+    this.scheduler.hold(user, -heldBytes);
+  }
+
+  /** Commits a batch that has run, or prepares its repetition. */
+  *#commitOrRepeat(jobs: readonly Job[], batch: Batch): Waiting {
     const { bucket, conditions } = jobs[0]!;
     const { failure } = batch.view;
     const { results, view } = batch;

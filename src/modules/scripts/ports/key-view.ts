@@ -46,6 +46,8 @@ const KEY_WAITS_MAX = 32;
 const FULL_COMMANDS = EVENTS_MAX / 4;
 const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
+/** Pages and writes exist in about so many forms: in a message, as stored, and decoded. */
+const PAGE_COPIES = 3;
 
 /** The failure of a view that has guessed wrongly. Its jobs run again. */
 export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
@@ -114,6 +116,12 @@ export class KeyView {
       const { historyMs, changesMs } = buckets.ref(name).settings;
       return historyMs > 0 || changesMs > 0;
     });
+  }
+
+  /** The memory of all that it has fetched and written. */
+  get heldBytes(): number {
+    const workspace = this.#workspace;
+    return this.byteCount + (workspace === null ? 0 : PAGE_COPIES * (workspace.pageBytes + workspace.writtenBytes));
   }
 
   /** The first use fixes the time, at an instant at which no fetched version has expired. */

@@ -25,6 +25,7 @@ export interface ScriptHost {
   readonly commands: CommandTable;
   readonly cursors: ScanCursors;
   readonly maxMemoryBytes: number;
+  readonly intake: { readonly roomShare: number };
   readonly messaging: { readonly channels: Pick<CommandPort["messaging"]["channels"], "publish" | "receivers"> };
   readonly settings: Pick<
     ClientPortSettings,
@@ -96,8 +97,9 @@ export class ScriptScheduler {
 
   /** Whether a script that holds so many bytes may continue. */
   hasMemoryFor(principal: Principal, byteCount: number): boolean {
-    const { scriptMemoryBytes } = this.host.settings;
-    const bytesMax = Math.min(MEMORY_SHARES * scriptMemoryBytes, this.host.coordinator.memory.capacityBytes);
+    const { settings, coordinator, intake } = this.host;
+    const { scriptMemoryBytes } = settings;
+    const bytesMax = intake.roomShare * Math.min(MEMORY_SHARES * scriptMemoryBytes, coordinator.memory.capacityBytes);
     if (this.#heldBytes <= Math.max(bytesMax, byteCount)) return true;
     return principal.hasRights && (this.#heldBy.get(principal.name) ?? 0) <= Math.min(ASSURED_BYTES, scriptMemoryBytes);
   }
