@@ -284,14 +284,17 @@ test("the scripts of a follower run only in the shard to which it has sent them"
   await using server = await start({ placement: "single" });
   const { node, ask } = server;
   using added = spyOn(ScriptQueue.prototype, "add");
-  const source = "return redis.call('incr','n')";
-  await ask("EVAL", source, "0");
+  // A leader also returns scripts when their queue seems stuck, or when they wait long for an undeclared key.
+  using _ = spyOn(ScriptQueue.prototype, "stuckMs").mockReturnValue(60_000);
+  await ask("CONFIG", "SET", "scriptStallMs", "1000");
+  const source = "return redis.call('incr',KEYS[1])";
+  await ask("EVAL", source, "1", "n");
   const body = encodeWhole(SCRIPT_CALL, {
     bucket: "b",
     scriptSettings: scriptSettingsOf(added.mock.contexts[0].scheduler.host),
     scripts: [{ sha: await ask("SCRIPT", "LOAD", source), source: null }],
     users: [null],
-    jobs: [{ script: 0, user: 0, isReadOnly: false, isResp3: false, keys: [], args: [] }],
+    jobs: [{ script: 0, user: 0, isReadOnly: false, isResp3: false, keys: ["n"], args: [] }],
   });
   const send = (shard: number) =>
     new Promise((resolve) =>
