@@ -309,12 +309,11 @@ export class Forwarder implements OwnResults {
     if (epoch.hasEnded) return;
     epoch.hasEnded = true;
     if (epoch.count > 0) this.#host.wake();
-    if (!epoch.isOwn) return;
     const { requestTimeoutMs } = this.#host.settings;
     const nowMs = this.#host.nowMs();
-    this.#setDeadlines(nowMs + requestTimeoutMs);
+    if (epoch.isOwn) this.#setDeadlines(nowMs + requestTimeoutMs);
     for (const request of epoch.unanswered()) {
-      // The wait for memory does not count against the time of a read.
+      // The wait for memory does not count against the time of a read, or of the reads whose answers wait behind it.
       const account = request.operation?.account ?? request.chain!.ordering.account;
       const timed = request.operation ?? request;
       const fromMs = Math.min(nowMs, account.waitedUntilMs);

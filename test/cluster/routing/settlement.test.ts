@@ -192,6 +192,24 @@ test.each([
   expect([requester.take(), requester.results]).toEqual([sent, results]);
 });
 
+test.each([
+  [true, ["read"], {}],
+  [false, [], { read: "UNAVAILABLE" }],
+])("a read whose leader is lost counts its time from the end of a wait for memory: %p", (waits, sent, results) => {
+  const requester = new Requester();
+  const { forwarder } = requester;
+  const pool = new MemoryPool(2 ** 26, { monotonicMs: () => requester.nowMs, soon: (run) => run(), after: () => null });
+  const account = pool.open("connection");
+  const read = { work: workOf("read"), bucket: null, ordering: null, readMode: "linearizable", account, tag: "read" };
+  forwarder.hold({ ...read, sequence: 1, deadlineMs: 5000 });
+  expect(requester.take()).toEqual(["read"]);
+  requester.nowMs = 9000;
+  if (waits) account.wait(2 ** 20, 1, () => undefined);
+  forwarder.onLost(2);
+  forwarder.expire(requester.nowMs);
+  expect([requester.take(), requester.results]).toEqual([sent, results]);
+});
+
 test("a write in a gap of the receipts is unknown, and is not sent again", () => {
   const requester = new Requester("write 1", "read 2");
   expect(requester.failOver({}, COMMITTED + 2)).toEqual(["read 2"]);
