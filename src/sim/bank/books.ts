@@ -29,6 +29,10 @@ export class Books {
     this.violations = violations;
   }
 
+  get transferCount(): number {
+    return this.#transfers.length;
+  }
+
   /** Numbers the present instant. */
   now(): number {
     return ++this.#event;

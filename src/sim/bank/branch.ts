@@ -19,6 +19,8 @@ import { noteOutcome } from "./teller.ts";
 const BUCKET = "branch";
 const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
 const BUSY_COUNT = 3;
+/** With more postings, two busy accounts would exceed what one transaction may write. */
+const TRANSFERS_MAX = 600;
 /** Longer than any jump of a clock. */
 const HISTORY_MS = 365 * 86_400_000;
 /** Short, so that a queue that has scattered is soon shared again. */
@@ -45,7 +47,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
       const result = yield working((node) => node.buckets.create(BUCKET, settings));
       isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
     }
-    while (!tasks.isClosing)
+    while (!tasks.isClosing && books.transferCount < TRANSFERS_MAX)
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
     while (!(yield* transfer(books, random, true)));
     if (hasHistory) yield* countVersions(books, random.below(BUSY_COUNT));
