@@ -9,6 +9,8 @@ import { FakeServer } from "../fake-server.ts";
 import { contents, serve } from "../import/served-database.ts";
 
 const TIMES = { connectTimeoutMs: 2_000, replyTimeoutMs: 2_000, giveUpAfterMs: 10_000 };
+/** After a timeout, a link would leave its proxy before the request that is to be held. */
+const PATIENT = { connectTimeoutMs: 60_000, replyTimeoutMs: 60_000, giveUpAfterMs: 120_000 };
 
 function linkTo(addresses: string, more: object = {}, login: Login | null = null): KeyLink {
   return new KeyLink({ targets: parseTargets(addresses, login), bucket: null, ...TIMES, onRetry: () => {}, ...more });
@@ -51,7 +53,7 @@ async function holdingProxy(address: string, held: string) {
 test.each([1, 50])("a late copy of %d writes has no effect, while the session is open too", async (count) => {
   await using server = await serve({ shards: 2 });
   using proxy = await holdingProxy(server.address, "old-value");
-  await using link = linkTo(`${proxy.address},${server.address}`);
+  await using link = linkTo(`${proxy.address},${server.address}`, PATIENT);
   const keys = Array.from({ length: count }, (_, i) => `k${i}`);
   expect(await link.write(keys.map((key) => put(key, "old-value")))).toEqual(keys.map(() => null));
   expect(await server.ask("GET", "k0")).toBe("old-value");
@@ -83,7 +85,7 @@ test("the longest batch of deletes is answered again after its connection was lo
   await server.ask("MSET", ...keys.flatMap((key) => [key, "v"]));
   using proxy = await holdingProxy(server.address, "doomed");
   // The held copy is executed first, so the repetition gets the result that the session has kept.
-  await using link = linkTo(`${proxy.address},${server.address}`, { onRetry: () => void proxy.deliver() });
+  await using link = linkTo(`${proxy.address},${server.address}`, { ...PATIENT, onRetry: () => void proxy.deliver() });
   expect(await link.write(keys.map((key) => put(key, null)))).toEqual(keys.map(() => null));
   expect(await server.ask("DBSIZE")).toBe("0");
 });

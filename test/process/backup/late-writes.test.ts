@@ -14,11 +14,11 @@ const PART_KEYS = 1_000;
 /** Far more than the messages of an idle node, and far less than the keys. */
 const HELD_AFTER_BYTES = 100_000;
 
-/** Writes in parts, because on a loaded machine one transaction over all keys cannot keep its locks. */
+/** Writes in parts and repeats them, because on a loaded machine a transaction may not keep its locks. */
 async function setAll(ask: (...words: string[]) => Promise<unknown>, value: string): Promise<void> {
   for (let start = 0; start < KEYS.length; start += PART_KEYS) {
     const pairs = KEYS.slice(start, start + PART_KEYS).flatMap((key) => [key, value]);
-    expect(await ask("MSET", ...pairs)).toBe("OK");
+    await until(async () => (await ask("MSET", ...pairs)) === "OK");
   }
 }
 

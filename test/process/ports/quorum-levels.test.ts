@@ -17,7 +17,7 @@ test("a new client works at ONE without a majority, and gets the refusal at QUOR
   await resp.ask("BUCKET NUMBER q 3", "SELECT 3", "SELECT 0");
   await Promise.all([cluster.kill(0), cluster.kill(1)]);
   await until(async () => (await resp.ask("USE q", "GET a")).includes("can answer"));
-  await until(async () => (await cluster.status(2)).shards.every(({ leader }) => leader === null));
+  await until(async () => (await cluster.status(2))?.shards.every(({ leader }) => leader === null));
 
   const refusal = "1 of 3 replicas can answer, and QUORUM needs 2";
   await using late = await connect({ nodes });

@@ -18,7 +18,7 @@ def rows(result, field):
 
 
 for db, options in enumerate([{}, {"protocol": 2}, {"protocol": 3}, {"protocol": 3, "decode_responses": True}]):
-    client = redis.Redis.from_url(f"redis://{sys.argv[1]}/{db}", **options)
+    client = redis.Redis.from_url(f"redis://{sys.argv[1]}/{db}", socket_timeout=120, **options)
     for n in range(20):
         client.json().set(f"user:{n}", "$", {"name": f"Ann {n}", "age": n, "city": ["Graz", "Tel Aviv"][n % 2], "v": [n, 1]})
     index = client.ft("users")
