@@ -8,7 +8,8 @@ let cluster: TestCluster;
 let a: Redis;
 let b: Redis;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 2, shards: 4, workers: 1 });
+  // The lease of locks is a share of the timeout, and must suffice for a large command on a slow machine.
+  cluster = await TestCluster.start({ nodes: 2, shards: 4, workers: 1, flags: ["--request-timeout-ms", "60000"] });
   [a, b] = cluster.clientPorts.map((port) => new Redis(port, "127.0.0.1"));
   await a.dbsize();
 });
