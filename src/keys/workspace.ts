@@ -28,6 +28,8 @@ import { RESULT_VALUES_MAX, refused, TOO_LARGE } from "./key-context.ts";
 import { LoadedKeys, type LoadOptions, MissingPage, type Surroundings } from "./loaded-keys.ts";
 import { type PendingVersion, patchOf } from "./transaction-context.ts";
 
+/** A page or a write exists in about so many forms: in a message, as stored, and decoded. */
+export const PAGE_COPIES = 3;
 /** Each miss of one operation guesses so many times more pages than the one before. */
 const AHEAD_GROWTH = 4;
 const AHEAD_PAGES_MAX = 4096;

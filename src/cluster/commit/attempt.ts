@@ -23,6 +23,7 @@ import { UNCHARGED } from "../../core/memory-pool.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
+import { PAGE_COPIES } from "../../keys/workspace.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import {
   type AttemptId,
@@ -65,8 +66,6 @@ const PART_LEASE_SHARE = 0.02;
 const MIB = 1024 * 1024;
 /** The smallest memtable has room for this, however short the longest value is. */
 const PART_BYTES_MIN = 16 * 1024;
-/** A page is also decoded here, and copied into the reply. */
-const PAGE_COPIES = 3;
 /** The bytes that each part takes in a decision. */
 const PART_ENTRY_BYTES = 6;
 /** The room that every memtable has beyond a key, a value and the outcome of a session (core/arena-bytes.ts). */

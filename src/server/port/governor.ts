@@ -1,7 +1,8 @@
 /**
  * Slows the intake of requests when the real memory of the process nears its plan. The runtime also allocates memory
- * that no reservation counts, so the governor measures the process. It then shrinks the room for requests (arrivals.ts
- * and underway.ts). Short requests of quiet connections and the links between nodes need no room, and never wait.
+ * that no reservation counts, so the governor measures the process. It then shrinks the rooms for requests, open
+ * transactions and scripts (port-intake.ts). Short requests of quiet connections and the links between nodes need no
+ * room, and never wait.
  *
  *   memory / plan    up to 3/4    13/16    7/8     15/16 and more
  *   share of room    1            1/4      1/16    1/64

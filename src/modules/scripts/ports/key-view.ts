@@ -19,7 +19,7 @@ import { RESULT_VALUES_MAX } from "../../../keys/key-context.ts";
 import { MissingPage } from "../../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../../keys/overlay.ts";
 import { EVENTS_MAX, KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
-import type { Workspace } from "../../../keys/workspace.ts";
+import { PAGE_COPIES, type Workspace } from "../../../keys/workspace.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../../record/result.ts";
 import {
@@ -46,8 +46,6 @@ const KEY_WAITS_MAX = 32;
 const FULL_COMMANDS = EVENTS_MAX / 4;
 const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
-/** Pages and writes exist in about so many forms: in a message, as stored, and decoded. */
-const PAGE_COPIES = 3;
 
 /** The failure of a view that has guessed wrongly. Its jobs run again. */
 export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
