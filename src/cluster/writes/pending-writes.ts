@@ -127,8 +127,12 @@ export class PendingWrites {
     const position = entry.appliedCount;
     if (entry.applyOrdinals[position] !== ordinal) return;
     entry.appliedCount += 1;
-    if (entry.appliedCount === entry.applyOrdinals.length) this.#unapplied.delete(index);
     const waiter = entry.applyWaiters[position]!;
+    if (entry.appliedCount === entry.applyOrdinals.length) {
+      this.#unapplied.delete(index);
+      // A connection may keep the entry for its times, and a waiter may keep a whole transaction.
+      entry.applyWaiters.length = 0;
+    }
     const isPlain =
       result.kind !== "written" || (waiter instanceof HeldWaiter ? waiter.inner : waiter) instanceof VersionWaiter;
     this.#beginAnswers(entry, nowMs);

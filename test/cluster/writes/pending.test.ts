@@ -54,6 +54,15 @@ test("a put is answered at its commit, a computed write at its result", () => {
   expect(writes.count).toBe(1);
 });
 
+test("an answered entry keeps no waiter, because a connection may keep the entry for its times", () => {
+  const writes = new PendingWrites();
+  const pending = entry(1, 4, recorder());
+  writes.add(pending);
+  writes.committed(logIndex(1), terms({ 1: 4 }), 0);
+  for (const ordinal of [1, 2]) writes.applied(logIndex(1), ordinal, NIL, 0);
+  expect([...pending.commitWaiters, ...pending.applyWaiters]).toEqual([]);
+});
+
 test("an entry of another term at the index means not executed, and a result for it is nobody's", () => {
   const waiter = recorder();
   const writes = new PendingWrites();
