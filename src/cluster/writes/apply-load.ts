@@ -78,11 +78,11 @@ export class ApplyLoad {
 
   /** The waiter for the command that was weighed last. It learns the size of a reply that only the shard can tell. */
   learning(waiter: Waiter): Waiter {
-    const { callsHash } = this.#weight;
-    if (callsHash === 0) return waiter;
+    const learn = this.#weight.replyLearner();
+    if (learn === null) return waiter;
     return {
       resolve: (tag, result) => {
-        if (result.kind !== "error") this.#weight.learnReply(callsHash, resultBytes(result));
+        if (result.kind !== "error") learn(resultBytes(result));
         waiter.resolve(tag, result);
       },
     };

@@ -3,7 +3,10 @@
  * copy or answer values of many MiB.
  *
  * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value
- * counts as short if it has left the memtables and was not written since this node began to lead. Main thread only.
+ * counts as short if it has left the memtables and was not written since this node began to lead. A collection that is
+ * not in the memtables is *cold*, and a read of it counts like the recent cold reads of that command. That is a guess,
+ * because the key may be absent. So it adds to the load of the shard, but makes no command wait for the memory that
+ * other clients hold. Main thread only.
  */
 import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
@@ -23,6 +26,8 @@ const KNOWN_MAX = 4096;
 const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
 /** Combining collections takes at least this many times as long as copying a string of their size. */
 const COMBINING_WEIGHT = 4;
+/** The expected reply of a cold read rises at once, and falls to this share with each shorter reply. */
+const COLD_DECAY = 7 / 8;
 
 export class CopyWeight {
   /** Long versions that the command writes: their bytes, by the hash of the key. */
@@ -31,13 +36,18 @@ export class CopyWeight {
   readBytes = 0;
   /** The part of those bytes that may be in its reply. */
   replyBytes = 0;
-  /** Identifies the commands on large collections whose replies `learnReply` remembers; 0 if it has none. */
-  callsHash = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
   readonly #known = new Map<number, number>();
-  /** The size of the last reply, by `callsHash`. */
+  /** The size of the last reply, by `#callsHash`. */
   readonly #replies = new Map<number, number>();
+  /** The expected reply of a cold read, by the number of its command. */
+  readonly #coldReplies = new Map<number, number>();
+  /** Identifies the command's reads of large or cold collections; 0 if it has none. */
+  #callsHash = 0;
+  /** The numbers of the commands of its cold reads. */
+  #coldCalls: number[] = [];
   #collectionBytes = 0;
+  #coldBytes = 0;
   readonly #readsKey = (key: Uint8Array, query?: Uint8Array): void =>
     query === undefined ? this.#answers(rangeOf(key)) : this.#answersPart(rangeOf(key), rangeOf(query));
   #bucket = 0;
@@ -50,27 +60,50 @@ export class CopyWeight {
     if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
     this.replyBytes = 0;
-    this.callsHash = 0;
+    this.#callsHash = 0;
+    if (this.#coldCalls.length > 0) this.#coldCalls = [];
     this.#collectionBytes = 0;
+    this.#coldBytes = 0;
     this.#bucket = command.bucket;
     if (command.type !== CommandType.transaction) this.#add(command);
     else for (const one of plainCommands(command, this.#readsKey)) this.#add(one);
-    // The first reply shows whether these commands take a small part of the collection, as most do.
-    const partBytes = this.callsHash === 0 ? 0 : (this.#replies.get(this.callsHash) ?? this.#collectionBytes);
-    if (partBytes >= LONG_BYTES_MIN) this.replyBytes += partBytes;
+    if (this.#callsHash !== 0) this.#addCollectionReads();
     this.readBytes += this.replyBytes;
     return this;
   }
 
-  learnReply(callsHash: number, byteCount: number): void {
-    const replies = this.#replies;
-    if (replies.size >= KNOWN_MAX && !replies.has(callsHash)) replies.delete(replies.keys().next().value!);
-    replies.set(callsHash, byteCount);
+  /** The function that takes the size of the last weighed command's reply; null if nothing is learned from that. */
+  replyLearner(): ((byteCount: number) => void) | null {
+    const callsHash = this.#callsHash;
+    const coldCalls = this.#coldCalls;
+    return callsHash === 0 ? null : (byteCount) => this.#learnReply(callsHash, coldCalls, byteCount);
   }
 
   /** Remembers the lengths of the values that the last weighed command writes. */
   learn(): void {
     for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
+  }
+
+  /** The first reply shows whether these commands take a small part of their collections, as most do. */
+  #addCollectionReads(): void {
+    const lastBytes = this.#replies.get(this.#callsHash);
+    const partBytes = lastBytes ?? this.#collectionBytes;
+    if (partBytes >= LONG_BYTES_MIN) this.replyBytes += partBytes;
+    if (lastBytes === undefined && this.#coldBytes >= LONG_BYTES_MIN) this.readBytes += this.#coldBytes;
+  }
+
+  #learnReply(callsHash: number, coldCalls: readonly number[], byteCount: number): void {
+    const replies = this.#replies;
+    if (replies.size >= KNOWN_MAX && !replies.has(callsHash)) replies.delete(replies.keys().next().value!);
+    replies.set(callsHash, byteCount);
+    for (const number of coldCalls) {
+      const decayedBytes = Math.floor(COLD_DECAY * this.#coldReplyBytes(number));
+      this.#coldReplies.set(number, Math.max(decayedBytes, Math.ceil(byteCount / coldCalls.length)));
+    }
+  }
+
+  #coldReplyBytes(number: number): number {
+    return this.#coldReplies.get(number) ?? COLLECTION_BYTES_MAX;
   }
 
   #add(command: Command): void {
@@ -116,10 +149,16 @@ export class CopyWeight {
     const hash = this.#hashOf(key);
     const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, hash);
     if (found !== null && !isCollection(found.kind)) return;
-    const byteCount = found === null ? 0 : collectionBytes(found.valueBytes, found.valueStart);
-    if (found !== null && byteCount < LONG_BYTES_MIN) return;
-    this.callsHash = (Math.imul(this.callsHash, 31) + hash + callNumber(call)) | 0 || 1;
-    this.#collectionBytes += Math.min(byteCount, COLLECTION_BYTES_MAX);
+    const number = callNumber(call);
+    if (found === null) {
+      this.#coldCalls.push(number);
+      this.#coldBytes += Math.min(this.#coldReplyBytes(number), COLLECTION_BYTES_MAX);
+    } else {
+      const byteCount = collectionBytes(found.valueBytes, found.valueStart);
+      if (byteCount < LONG_BYTES_MIN) return;
+      this.#collectionBytes += Math.min(byteCount, COLLECTION_BYTES_MAX);
+    }
+    this.#callsHash = (Math.imul(this.#callsHash, 31) + hash + number) | 0 || 1;
   }
 
   #reads(key: ByteRange): void {

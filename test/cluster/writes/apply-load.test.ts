@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { ApplyLoad } from "../../../src/cluster/writes/apply-load.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { BitCombination, encodeCombinedBits } from "../../../src/record/strings/bit-combination-format.ts";
+import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, MODIFIER_GET } from "../../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
 import { encodeLock, WaitPolicy } from "../../../src/record/system/commit-format.ts";
@@ -114,6 +115,38 @@ test("the length of a value that has gone to tables is remembered", () => {
   isInMemory = false;
   expect(add(load, 2, CommandType.append, "a/10")).toBe(10);
   expect(add(load, 2, CommandType.append, "b")).toBe(3);
+});
+
+/** Adds a transaction that reads a collection, and answers it. Returns its weight in MiB. */
+function readCollection(load: ApplyLoad, number: number, key: string, replyBytes: number): number {
+  const query = encodeArgs(number, ["read", key]);
+  const operations = [{ kind: "read", key: utf8(key), metadataOnly: false, query }] as const;
+  const mib = add(load, 1, CommandType.transaction, key, encodeTransaction({ conditions: [], operations }));
+  load.learning({ resolve: () => undefined }).resolve(0, { kind: "bytes", bytes: new Uint8Array(replyBytes) });
+  return Math.round(mib);
+}
+
+test("a read of a collection in tables counts like the recent ones of its command, and at first like the largest", () => {
+  const load = newLoad();
+  const read = (number: number, key: string, replyBytes: number) => readCollection(load, number, key, replyBytes);
+  expect(read(60, "first", 0)).toBe(16);
+  for (let i = 0; i < 50; i++) read(60, `short ${i}`, 10);
+  expect([read(60, "long", 2 * MIB), read(60, "another", 2 * MIB)]).toEqual([0, 2]);
+  // The reply for the same key says more than those for other keys, and another command has its own figure.
+  expect([read(60, "short 1", 10), read(57, "long", 0)]).toEqual([0, 16]);
+});
+
+test("a read of a collection in tables waits for memory only if its own last reply was long", () => {
+  const load = newLoad();
+  const answersLong = (key: string, replyBytes: number): boolean => {
+    readCollection(load, 60, key, replyBytes);
+    return load.answersLong;
+  };
+  expect([answersLong("long", 2 * MIB), answersLong("absent", 0), answersLong("long", 2 * MIB)]).toEqual([
+    false,
+    false,
+    true,
+  ]);
 });
 
 test("a commit with several parts in the shard counts only before it holds a lock", () => {
