@@ -123,6 +123,7 @@ export class Admission implements UsageGroup, CollectingLeader {
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
+    this.#isWeighed = false;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
     for (const gate of this.#group.gates) if (concerns(gate, work) && gate.mustWait(work)) return true;
     const { indexed } = this.#group.indexes;
@@ -130,13 +131,18 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#isWeighed = entryBytes > 0 || (!work.isLight && mayBeHeavy(work));
     const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes) : 0;
     // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
-    if (this.answersLong && this.#memory?.isOverdrawn === true) return true;
+    if (this.awaitsMemory) return true;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
   }
 
   /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */
   get answersLong(): boolean {
     return this.#isWeighed && this.#load.answersLong;
+  }
+
+  /** Whether that write waits because the pool has no room for its reply. */
+  get awaitsMemory(): boolean {
+    return this.answersLong && this.#memory?.isOverdrawn === true;
   }
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */

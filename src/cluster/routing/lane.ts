@@ -14,7 +14,7 @@ import { type FastOrigin, Request } from "./epoch-request.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
 import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
-import { HeavyWrites } from "../writes/heavy-writes.ts";
+import { HeavyWrites, type Obstacle } from "../writes/heavy-writes.ts";
 import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
 import { PROOF_OF } from "../reads/pending-reads.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -91,7 +91,7 @@ export class Lane {
     });
     if (settings.followerReads === true) this.followerReads.modes.add("linearizable");
     this.heavyWrites = new HeavyWrites(clock, {
-      mustWait: (operation) => this.#mustWait(operation) || this.#isTooHeavy(operation),
+      obstacleTo: (operation) => this.#obstacleTo(operation),
       execute: (operation) => this.#execute(operation),
       answered: (operation, result) => this.#answer(operation, result),
       wake,
@@ -244,6 +244,12 @@ export class Lane {
 
   #isTooHeavy({ work }: Operation): boolean {
     return this.group.admission?.isTooHeavy(work) === true;
+  }
+
+  #obstacleTo(operation: Operation): Obstacle | null {
+    if (this.#mustWait(operation)) return "shard";
+    if (!this.#isTooHeavy(operation)) return null;
+    return this.group.admission?.awaitsMemory === true ? "memory" : "shard";
   }
 
   #carryOut(operation: Operation): void {

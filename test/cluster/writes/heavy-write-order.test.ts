@@ -1,0 +1,46 @@
+/** The order in which waiting writes are executed. */
+import { expect, test } from "bun:test";
+import { HeavyWrites } from "../../../src/cluster/writes/heavy-writes.ts";
+import { Write } from "../../../src/cluster/api/write.ts";
+
+/** The letter of a write's name is its connection. */
+function queueOf(obstacles: Record<string, string | null>) {
+  const executed: string[] = [];
+  const asked: string[] = [];
+  const queue = new HeavyWrites(
+    { after: () => undefined },
+    {
+      obstacleTo({ name }) {
+        asked.push(name);
+        return obstacles[name];
+      },
+      execute: ({ name }) => executed.push(name),
+    },
+  );
+  const orderings = { a: {}, b: {}, c: {}, d: {} };
+  for (const name of Object.keys(obstacles)) queue.add({ name, ordering: orderings[name[0]], work: new Write() });
+  const pump = () => {
+    asked.length = 0;
+    queue.pump();
+    return executed.splice(0);
+  };
+  return { pump, asked, queue };
+}
+
+test("a write that waits for the shard holds up all later ones", () => {
+  const obstacles = { a1: null, b1: "shard", c1: null };
+  const { pump } = queueOf(obstacles);
+  expect(pump()).toEqual(["a1"]);
+  obstacles.b1 = null;
+  expect(pump()).toEqual(["b1", "c1"]);
+});
+
+test("a write that waits for memory holds up only its own connection", () => {
+  const obstacles = { a1: "memory", b1: null, a2: null, c1: "memory", b2: null, d1: "shard", b3: null };
+  const { pump, asked, queue } = queueOf(obstacles);
+  expect(pump()).toEqual(["b1", "b2"]);
+  expect([pump(), asked]).toEqual([[], ["a1", "d1"]]);
+  Object.assign(obstacles, { a1: null, c1: null, d1: null });
+  expect(pump()).toEqual(["a1", "a2", "c1", "d1", "b3"]);
+  expect(queue.count).toBe(0);
+});
