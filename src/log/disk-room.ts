@@ -20,7 +20,7 @@ export function leadershipReserveBytes(segmentBytes: number): number {
   return LEADERSHIP_SEGMENTS * segmentBytes;
 }
 
-/** Bytes that flushes and compactions leave free: enough for short segments and votes of many leaders. */
+/** Bytes that flushes, compactions and snapshots leave free: enough for short segments and votes of many leaders. */
 export function logSpareBytes(segmentBytes: number): number {
   return Math.min(SPARE_BYTES_MAX, segmentBytes / 2);
 }

@@ -66,6 +66,8 @@ interface Incoming {
 
 interface InstallerHome extends SnapshotHome {
   readonly identity: LogIdentity;
+  /** Free bytes that a snapshot must leave for the logs and votes of all shards. The switch needs a segment, too. */
+  readonly spareBytes: number;
 }
 
 export class Installer {
@@ -125,6 +127,7 @@ export class Installer {
       offset < incoming.byteCount &&
       offset + bytes.length <= incoming.byteCount;
     if (!isNext) throw new EnvelopeError("INVALID_ARGUMENT", `no piece of file ${file} is expected at ${offset}`);
+    this.#checkRoom(bytes.length);
     const part = this.#pathOf(incoming) + PART_ENDING;
     try {
       incoming.opened ??= this.#home.disk.open(part, "create");
@@ -197,6 +200,7 @@ export class Installer {
     if (this.#isEmptying) return this.#prepareEmpty(look);
     const { generation, directory, description } = this.#expected();
     const { position, files } = description;
+    this.#checkRoom(0);
     const segments = files
       .map(({ name }) => valueFileOfName(name))
       .filter((file) => file !== null && isLogSegment(file));
@@ -280,6 +284,12 @@ export class Installer {
   #expected(): Incoming {
     if (this.#incoming === null) throw new EnvelopeError("INVALID_ARGUMENT", "no snapshot is being installed");
     return this.#incoming;
+  }
+
+  #checkRoom(byteCount: number): void {
+    const { disk, root, spareBytes } = this.#home;
+    if (disk.freeBytes(root) >= byteCount + spareBytes) return;
+    throw new EnvelopeError("DISKFULL", `no room for a snapshot in ${root}: ${spareBytes} bytes must stay free`);
   }
 
   #pathOf({ name }: SnapshotFile): string {

@@ -62,7 +62,7 @@ export class MemberExchange {
     this.#reply = reply;
     const home = { disk, root: directory, identity, stepBytes, clearing };
     this.#snapshots = new TransferSnapshots(home, reply, (cause) => this.#present.parts.quarantine.note(cause));
-    this.#installer = new Installer(home, generation, appliedIndex);
+    this.#installer = new Installer({ ...home, spareBytes: options.tree.spareBytes ?? 0 }, generation, appliedIndex);
     this.#repair = new RangeRepair(stepBytes, log, {
       reply,
       position: () => this.#present.securePosition(),

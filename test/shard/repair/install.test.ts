@@ -248,6 +248,27 @@ test("a file that has changed since it came is found before it counts, and comes
   expect(to.content()).toEqual(from.content());
 });
 
+test("a snapshot leaves the spare bytes of the disk free, and is continued when there is room", () => {
+  const spareBytes = 32 * KIB;
+  using from = leader(false);
+  using to = new Member({ tree: { ...tree, spareBytes } });
+  const snapshot = made(from);
+  send(from, to, snapshot, 0);
+  to.disk.leaveRoom(spareBytes);
+  const piece = to.ask({ type: "installPiece", requestId: 0, file: 0, offset: 0, bytes: new Uint8Array(1) });
+  expect(errorOf(piece)).toBe("DISKFULL");
+  to.disk.giveRoom();
+  send(from, to, snapshot);
+  // This is enough for the switch, but not for the segment that the log begins after it.
+  to.disk.leaveRoom(10 * KIB);
+  expect(errorOf(end(to))).toBe("DISKFULL");
+  expect(to.shard.stopped).toBe(false);
+  to.disk.leaveRoom(spareBytes);
+  expect(send(from, to, snapshot)).toBe(0);
+  expect(end(to).type).toBe("installed");
+  expect(to.content()).toEqual(from.content());
+});
+
 test("pieces that are not the next, or not what was described, are refused", () => {
   using from = leader(false);
   using to = new Member();
