@@ -31,7 +31,8 @@ async function judge(name: string, body: () => Promise<unknown>): Promise<void> 
     console.log(`(pass) ${name} [${Math.round(performance.now() - start)}ms]`);
   } catch (cause) {
     counts.fail += 1;
-    console.log(`(fail) ${name}\n${String(cause instanceof Error ? cause.message : cause).replace(/^/gm, "    ")}`);
+    // The reason comes first, as with `bun test`, because the summary of `.ci/run` repeats the lines before "(fail)".
+    console.log(`${String(cause instanceof Error ? cause.message : cause).replace(/^/gm, "    ")}\n(fail) ${name}`);
   }
 }
 

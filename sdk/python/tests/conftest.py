@@ -1,7 +1,6 @@
 """A real node for the tests that need one. The variable BUN names the program that runs it."""
 
 import os
-import socket
 import subprocess
 import uuid
 from dataclasses import dataclass
@@ -13,6 +12,7 @@ from hypothesis import HealthCheck, settings
 import envelopedb
 
 ROOT = Path(__file__).parents[3]
+PATIENT = {"timeout": 60, "connect_timeout": 60}
 settings.register_profile("seeded", derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 settings.load_profile("seeded")
 
@@ -23,20 +23,15 @@ class Node:
     process: subprocess.Popen
 
 
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return f"127.0.0.1:{server.getsockname()[1]}"
-
-
 @pytest.fixture(scope="session")
 def node(tmp_path_factory):
-    address = free_address()
-    flags = ["--client", address, "--http", free_address(), "--peer", free_address(), "--log-level", "error"]
+    # The node chooses its ports, because another program could take one between a probe and the start.
+    flags = ["--client", "127.0.0.1:0", "--http", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--log-level", "error"]
     flags += ["--data", tmp_path_factory.mktemp("data"), "--shards", "2", "--workers", "0"]
     command = [os.environ.get("BUN", "bun"), ROOT / "src/main.ts", "node", *flags]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:
-            assert b"ready on" in process.stdout.readline()
+            _, address = process.stdout.readline().decode().strip().split(" ready on ")
             yield Node(address, process)
         finally:
             process.kill()
@@ -44,7 +39,7 @@ def node(tmp_path_factory):
 
 @pytest.fixture
 def db(node):
-    with envelopedb.connect(node.address, timeout=60) as db:
+    with envelopedb.connect(node.address, **PATIENT) as db:
         yield db
 
 

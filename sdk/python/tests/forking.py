@@ -8,8 +8,12 @@ import time
 
 import envelopedb
 import envelopedb.aio
+from envelopedb._sync import _connection as blocking_connection
+from envelopedb.aio import _connection as asyncio_connection
 
 address, name, client, forker = sys.argv[1:]
+# The parent must keep its connection, also while a slow node is silent for some seconds.
+blocking_connection._TICK = asyncio_connection._TICK = 10
 
 
 def fork_in_c():
@@ -33,7 +37,9 @@ def write(writer, run):
 
 
 with_loop = asyncio.new_event_loop().run_until_complete if client == "open loop" else asyncio.run
-db = envelopedb.connect(address) if client == "blocking" else with_loop(envelopedb.aio.connect(address))
+connect = envelopedb.connect if client == "blocking" else envelopedb.aio.connect
+opened = connect(address, timeout=60, connect_timeout=60)
+db = opened if client == "blocking" else with_loop(opened)
 write("before", with_loop)
 sessions = list(db._caller.sessions.open)
 connection = db._caller.nodes._nodes[0].connection

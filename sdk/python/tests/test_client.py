@@ -13,6 +13,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+from conftest import PATIENT
 
 import envelopedb
 import envelopedb.aio
@@ -60,7 +61,7 @@ def test_every_write_of_a_child_is_stored(node, bucket, client, forker):
 
 def test_a_client_that_is_dropped_ends_its_thread(node):
     before = set(threading.enumerate())
-    envelopedb.connect(node.address).bucket("0").put("k", 1)
+    envelopedb.connect(node.address, **PATIENT).bucket("0").put("k", 1)
     until(lambda: gc.collect() >= 0 and set(threading.enumerate()) <= before)
 
 
@@ -110,7 +111,7 @@ def test_a_session_that_has_ended_is_replaced(db, bucket):
     [session] = db._caller.sessions.open
     other = _sessions.Sessions()
     other.add(session)
-    with envelopedb.connect(db._caller.nodes.pick(None)._label) as closer:
+    with envelopedb.connect(db._caller.nodes.pick(None)._label, **PATIENT) as closer:
         closer._caller.sessions = other
     assert bucket.increment("n") == 2
     assert session not in db._caller.sessions.open
@@ -119,7 +120,7 @@ def test_a_session_that_has_ended_is_replaced(db, bucket):
 def test_closing_keeps_a_session_with_an_open_write(node, db, bucket):
     bucket.increment("n")
     [session] = db._caller.sessions.open
-    with envelopedb.connect(node.address) as closer:
+    with envelopedb.connect(node.address, **PATIENT) as closer:
         closer._caller.sessions.add(session)
         open_write = closer._caller.sessions.grant()
     open_write.release()
@@ -129,7 +130,7 @@ def test_closing_keeps_a_session_with_an_open_write(node, db, bucket):
 
 def test_more_writes_than_the_sessions_hold_wait_and_survive_cancellations(node, bucket):
     async def main():
-        async with await envelopedb.aio.connect(node.address, timeout=60) as db:
+        async with await envelopedb.aio.connect(node.address, **PATIENT) as db:
             counters = db.bucket(bucket.name)
             doomed = [asyncio.create_task(counters.increment("doomed")) for _ in range(2500)]
             await doomed[0]
@@ -149,7 +150,7 @@ def test_more_writes_than_the_sessions_hold_wait_and_survive_cancellations(node,
 
 def test_a_cancelled_transaction_is_rolled_back(node, bucket):
     async def main():
-        async with await envelopedb.aio.connect(node.address, timeout=60) as db:
+        async with await envelopedb.aio.connect(node.address, **PATIENT) as db:
             reached = asyncio.Event()
 
             async def work(tx):
