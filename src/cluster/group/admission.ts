@@ -75,8 +75,8 @@ export class Admission implements UsageGroup, CollectingLeader {
   readonly #memory: GroupContext["options"]["memory"];
   readonly #watched: WatchedKeys;
   readonly #isReadOnly: boolean;
-  /** Whether the last write that `isTooHeavy` was asked about has been weighed. */
-  #isWeighed = false;
+  /** The last write that `isTooHeavy` was asked about, if it was weighed. Another write may be admitted before it. */
+  #weighed: Write | null = null;
   readonly #commitSteps: StepAdmission;
   /** The entry with the last transaction of one command. */
   #transactionIndex = 0;
@@ -123,13 +123,14 @@ export class Admission implements UsageGroup, CollectingLeader {
    */
   isTooHeavy(work: Work): boolean {
     if (work.kind !== "write") return false;
-    this.#isWeighed = false;
+    this.#weighed = null;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
     for (const gate of this.#group.gates) if (concerns(gate, work) && gate.mustWait(work)) return true;
     const { indexed } = this.#group.indexes;
     const entryBytes = indexed.size > 0 && indexed.has(work.bucket) ? indexingBytes(work) : 0;
-    this.#isWeighed = entryBytes > 0 || (!work.isLight && mayBeHeavy(work));
-    const byteCount = this.#isWeighed ? this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes) : 0;
+    if (entryBytes === 0 && (work.isLight || !mayBeHeavy(work))) return false;
+    this.#weighed = work;
+    const byteCount = this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes);
     // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
     if (this.awaitsMemory) return true;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
@@ -137,7 +138,7 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */
   get answersLong(): boolean {
-    return this.#isWeighed && this.#load.answersLong;
+    return this.#weighed !== null && this.#load.answersLong;
   }
 
   /** Whether that write waits because the pool has no room for its reply. */
@@ -170,11 +171,12 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (mayBuildTrees && this.#features.isAgreed(Feature.fieldExpiry)) write.modifiers |= MODIFIER_FIELD_EXPIRY;
     // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
     const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
-    const told = this.#isWeighed ? this.#load.learning(waiter) : waiter;
+    const isWeighed = this.#weighed === write;
+    const told = isWeighed ? this.#load.learning(waiter) : waiter;
     const index = proposer.write(write, told, tag, isRepeatable ? null : receipt);
     if (write.type === CommandType.setLimits) this.#limitsIndex = index;
     if (write.type === CommandType.transaction) this.#transactionIndex = index;
-    if (this.#isWeighed) this.#load.added(index);
+    if (isWeighed) this.#load.added(index);
     if (proposer.openResultCount === EARLY_RESULTS && this.#group.port.steps === null) this.#events.urged();
     if (proposer.entryIsFull) {
       if (proposer.isDue) proposer.propose(this.#clock.monotonicMs());
@@ -269,7 +271,6 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** The same for any light write of the leader itself. The caller has checked the locks. */
   writeOwn(write: Write, waiter: Waiter): number | Result {
-    this.#isWeighed = false;
     const index = this.write(write, waiter, 0);
     this.#events.wake();
     return index;

@@ -26,6 +26,8 @@ const KNOWN_MAX = 4096;
 const COLLECTION_BYTES_MAX = 16 * 1024 * 1024;
 /** Combining collections takes at least this many times as long as copying a string of their size. */
 const COMBINING_WEIGHT = 4;
+/** Over half of a shard's load (apply-load.ts), so that cold reads go one at a time, but need no idle shard. */
+const COLD_BYTES_MAX = 9 * 1024 * 1024;
 /** The expected reply of a cold read rises at once, and falls to this share with each shorter reply. */
 const COLD_DECAY = 7 / 8;
 
@@ -89,7 +91,8 @@ export class CopyWeight {
     const lastBytes = this.#replies.get(this.#callsHash);
     const partBytes = lastBytes ?? this.#collectionBytes;
     if (partBytes >= LONG_BYTES_MIN) this.replyBytes += partBytes;
-    if (lastBytes === undefined && this.#coldBytes >= LONG_BYTES_MIN) this.readBytes += this.#coldBytes;
+    if (lastBytes === undefined && this.#coldBytes >= LONG_BYTES_MIN)
+      this.readBytes += Math.min(this.#coldBytes, COLD_BYTES_MAX);
   }
 
   #learnReply(callsHash: number, coldCalls: readonly number[], byteCount: number): void {
@@ -103,7 +106,7 @@ export class CopyWeight {
   }
 
   #coldReplyBytes(number: number): number {
-    return this.#coldReplies.get(number) ?? COLLECTION_BYTES_MAX;
+    return this.#coldReplies.get(number) ?? COLD_BYTES_MAX;
   }
 
   #add(command: Command): void {
@@ -152,7 +155,7 @@ export class CopyWeight {
     const number = callNumber(call);
     if (found === null) {
       this.#coldCalls.push(number);
-      this.#coldBytes += Math.min(this.#coldReplyBytes(number), COLLECTION_BYTES_MAX);
+      this.#coldBytes += this.#coldReplyBytes(number);
     } else {
       const byteCount = collectionBytes(found.valueBytes, found.valueStart);
       if (byteCount < LONG_BYTES_MIN) return;

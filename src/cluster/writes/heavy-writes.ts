@@ -4,6 +4,7 @@
  * behind, so that each connection keeps its order. Writes that wait for the shard keep their order of arrival, but they
  * pass those that wait for memory, which clients that do not read can hold for seconds. Main thread only.
  */
+import { at } from "../../core/assert.ts";
 import type { Clock } from "../../env/clock.ts";
 import { ABANDONED, type ConnectionOrdering, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 import type { Result } from "../../record/result.ts";
@@ -27,11 +28,9 @@ export interface HeavyWriteEvents {
 export class HeavyWrites {
   readonly #clock: Clock;
   readonly #events: HeavyWriteEvents;
-  /** In order of arrival. */
-  #waiting: Operation[] = [];
-  readonly #countOf = new Map<ConnectionOrdering, number>();
-  /** The waiting writes that have found no memory. They are not weighed again while an earlier one finds none. */
-  readonly #longReplies = new Set<Operation>();
+  readonly #waiting = new OperationQueue();
+  /** Writes that have found no memory, and the operations behind them. They are older than those of `#waiting`. */
+  readonly #setAside = new OperationQueue();
   #byteCount = 0;
   #isPolling = false;
 
@@ -41,7 +40,7 @@ export class HeavyWrites {
   }
 
   get count(): number {
-    return this.#waiting.length;
+    return this.#waiting.count + this.#setAside.count;
   }
 
   get isFull(): boolean {
@@ -50,66 +49,59 @@ export class HeavyWrites {
 
   /** Whether operations of this connection wait here, so that later ones must not overtake them. */
   has(ordering: ConnectionOrdering | null): boolean {
-    return ordering !== null && this.#countOf.has(ordering);
+    return this.#waiting.has(ordering) || this.#setAside.has(ordering);
   }
 
   add(operation: Operation): void {
-    const { ordering, work } = operation;
-    this.#waiting.push(operation);
-    this.#byteCount += workBytes(work);
-    if (ordering !== null) this.#countOf.set(ordering, (this.#countOf.get(ordering) ?? 0) + 1);
+    this.#waiting.add(operation);
+    this.#byteCount += workBytes(operation.work);
     this.#poll();
   }
 
   /** Executes the operations that need not wait any more. */
   pump(): void {
-    const waiting = this.#waiting;
-    if (waiting.length === 0) return;
-    const passed = new Set<ConnectionOrdering | null>();
-    let keptCount = 0;
-    let count = 0;
-    for (; count < waiting.length; count++) {
-      const operation = waiting[count]!;
-      const obstacle = this.#obstacleTo(operation, passed);
-      if (obstacle === "shard") break;
-      if (obstacle === "memory") {
-        passed.add(operation.ordering);
-        waiting[keptCount++] = operation;
-        continue;
-      }
-      this.#leave(operation);
-      if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
-      else this.#events.execute(operation);
-    }
-    waiting.splice(keptCount, count - keptCount);
-    if (waiting.length > 0) this.#poll();
+    if (this.count === 0) return;
+    if (this.#pumpSetAside() !== "shard") this.#pumpWaiting();
+    if (this.count > 0) this.#poll();
   }
 
   /** Removes all operations and returns them in order, because another node leads now. */
   takeAll(): readonly Operation[] {
-    const operations = this.#waiting;
-    this.#waiting = [];
-    for (const operation of operations) this.#leave(operation);
+    const operations: Operation[] = [];
+    for (const queue of [this.#setAside, this.#waiting]) while (queue.count > 0) operations.push(queue.take());
+    this.#byteCount = 0;
     return operations;
   }
 
-  /** `passed` has the connections of the earlier operations that stay. */
-  #obstacleTo(operation: Operation, passed: ReadonlySet<ConnectionOrdering | null>): Obstacle | null {
-    if (isAbandoned(operation)) return null;
-    if (passed.has(operation.ordering) || (passed.size > 0 && this.#longReplies.has(operation))) return "memory";
-    const obstacle = this.#events.obstacleTo(operation);
-    if (obstacle === "memory") this.#longReplies.add(operation);
-    return obstacle;
+  /** Returns the obstacle of the first operation that stays. */
+  #pumpSetAside(): Obstacle | null {
+    const queue = this.#setAside;
+    while (queue.count > 0) {
+      const obstacle = this.#obstacleTo(queue.first);
+      if (obstacle !== null) return obstacle;
+      this.#finish(queue.take());
+    }
+    return null;
   }
 
-  #leave(operation: Operation): void {
-    const { ordering, work } = operation;
-    this.#longReplies.delete(operation);
-    this.#byteCount -= workBytes(work);
-    if (ordering === null) return;
-    const count = (this.#countOf.get(ordering) ?? 0) - 1;
-    if (count > 0) this.#countOf.set(ordering, count);
-    else this.#countOf.delete(ordering);
+  #pumpWaiting(): void {
+    const queue = this.#waiting;
+    while (queue.count > 0) {
+      const obstacle = this.#setAside.has(queue.first.ordering) ? "memory" : this.#obstacleTo(queue.first);
+      if (obstacle === "shard") return;
+      if (obstacle === "memory") this.#setAside.add(queue.take());
+      else this.#finish(queue.take());
+    }
+  }
+
+  #obstacleTo(operation: Operation): Obstacle | null {
+    return isAbandoned(operation) ? null : this.#events.obstacleTo(operation);
+  }
+
+  #finish(operation: Operation): void {
+    this.#byteCount -= workBytes(operation.work);
+    if (isAbandoned(operation)) this.#events.answered(operation, ABANDONED);
+    else this.#events.execute(operation);
   }
 
   #poll(): void {
@@ -117,7 +109,43 @@ export class HeavyWrites {
     this.#isPolling = true;
     this.#clock.after(POLL_MS, () => {
       this.#isPolling = false;
-      if (this.#waiting.length > 0) this.#events.wake();
+      if (this.count > 0) this.#events.wake();
     });
+  }
+}
+
+/** Operations in the order of their arrival. */
+class OperationQueue {
+  readonly #operations: Operation[] = [];
+  readonly #countOf = new Map<ConnectionOrdering, number>();
+
+  get count(): number {
+    return this.#operations.length;
+  }
+
+  get first(): Operation {
+    return at(this.#operations, 0);
+  }
+
+  has(ordering: ConnectionOrdering | null): boolean {
+    return ordering !== null && this.#countOf.has(ordering);
+  }
+
+  add(operation: Operation): void {
+    const { ordering } = operation;
+    this.#operations.push(operation);
+    if (ordering !== null) this.#countOf.set(ordering, (this.#countOf.get(ordering) ?? 0) + 1);
+  }
+
+  /** Removes the first operation. */
+  take(): Operation {
+    const operation = this.first;
+    const { ordering } = operation;
+    this.#operations.shift();
+    if (ordering === null) return operation;
+    const count = (this.#countOf.get(ordering) ?? 0) - 1;
+    if (count > 0) this.#countOf.set(ordering, count);
+    else this.#countOf.delete(ordering);
+    return operation;
   }
 }

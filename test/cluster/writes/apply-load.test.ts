@@ -126,14 +126,14 @@ function readCollection(load: ApplyLoad, number: number, key: string, replyBytes
   return Math.round(mib);
 }
 
-test("a read of a collection in tables counts like the recent ones of its command, and at first like the largest", () => {
+test("a read of a collection in tables counts like the recent ones of its command, and at first like a long one", () => {
   const load = newLoad();
   const read = (number: number, key: string, replyBytes: number) => readCollection(load, number, key, replyBytes);
-  expect(read(60, "first", 0)).toBe(16);
+  expect(read(60, "first", 0)).toBe(9);
   for (let i = 0; i < 50; i++) read(60, `short ${i}`, 10);
   expect([read(60, "long", 2 * MIB), read(60, "another", 2 * MIB)]).toEqual([0, 2]);
   // The reply for the same key says more than those for other keys, and another command has its own figure.
-  expect([read(60, "short 1", 10), read(57, "long", 0)]).toEqual([0, 16]);
+  expect([read(60, "short 1", 10), read(57, "long", 0)]).toEqual([0, 9]);
 });
 
 test("a read of a collection in tables waits for memory only if its own last reply was long", () => {
