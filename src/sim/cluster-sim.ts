@@ -310,7 +310,7 @@ class ClusterSim {
       this.#promise.look();
       this.#growth?.look();
       this.#moveFaults?.look();
-      this.#divergence.look(this.#scheduler.nowMs);
+      this.#divergence.look(this.#scheduler.nowMs, this.#nodes);
       this.#masters.look(this.#scheduler.nowMs);
       this.#gatherViolations();
       eventCount = this.#scheduler.nowMs === instantMs ? eventCount + 1 : 0;

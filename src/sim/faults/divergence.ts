@@ -51,12 +51,13 @@ export class Divergence {
   }
 
   /** Notices the repair. From then on the changed value excuses no alarm and no error. */
-  look(nowMs: number): void {
+  look(nowMs: number, nodes: readonly SimNode[]): void {
     const victim = this.#victim;
     if (victim === null || !victim.isUp || nowMs < this.#lookAtMs) return;
     this.#lookAtMs = nowMs + LOOK_MS;
     const isCalm = victim.lanes.every(({ group }) => group.quarantinedCount === 0);
-    const isRepaired = isCalm && findInTables(victim, CHANGED_VALUE) === null;
+    // A snapshot carries the changed value to other nodes.
+    const isRepaired = isCalm && nodes.every((node) => findInTables(node, CHANGED_VALUE) === null);
     this.#repairedLooks = isRepaired ? this.#repairedLooks + 1 : 0;
     if (this.#repairedLooks <= REPAIRED_LOOKS) return;
     this.#trace.note(`${victim.name}: the changed value is gone`);
