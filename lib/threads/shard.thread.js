@@ -36267,6 +36267,7 @@ class Installer {
     const isNext = incoming !== undefined && offset === incoming.heldBytes && offset < incoming.byteCount && offset + bytes.length <= incoming.byteCount;
     if (!isNext)
       throw new EnvelopeError("INVALID_ARGUMENT", `no piece of file ${file} is expected at ${offset}`);
+    this.#checkRoom(bytes.length);
     const part = this.#pathOf(incoming) + PART_ENDING;
     try {
       incoming.opened ??= this.#home.disk.open(part, "create");
@@ -36330,6 +36331,7 @@ class Installer {
       return this.#prepareEmpty(look);
     const { generation, directory, description } = this.#expected();
     const { position, files } = description;
+    this.#checkRoom(0);
     const segments = files.map(({ name }) => valueFileOfName(name)).filter((file) => file !== null && isLogSegment(file));
     const lastSegment = Math.max(0, ...segments.map((file) => file === null ? 0 : stemOf(file)));
     beginLogBehind(this.#home.disk, directory, this.#home.identity, lastSegment + 1, position.index, position.term);
@@ -36400,6 +36402,12 @@ class Installer {
     if (this.#incoming === null)
       throw new EnvelopeError("INVALID_ARGUMENT", "no snapshot is being installed");
     return this.#incoming;
+  }
+  #checkRoom(byteCount) {
+    const { disk, root, spareBytes } = this.#home;
+    if (disk.freeBytes(root) >= byteCount + spareBytes)
+      return;
+    throw new EnvelopeError("DISKFULL", `no room for a snapshot in ${root}: ${spareBytes} bytes must stay free`);
   }
   #pathOf({ name }) {
     return `${this.#expected().directory}/${name}`;
@@ -37093,7 +37101,7 @@ class MemberExchange {
     this.#reply = reply;
     const home = { disk, root: directory, identity, stepBytes, clearing };
     this.#snapshots = new TransferSnapshots(home, reply, (cause) => this.#present.parts.quarantine.note(cause));
-    this.#installer = new Installer(home, generation, appliedIndex);
+    this.#installer = new Installer({ ...home, spareBytes: options.tree.spareBytes ?? 0 }, generation, appliedIndex);
     this.#repair = new RangeRepair(stepBytes, log, {
       reply,
       position: () => this.#present.securePosition(),
