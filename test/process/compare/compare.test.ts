@@ -148,11 +148,13 @@ test("the background comparison repairs a plain bucket, and then leaves an idle 
   await run(await clientOf(cluster, 0), "CONFIG", "SET", "compareBytesPerSecond", "4GiB");
   await until(async () => (await figure(cluster, "compared_shards")) > 0);
   expect(await awaitedValue(cluster, wrong)).toBe(VALUE);
-  await Bun.sleep(1_000);
   const applied = async () => (await cluster.status(wrong))?.shards[0]?.appliedIndex;
-  const index = await applied();
-  await Bun.sleep(2_000);
-  expect(await applied()).toBe(index);
+  // The last entries of the repair may still be on their way.
+  await until(async () => {
+    const index = await applied();
+    await Bun.sleep(2_000);
+    return index !== undefined && (await applied()) === index;
+  });
 });
 
 test.each(["follower", "leader"])("the wrong value of a %s in a state bucket is repaired unasked", async (role) => {

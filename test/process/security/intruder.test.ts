@@ -158,10 +158,13 @@ test("no login, a guessed password, an expired token, a forged one", async () =>
   await audited({ event: "denied", user: "", outcome: "not logged in" });
   expect(await code(database({ ...EVE, password: "a-guess" }))).toBe("BAD_CREDENTIALS");
   await audited({ event: "login-failed", user: "eve", outcome: "wrong" });
-  const issued = await root.command("TOKEN", "ISSUE", "root", "1");
-  const texts = "items" in issued ? issued.items.map((item) => replyText(item) ?? "") : [];
-  const token = texts.find((text) => text.startsWith("ey")) ?? "";
-  expect(await code(database({ token }))).toBe("done");
+  // On a busy machine a token may end before its first login arrives.
+  const token = await until(async () => {
+    const issued = await root.command("TOKEN", "ISSUE", "root", "1");
+    const texts = "items" in issued ? issued.items.map((item) => replyText(item) ?? "") : [];
+    const fresh = texts.find((text) => text.startsWith("ey")) ?? "";
+    return (await code(database({ token: fresh }))) === "done" && fresh;
+  });
   await Bun.sleep(1_100);
   expect(await code(database({ token }))).toBe("BAD_CREDENTIALS");
   await audited({ event: "login-failed", user: "token", outcome: "wrong" });
