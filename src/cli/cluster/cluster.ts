@@ -105,11 +105,11 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
 }
 
 /**
- * All nodes of a local cluster compile the same code at once on shared cores. Without JavaScriptCore's highest
- * compiler tier the first seconds are faster. Deep pipelines then never become as fast as with that tier. Variables in
- * this command's environment override this.
+ * All nodes of a local cluster compile the same code at once on shared cores. JavaScriptCore's highest compiler tier
+ * would slow down the first seconds, so it begins only under a lasting load. Variables in this command's environment
+ * override this.
  */
-const QUICK_COMPILER = { BUN_JSC_useFTLJIT: "0" };
+const LATE_COMPILER = { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "500000" };
 
 class NodeProcess {
   readonly place: NodePlace;
@@ -131,7 +131,7 @@ class NodeProcess {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",
-      env: { ...QUICK_COMPILER, ...process.env },
+      env: { ...LATE_COMPILER, ...process.env },
     });
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#ready = promise;
