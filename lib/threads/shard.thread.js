@@ -4850,7 +4850,7 @@ function encodeResults(results, into) {
 }
 
 // src/shard/held-report.ts
-var HOLD_MS = 5;
+var HOLD_MS = 15;
 
 class HeldReport {
   #clock;

@@ -6,7 +6,8 @@
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import type { Clock } from "../env/clock.ts";
 
-const HOLD_MS = 5;
+/** The next reply usually follows the next sync, which takes several milliseconds on a slow disk. */
+const HOLD_MS = 15;
 
 export class HeldReport {
   readonly #clock: Pick<Clock, "monotonicMs">;

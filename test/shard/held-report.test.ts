@@ -40,8 +40,8 @@ test.each([{ type: "commit" }, { type: "append", mayHoldReports: false }])(
 
 test("a later report does not extend the hold", () => {
   const { clock, sent, report } = holding();
-  expect(report.dueInMs).toBe(2);
-  clock.nowMs = 5;
+  expect(report.dueInMs).toBe(12);
+  clock.nowMs = 15;
   report.sendIfDue();
   expect(sent).toEqual([applied(2)]);
   expect(report.dueInMs).toBe(Number.POSITIVE_INFINITY);

@@ -27,10 +27,13 @@ import { GROUP_BYTES_MAX, GROUP_ENTRIES_MAX } from "../../raft/spare-voter.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../record/entry-format.ts";
 
-/** The timer sends the commit index after an interval of this length without an append. */
-const IDLE_MS = 5;
+/**
+ * The timer sends the commit index after an interval of this length without an append. It must be longer than a commit
+ * on a slow disk takes, or else the timer ends the delay of every entry.
+ */
+const IDLE_MS = 15;
 /** It also does so after this many intervals with appends, so that a slow stream of entries is not delayed for long. */
-const INTERVALS_MAX = 10;
+const INTERVALS_MAX = 4;
 /** After something has waited, this many entries are not delayed, because it will probably wait again. */
 const PROMPT_ENTRIES = 16;
 

@@ -17,7 +17,7 @@ import type { StateWatch } from "./state-watch.ts";
 type ShardStatus = Pick<WholeStatus, "shard" | "role" | "term" | "commitIndex" | "appliedIndex">;
 
 /** How long a running node may keep the commit index from its shard while no entries follow. */
-const UNTOLD_MS_MAX = 50;
+const UNTOLD_MS_MAX = 100;
 /** A longer time between two events of a node counts as this, because its process may have been paused. */
 const EVENT_GAP_MS_MAX = 5;
 

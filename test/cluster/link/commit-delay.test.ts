@@ -47,7 +47,7 @@ test("a stream of puts sends nothing but appends, and the shard applies them in 
   const applied = new Set();
   for (let i = 0; i < 40; i++) {
     commit(put(text(`k${i}`), text("v")), { resolve: (_, { kind }) => answers.push(kind) });
-    if (i % 8 === 7) leading.clock.runTimers();
+    if (i % 12 === 11) leading.clock.runTimers();
     applied.add(group.appliedIndex);
     expect(group.commitIndex - group.appliedIndex).toBeLessThanOrEqual(16);
   }
@@ -68,7 +68,7 @@ test("the shard and the followers learn the last commit when no more entries fol
 test("a slow stream of puts is applied although its group is not full", () => {
   const { leading, group, commit } = lead();
   const first = commit(put(text("k"), text("v")));
-  for (let i = 0; i < 10; i++) {
+  for (let i = 0; i < 4; i++) {
     expect(group.appliedIndex).toBeLessThan(first);
     commit(put(text("k"), text("v")));
     leading.clock.runTimers();
