@@ -219,6 +219,7 @@ export class NodeGroups implements Subsystem {
       node.health.hasNews = true;
     });
     return new Lane(group, {
+      memory: node.memory,
       session: transport.session,
       transport,
       clock: environment.clock,

@@ -329,6 +329,8 @@ export class MemoryPool {
   waitCount = 0;
   /** The bytes of all results so far, except for short ones that have needed no reservation. */
   chargedBytes = 0;
+  /** The calls of `reverseQueue`. Writes that wait for the pool have their own queues, which follow it. */
+  reversalCount = 0;
   /**
    * Called regularly while reads wait for room or the pool is overdrawn. It gets the time at which the call was due,
    * which leaves out a pause of the process.
@@ -404,6 +406,7 @@ export class MemoryPool {
 
   /** Puts the accounts that have begun to wait last at the front. */
   reverseQueue(): void {
+    this.reversalCount += 1;
     const accounts = [...this.#queue].reverse();
     this.#queue.clear();
     for (const account of accounts) this.#queue.add(account);

@@ -282,7 +282,9 @@ export function routerOver(
   };
   const memory = new MemoryPool(64 * 1024 * 1024, clock);
   const backlog = new Backlog();
-  const lanes = shards.map(({ group }, shard) => new Lane(group, { ...host, wake: () => backlog.noteWaiting(shard) }));
+  const lanes = shards.map(
+    ({ group }, shard) => new Lane(group, { ...host, memory, wake: () => backlog.noteWaiting(shard) }),
+  );
   backlog.lanes = lanes;
   const router = new Router(
     {

@@ -120,8 +120,9 @@ export class Admission implements UsageGroup, CollectingLeader {
   /**
    * Whether a write has to wait because applying it copies long values or indexes many, which would delay everything
    * behind it, or because its quota cannot be judged yet. Call this directly before `write`, which then counts it.
+   * A forwarded write does not wait for this node's pool, because all later operations of its peer would wait too.
    */
-  isTooHeavy(work: Work): boolean {
+  isTooHeavy(work: Work, origin: "own" | "forwarded" = "own"): boolean {
     if (work.kind !== "write") return false;
     this.#weighed = null;
     if (this.#usage.hasQuotas && this.#awaitsQuota(work)) return true;
@@ -132,7 +133,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     this.#weighed = work;
     const byteCount = this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes);
     // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
-    if (this.awaitsMemory) return true;
+    if (origin === "own" && this.awaitsMemory) return true;
     return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
   }
 

@@ -255,7 +255,7 @@ export class ForwardServer {
       this.#return(taken);
       return true;
     }
-    if (admission.mustWait(work) || admission.isTooHeavy(work)) return false;
+    if (admission.mustWait(work) || admission.isTooHeavy(work, "forwarded")) return false;
     if (work.kind === "write" && admission.answersLong && !this.#reads.peer.hasWindow) return false;
     if (group.locks.any && group.locks.blocks(work, this.#sourceOf(operation))) this.#park(taken);
     else this.#admit(admission, taken);

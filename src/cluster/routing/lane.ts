@@ -5,6 +5,7 @@
 import { assert } from "../../core/assert.ts";
 import type { Result } from "../../record/result.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import type { MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Admission } from "../group/admission.ts";
@@ -35,6 +36,7 @@ export interface LaneHost {
   readonly session: number;
   readonly transport: ForwardTransport;
   readonly clock: Clock;
+  readonly memory: Pick<MemoryPool, "reversalCount">;
   readonly settings: Pick<ClusterSettings, "requestTimeoutMs" | "electionMs" | "followerReads">;
   hint(): LeaderHint | null;
   /** A request of the fast path has become an operation, which will be answered like a submitted one. */
@@ -90,7 +92,7 @@ export class Lane {
       wake,
     });
     if (settings.followerReads === true) this.followerReads.modes.add("linearizable");
-    this.heavyWrites = new HeavyWrites(clock, {
+    this.heavyWrites = new HeavyWrites(clock, host.memory, {
       obstacleTo: (operation) => this.#obstacleTo(operation),
       execute: (operation) => this.#execute(operation),
       answered: (operation, result) => this.#answer(operation, result),

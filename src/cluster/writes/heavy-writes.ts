@@ -2,9 +2,11 @@
  * Writes that wait because applying them is much work while the shard has much already (apply-load.ts), or because
  * their long replies find no memory. Operations of other connections go ahead; those of the same connection wait
  * behind, so that each connection keeps its order. Writes that wait for the shard keep their order of arrival, but they
- * pass those that wait for memory, which clients that do not read can hold for seconds. Main thread only.
+ * pass those that wait for memory, which clients that do not read can hold for seconds. When the port has closed such
+ * clients, the connections that have begun to wait last go first, as in the pool. Main thread only.
  */
 import { at } from "../../core/assert.ts";
+import type { MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import { ABANDONED, type ConnectionOrdering, isAbandoned, type Operation, workBytes } from "../api/operation.ts";
 import type { Result } from "../../record/result.ts";
@@ -27,15 +29,18 @@ export interface HeavyWriteEvents {
 
 export class HeavyWrites {
   readonly #clock: Clock;
+  readonly #pool: Pick<MemoryPool, "reversalCount">;
   readonly #events: HeavyWriteEvents;
   readonly #waiting = new OperationQueue();
   /** Writes that have found no memory, and the operations behind them. They are older than those of `#waiting`. */
   readonly #setAside = new OperationQueue();
   #byteCount = 0;
+  #reversalCount = 0;
   #isPolling = false;
 
-  constructor(clock: Clock, events: HeavyWriteEvents) {
+  constructor(clock: Clock, pool: Pick<MemoryPool, "reversalCount">, events: HeavyWriteEvents) {
     this.#clock = clock;
+    this.#pool = pool;
     this.#events = events;
   }
 
@@ -76,6 +81,8 @@ export class HeavyWrites {
   /** Returns the obstacle of the first operation that stays. */
   #pumpSetAside(): Obstacle | null {
     const queue = this.#setAside;
+    if (this.#reversalCount !== this.#pool.reversalCount) queue.reverseConnections();
+    this.#reversalCount = this.#pool.reversalCount;
     while (queue.count > 0) {
       const obstacle = this.#obstacleTo(queue.first);
       if (obstacle !== null) return obstacle;
@@ -114,9 +121,9 @@ export class HeavyWrites {
   }
 }
 
-/** Operations in the order of their arrival. */
+/** Operations in a queue that keeps the order of each connection. */
 class OperationQueue {
-  readonly #operations: Operation[] = [];
+  #operations: Operation[] = [];
   readonly #countOf = new Map<ConnectionOrdering, number>();
 
   get count(): number {
@@ -135,6 +142,10 @@ class OperationQueue {
     const { ordering } = operation;
     this.#operations.push(operation);
     if (ordering !== null) this.#countOf.set(ordering, (this.#countOf.get(ordering) ?? 0) + 1);
+  }
+
+  reverseConnections(): void {
+    this.#operations = [...Map.groupBy(this.#operations, ({ ordering }) => ordering).values()].reverse().flat();
   }
 
   /** Removes the first operation. */

@@ -17,8 +17,8 @@ function whole(bytes: Uint8Array) {
   return { bytes, start: 0, end: bytes.length };
 }
 
-function begin() {
-  const leading = new LeadingGroup();
+function begin(options = {}) {
+  const leading = new LeadingGroup(options);
   leading.acknowledge();
   leading.applyCommitted();
   const router = routerOver([leading]);
@@ -150,4 +150,14 @@ test.each([
   expect(proposed()).toBe(first);
   turn();
   expect(proposed().split(" ").sort()).toEqual(["many0", "many1", "short"]);
+});
+
+test("a write with a long reply waits for an overdrawn pool, unless a peer has forwarded it", () => {
+  const { leading, router, heavy, turn } = begin({ memory: { isOverdrawn: true } });
+  heavy(router.newOrdering(), "long", 1);
+  for (let i = 0; i < 2; i++) turn();
+  const take = new Write().set(CommandType.getDelete, whole(utf8("long")), whole(EMPTY_BYTES));
+  take.bucket = router.bucket("0").id;
+  const { admission } = leading.group;
+  expect([admission.isTooHeavy(take), admission.isTooHeavy(take, "forwarded")]).toEqual([true, false]);
 });
