@@ -109,7 +109,7 @@ function flagOf(name: (typeof NODE_OPTIONS)[number]): string {
  * would slow down the first seconds, so it begins only under a lasting load. Variables in this command's environment
  * override this.
  */
-const LATE_COMPILER = { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "500000" };
+const LATE_COMPILER = { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000" };
 
 class NodeProcess {
   readonly place: NodePlace;
