@@ -165,6 +165,8 @@ export class LocalReader {
     extensions.forgetApplied();
     const limitMs = extensions.limitMs(minIndex);
     const asked = { minIndex: this.#minIndex(minIndex), limitMs, source, account, sequence, waiter, tag };
+    // The voters sign such hashes next, and each must have applied the same entries for that.
+    if (request.type === "integrity") this.#commits.expectOnFollowers(asked.minIndex);
     this.#ask(request, asked, gate, onLease);
   }
 

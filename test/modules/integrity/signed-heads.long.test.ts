@@ -67,7 +67,7 @@ test("a proof follows each acknowledged write at once, without waiting for a hea
       cluster.put("n1", bucket, `k${round}`, "new");
       const askedMs = cluster.scheduler.nowMs;
       const proof = cluster.prove(name, bucket, `k${round}`, { since: after?.size ?? 0 });
-      expect(cluster.scheduler.nowMs - askedMs).toBeLessThan(10);
+      expect(cluster.scheduler.nowMs - askedMs).toBeLessThan(5);
       const { head, value } = await verifyProof(proof, trust, bucket === LEDGER ? { after } : {});
       expect(text(value)).toBe("new");
       if (bucket === LEDGER) after = head;
