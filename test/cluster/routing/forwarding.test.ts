@@ -81,8 +81,9 @@ class FakeGroup {
 
   foresee(): void {}
 
-  isTooHeavy(): boolean {
-    return false;
+  /** The leader's pool is overdrawn, which must hold up no forwarded operation. */
+  isTooHeavy(_work, origin): boolean {
+    return origin !== "forwarded";
   }
 
   read(work, { minIndex, requester, proof, source }, waiter: Waiter, tag: number) {
