@@ -7,6 +7,7 @@
  */
 import { mayCoordinate } from "../../record/system/commit-format.ts";
 import type { SimNode } from "../sim-node.ts";
+import type { SimProcess } from "../world/scheduler.ts";
 import type { Wire } from "../world/sim-network.ts";
 
 /** A shorter fault is noticed too, because it leaves a new stream or a new term. */
@@ -30,6 +31,8 @@ export class Reach {
   readonly #records = new Map<SimNode, NodeRecord>();
   /** The commit indexes of the leaders at each look. */
   readonly #commits: { readonly atMs: number; readonly indexes: readonly number[] }[] = [];
+  /** For each shard, the lowest term that had a leader during the life of a process. */
+  readonly #firstTerms = new Map<SimProcess, number[]>();
   #lookedMs = 0;
   /** The sum of the leaders' terms at the last look. */
   #termSum = 0;
@@ -50,7 +53,11 @@ export class Reach {
     this.#commits.push({ atMs: nowMs, indexes: groups.map((group) => group?.commitIndex ?? 0) });
     for (const node of this.#nodes) {
       const record = this.#recordOf(node);
-      for (const shard of this.#shards) if (leads(node, shard)) record.ledMs[shard] = nowMs;
+      for (const shard of this.#shards) {
+        if (!leads(node, shard)) continue;
+        record.ledMs[shard] = nowMs;
+        this.#noteLeader(shard, node.lanes[shard]!.group.term);
+      }
       if (!this.#isSound(node) || !leaders.every((leader) => leader !== null && this.#areLinked(node, leader)))
         continue;
       const last = record.periods.at(-1);
@@ -88,6 +95,14 @@ export class Reach {
     return this.#records.getOrInsertComputed(node, () => ({ periods: [], ledMs: [] }));
   }
 
+  #noteLeader(shard: number, term: number): void {
+    for (const { process } of this.#nodes) {
+      if (process === null) continue;
+      const terms = this.#firstTerms.getOrInsertComputed(process, () => []);
+      terms[shard] = Math.min(terms[shard] ?? term, term);
+    }
+  }
+
   /** The leader that has committed an entry of its term, and has a majority now. */
   #soundLeader(shard: number): SimNode | null {
     for (const leader of this.#nodes) {
@@ -107,16 +122,22 @@ export class Reach {
 
   /** Whether operations are parked while the shard has a lock whose coordinator cannot end it. */
   #awaitsLease(leader: SimNode, shard: number): boolean {
-    const { locks } = leader.lanes[shard]!.group;
+    const { locks, term } = leader.lanes[shard]!.group;
     if (locks.waitingCount === 0) return false;
     // A coordinator keeps its locks here while it waits for those of another shard.
     const reachesLeaders = (node: SimNode): boolean =>
       this.#nodes.every((other) => !this.#shards.some((one) => leads(other, one)) || this.#areLinked(node, other));
-    const isLost = (name: string): boolean =>
-      !this.#nodes.some((node) => node.name === name && this.#isSound(node) && reachesLeaders(node));
-    const lost = leader.members.filter(({ name }) => isLost(name));
-    const holders = [...locks.current().held.owners];
-    return holders.some(({ lock }) => lost.some(({ id }) => mayCoordinate(id, lock.stream)));
+    // A process that has lived under no earlier leader cannot know a lock that such a leader has admitted.
+    const isNewer = ({ process }: SimNode): boolean => (this.#firstTerms.get(process!)?.[shard] ?? term) >= term;
+    const mayEnd = (node: SimNode, isInherited: boolean): boolean =>
+      this.#isSound(node) && reachesLeaders(node) && !(isInherited && isNewer(node));
+    return [...locks.current().held.owners].some(({ lock, sinceMs }) =>
+      leader.members.some(
+        ({ id, name }) =>
+          mayCoordinate(id, lock.stream) &&
+          !this.#nodes.some((node) => node.name === name && mayEnd(node, sinceMs === 0)),
+      ),
+    );
   }
 
   #isSound(node: SimNode): boolean {
