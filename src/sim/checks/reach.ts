@@ -5,6 +5,7 @@
  * A node is *served* while it runs, and every shard has a sound leader with clear streams to this node and to a sound
  * majority of its voters. A new term ends a period of service.
  */
+import type { HeldLock } from "../../cluster/locks/commit-locks.ts";
 import { mayCoordinate } from "../../record/system/commit-format.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { SimProcess } from "../world/scheduler.ts";
@@ -129,15 +130,15 @@ export class Reach {
       this.#nodes.every((other) => !this.#shards.some((one) => leads(other, one)) || this.#areLinked(node, other));
     // A process that has lived under no earlier leader cannot know a lock that such a leader has admitted.
     const isNewer = ({ process }: SimNode): boolean => (this.#firstTerms.get(process!)?.[shard] ?? term) >= term;
-    const mayEnd = (node: SimNode, isInherited: boolean): boolean =>
-      this.#isSound(node) && reachesLeaders(node) && !(isInherited && isNewer(node));
-    return [...locks.current().held.owners].some(({ lock, sinceMs }) =>
-      leader.members.some(
-        ({ id, name }) =>
-          mayCoordinate(id, lock.stream) &&
-          !this.#nodes.some((node) => node.name === name && mayEnd(node, sinceMs === 0)),
-      ),
-    );
+    const mayEnd = (node: SimNode, { state, sinceMs }: HeldLock): boolean => {
+      const isInherited = state === "applied" && sinceMs === 0;
+      return this.#isSound(node) && reachesLeaders(node) && !(isInherited && isNewer(node));
+    };
+    const isLost = (held: HeldLock): boolean =>
+      leader.members
+        .filter(({ id }) => mayCoordinate(id, held.lock.stream))
+        .some(({ name }) => !this.#nodes.some((node) => node.name === name && mayEnd(node, held)));
+    return [...locks.current().held.owners].some(isLost);
   }
 
   #isSound(node: SimNode): boolean {
