@@ -39,6 +39,6 @@ export const PLANTED_SCRIPT_BUGS = {
     50,
     "modules/scripts/ports/forwarded-scripts",
     "caller: callers[user]!,",
-    "caller: new ForwardedCaller(call, ANYBODY, REPLY_BYTES_MAX),",
+    "caller: new ForwardedCaller(mayRun, ANYBODY, REPLY_BYTES_MAX),",
   ),
 };
