@@ -9,7 +9,8 @@
  *   write               before that, and for a bounded time, the locks of interactive transactions
  *
  * In a bucket with a unique index, all writes and exclusive locks conflict with each other, whatever their keys.
- * An operation also waits for parked ones of its connection, unless it takes a lock.
+ * An operation also waits for parked ones of its connection, unless it takes a lock. A lock or hold never passes a
+ * write of its connection to one of its keys.
  *
  * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait
  * takes its locks in the order of the shards. Only one transaction at a time may have several parts in a shard, and its
@@ -46,7 +47,7 @@ export interface Blocked {
   resume(): void;
   /** This node does not accept operations any more. */
   redirect(): void;
-  /** Answers the operation without executing it. A lock that may not wait gets nil. */
+  /** Answers the operation without executing it. A lock or hold that may not wait gets nil. */
   answer(result: Result): void;
 }
 
@@ -141,7 +142,7 @@ export class LockGate {
     const claim = claimOf(work) ?? NO_CLAIM;
     if (claim.lock === null ? this.#bySource.has(source) : this.#followsDelayed(source, this.#lastNumber)) return true;
     if (claim === NO_CLAIM) return this.#awaitedBy(work).length > 0;
-    return this.#conflicts(work, claim, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
+    return this.#conflicts(work, claim, source, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
   }
 
   blocksRead(bucket: number, key: ByteRange, source: number): boolean {
@@ -169,6 +170,9 @@ export class LockGate {
     const { work, source } = blocked;
     const claim = claimOf(work) ?? NO_CLAIM;
     if (claim.lock?.waitPolicy === WaitPolicy.impatient) return blocked.answer(NIL);
+    // This hold may neither pass nor wait. Its transaction releases its other holds, and begins again.
+    if (this.#passesQueue(work) && this.#followsOwn(claim, source, Number.POSITIVE_INFINITY))
+      return blocked.answer(NIL);
     const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
     const isDelayed = this.#delayOf(work, claim);
     const parked = {
@@ -262,20 +266,31 @@ export class LockGate {
     const { blocked, claim, awaited, number } = parked;
     if (claim.lock === null && (this.#bySource.get(blocked.source)?.[0] ?? parked) !== parked) return false;
     if (claim.lock !== null && this.#followsDelayed(blocked.source, number)) return false;
-    return !awaited.some((lock) => this.#table.held.owners.has(lock)) && !this.#conflicts(blocked.work, claim, number);
+    if (awaited.some((lock) => this.#table.held.owners.has(lock))) return false;
+    return !this.#conflicts(blocked.work, claim, blocked.source, number);
   }
 
   /** Whether the work conflicts with a holder, or with an operation that was parked before this number. */
-  #conflicts(work: Work, claim: Claim, number: number): boolean {
+  #conflicts(work: Work, claim: Claim, source: number, number: number): boolean {
     if (this.holderAgainst(work, claim) !== undefined) return true;
     const waitPolicy = claim.lock?.waitPolicy;
     if (work.kind === "read" || waitPolicy === WaitPolicy.following) return false;
     const isEarlier = (other: Parked): boolean => other.number < number;
     // The transaction's later parts will overtake the queue, so the first part waits for the whole queue.
     if (waitPolicy === WaitPolicy.first) return this.#parked.owners.values().some(isEarlier);
-    // The queue waits for the lock on a bucket, whose later parts may wait for this hold's parts in other shards.
-    if (work.kind === "call" && this.#table.held.hasWholeBucket) return false;
+    if (this.#passesQueue(work)) return this.#followsOwn(claim, source, number);
     return this.#parked.conflict(claim, isEarlier) !== undefined;
+  }
+
+  /** The queue waits for the lock on a bucket, whose later parts may wait for a hold's parts in other shards. */
+  #passesQueue(work: Work): boolean {
+    return work.kind === "call" && this.#table.held.hasWholeBucket;
+  }
+
+  /** Whether the claim conflicts with an operation of its connection that was parked before this number. */
+  #followsOwn(claim: Claim, source: number, number: number): boolean {
+    const isOwn = (other: Parked): boolean => other.blocked.source === source && other.number < number;
+    return this.#bySource.has(source) && this.#parked.conflict(claim, isOwn) !== undefined;
   }
 
   #unpark(parked: Parked): Blocked {

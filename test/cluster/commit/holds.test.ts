@@ -1,0 +1,64 @@
+/** While a whole bucket is locked, the hold of a reading transaction passes the parked writes of other connections. */
+import { expect, test } from "bun:test";
+import { CallType } from "../../../src/cluster/api/operation.ts";
+import { Write } from "../../../src/cluster/api/write.ts";
+import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
+import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
+import { commitKey, encodeLock, WaitPolicy, Wanted } from "../../../src/record/system/commit-format.ts";
+
+const BUCKET = 7;
+const [WRITER, OTHER] = [1, 2];
+const TERMS = { sequence: 1, part: 0, home: 0, leaseMs: 2_000, keys: [], ranges: [], staged: [] };
+
+function holdOf(key: string) {
+  const shared = {
+    bucket: BUCKET,
+    key: utf8(key),
+    isExclusive: false,
+    wanted: Wanted.value,
+    addedBytes: 0,
+    mark: null,
+  };
+  const body = encodeLock({ ...TERMS, stream: 2, waitPolicy: WaitPolicy.patient, keys: [shared] });
+  return { kind: "call", type: CallType.hold, body } as const;
+}
+
+/** The bucket is locked, and a put of WRITER to the key "k" waits for that lock. */
+function gateWithParkedPut() {
+  const locks = new LockGate({ term: 1 });
+  const events: string[] = [];
+  const park = (name: string, work, source: number): void =>
+    locks.park({
+      work,
+      source,
+      isAbandoned: () => false,
+      resume: () => events.push(`${name} runs`),
+      redirect: () => events.push(`${name} is redirected`),
+      answer: ({ kind }) => events.push(`${name} gets ${kind}`),
+    });
+  const ranges = [{ bucket: BUCKET, low: EMPTY_BYTES, high: null, count: 0 }];
+  const whole = encodeLock({ ...TERMS, stream: 1, waitPolicy: WaitPolicy.first, ranges });
+  locks.learn([{ key: commitKey(1, 0), value: whole }], false);
+  const put = new Write().set(CommandType.put, rangeOf(utf8("k")), rangeOf(utf8("v")));
+  put.bucket = BUCKET;
+  expect(locks.blocks(put, WRITER)).toBe(true);
+  park("the put", put, WRITER);
+  return { locks, events, park };
+}
+
+test("a hold passes a parked write, unless its own connection has sent that write to one of its keys", () => {
+  const { locks } = gateWithParkedPut();
+  expect(locks.blocks(holdOf("k"), OTHER)).toBe(false);
+  expect(locks.blocks(holdOf("another key"), WRITER)).toBe(false);
+  expect(locks.blocks(holdOf("k"), WRITER)).toBe(true);
+});
+
+test("a hold behind its own write is refused instead of parked, and is free once that write has run", () => {
+  const { locks, events, park } = gateWithParkedPut();
+  park("the hold", holdOf("k"), WRITER);
+  locks.learn([{ key: commitKey(1, 0), value: null }], false);
+  locks.pump(() => false);
+  expect(events).toEqual(["the hold gets nil", "the put runs"]);
+  expect(locks.blocks(holdOf("k"), WRITER)).toBe(false);
+});
