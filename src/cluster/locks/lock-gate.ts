@@ -287,10 +287,11 @@ export class LockGate {
     return work.kind === "call" && this.#table.held.hasWholeBucket;
   }
 
-  /** Whether the claim conflicts with an operation of its connection that was parked before this number. */
+  /** Whether the claim may conflict with an operation of its connection that was parked before this number. */
   #followsOwn(claim: Claim, source: number, number: number): boolean {
     const isOwn = (other: Parked): boolean => other.blocked.source === source && other.number < number;
-    return this.#bySource.has(source) && this.#parked.conflict(claim, isOwn) !== undefined;
+    if (!this.#bySource.has(source)) return false;
+    return this.#followsDelayed(source, number) || this.#parked.conflict(claim, isOwn) !== undefined;
   }
 
   #unpark(parked: Parked): Blocked {

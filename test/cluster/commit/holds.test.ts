@@ -25,8 +25,9 @@ function holdOf(key: string) {
 }
 
 /** The bucket is locked, and a put of WRITER to the key "k" waits for that lock. */
-function gateWithParkedPut() {
+function gateWithParkedPut({ isDelayed = false } = {}) {
   const locks = new LockGate({ term: 1 });
+  if (isDelayed) locks.setDelay(() => () => true);
   const events: string[] = [];
   const park = (name: string, work, source: number): void =>
     locks.park({
@@ -61,4 +62,10 @@ test("a hold behind its own write is refused instead of parked, and is free once
   locks.pump(() => false);
   expect(events).toEqual(["the hold gets nil", "the put runs"]);
   expect(locks.blocks(holdOf("k"), WRITER)).toBe(false);
+});
+
+test("a hold is refused too while an interactive transaction still delays its own write", () => {
+  const { events, park } = gateWithParkedPut({ isDelayed: true });
+  park("the hold", holdOf("k"), WRITER);
+  expect(events).toEqual(["the hold gets nil"]);
 });
