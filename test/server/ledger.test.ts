@@ -90,8 +90,10 @@ test("watches, history and quotas work on a ledger", async () => {
   await ledger("rest", "CHANGES 1h HISTORY 1h KEYS 2");
   const watcher = client.bucket("rest").watch({ prefix: "" });
   await watcher.ready;
-  resp.send("ADD a 1", "ADD a 2", "ADD b 2", "ADD c 3");
-  expect((await resp.take(4)).map((reply) => reply.split(" ")[0])).toEqual(["0", "APPENDONLY", "1", "QUOTA"]);
+  // Writes wait only briefly for the first count of the bucket, which ends before this read of the shard does.
+  expect([await resp.ask("ADD a 1"), await resp.ask("DBSIZE")]).toEqual(["0", "1"]);
+  resp.send("ADD a 2", "ADD b 2", "ADD c 3");
+  expect((await resp.take(3)).map((reply) => reply.split(" ")[0])).toEqual(["APPENDONLY", "1", "QUOTA"]);
   expect([(await watcher.next()).value.key, (await watcher.next()).value.key]).toEqual(["a", "b"]);
   watcher.close();
   expect(await Array.fromAsync(client.bucket("rest").versions("a"))).toHaveLength(1);
