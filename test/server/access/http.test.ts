@@ -39,10 +39,12 @@ test("requests without a good login are refused, and each is in the audit log", 
 });
 
 test("whoever guesses is told to wait, others at that address are let in, and names are escaped", async () => {
+  const beganMs = performance.now();
   const statuses: number[] = [];
   for (let i = 0; i < 12; i++) statuses.push((await ask(basic("ann", `guess-${i}`))).status);
   expect(statuses.slice(9)).toEqual([401, 429, 429]);
-  expect((await ask(basic("ann", "ann-secret"))).headers.get("retry-after")).toBe("30");
+  const waitSeconds = Number((await ask(basic("ann", "ann-secret"))).headers.get("retry-after"));
+  expect(waitSeconds).toBeWithin(30 - (performance.now() - beganMs) / 1000, 31);
   const answer = await ask(basic("default", "default-secret"));
   expect([answer.status, await answer.text()]).toEqual([200, expect.stringContaining('"cluster":"c\\u202e"')]);
 });

@@ -6,16 +6,17 @@ import { longTest } from "../../scale.ts";
 
 const db = await open({ path: ":memory:", shards: 4 });
 const { client: address } = await db.serve({ client: "127.0.0.1:0" });
-const [root, ann] = [textClient(address), textClient(address)];
+const root = textClient(address);
 await root("USER ADD root PASSWORD root-secret ROLES admin,cluster");
 await root("AUTH root root-secret");
 afterAll(() => {
-  for (const client of [root, ann]) client[Symbol.dispose]();
+  root[Symbol.dispose]();
   return db.close();
 });
 
 longTest("a writer cannot read members, and a reader cannot change them", async () => {
   await root("USER ADD ann PASSWORD anns-secret GRANT 0 r* read GRANT 0 w* write");
+  using ann = textClient(address);
   await ann("AUTH ann anns-secret");
   for (const line of ["GEOADD rz 1 1 a", "XGROUP CREATE rs g 0 MKSTREAM"]) await root(line);
   // biome-ignore format: two lists

@@ -5,11 +5,11 @@ import { textClient } from "../../cluster/interactive/text-client.ts";
 
 const db = await open({ path: ":memory:", shards: 4 });
 const { client: address } = await db.serve({ client: "127.0.0.1:0" });
-const [root, ann] = [textClient(address), textClient(address)];
+const root = textClient(address);
 await root("USER ADD root PASSWORD root-secret ROLES admin,cluster");
 await root("AUTH root root-secret");
 afterAll(() => {
-  for (const client of [root, ann]) client[Symbol.dispose]();
+  root[Symbol.dispose]();
   return db.close();
 });
 
@@ -43,6 +43,7 @@ test("patterns are refused after BEGIN, and a plain SORT is not", async () => {
 test("a user reads only keys that it may read, and writes only the destination", async () => {
   const grants = "GRANT 0 ids* read GRANT 0 weight:* read GRANT 0 out* write";
   expect(await root(`USER ADD ann PASSWORD anns-secret ${grants}`)).toBe("OK");
+  using ann = textClient(address);
   await ann("AUTH ann anns-secret");
   expect(await ann("SORT ids BY weight:* LIMIT 0 1")).toEqual(["39"]);
   expect(await ann("SORT ids BY weight:* STORE out")).toBe(40);
