@@ -1,5 +1,5 @@
 /** How the client routes and repeats the calls of a quorum bucket. */
-import { afterEach, beforeEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { connect, type Database } from "../../../src/client.ts";
 import { FakeNode, failure } from "../fake-node.ts";
 
@@ -36,6 +36,12 @@ function refuseOn(...refusing: FakeNode[]): void {
     };
 }
 
+/** After a refusal the client waits only briefly for a connection to open. That time must not pass on a slow machine. */
+function stoppedClock() {
+  const nowMs = performance.now();
+  return spyOn(performance, "now").mockReturnValue(nowMs);
+}
+
 test("calls need no session and no look-up, and are spread over the rack of the configured node", async () => {
   const bucket = db.bucket("q", { level: "one" });
   for (let i = 0; i < 200 && nodes[1].seen("operation").length === 0; i++) await bucket.put(`k${i}`, i);
@@ -47,6 +53,7 @@ test("calls need no session and no look-up, and are spread over the rack of the 
 });
 
 test("after NO_QUORUM the other nodes are asked, also those without a connection so far", async () => {
+  using _clock = stoppedClock();
   refuseOn(nodes[0], nodes[1]);
   const bucket = db.bucket("q");
   await bucket.put("k", 1);
@@ -58,6 +65,7 @@ test("after NO_QUORUM the other nodes are asked, also those without a connection
 });
 
 test("the caller gets the refusal after each node has been asked once", async () => {
+  using _clock = stoppedClock();
   refuseOn(...nodes);
   const refused = { code: "NO_QUORUM", message: REFUSAL.message, retry: "safe" };
   await expect(db.bucket("q").put("k", 1)).rejects.toMatchObject(refused);
@@ -87,6 +95,7 @@ test("a node with an older ring does not change what the client knows, and an ol
 });
 
 test("LOCAL_QUORUM becomes QUORUM outside the client's site, also as the default of a bucket", async () => {
+  using _clock = stoppedClock();
   const ring = { epoch: 3, buckets: ["q"], localReads: [], localWrites: ["q"] };
   for (const node of nodes) node.topology = { ...node.topology, ring };
   refuseOn(nodes[0], nodes[1]);
