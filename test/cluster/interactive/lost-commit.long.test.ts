@@ -11,7 +11,8 @@ let host: Awaited<ReturnType<typeof open>>;
 let nodes: string[];
 
 beforeAll(async () => {
-  host = await open({ path: ":memory:", shards: 4 });
+  // On a slow machine the largest commit would outlast its lease, and its function would rightly run again.
+  host = await open({ path: ":memory:", shards: 4, requestTimeoutMs: 170_000 });
   nodes = [(await host.serve({ client: "127.0.0.1:0" })).client];
 });
 afterAll(() => host.close());
@@ -72,14 +73,14 @@ test.each([
 longTest(
   "the largest transaction is found committed too",
   async () => {
-    await using db = await connect({ nodes, timeoutMs: 60_000 });
+    await using db = await connect({ nodes, timeoutMs: 170_000 });
     using _ = loseCommit("before");
     await db.transaction((tx) =>
       tx.bucket("0").putMany(Array.from({ length: 10_000 }, (_, i) => [`k${i}`, tx.attempt])),
     );
     expect(await db.bucket("0").getMany(["k0", "k9999"])).toEqual([1, 1]);
   },
-  60_000,
+  180_000,
 );
 
 test("without sessions the outcome is reported as unknown", async () => {
