@@ -69,3 +69,19 @@ test("a hold is refused too while an interactive transaction still delays its ow
   park("the hold", holdOf("k"), WRITER);
   expect(events).toEqual(["the hold gets nil"]);
 });
+
+test("a connection with a parked write to another key still passes the writes of others", () => {
+  const { locks, park } = gateWithParkedPut();
+  const own = new Write().set(CommandType.put, rangeOf(utf8("another key")), rangeOf(utf8("v")));
+  own.bucket = BUCKET;
+  park("its own put", own, OTHER);
+  expect(locks.blocks(holdOf("k"), OTHER)).toBe(false);
+});
+
+test("without a lock on a bucket, a hold waits behind its own write", () => {
+  const { locks, events, park } = gateWithParkedPut();
+  locks.learn([{ key: commitKey(1, 0), value: null }], false);
+  park("the hold", holdOf("k"), WRITER);
+  locks.pump(() => false);
+  expect(events).toEqual(["the put runs", "the hold runs"]);
+});
