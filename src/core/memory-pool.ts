@@ -291,6 +291,12 @@ export class MemoryAccount implements ReadAccount {
     return this.#isClosed;
   }
 
+  /** A request within a request, such as the commit of a script, has the overdraft of the outer one. */
+  get mayOverdraw(): boolean {
+    const { overdrawer } = this.#pool;
+    return overdrawer === this || (overdrawer?.kind === "request" && overdrawer === this.#parent);
+  }
+
   /** Ends the wait of the first read. */
   serveFirst(nowMs: number): void {
     this.#servedMs = nowMs;
@@ -496,7 +502,7 @@ export class MemoryPool {
       return true;
     }
     if (this.#overdrawer === null && !this.#isShort && this.#isStill(nowMs)) this.#overdrawer = account;
-    if (this.#overdrawer === account && !account.isReading) {
+    if (account.mayOverdraw && !account.isReading) {
       this.#servedMs = nowMs;
       return true;
     }

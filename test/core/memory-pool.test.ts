@@ -60,6 +60,20 @@ test("a request larger than the pool runs alone, and small ones use the reserve 
   expect(smallCount).toBe(CAPACITY / 8 / (32 * KIB));
 });
 
+test("a request within a request shares its overdraft, and the requests of a connection do not", () => {
+  for (const kind of ["request", "connection"] as const) {
+    const { pool, pass, served, wait } = setUp();
+    const outer = wait("outer", 2 * CAPACITY, pool.open(kind));
+    wait("other", CAPACITY, pool.open("request"));
+    pass();
+    outer.keep(2 * CAPACITY);
+    outer.release(2 * CAPACITY);
+    wait("inner", CAPACITY, outer.openRequest());
+    pass();
+    expect(served).toEqual(kind === "request" ? ["outer", "inner"] : ["outer"]);
+  }
+});
+
 test("a connection gets its reads in their order, and no more than its window until it reads", () => {
   const { pool, pass, served, wait } = setUp();
   const account = pool.open("connection");
