@@ -31,7 +31,7 @@ import { resultBytes } from "../../record/result-bytes.ts";
 import { isCollection, VersionKind } from "../../record/version.ts";
 import type { Proof, Waiter } from "../api/request.ts";
 import type { CommitDelay } from "../link/commit-delay.ts";
-import { LEADER_LOST, PendingReads, type ReadGate, SHORT_VALUE_BYTES } from "./pending-reads.ts";
+import { type GateAfterLease, LEADER_LOST, PendingReads, type ReadGate, SHORT_VALUE_BYTES } from "./pending-reads.ts";
 import type { Proposer } from "../writes/proposer.ts";
 import { DeferredReads } from "./deferred-reads.ts";
 import { GatheredRead, type KeyRead, NO_WAITER, ReadBatch, type ReplicaReadOptions } from "./read-batch.ts";
@@ -96,8 +96,7 @@ export class LocalReader {
   /** The shard's last value was long. Then even a single read is sent as `gets`, whose answer needs no copy. */
   #expectsLong = false;
   readonly #missedKeys = new ByteWriter();
-  /** The gate of a read that began under a lease; null if the lease still holds. */
-  readonly #gateAfterLease = (): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());
+  readonly #gateAfterLease: GateAfterLease = (begun) => (this.#leaseHolds() ? null : (begun ?? this.#roundGate()));
 
   constructor({ raft, port, clock, proposer, unapplied, commits, wake }: ReaderParts) {
     this.#deferred = new DeferredReads(this.#reads, port.link, clock, wake);
@@ -253,6 +252,7 @@ export class LocalReader {
         if (ofCollection !== null && (hasExpired || this.#reserves(read, ofCollection, found, row))) {
           this.memoryCount += 1;
           if (onLease) gate = this.#gateAfterLease();
+          if (onLease && gate === null) this.#reads.leaseHeld();
           if (ofCollection !== undefined) this.#deliver(read, ofCollection, gate);
           else if (row === null || hasExpired) this.#answer(read, hasExpired ? null : found, gate);
           else this.#answerRow(read, row, gate);
@@ -380,7 +380,7 @@ export class LocalReader {
   }
 
   #roundGate(): ReadGate {
-    if (this.#gate !== null) return this.#gate;
+    if (this.#gate !== null) return this.#reads.join(this.#gate);
     const gate = this.#reads.openGate(this.#clock.monotonicMs());
     if (this.#raft.readIndex(gate.context) === true) this.#gate = gate;
     else this.#reads.failed(gate.context);

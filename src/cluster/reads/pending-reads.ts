@@ -3,7 +3,10 @@
  * things, in any order: its value as of an index that covers everything committed when it arrived, and a round of
  * messages, begun after it arrived, in which a quorum confirms the leader (ReadIndex, Ongaro's thesis §6.4). The reads
  * of a turn share a round, called a gate here. No round is needed with a single voter, or if the leader's lease holds
- * from before the read until after it. Main thread only.
+ * from before the read until after it.
+ *
+ * A read on the lease that waits for the shard is also proven by the lease or the round of any later read. It must not
+ * fail while that one succeeds, because a read that its connection has passed cannot be repeated. Main thread only.
  */
 import type { ValuesResult } from "../../bridge/gets-format.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -45,8 +48,13 @@ export interface ReadGate {
   readonly context: number;
   readonly openedMs: number;
   state: GateState;
+  /** The requests up to this one were sent to the shard before the round began. */
+  lastRequest: number;
   readonly evaluated: EvaluatedRead[];
 }
+
+/** The gate of a read that began under a lease: null if the lease still holds, otherwise `begun` or a new round. */
+export type GateAfterLease = (begun?: ReadGate) => ReadGate | null;
 
 interface EvaluatedRead {
   readonly waiter: Waiter;
@@ -85,6 +93,8 @@ export class PendingReads {
   #slab: Uint8Array = EMPTY_BYTES;
   #slabUsed = 0;
   #lastRequest = 0;
+  /** The requests up to this one were sent before a read whose lease held, or before a confirmed round. */
+  #provenRequest = 0;
   #lastContext = 0;
   /** Whether the shard has answered a read since the last `expire`. */
   #hasAnswered = false;
@@ -98,9 +108,27 @@ export class PendingReads {
   }
 
   openGate(nowMs: number): ReadGate {
-    const gate: ReadGate = { context: ++this.#lastContext, openedMs: nowMs, state: "waiting", evaluated: [] };
-    this.#gates.set(gate.context, gate);
+    const context = ++this.#lastContext;
+    const gate: ReadGate = {
+      context,
+      openedMs: nowMs,
+      state: "waiting",
+      lastRequest: this.#lastRequest,
+      evaluated: [],
+    };
+    this.#gates.set(context, gate);
     return gate;
+  }
+
+  /** A further read shares a round that has not begun yet. */
+  join(gate: ReadGate): ReadGate {
+    gate.lastRequest = this.#lastRequest;
+    return gate;
+  }
+
+  /** The lease has held after a read from memory. */
+  leaseHeld(): void {
+    this.#provenRequest = this.#lastRequest;
   }
 
   /** A copy of a value for a result. Reads that wait for a gate share the copy of a long one. */
@@ -145,13 +173,13 @@ export class PendingReads {
     return this.#asked.has(requestId);
   }
 
-  /** `gateAfterLease`: the gate for a read whose lease has ended meanwhile. Only `gets` have several answers. */
-  answered(requestId: number, result: Result, gateAfterLease: () => ReadGate | null, isLast = true): void {
+  /** Only `gets` have several answers. */
+  answered(requestId: number, result: Result, gateAfterLease: GateAfterLease, isLast = true): void {
     const read = this.#asked.get(requestId);
     if (read === undefined) return;
     this.#hasAnswered = true;
     if (isLast) this.#asked.delete(requestId);
-    const gate = read.isOnLease ? gateAfterLease() : read.gate;
+    const gate = read.isOnLease ? this.#leaseGate(requestId, gateAfterLease) : read.gate;
     const { waiter, tag } = read;
     if (gate === null || gate.state === "confirmed") waiter.resolve(tag, result);
     else if (gate.state === "failed") waiter.resolve(tag, LEADER_LOST);
@@ -169,11 +197,11 @@ export class PendingReads {
    * Removes a read that the shard has deferred. Its state is fixed now, so this is the moment up to which a lease must
    * have held. Null if the read has failed before.
    */
-  defer(requestId: number, place: number, gateAfterLease: () => ReadGate | null): DeferredRead | null {
+  defer(requestId: number, place: number, gateAfterLease: GateAfterLease): DeferredRead | null {
     const read = this.#asked.get(requestId);
     if (read === undefined) return null;
     const { waiter, tag } = read;
-    const gate = read.isOnLease ? gateAfterLease() : read.gate;
+    const gate = read.isOnLease ? this.#leaseGate(requestId, gateAfterLease) : read.gate;
     if (waiter instanceof Reservation) {
       this.#asked.delete(requestId);
       return { waiter, tag, gate };
@@ -182,7 +210,15 @@ export class PendingReads {
     return one && { ...one, gate };
   }
 
+  #leaseGate(requestId: number, gateAfterLease: GateAfterLease): ReadGate | null {
+    if (requestId <= this.#provenRequest) return null;
+    const gate = gateAfterLease(this.#gates.values().find(({ lastRequest }) => lastRequest >= requestId));
+    if (gate === null) this.#provenRequest = requestId - 1;
+    return gate;
+  }
+
   confirmed(context: number): void {
+    this.#provenRequest = Math.max(this.#provenRequest, this.#gates.get(context)?.lastRequest ?? 0);
     this.#endRound(context, "confirmed", null);
   }
 

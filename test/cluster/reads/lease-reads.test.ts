@@ -97,6 +97,49 @@ test("26: a read that the shard has to answer is looked at again when it has", (
   }
 });
 
+test("a read at the shard whose lease has ended is proven by the round of a later read", () => {
+  for (const isConfirmedFirst of [false, true]) {
+    const { waiter, get, leading } = onLease();
+    leading.noteTables();
+    get("linearizable", 1);
+    get("lease", 2);
+    leading.group.executeReads();
+    get("linearizable", 3);
+    leading.turn();
+    const { round } = leading;
+    leading.clock.nowMs += LEASE_MS;
+    if (isConfirmedFirst) leading.confirm(round);
+    answerReads(leading);
+    leading.turn();
+    leading.confirm(round);
+    leading.turn();
+    expect([waiter.said, leading.round]).toEqual([["1:nil", "2:nil", "3:nil"], round]);
+  }
+});
+
+test("a read at the shard is proven by the lease of a later read, and not by an earlier round", () => {
+  const { waiter, get, leading } = onLease();
+  leading.noteTables();
+  get("lease", 1);
+  leading.turn();
+  get("lease", 2);
+  leading.turn();
+  const [first, second] = leading.requests.splice(0).filter((request) => request.type === "read");
+  leading.say({ type: "readResult", requestId: second.requestId, result: NIL });
+  get("linearizable", 3);
+  leading.turn();
+  const { round } = leading;
+  get("lease", 4);
+  leading.turn();
+  leading.clock.nowMs += LEASE_MS;
+  leading.say({ type: "readResult", requestId: first.requestId, result: NIL });
+  expect(waiter.said).toEqual(["2:nil", "1:nil"]);
+  answerReads(leading);
+  leading.confirm(round);
+  leading.turn();
+  expect(waiter.said).toEqual(["2:nil", "1:nil", "3:nil"]);
+});
+
 test("26: a leader that hands over has no lease", () => {
   const { get, leading } = onLease();
   expect(get("lease", 1)).toBe(true);
@@ -190,10 +233,7 @@ test("reads share a request only with the same proof, and each part of its answe
   leading.turn();
   leading.confirm(leading.round);
   leading.turn();
-  expect(waiter.said).toEqual(["0:nil", "3:nil"]);
-  // The round of the ended lease begins after the first one.
-  leading.confirm(leading.round);
-  leading.turn();
+  // The reads whose lease has ended share the round of the later read.
   expect(waiter.said.toSorted()).toEqual(["0:nil", "1:nil", "2:nil", "3:nil"]);
   expect(leading.group.pendingCount).toBe(0);
 });
@@ -222,6 +262,11 @@ function onLease() {
     return leading.wakeCount === 0;
   };
   return { leading, waiter, get };
+}
+
+function answerReads(leading: LeadingGroup) {
+  for (const request of leading.requests.splice(0))
+    if (request.type === "read") leading.say({ type: "readResult", requestId: request.requestId, result: NIL });
 }
 
 function range(text: string) {

@@ -295,8 +295,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/reads/local-reader.ts",
-        text: "(): ReadGate | null => (this.#leaseHolds() ? null : this.#roundGate());",
-        replacement: "(): ReadGate | null => ((this.#held = this.#leaseHolds()), null);\n  #held = false;",
+        text: "(this.#leaseHolds() ? null : (begun ?? this.#roundGate()));",
+        replacement: "((this.#held = this.#leaseHolds()), null);\n  #held = false;",
       },
       {
         file: "src/cluster/reads/local-reader.ts",
