@@ -10,9 +10,9 @@
  * shard, which defers it (deferred-reads.ts).
  *
  * A lease read needs no round while the leader's lease holds. The lease must hold before the read and, by a new look at
- * the clock, after it, because the process may be stopped for long in between; otherwise the read needs a round like
- * any other. There are no leases if the clock stands still while the machine is suspended, because another leader may
- * have been elected meanwhile.
+ * the clock, after it, because the process may be stopped for long in between. Otherwise the read needs a round, or the
+ * proof of a later read. There are no leases if the clock stands still while the machine is suspended, because another
+ * leader may have been elected meanwhile.
  */
 
 import { GETS_MAX, TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";

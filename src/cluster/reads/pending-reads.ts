@@ -5,8 +5,8 @@
  * of a turn share a round, called a gate here. No round is needed with a single voter, or if the leader's lease holds
  * from before the read until after it.
  *
- * A read on the lease that waits for the shard is also proven by the lease or the round of any later read. It must not
- * fail while that one succeeds, because a read that its connection has passed cannot be repeated. Main thread only.
+ * A read on the lease that waits for the shard is also proven by the lease or the round of any later read. That keeps
+ * it from failing after the later one has passed it, when it could not be repeated. Main thread only.
  */
 import type { ValuesResult } from "../../bridge/gets-format.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -194,8 +194,8 @@ export class PendingReads {
   }
 
   /**
-   * Removes a read that the shard has deferred. Its state is fixed now, so this is the moment up to which a lease must
-   * have held. Null if the read has failed before.
+   * Removes a read that the shard has deferred. Its state is fixed now, so a read on the lease gets its proof now.
+   * Null if the read has failed before.
    */
   defer(requestId: number, place: number, gateAfterLease: GateAfterLease): DeferredRead | null {
     const read = this.#asked.get(requestId);
