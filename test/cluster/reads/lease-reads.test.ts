@@ -140,6 +140,34 @@ test("a read at the shard is proven by the lease of a later read, and not by an 
   expect(waiter.said).toEqual(["2:nil", "1:nil", "3:nil"]);
 });
 
+test("a round that began before a read on the lease does not prove it, although it ends first", () => {
+  const { waiter, get, leading } = onLease();
+  leading.noteTables();
+  get("linearizable", 1);
+  leading.turn();
+  const { round } = leading;
+  get("lease", 2);
+  leading.turn();
+  leading.confirm(round);
+  leading.turn();
+  leading.clock.nowMs += LEASE_MS;
+  answerReads(leading);
+  expect(waiter.said).toEqual(["1:nil"]);
+});
+
+test("a read at the shard is proven by the lease of a later read from memory", () => {
+  const { waiter, get, leading } = onLease();
+  // Only the shard answers a watched read, and its result is the number of the watch.
+  const read = { type: "stamped", bucket: keyRead(range("k")).bucket, key: utf8("k"), isWatched: true };
+  const options = { minIndex: 0, requester: leading.group.self, proof: "lease", account: UNCHARGED };
+  leading.group.admission.read({ kind: "read", read }, options, waiter, 1);
+  get("lease", 2);
+  leading.turn();
+  leading.clock.nowMs += LEASE_MS;
+  answerReads(leading);
+  expect(waiter.said).toEqual(["2:nil", "1:integer"]);
+});
+
 test("26: a leader that hands over has no lease", () => {
   const { get, leading } = onLease();
   expect(get("lease", 1)).toBe(true);
