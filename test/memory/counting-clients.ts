@@ -27,6 +27,7 @@ export class CountingClient {
   #unsent: Uint8Array = new Uint8Array(0);
   #onData = (_bytes: Buffer): void => undefined;
   #onClose = (): void => undefined;
+  #isClosed = false;
   #nextId = 1;
 
   static async open(address: string): Promise<CountingClient> {
@@ -37,7 +38,10 @@ export class CountingClient {
       socket: {
         data: (_, bytes) => client.#onData(bytes),
         drain: () => client.#write(),
-        close: () => client.#onClose(),
+        close: () => {
+          client.#isClosed = true;
+          client.#onClose();
+        },
       },
     });
     return client;
@@ -93,6 +97,7 @@ export class CountingClient {
         const end = (error: string | null): void =>
           resolve({ requestBytes: request.length, replyBytes, start: String(start), error });
         this.#onClose = () => end("the connection was closed");
+        if (this.#isClosed) return this.#onClose();
         this.#onData = (bytes) => {
           if (start.length < KEPT_BYTES) start = Buffer.concat([start, bytes.subarray(0, KEPT_BYTES)]);
           replyBytes += bytes.length;

@@ -6,6 +6,7 @@
  */
 import type { Clock } from "../clock.ts";
 import { dialHost } from "./dial-host.ts";
+import { lengthenQueue } from "./listen-queue.ts";
 import type { Accept, Listener, Network } from "../network.ts";
 import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 import { splitAddress } from "../../core/address.ts";
@@ -35,6 +36,7 @@ export class RealNetwork implements Network {
           },
         },
       });
+      lengthenQueue(server);
       return { port: server.port, close: () => server.stop(false) };
     } catch (cause) {
       throw cannotListen(address, cause);

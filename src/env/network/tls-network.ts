@@ -18,6 +18,7 @@ import { hostsOf } from "./certificate-check.ts";
 import type { Clock, Timer } from "../clock.ts";
 import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.ts";
 import { dialHost } from "./dial-host.ts";
+import { lengthenQueue } from "./listen-queue.ts";
 import type { Accept, Listener, Network } from "../network.ts";
 import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 import { errnoOf } from "../system-error.ts";
@@ -86,6 +87,7 @@ export class TlsNetwork implements Network {
           },
         },
       });
+      lengthenQueue(server);
       const close = replaceable(server, credentials, asks);
       return { port: server.port, close };
     } catch (cause) {

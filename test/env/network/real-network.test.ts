@@ -1,6 +1,6 @@
 /** The guarantees of real sockets on which protocols rely, with and without TLS. */
 import { describe, expect, spyOn, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createAuthority } from "../../../src/cli/security/certificate-authority.ts";
 import type { Connection, ConnectionHandler, Network } from "../../../src/env/network.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
@@ -10,6 +10,10 @@ import { RealNetwork } from "../../../src/env/network/real-network.ts";
 import { TlsNetwork } from "../../../src/env/network/tls-network.ts";
 
 const TICKS_PER_SECOND = 100;
+/** More than the runtime's own queue holds. */
+const CROWD_COUNT = 600;
+const QUEUE_LIMIT = "/proc/sys/net/core/somaxconn";
+const QUEUES_CROWD = existsSync(QUEUE_LIMIT) && Number(readFileSync(QUEUE_LIMIT, "utf8")) >= CROWD_COUNT;
 
 const authority = await createAuthority("a house", 1, Date.now());
 const own = await authority.issue({
@@ -130,6 +134,17 @@ describe.each([
     expect(Buffer.concat(serverEar.chunks).equals(bytes)).toBe(true);
     await clientEar.until(() => clientEar.closes === 1);
     close();
+  });
+
+  test.if(QUEUES_CROWD)("a crowd can connect while the thread accepts nobody", () => {
+    const listener = network.listen("127.0.0.1:0", () => new Ear());
+    const crowd = `
+      const target = { hostname: "127.0.0.1", port: ${listener.port}, socket: { data() {} } };
+      for (let i = 0; i < ${CROWD_COUNT}; i++) await Bun.connect(target);
+      process.exit(0);`;
+    const { exitCode } = Bun.spawnSync([process.execPath, "-e", crowd], { timeout: 20_000 });
+    listener.close();
+    expect(exitCode).toBe(0);
   });
 
   test("onClose comes once on both sides and never from inside terminate", async () => {
