@@ -4,6 +4,7 @@
  * copy of the whole value shares all pages. So a transaction of many small changes, copies and renames of a long value
  * costs little more than writing that value. Any thread.
  */
+import { noteAllocated } from "../core/bytes/allocation.ts";
 import { copyBytes } from "../core/bytes/bytes.ts";
 
 export const PAGE_BYTES = 8 * 1024;
@@ -73,6 +74,7 @@ export class ChangingValue {
 
   /** All bytes in one piece of their own. */
   toBytes(): Uint8Array {
+    noteAllocated(this.#byteCount);
     const whole = new Uint8Array(this.#byteCount);
     this.copyTo(whole, 0);
     return whole;

@@ -3,6 +3,7 @@
  * connections hold none, and the few in use stay in the processor's cache.
  */
 import { noteAllocated } from "../core/bytes/allocation.ts";
+import { freeBytes } from "../core/bytes/slab-bytes.ts";
 
 const PIECE_BYTES_MIN = 16 * 1024;
 /** Pieces of 16 KiB, 32 KiB, … 1 MiB. */
@@ -30,7 +31,7 @@ export class BufferPool {
   /** Takes back an array from `take`. The caller must not have a view of it any more. */
   give(piece: Uint8Array): void {
     const size = sizeFor(piece.length);
-    if (size >= SIZE_COUNT) return;
+    if (size >= SIZE_COUNT) return freeBytes(piece);
     const free = this.#free[size]!;
     const keptBytes = size === 0 ? free.length * PIECE_BYTES_MIN : this.#largeBytes;
     if (keptBytes + piece.length > KEPT_BYTES_MAX) return;

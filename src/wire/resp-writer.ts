@@ -97,11 +97,19 @@ export class RespWriter {
     this.length += bytes.length;
   }
 
-  /** Adds all that another writer has. */
-  append({ bytes, length }: RespWriter): void {
-    this.reserve(length);
-    copyBytes(bytes, 0, length, this.bytes, this.length);
-    this.length += length;
+  /** Adds all that another writer of the same pool has, and releases that one. A long reply keeps its array. */
+  takeFrom(other: RespWriter): void {
+    const length = this.length + other.length;
+    if (length > this.bytes.length && length <= other.bytes.length) {
+      other.bytes.copyWithin(this.length, 0, other.length);
+      copyBytes(this.bytes, 0, this.length, other.bytes, 0);
+      [this.bytes, other.bytes] = [other.bytes, this.bytes];
+    } else {
+      this.reserve(other.length);
+      copyBytes(other.bytes, 0, other.length, this.bytes, this.length);
+    }
+    this.length = length;
+    other.release();
   }
 
   ok(): void {

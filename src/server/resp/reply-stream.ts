@@ -243,9 +243,9 @@ export class ReplyStream {
     return this.#slots.has(tag);
   }
 
-  /** Copies all replies to another writer. No slot may be open. */
-  writeTo(reply: RespWriter): void {
-    reply.encoded(this.#output.bytes.subarray(this.#sent, this.#output.length));
+  /** Moves all replies to another writer. No slot may be open, and nothing may have been sent. */
+  moveTo(reply: RespWriter): void {
+    reply.takeFrom(this.#output);
   }
 
   /** Drops all replies, including the pending ones. */

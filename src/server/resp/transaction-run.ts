@@ -79,7 +79,7 @@ export class TransactionRun implements Waiter {
     if (!this.#isDecided || this.replies.openCount > 0) return;
     this.#end((reply) => {
       reply.array(this.#replyCount);
-      this.replies.writeTo(reply);
+      this.replies.moveTo(reply);
     });
   }
 

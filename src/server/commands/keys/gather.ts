@@ -274,8 +274,7 @@ export class GatherArray extends GatherValues {
     reply.array(this.#count);
     if (this.#head !== null) reply.encoded(this.#head);
     if (this.#written !== null) {
-      reply.append(this.#written);
-      this.#written.release();
+      reply.takeFrom(this.#written);
       this.#written = null;
     }
     super.write(reply);
