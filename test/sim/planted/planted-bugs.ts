@@ -461,6 +461,12 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         text: 'if (member.incarnation !== "") return member.incarnation === incarnation;',
         replacement: 'if (member.incarnation !== "") return true;',
       },
+      // Each of these checks would refuse the node by itself.
+      ...[
+        'known !== "" && known !== hello.incarnation',
+        "this.#node.members.replacesOwnDirectory(hello.members)",
+        "this.#node.members.get(peer)?.incarnation !== incarnation",
+      ].map((text) => ({ file: "src/cluster/peers/peer-transport.ts", text, replacement: "false" })),
     ],
     seedCount: 500,
     weather: "mixed",
