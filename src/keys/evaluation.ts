@@ -9,8 +9,8 @@
 import { unreachable } from "../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { replyBytes } from "../record/collections/reply-format.ts";
 import { type CommandReader, CommandType, rangeOf } from "../record/command-format.ts";
-import { carriedBytes } from "../record/result-format.ts";
 import { errorResult, NIL, type Result } from "../record/result.ts";
 import {
   type Condition,
@@ -112,8 +112,10 @@ export class Evaluation {
   }
 
   #counted(result: Result): Result {
-    this.#resultBytes += carriedBytes(result);
-    if (result === INCOMPLETE) this.isIncomplete = true;
+    if (result.kind === "version") this.#resultBytes += result.value.length;
+    else if (result.kind === "bytes") this.#resultBytes += result.bytes.length;
+    else if (result.kind === "reply") this.#resultBytes += replyBytes(result.reply);
+    else if (result === INCOMPLETE) this.isIncomplete = true;
     else if (result === APPEND_ONLY || result === NO_LEDGER) this.refusal ??= result;
     return result;
   }

@@ -42,6 +42,7 @@ import {
   type ScanEntry,
   type StampedResult,
 } from "./result.ts";
+import { resultBytes } from "./result-bytes.ts";
 import { isCollection, keyTypeOf, kindOfType } from "./version.ts";
 import { withKeyType } from "../core/key-types.ts";
 
@@ -111,7 +112,7 @@ export function encodeResult(result: Result, into: ByteWriter): void {
     case "results":
       into.u8(KIND_RESULTS);
       into.u32(result.results.length);
-      into.expect(result.results.reduce((total, inner) => total + carriedBytes(inner), 0));
+      into.expect(resultBytes(result));
       for (const inner of result.results) encodeResult(inner, into);
       return;
     case "stamped":
@@ -137,13 +138,6 @@ export function encodeResult(result: Result, into: ByteWriter): void {
     default:
       unreachable(result);
   }
-}
-
-/** The bytes of the values that the result of one operation carries. */
-export function carriedBytes(result: Result): number {
-  if (result.kind === "version") return result.value.length;
-  if (result.kind === "bytes") return result.bytes.length;
-  return result.kind === "reply" ? replyBytes(result.reply) : 0;
 }
 
 /** Decodes the result at the reader's position. Throws the reader's error if it is invalid. Byte fields are views. */
