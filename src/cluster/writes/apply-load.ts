@@ -61,9 +61,9 @@ export class ApplyLoad {
 
   /** Bytes that a command adds to the entry at this index. Call it directly before `added`. */
   weigh(index: number, command: Command, otherBytes = 0): number {
-    const { written, readBytes } = this.#weight.of(command);
+    const { written, readBytes, poppedBytes } = this.#weight.of(command);
     const entry = this.#entries.at(-1);
-    this.#addedBytes = readBytes + otherBytes + commitBytes(command);
+    this.#addedBytes = readBytes + poppedBytes + otherBytes + commitBytes(command);
     for (const [hash, byteCount] of written) {
       const earlier = entry?.index === index ? (entry.written.get(hash) ?? 0) : 0;
       this.#addedBytes += Math.max(0, byteCount - earlier);
@@ -74,6 +74,11 @@ export class ApplyLoad {
   /** Whether the command that was weighed last may have a long reply. */
   get answersLong(): boolean {
     return this.#weight.replyBytes > 0;
+  }
+
+  /** Whether its weight is more than that of its pops, which cause no flush or compaction. */
+  get copiesLong(): boolean {
+    return this.#addedBytes > this.#weight.poppedBytes;
   }
 
   /** The waiter for the command that was weighed last. It learns the size of a reply that only the shard can tell. */

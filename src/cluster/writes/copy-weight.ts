@@ -14,9 +14,9 @@ import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { callNumber } from "../../record/collections/call-format.ts";
-import { collectionBytes } from "../../record/collections/head-format.ts";
+import { collectionBytes, entryCount } from "../../record/collections/head-format.ts";
 import { isCollection } from "../../record/version.ts";
-import { storesResult } from "./collection-growth.ts";
+import { askedCountOf, storesResult } from "./collection-growth.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
 export const LONG_BYTES_MIN = 64 * 1024;
@@ -30,6 +30,8 @@ const COMBINING_WEIGHT = 4;
 const COLD_BYTES_MAX = 9 * 1024 * 1024;
 /** The expected reply of a cold read rises at once, and falls to this share with each shorter reply. */
 const COLD_DECAY = 7 / 8;
+/** A member in a reply takes about this much besides its bytes, as objects of the shard and of the main thread. */
+const MEMBER_BYTES = 256;
 
 export class CopyWeight {
   /** Long versions that the command writes: their bytes, by the hash of the key. */
@@ -38,6 +40,8 @@ export class CopyWeight {
   readBytes = 0;
   /** The part of those bytes that may be in its reply. */
   replyBytes = 0;
+  /** The memory of the members that it pops. The shard keeps all results of a turn until it has reported them. */
+  poppedBytes = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
   readonly #known = new Map<number, number>();
   /** The size of the last reply, by `#callsHash`. */
@@ -62,6 +66,7 @@ export class CopyWeight {
     if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
     this.replyBytes = 0;
+    this.poppedBytes = 0;
     this.#callsHash = 0;
     if (this.#coldCalls.length > 0) this.#coldCalls = [];
     this.#collectionBytes = 0;
@@ -116,6 +121,8 @@ export class CopyWeight {
     const { copied, growth } = row;
     const givenBytes = value.end - value.start;
     if (row.answersValue(modifiers)) this.#answers(key);
+    const askedCount = askedCountOf(command);
+    if (askedCount > 1) this.#pops(key, askedCount);
     if (type === CommandType.copy || storesResult(command)) this.#readsCollections(command);
     if (typeof copied === "number") return;
     if (copied === "given") return this.#writes(key, givenBytes);
@@ -140,6 +147,18 @@ export class CopyWeight {
         found !== null && isCollection(found.kind) ? collectionBytes(found.valueBytes, found.valueStart) : 0;
       if (byteCount >= LONG_BYTES_MIN) this.readBytes += Math.min(COMBINING_WEIGHT * byteCount, COLLECTION_BYTES_MAX);
     }
+  }
+
+  /** A key that is no collection in the memtables may be one in the tables, or after the entries under way. */
+  #pops(key: ByteRange, askedCount: number): void {
+    const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, this.#hashOf(key));
+    let byteCount = askedCount * MEMBER_BYTES;
+    if (found !== null && isCollection(found.kind)) {
+      const count = Math.max(1, entryCount(found.valueBytes, found.valueStart));
+      const memberBytes = Math.ceil(collectionBytes(found.valueBytes, found.valueStart) / count);
+      byteCount = Math.min(askedCount, count) * (MEMBER_BYTES + memberBytes);
+    }
+    if (byteCount >= LONG_BYTES_MIN) this.poppedBytes += Math.min(byteCount, COLD_BYTES_MAX);
   }
 
   #answers(key: ByteRange): void {

@@ -37,6 +37,17 @@ export function wordAt(args: Args, index: number): string {
   return args[index]?.toLowerCase() ?? "";
 }
 
+/** The `askedCount` of a command whose count follows its key. */
+export function countAfterKey(args: Args): number {
+  return integerIn(args[2]) ?? 1;
+}
+
+/** The same for the option COUNT. A key of that name may be mistaken for the option, which an estimate can bear. */
+export function countOption(args: Args): number {
+  const at = args.findLastIndex((_, i) => wordAt(args, i) === "count");
+  return at < 0 ? 1 : (integerIn(args[at + 1]) ?? 1);
+}
+
 /** The text before the first zero byte, where Redis handles an argument as a C string. */
 export function cString(text: string): string {
   return text.includes("\0") ? text.slice(0, text.indexOf("\0")) : text;

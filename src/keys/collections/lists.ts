@@ -4,7 +4,17 @@
  */
 import { NULL_ARRAY, OK_REPLY, type Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
-import { countedKeys, integerFrom, integerOf, ranksBetween, SYNTAX, wordAt, wrongArity } from "./arguments.ts";
+import {
+  countAfterKey,
+  countedKeys,
+  countOption,
+  integerFrom,
+  integerOf,
+  ranksBetween,
+  SYNTAX,
+  wordAt,
+  wrongArity,
+} from "./arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { isFirstEnd, multiPopOf, popCountOf, timeoutMsOf } from "./popping.ts";
@@ -23,7 +33,7 @@ const BLOCKING_POP = {
   docs: "list 2.0.0 O(N)",
   keys: [1, -2, 1],
 } as const;
-const MULTI_POP = { docs: "list 7.0.0 O(N+M)", keySpecs: "RW access delete" };
+const MULTI_POP = { docs: "list 7.0.0 O(N+M)", keySpecs: "RW access delete", askedCount: countOption };
 
 // biome-ignore format: a table
 export const LIST_COMMANDS: readonly CollectionCommand[] = [
@@ -36,9 +46,9 @@ export const LIST_COMMANDS: readonly CollectionCommand[] = [
   { number: 23, syntax: "rpushx <key> <element> [<element> ...]", summary: "RPUSH if the list exists",
     ...PUSH, docs: "list 2.2.0 O(1)", run: (keys, args) => (listOf(keys, args[1]!) ? push(keys, args, RIGHT) : 0) },
   { number: 24, syntax: "lpop <key> [<count>]", summary: "Removes and returns the first elements of a list",
-    ...POP, run: (keys, args) => pop(keys, args, LEFT) },
+    ...POP, askedCount: countAfterKey, run: (keys, args) => pop(keys, args, LEFT) },
   { number: 25, syntax: "rpop <key> [<count>]", summary: "Removes and returns the last elements of a list",
-    ...POP, run: (keys, args) => pop(keys, args, RIGHT) },
+    ...POP, askedCount: countAfterKey, run: (keys, args) => pop(keys, args, RIGHT) },
   { number: 26, syntax: "lmpop <key-count> <key> [<key> ...] LEFT|RIGHT [COUNT <count>]", arity: -4,
     summary: "Pops elements from the first of several lists that exists", ...MULTI_POP,
     flags: "write movablekeys @list", keys: countedKeys(1), run: (keys, args) => popFromAny(keys, args, 1) },

@@ -1,7 +1,7 @@
 /** The commands on sets. The keys of the first tree are the members. Any thread. */
 import { formed, type Reply } from "../../record/collections/reply-format.ts";
 import { VersionKind } from "../../record/version.ts";
-import { bigintIn, countedKeys, integerFrom, SYNTAX, wordAt } from "./arguments.ts";
+import { bigintIn, countAfterKey, countedKeys, integerFrom, SYNTAX, wordAt } from "./arguments.ts";
 import { orderedEntries } from "./build-tree.ts";
 import { type Args, type CollectionCommand, refusal } from "./command.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -31,7 +31,8 @@ export const SET_COMMANDS: readonly CollectionCommand[] = [
     summary: "Moves a member from one set to another", flags: "write fast @set", docs: "set 1.0.0 O(1)",
     keys: [1, 2, 1], keySpecs: "RW access delete; RW insert", growth: "moves", run: move },
   { number: 53, syntax: "spop <key> [<count>]", arity: -2, summary: "Removes and returns random members",
-    flags: "write fast @set", docs: "set 1.0.0", keySpecs: "RW access delete", tips: RANDOM, run: pop },
+    flags: "write fast @set", docs: "set 1.0.0", keySpecs: "RW access delete", tips: RANDOM,
+    askedCount: countAfterKey, run: pop },
   { number: 54, syntax: "sinterstore <destination> <key> [<key> ...]", summary: "Stores the intersection of sets",
     ...STORE, docs: "set 1.0.0 O(N*M)", keySpecs: "RW update; RO access",
     run: (keys, args) => store(keys, args[1]!, "sinterstore", intersection(setsOf(keys, args.slice(2)))) },

@@ -159,3 +159,8 @@ export function collectionBytes(bytes: Uint8Array, start = 0): number {
   const sizes = start + 1 + U40_BYTES;
   return Math.min(FIXED_BYTES + u40At(bytes, sizes + FIRST_TREE) + u40At(bytes, sizes + SECOND_TREE), 2 ** 32 - 1);
 }
+
+/** The entries of the first tree, which are about as many as the collection has members. */
+export function entryCount(bytes: Uint8Array, start: number): number {
+  return start + FIXED_BYTES > bytes.length ? 0 : u40At(bytes, start + FIRST_TREE + 1);
+}

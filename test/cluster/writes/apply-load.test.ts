@@ -2,6 +2,9 @@
 import { expect, test } from "bun:test";
 import { ApplyLoad } from "../../../src/cluster/writes/apply-load.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
+import { EMPTY_HEAD, encodeHead } from "../../../src/record/collections/head-format.ts";
+import { VersionKind } from "../../../src/record/version.ts";
 import { BitCombination, encodeCombinedBits } from "../../../src/record/strings/bit-combination-format.ts";
 import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, MODIFIER_GET } from "../../../src/record/command-format.ts";
@@ -147,6 +150,36 @@ test("a read of a collection in tables waits for memory only if its own last rep
     false,
     true,
   ]);
+});
+
+function addCall(load: ApplyLoad, line: string): number {
+  const args = line.split(" ");
+  return add(load, 1, CommandType.changeCollection, "key", encodeArgs(COLLECTION_ROWS.get(args[0]).number, args));
+}
+
+test.each([
+  ...["lpop", "rpop", "spop", "zpopmin", "zpopmax"].map((name) => `${name} key N`),
+  ...[
+    "lmpop 1 key LEFT COUNT N",
+    "blmpop 0 1 key LEFT count N",
+    "zmpop 1 key MIN COUNT N",
+    "bzmpop 0 1 key MIN COUNT N",
+  ],
+  ...["xreadgroup GROUP g c COUNT N STREAMS key >", "xautoclaim key g c 0 0 COUNT N"],
+])("%s weighs by its count, and does not wait for compaction", (line) => {
+  const load = newLoad();
+  const counts = ["1", "100", "-5", "x", "1000000", "4096"];
+  expect(counts.map((count) => addCall(load, line.replace(/\bN\b/, count)))).toEqual([0, 0, 0, 0, 9, 1]);
+  expect([load.copiesLong, load.answersLong]).toEqual([false, false]);
+});
+
+test("a pop of a collection in the memtables weighs by the members that it can get", () => {
+  const popOf = (count: number, byteCount: number, askedCount: number): number => {
+    const valueBytes = encodeHead({ ...EMPTY_HEAD, first: { ...EMPTY_HEAD.first, count, byteCount } });
+    const found = { kind: VersionKind.list, valueBytes, valueStart: 0, valueEnd: valueBytes.length };
+    return Math.round(addCall(new ApplyLoad({ find: () => found as never }), `lpop key ${askedCount}`));
+  };
+  expect([popOf(10, 100, 100_000), popOf(8192, 8192, 100_000), popOf(100, 100 * MIB, 3)]).toEqual([0, 2, 3]);
 });
 
 test("a commit with several parts in the shard counts only before it holds a lock", () => {

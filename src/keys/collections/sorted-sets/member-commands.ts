@@ -3,7 +3,7 @@ import { COMPARISONS_FEATURE } from "../../strings/comparisons.ts";
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import { decodeScore, decodeScored, type Scored } from "../../../record/collections/sorted-set-format.ts";
 import { VersionKind } from "../../../record/version.ts";
-import { countedKeys, SYNTAX, wordAt, wrongArity } from "../arguments.ts";
+import { countAfterKey, countedKeys, countOption, SYNTAX, wordAt, wrongArity } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { multiPopOf, popCountOf, timeoutMsOf } from "../popping.ts";
@@ -47,14 +47,16 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
     optionFeature: (args) => (placesOfNoScores(args).length > 0 ? COMPARISONS_FEATURE : null), run: scan },
   { number: 80, syntax: "zpopmin <key> [<count>]", arity: -2,
     summary: "Removes and returns the members with the lowest scores", flags: "write fast @sortedset",
-    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, false) },
+    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", askedCount: countAfterKey,
+    run: (keys, args) => pop(keys, args, false) },
   { number: 81, syntax: "zpopmax <key> [<count>]", arity: -2,
     summary: "Removes and returns the members with the highest scores", flags: "write fast @sortedset",
-    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", run: (keys, args) => pop(keys, args, true) },
+    docs: "sorted-set 5.0.0 O(log(N)*M)", keySpecs: "RW access delete", askedCount: countAfterKey,
+    run: (keys, args) => pop(keys, args, true) },
   { number: 82, syntax: "zmpop <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -4,
     summary: "Pops members from the first sorted set that exists", flags: "write movablekeys @sortedset",
     docs: "sorted-set 7.0.0 O(K)+O(M*log(N))", keySpecs: "RW access delete", keys: countedKeys(1),
-    run: (keys, args) => popMany(keys, args, false) },
+    askedCount: countOption, run: (keys, args) => popMany(keys, args, false) },
   { number: 83, syntax: "bzpopmin <key> ... <timeout>", arity: -3,
     summary: "Pops the member with the lowest score, or waits for one",
     flags: "write noscript blocking fast @sortedset @blocking", docs: "sorted-set 5.0.0 O(log(N))",
@@ -66,7 +68,8 @@ export const SORTED_SET_MEMBER_COMMANDS: readonly CollectionCommand[] = [
   { number: 85, syntax: "bzmpop <timeout> <numkeys> <key> ... MIN|MAX [COUNT <count>]", arity: -5,
     summary: "Pops members from the first sorted set that exists, or waits for one",
     flags: "write blocking movablekeys @sortedset @blocking", docs: "sorted-set 7.0.0 O(K)+O(M*log(N))",
-    keySpecs: "RW access delete", keys: countedKeys(2), run: (keys, args) => popMany(keys, args, true) },
+    keySpecs: "RW access delete", keys: countedKeys(2), askedCount: countOption,
+    run: (keys, args) => popMany(keys, args, true) },
 ];
 
 const SMALL_MEMBERS_MAX = 128;

@@ -2,7 +2,7 @@
 import { NULL_ARRAY, OK_REPLY, type Reply } from "../../../record/collections/reply-format.ts";
 import { ID_MAX, ID_MIN, idText, type StreamId, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
 import { ALWAYS } from "../../command.ts";
-import { cString, integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
+import { countOption, cString, integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type ConsumerGroup, entryReply, findStream, firstOf, openStream, type Stream } from "./stream.ts";
@@ -25,7 +25,7 @@ export const STREAM_GROUP_COMMANDS: readonly CollectionCommand[] = [
   { number: 133, syntax: "xautoclaim <key> <group> <consumer> <idle-ms> <start> [COUNT <count>] [JUSTID]", arity: -6,
     summary: "Gives the next idle pending entries to another consumer", flags: "write fast @stream",
     docs: "stream 6.2.0 O(1)", keySpecs: "RW delete", tips: "nondeterministic_output", showsContents: ALWAYS,
-    consumer: (args) => args.slice(2, 4), run: claimIdle },
+    consumer: (args) => args.slice(2, 4), askedCount: countOption, run: claimIdle },
   { number: 134, syntax: "xgroup|create <key> <group> <id>|$ [MKSTREAM] [ENTRIESREAD <count>]", arity: -5,
     summary: "Creates a consumer group", flags: "write denyoom @stream", docs: "stream 5.0.0 O(1)",
     keySpecs: "RW insert", keys: [2, 2, 1], run: (keys, args) => placeGroup(keys, args, true) },
