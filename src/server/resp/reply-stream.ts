@@ -243,6 +243,11 @@ export class ReplyStream {
     return this.#slots.has(tag);
   }
 
+  /** Announces values of about so many bytes, so that long replies are not copied at each doubling. */
+  expect(byteCount: number): void {
+    this.#output.reserve(byteCount + (byteCount >>> 4));
+  }
+
   /** Moves all replies to another writer. No slot may be open, and nothing may have been sent. */
   moveTo(reply: RespWriter): void {
     reply.takeFrom(this.#output);

@@ -10,6 +10,7 @@
  */
 import type { Waiter } from "../../cluster/api/request.ts";
 import { assert } from "../../core/assert.ts";
+import { resultBytes } from "../../record/result-bytes.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "../command/texts.ts";
@@ -70,6 +71,7 @@ export class TransactionRun implements Waiter {
       return;
     }
     assert(result.results.length === this.#waiters.length, "each operation has its result");
+    this.replies.expect(resultBytes(result));
     for (const [i, one] of result.results.entries()) this.#waiters[i]!.resolve(this.#tags[i]!, one);
     this.decided();
   }

@@ -5,6 +5,8 @@ import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { encodeIndexes, indexesKey, NO_INDEXES, withDefinitions } from "../../../src/indexing/upkeep-format.ts";
+import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
+import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandReader, CommandType } from "../../../src/record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../../src/record/entry-format.ts";
 import { encodeBit } from "../../../src/record/strings/part-format.ts";
@@ -38,6 +40,10 @@ function begin(options = {}) {
     heavy: (ordering: Ordering, key: string, mib: number, tag = 0) =>
       send(ordering, CommandType.setBit, key, encodeBit(8 * mib * MIB - 1, 1), tag),
     small: (ordering: Ordering, key: string, tag = 0) => send(ordering, CommandType.put, key, EMPTY_BYTES, tag),
+    pop: (ordering: Ordering, key: string, count: number) => {
+      const call = encodeArgs(COLLECTION_ROWS.get("lpop").number, ["lpop", key, String(count)]);
+      send(ordering, CommandType.changeCollection, key, call);
+    },
     /** One transaction that puts so many KiB. */
     puts: (ordering: Ordering, key: string, kib: number) => {
       const put = { kind: "write", type: CommandType.put, modifiers: 0, value: new Uint8Array(1024), expiryMs: 0 };
@@ -112,6 +118,17 @@ test("while the shard catches up no long version is proposed, however little is 
   leading.catchUp(false);
   turn();
   expect(proposed()).toBe("short long");
+});
+
+test("pops of many members wait for each other, but not while the shard catches up", () => {
+  const { leading, router, pop, turn, proposed } = begin();
+  leading.catchUp(true);
+  for (const key of ["a", "b", "c"]) pop(router.newOrdering(), key, 30_000);
+  pop(router.newOrdering(), "few", 10);
+  leading.turn();
+  expect(proposed()).toBe("a b few");
+  for (let i = 0; i < 3; i++) turn();
+  expect(proposed()).toBe("a b few c");
 });
 
 test("what waits for a client that has gone is not executed", () => {
