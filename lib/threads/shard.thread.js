@@ -3479,6 +3479,35 @@ function stampedResult(found, value) {
   return { kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value };
 }
 
+// src/record/result-bytes.ts
+var ENTRY_BYTES2 = 16;
+function resultBytes(result) {
+  switch (result.kind) {
+    case "version":
+    case "stamped":
+      return result instanceof ValueInPlace ? result.valueBytes : result.value.length;
+    case "bytes":
+      return result.bytes.length;
+    case "reply":
+      return replyBytes(result.reply);
+    case "page":
+      return result.keys.reduce((sum, key) => sum + key.length, 0);
+    case "entries":
+      return result.entries.reduce((sum, { key, value }) => sum + ENTRY_BYTES2 + key.length + value.length, 0);
+    case "results":
+      return result.results.reduce((sum, one) => sum + resultBytes(one), 0);
+    case "written":
+      return resultBytes(result.result);
+    case "ok":
+    case "nil":
+    case "integer":
+    case "error":
+      return 0;
+    default:
+      return unreachable(result);
+  }
+}
+
 // src/core/bytes/byte-reader.ts
 var LENGTH_BYTES2 = 4;
 
@@ -3820,6 +3849,7 @@ function encodeResult(result, into) {
     case "results":
       into.u8(KIND_RESULTS);
       into.u32(result.results.length);
+      into.expect(resultBytes(result));
       for (const inner of result.results)
         encodeResult(inner, into);
       return;
@@ -17668,7 +17698,7 @@ function crcTable() {
 var DELETED = 1;
 var SAME_FIELDS = 2;
 var NODE_ENTRIES = 100;
-var ENTRY_BYTES2 = 32;
+var ENTRY_BYTES3 = 32;
 function entriesPart(entries) {
   const lastId = entries.at(-1)?.id ?? ID_MIN;
   return { type: "stream", entries, lastId, deletedIdMax: ID_MIN, entriesAdded: 0n, groups: [] };
@@ -17696,7 +17726,7 @@ function* readStream(input, version, partBytes) {
         firstId = entry.id;
       previous = entry.id;
       entries.push(entry);
-      byteCount += entry.words.reduce((sum, { length }) => sum + ENTRY_BYTES2 + length, 0);
+      byteCount += entry.words.reduce((sum, { length }) => sum + ENTRY_BYTES3 + length, 0);
       if (byteCount < partBytes)
         continue;
       yield entriesPart(entries);
@@ -18077,6 +18107,13 @@ function integerFrom(min, text, message) {
 }
 function wordAt(args, index) {
   return args[index]?.toLowerCase() ?? "";
+}
+function countAfterKey(args) {
+  return integerIn(args[2]) ?? 1;
+}
+function countOption(args) {
+  const at = args.findLastIndex((_, i) => wordAt(args, i) === "count");
+  return at < 0 ? 1 : integerIn(args[at + 1]) ?? 1;
 }
 function cString(text) {
   return text.includes("\x00") ? text.slice(0, text.indexOf("\x00")) : text;
@@ -19726,6 +19763,7 @@ var SET_COMMANDS = [
     docs: "set 1.0.0",
     keySpecs: "RW access delete",
     tips: RANDOM,
+    askedCount: countAfterKey,
     run: pop
   },
   {
@@ -21282,7 +21320,7 @@ var BLOCKING_POP = {
   docs: "list 2.0.0 O(N)",
   keys: [1, -2, 1]
 };
-var MULTI_POP = { docs: "list 7.0.0 O(N+M)", keySpecs: "RW access delete" };
+var MULTI_POP = { docs: "list 7.0.0 O(N+M)", keySpecs: "RW access delete", askedCount: countOption };
 var LIST_COMMANDS = [
   {
     number: 20,
@@ -21321,6 +21359,7 @@ var LIST_COMMANDS = [
     syntax: "lpop <key> [<count>]",
     summary: "Removes and returns the first elements of a list",
     ...POP,
+    askedCount: countAfterKey,
     run: (keys, args) => pop2(keys, args, LEFT)
   },
   {
@@ -21328,6 +21367,7 @@ var LIST_COMMANDS = [
     syntax: "rpop <key> [<count>]",
     summary: "Removes and returns the last elements of a list",
     ...POP,
+    askedCount: countAfterKey,
     run: (keys, args) => pop2(keys, args, RIGHT)
   },
   {
@@ -22285,6 +22325,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     flags: "write fast @sortedset",
     docs: "sorted-set 5.0.0 O(log(N)*M)",
     keySpecs: "RW access delete",
+    askedCount: countAfterKey,
     run: (keys, args) => pop3(keys, args, false)
   },
   {
@@ -22295,6 +22336,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     flags: "write fast @sortedset",
     docs: "sorted-set 5.0.0 O(log(N)*M)",
     keySpecs: "RW access delete",
+    askedCount: countAfterKey,
     run: (keys, args) => pop3(keys, args, true)
   },
   {
@@ -22306,6 +22348,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     docs: "sorted-set 7.0.0 O(K)+O(M*log(N))",
     keySpecs: "RW access delete",
     keys: countedKeys(1),
+    askedCount: countOption,
     run: (keys, args) => popMany(keys, args, false)
   },
   {
@@ -22339,6 +22382,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     docs: "sorted-set 7.0.0 O(K)+O(M*log(N))",
     keySpecs: "RW access delete",
     keys: countedKeys(2),
+    askedCount: countOption,
     run: (keys, args) => popMany(keys, args, true)
   }
 ];
@@ -23266,6 +23310,7 @@ var STREAM_GROUP_COMMANDS = [
     tips: "nondeterministic_output",
     showsContents: ALWAYS,
     consumer: (args) => args.slice(2, 4),
+    askedCount: countOption,
     run: claimIdle
   },
   {
@@ -23628,6 +23673,7 @@ var STREAM_READ_COMMANDS = [
     keySpecs: "RO access",
     keys: streamKeys,
     consumer: readerIn,
+    askedCount: countOption,
     run: readStreams
   }
 ];
@@ -28899,7 +28945,7 @@ function readOneKey(version, string, call, pages) {
 var STEP_COST = 4096;
 var MOVE_BYTES = 256;
 var COMPARED_BYTES_FREE = 4096;
-var ENTRY_BYTES3 = 32;
+var ENTRY_BYTES4 = 32;
 var MOMENT_GONE = errorResult("HISTORY_GONE", "the snapshot is no longer kept: it was released, its lease or snapshotAgeMs has passed, or its node was restarted");
 var NO_HISTORY = errorResult("HISTORY_GONE", "the bucket keeps no history; give it the setting `history`");
 var NOT_REACHED = errorResult("UNAVAILABLE", "the shard's log has not reached that moment");
@@ -29067,7 +29113,7 @@ class FillingPage {
     this.#leftBytes -= entry.key.length + entry.value.length;
     if (length > 0 && (length >= this.#entriesMax || this.#leftBytes < 0))
       return false;
-    willCopy(entry.key.length + entry.value.length + ENTRY_BYTES3, Math.max(ENTRY_BYTES3, this.#leftBytes));
+    willCopy(entry.key.length + entry.value.length + ENTRY_BYTES4, Math.max(ENTRY_BYTES4, this.#leftBytes));
     this.#entries.push({ ...entry, value: entry.value.slice() });
     return true;
   }
@@ -29091,7 +29137,7 @@ function removalAt({ key, cursor }) {
   return { key, expiryMs: 0, value: EMPTY_BYTES, stamp: stampOf(cursor), change: "deleted" };
 }
 function pageResult(page) {
-  const byteCount = page.entries.reduce((sum, { key, value }) => sum + key.length + value.length + ENTRY_BYTES3, ENTRY_BYTES3);
+  const byteCount = page.entries.reduce((sum, { key, value }) => sum + key.length + value.length + ENTRY_BYTES4, ENTRY_BYTES4);
   return { kind: "bytes", bytes: encodeWhole(PAST_PAGE, page, byteCount) };
 }
 
@@ -30090,6 +30136,7 @@ class ChangingValue {
     return page?.length === this.#byteCount && !this.#isOwn[0] ? page : this.toBytes();
   }
   toBytes() {
+    noteAllocated(this.#byteCount);
     const whole = new Uint8Array(this.#byteCount);
     this.copyTo(whole, 0);
     return whole;
@@ -30909,7 +30956,7 @@ function isDueEarlier(a, b) {
 
 // src/shard/changes/expiry-schedule.ts
 var BYTES_MAX = 16 * 1024 * 1024;
-var ENTRY_BYTES4 = 160;
+var ENTRY_BYTES5 = 160;
 var STEP_KEYS_MAX = 2048;
 var POSTPONED_MAX = 4096;
 
@@ -30996,7 +31043,7 @@ class ExpirySchedule {
       return;
     this.#entries.set(name, entry);
     this.#heap.add(entry);
-    this.#byteCount += ENTRY_BYTES4 + name.length;
+    this.#byteCount += ENTRY_BYTES5 + name.length;
     if (this.#byteCount > this.#bytesMax)
       this.#dropLaterHalf();
   }
@@ -31024,7 +31071,7 @@ class ExpirySchedule {
   #remove(entry) {
     this.#entries.delete(entry.name);
     this.#heap.delete(entry);
-    this.#byteCount -= ENTRY_BYTES4 + entry.name.length;
+    this.#byteCount -= ENTRY_BYTES5 + entry.name.length;
   }
 }
 function nameOf3(bucket, key) {
@@ -37280,35 +37327,6 @@ class MemberExchange {
         throw cause;
       }
     });
-  }
-}
-
-// src/record/result-bytes.ts
-var ENTRY_BYTES5 = 16;
-function resultBytes(result) {
-  switch (result.kind) {
-    case "version":
-    case "stamped":
-      return result instanceof ValueInPlace ? result.valueBytes : result.value.length;
-    case "bytes":
-      return result.bytes.length;
-    case "reply":
-      return replyBytes(result.reply);
-    case "page":
-      return result.keys.reduce((sum, key) => sum + key.length, 0);
-    case "entries":
-      return result.entries.reduce((sum, { key, value }) => sum + ENTRY_BYTES5 + key.length + value.length, 0);
-    case "results":
-      return result.results.reduce((sum, one) => sum + resultBytes(one), 0);
-    case "written":
-      return resultBytes(result.result);
-    case "ok":
-    case "nil":
-    case "integer":
-    case "error":
-      return 0;
-    default:
-      return unreachable(result);
   }
 }
 
