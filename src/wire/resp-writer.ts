@@ -100,7 +100,8 @@ export class RespWriter {
   /** Adds all that another writer of the same pool has, and releases that one. A long reply keeps its array. */
   takeFrom(other: RespWriter): void {
     const length = this.length + other.length;
-    if (length > this.bytes.length && length <= other.bytes.length) {
+    const suits = length <= other.bytes.length && other.bytes.length <= 2 * length;
+    if (suits && length > this.bytes.length) {
       other.bytes.copyWithin(this.length, 0, other.length);
       copyBytes(this.bytes, 0, this.length, other.bytes, 0);
       [this.bytes, other.bytes] = [other.bytes, this.bytes];

@@ -48,3 +48,12 @@ test("a writer takes the replies of another after its own, and a long reply keep
     if (ownLength <= 5 && otherLength >= 40_000) expect(own.bytes === bytes).toBe(true);
   }
 });
+
+test("a short reply does not keep an array that was reserved for a long one", () => {
+  const pool = new BufferPool();
+  const [own, other] = [new RespWriter(pool), new RespWriter(pool)];
+  other.reserve(8 << 20);
+  other.encoded(new Uint8Array(20_000));
+  own.takeFrom(other);
+  expect([own.length, own.bytes.length]).toEqual([20_000, 32_768]);
+});

@@ -134,8 +134,8 @@ export class Admission implements UsageGroup, CollectingLeader {
     const byteCount = this.#load.weigh(this.#core.raft.lastIndex + 1, work, entryBytes);
     // The reply of a write cannot wait for memory, because applying the log must not. So the write waits here.
     if (origin === "own" && this.awaitsMemory) return true;
-    if (this.#load.copiesLong && this.#group.port.state.isCatchingUp) return true;
-    return byteCount > 0 && !this.#load.hasRoomFor(byteCount);
+    if (!this.#load.hasRoomForPops) return true;
+    return byteCount > 0 && (this.#group.port.state.isCatchingUp || !this.#load.hasRoomFor(byteCount));
   }
 
   /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */

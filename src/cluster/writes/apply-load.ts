@@ -22,6 +22,7 @@ const INDEXING_WEIGHT = 16;
 interface EntryLoad {
   readonly index: number;
   byteCount: number;
+  poppedBytes: number;
   /** The long versions that it writes: their bytes, by the hash of the key. */
   readonly written: Map<number, number>;
 }
@@ -49,6 +50,7 @@ function commitBytes({ type, value }: Command): number {
 
 export class ApplyLoad {
   #byteCount = 0;
+  #poppedBytes = 0;
   /** The entries with long values, in log order. */
   #entries: EntryLoad[] = [];
   readonly #weight: CopyWeight;
@@ -61,9 +63,9 @@ export class ApplyLoad {
 
   /** Bytes that a command adds to the entry at this index. Call it directly before `added`. */
   weigh(index: number, command: Command, otherBytes = 0): number {
-    const { written, readBytes, poppedBytes } = this.#weight.of(command);
+    const { written, readBytes } = this.#weight.of(command);
     const entry = this.#entries.at(-1);
-    this.#addedBytes = readBytes + poppedBytes + otherBytes + commitBytes(command);
+    this.#addedBytes = readBytes + otherBytes + commitBytes(command);
     for (const [hash, byteCount] of written) {
       const earlier = entry?.index === index ? (entry.written.get(hash) ?? 0) : 0;
       this.#addedBytes += Math.max(0, byteCount - earlier);
@@ -76,9 +78,9 @@ export class ApplyLoad {
     return this.#weight.replyBytes > 0;
   }
 
-  /** Whether its weight is more than that of its pops, which cause no flush or compaction. */
-  get copiesLong(): boolean {
-    return this.#addedBytes > this.#weight.poppedBytes;
+  /** Whether the members that it pops fit. Pops have their own room, so that they cannot keep a long copy out. */
+  get hasRoomForPops(): boolean {
+    return this.#poppedBytes + this.#weight.poppedBytes <= LOAD_BYTES_MAX;
   }
 
   /** The waiter for the command that was weighed last. It learns the size of a reply that only the shard can tell. */
@@ -100,8 +102,11 @@ export class ApplyLoad {
 
   /** The command that was weighed last has been added to the entry at this index. */
   added(index: number): void {
-    if (this.#addedBytes === 0) return;
+    const { poppedBytes } = this.#weight;
+    if (this.#addedBytes + poppedBytes === 0) return;
     const entry = this.#entryAt(index);
+    entry.poppedBytes += poppedBytes;
+    this.#poppedBytes += poppedBytes;
     entry.byteCount += this.#addedBytes;
     this.#byteCount += this.#addedBytes;
     this.#addedBytes = 0;
@@ -114,20 +119,24 @@ export class ApplyLoad {
    * a thread of its own works within the turn, and the sockets of other clients are read only after it.
    */
   beginTurn(appliedIndex: number): void {
-    while (this.#entries.length > 0 && this.#entries[0]!.index <= appliedIndex)
-      this.#byteCount -= this.#entries.shift()!.byteCount;
+    while (this.#entries.length > 0 && this.#entries[0]!.index <= appliedIndex) {
+      const { byteCount, poppedBytes } = this.#entries.shift()!;
+      this.#byteCount -= byteCount;
+      this.#poppedBytes -= poppedBytes;
+    }
   }
 
   /** This node no longer leads. */
   forget(): void {
     this.#entries = [];
     this.#byteCount = 0;
+    this.#poppedBytes = 0;
   }
 
   #entryAt(index: number): EntryLoad {
     const last = this.#entries.at(-1);
     if (last !== undefined && last.index === index) return last;
-    const entry: EntryLoad = { index, byteCount: 0, written: new Map() };
+    const entry: EntryLoad = { index, byteCount: 0, poppedBytes: 0, written: new Map() };
     this.#entries.push(entry);
     return entry;
   }

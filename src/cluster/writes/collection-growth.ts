@@ -43,7 +43,7 @@ export function consumerIn(type: number, value: ByteRange): string | null {
   return call === null ? null : call.row.consumer!(call.args).join(" ");
 }
 
-/** The most members that a call answers, if its client chooses that number; else 0. */
+/** The count of members that a call asks for, if its client chooses that number; else 0. */
 export function askedCountOf({ type, value }: Command): number {
   const call = rowOf(type, value)?.askedCount === undefined ? null : decodeCall(value);
   return call === null ? 0 : call.row.askedCount!(call.args);

@@ -15,7 +15,7 @@ import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { callNumber } from "../../record/collections/call-format.ts";
 import { collectionBytes, entryCount } from "../../record/collections/head-format.ts";
-import { isCollection } from "../../record/version.ts";
+import { isCollection, VersionKind } from "../../record/version.ts";
 import { askedCountOf, storesResult } from "./collection-growth.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
@@ -32,6 +32,8 @@ const COLD_BYTES_MAX = 9 * 1024 * 1024;
 const COLD_DECAY = 7 / 8;
 /** A member in a reply takes about this much besides its bytes, as objects of the shard and of the main thread. */
 const MEMBER_BYTES = 256;
+/** So the objects of a reply with short members take this many times its bytes. */
+const REPLY_OBJECTS_WEIGHT = 16;
 
 export class CopyWeight {
   /** Long versions that the command writes: their bytes, by the hash of the key. */
@@ -44,12 +46,14 @@ export class CopyWeight {
   poppedBytes = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
   readonly #known = new Map<number, number>();
-  /** The size of the last reply, by `#callsHash`. */
+  /** The size of the last reply, by `#callsHash` or `#popHash`. */
   readonly #replies = new Map<number, number>();
   /** The expected reply of a cold read, by the number of its command. */
   readonly #coldReplies = new Map<number, number>();
   /** Identifies the command's reads of large or cold collections; 0 if it has none. */
   #callsHash = 0;
+  /** Identifies its last pop whose size is a guess; 0 if it has none. */
+  #popHash = 0;
   /** The numbers of the commands of its cold reads. */
   #coldCalls: number[] = [];
   #collectionBytes = 0;
@@ -68,6 +72,7 @@ export class CopyWeight {
     this.replyBytes = 0;
     this.poppedBytes = 0;
     this.#callsHash = 0;
+    this.#popHash = 0;
     if (this.#coldCalls.length > 0) this.#coldCalls = [];
     this.#collectionBytes = 0;
     this.#coldBytes = 0;
@@ -81,7 +86,7 @@ export class CopyWeight {
 
   /** The function that takes the size of the last weighed command's reply; null if nothing is learned from that. */
   replyLearner(): ((byteCount: number) => void) | null {
-    const callsHash = this.#callsHash;
+    const callsHash = this.#callsHash || this.#popHash;
     const coldCalls = this.#coldCalls;
     return callsHash === 0 ? null : (byteCount) => this.#learnReply(callsHash, coldCalls, byteCount);
   }
@@ -122,7 +127,7 @@ export class CopyWeight {
     const givenBytes = value.end - value.start;
     if (row.answersValue(modifiers)) this.#answers(key);
     const askedCount = askedCountOf(command);
-    if (askedCount > 1) this.#pops(key, askedCount);
+    if (askedCount > 1) this.#pops(command, askedCount);
     if (type === CommandType.copy || storesResult(command)) this.#readsCollections(command);
     if (typeof copied === "number") return;
     if (copied === "given") return this.#writes(key, givenBytes);
@@ -149,16 +154,25 @@ export class CopyWeight {
     }
   }
 
-  /** A key that is no collection in the memtables may be one in the tables, or after the entries under way. */
-  #pops(key: ByteRange, askedCount: number): void {
-    const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, this.#hashOf(key));
+  /**
+   * Only a head in the memtables tells how much a pop can get, and not that of a stream, whose entries stay when they
+   * are delivered. Any other key may be absent, in the tables, or filled by the entries under way.
+   */
+  #pops({ key, value }: Command, askedCount: number): void {
+    const hash = this.#hashOf(key);
+    const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, hash);
     let byteCount = askedCount * MEMBER_BYTES;
     if (found !== null && isCollection(found.kind)) {
       const count = Math.max(1, entryCount(found.valueBytes, found.valueStart));
       const memberBytes = Math.ceil(collectionBytes(found.valueBytes, found.valueStart) / count);
       byteCount = Math.min(askedCount, count) * (MEMBER_BYTES + memberBytes);
     }
-    if (byteCount >= LONG_BYTES_MIN) this.poppedBytes += Math.min(byteCount, COLD_BYTES_MAX);
+    if (byteCount < LONG_BYTES_MIN) return;
+    if (found === null || !isCollection(found.kind) || found.kind === VersionKind.stream) {
+      this.#popHash = (hash + callNumber(value)) | 0 || 1;
+      byteCount = Math.min(byteCount, REPLY_OBJECTS_WEIGHT * (this.#replies.get(this.#popHash) ?? byteCount));
+    }
+    if (byteCount >= LONG_BYTES_MIN) this.poppedBytes = Math.min(this.poppedBytes + byteCount, COLD_BYTES_MAX);
   }
 
   #answers(key: ByteRange): void {

@@ -1,6 +1,7 @@
 /** What a leader expects a shard to copy for a command, and when that is too much for now. */
 import { expect, test } from "bun:test";
 import { ApplyLoad } from "../../../src/cluster/writes/apply-load.ts";
+import { CopyWeight } from "../../../src/cluster/writes/copy-weight.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
 import { EMPTY_HEAD, encodeHead } from "../../../src/record/collections/head-format.ts";
@@ -152,34 +153,46 @@ test("a read of a collection in tables waits for memory only if its own last rep
   ]);
 });
 
-function addCall(load: ApplyLoad, line: string): number {
+function callOf(line: string) {
   const args = line.split(" ");
-  return add(load, 1, CommandType.changeCollection, "key", encodeArgs(COLLECTION_ROWS.get(args[0]).number, args));
+  const value = whole(encodeArgs(COLLECTION_ROWS.get(args[0]).number, args));
+  return { type: CommandType.changeCollection, modifiers: 0, bucket: 1, key: whole(utf8("key")), value, expiryMs: 0 };
+}
+
+/** Its memtables have the head of a collection under every key. */
+function weightWith(kind: VersionKind, count: number, byteCount: number): CopyWeight {
+  const valueBytes = encodeHead({ ...EMPTY_HEAD, first: { ...EMPTY_HEAD.first, count, byteCount } });
+  return new CopyWeight({ find: () => ({ kind, valueBytes, valueStart: 0, valueEnd: valueBytes.length }) as never });
 }
 
 test.each([
   ...["lpop", "rpop", "spop", "zpopmin", "zpopmax"].map((name) => `${name} key N`),
-  ...[
-    "lmpop 1 key LEFT COUNT N",
-    "blmpop 0 1 key LEFT count N",
-    "zmpop 1 key MIN COUNT N",
-    "bzmpop 0 1 key MIN COUNT N",
-  ],
+  ...["lmpop 1 key LEFT COUNT N", "blmpop 0 1 key LEFT count N"],
+  ...["zmpop 1 key MIN COUNT N", "bzmpop 0 1 key MIN COUNT N"],
   ...["xreadgroup GROUP g c COUNT N STREAMS key >", "xautoclaim key g c 0 0 COUNT N"],
-])("%s weighs by its count, and does not wait for compaction", (line) => {
-  const load = newLoad();
-  const counts = ["1", "100", "-5", "x", "1000000", "4096"];
-  expect(counts.map((count) => addCall(load, line.replace(/\bN\b/, count)))).toEqual([0, 0, 0, 0, 9, 1]);
-  expect([load.copiesLong, load.answersLong]).toEqual([false, false]);
+])("%s weighs by its count at first", (line) => {
+  const weight = new CopyWeight({ find: () => null });
+  const mibOf = (count: string): number => weight.of(callOf(line.replace(/\bN\b/, count))).poppedBytes / MIB;
+  expect(["1", "100", "-5", "x", "1000000", "4096"].map(mibOf)).toEqual([0, 0, 0, 0, 9, 1]);
+  expect([weight.readBytes, weight.replyBytes]).toEqual([0, 0]);
 });
 
 test("a pop of a collection in the memtables weighs by the members that it can get", () => {
-  const popOf = (count: number, byteCount: number, askedCount: number): number => {
-    const valueBytes = encodeHead({ ...EMPTY_HEAD, first: { ...EMPTY_HEAD.first, count, byteCount } });
-    const found = { kind: VersionKind.list, valueBytes, valueStart: 0, valueEnd: valueBytes.length };
-    return Math.round(addCall(new ApplyLoad({ find: () => found as never }), `lpop key ${askedCount}`));
+  const mibOf = (count: number, byteCount: number, askedCount: number): number =>
+    Math.round(weightWith(VersionKind.list, count, byteCount).of(callOf(`lpop key ${askedCount}`)).poppedBytes / MIB);
+  expect([mibOf(10, 100, 100_000), mibOf(8192, 8192, 100_000), mibOf(100, 100 * MIB, 3)]).toEqual([0, 2, 3]);
+});
+
+test.each([
+  ["lpop key 100000", new CopyWeight({ find: () => null })],
+  ["xreadgroup GROUP g c COUNT 1000 STREAMS key >", weightWith(VersionKind.stream, 1000, 10 * MIB)],
+])("%s weighs nothing while its polls find nothing", (line, weight) => {
+  const poll = (replyBytes: number): number => {
+    const { poppedBytes } = weight.of(callOf(line));
+    weight.replyLearner()(replyBytes);
+    return poppedBytes / MIB;
   };
-  expect([popOf(10, 100, 100_000), popOf(8192, 8192, 100_000), popOf(100, 100 * MIB, 3)]).toEqual([0, 2, 3]);
+  expect([8, 8, MIB / 4, 8, 8].map(poll)).toEqual([9, 0, 0, 4, 0]);
 });
 
 test("a commit with several parts in the shard counts only before it holds a lock", () => {

@@ -120,7 +120,7 @@ test("while the shard catches up no long version is proposed, however little is 
   expect(proposed()).toBe("short long");
 });
 
-test("pops of many members wait for each other, but not while the shard catches up", () => {
+test("pops of many members wait for each other, and not for compaction", () => {
   const { leading, router, pop, turn, proposed } = begin();
   leading.catchUp(true);
   for (const key of ["a", "b", "c"]) pop(router.newOrdering(), key, 30_000);
@@ -129,6 +129,14 @@ test("pops of many members wait for each other, but not while the shard catches 
   expect(proposed()).toBe("a b few");
   for (let i = 0; i < 3; i++) turn();
   expect(proposed()).toBe("a b few c");
+});
+
+test("pops do not keep a long copy out", () => {
+  const { leading, router, pop, heavy, proposed } = begin();
+  pop(router.newOrdering(), "popped", 30_000);
+  heavy(router.newOrdering(), "long", 16);
+  leading.turn();
+  expect(proposed()).toBe("popped long");
 });
 
 test("what waits for a client that has gone is not executed", () => {
