@@ -1,6 +1,6 @@
 /**
- * What a command on collections may add to its bucket, from the command alone. Pops, removals and trims add nothing, so
- * they work above a quota. Main thread only.
+ * What a command on collections may add to its bucket or take from it, from the command alone. Pops, removals and trims
+ * add nothing, so they work above a quota. Main thread only.
  */
 import type { CollectionCommand } from "../../keys/collections/command.ts";
 import { decodeCall, rowOfCall } from "../../keys/collections/commands.ts";

@@ -1,6 +1,6 @@
 /**
  * Estimates the bytes of long values that are copied when a command is applied. A command of a few bytes may change,
- * copy or answer values of many MiB.
+ * copy or answer values of many MiB. The members that it pops are estimated separately.
  *
  * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value
  * counts as short if it has left the memtables and was not written since this node began to lead. A collection that is

@@ -195,6 +195,17 @@ test.each([
   expect([8, 8, MIB / 4, 8, 8].map(poll)).toEqual([9, 0, 0, 4, 0]);
 });
 
+test("pops under way do not count after the node has stopped leading", () => {
+  const load = newLoad();
+  const pop = callOf("lpop key 100000");
+  load.weigh(1, pop);
+  load.added(1);
+  load.weigh(1, pop);
+  expect(load.hasRoomForPops).toBe(false);
+  load.forget();
+  expect(load.hasRoomForPops).toBe(true);
+});
+
 test("a commit with several parts in the shard counts only before it holds a lock", () => {
   const counts = (part: number, waitPolicy: number): boolean => {
     const lock = { sequence: 1, stream: 1, part, home: 0, leaseMs: 1, waitPolicy, keys: [], ranges: [], staged: [] };
