@@ -252,6 +252,7 @@ export class NodeLog implements KnownLog {
     }
     if (isConfigurationEntry(entry)) {
       this.changeCount += 1;
+      this.#rules.checkChange(this.#shard, term, this.voters);
       this.#configurations.push({ index, voters: votersIn(entry.subarray(ENTRY_HEADER_BYTES)) });
     }
     const previousTerm = this.termAt(index - 1);

@@ -8,7 +8,8 @@
  *                           term
  *   leader completeness     an entry that was committed in a term is in the log of the leader of every later term
  *   state machine safety    all nodes commit the same entry at an index
- *   membership              a log is given up only by a node that a committed configuration does not name
+ *   membership              a log is given up only by a node that a committed configuration does not name, and a leader
+ *                           changes the configuration only after a majority has an entry of its term
  *
  * The messages between a node and its shards are sufficient for this (node-log.ts), so production code is not involved.
  * state-watch.ts checks state machine safety for states, and committed-writes.ts checks the content of entries.
@@ -50,6 +51,8 @@ export class RaftRules {
   readonly #configurations = new Map<string, readonly string[]>();
   /** The names of leaders, by shard and term. */
   readonly #leaders = new Map<string, string>();
+  /** The nodes that have written an entry of a term, by shard and term; null once that term has a configuration. */
+  readonly #writers = new Map<string, Set<string> | null>();
 
   /** True if the node was not known as the leader of this term. */
   elected(shard: number, term: number, name: string): boolean {
@@ -75,6 +78,7 @@ export class RaftRules {
     by: string,
   ): void {
     this.writes.appended(shard, bytes);
+    this.#writers.getOrInsert(`${shard}/${term}`, new Set())?.add(by);
     const key = `${shard}/${index}/${term}`;
     if (isConfigurationEntry(bytes)) this.#configurations.set(key, namesIn(bytes));
     const checksum = crc32(bytes, 0);
@@ -92,6 +96,18 @@ export class RaftRules {
       const terms = `term ${known.previousTerm} at ${known.by}, of term ${previousTerm} at ${by}`;
       this.violations.push(`${which} stands behind an entry of ${terms}`);
     }
+  }
+
+  /**
+   * Call this before a configuration is appended; `voters` are those that it replaces. Without this rule, the changes of
+   * two leaders can have majorities that do not overlap, but only rare schedules lose an entry by that.
+   */
+  checkChange(shard: number, term: number, voters: readonly string[]): void {
+    const writers = this.#writers.get(`${shard}/${term}`);
+    if (writers === null || voters.length === 0) return;
+    this.#writers.set(`${shard}/${term}`, null);
+    if (2 * voters.filter((name) => writers?.has(name)).length > voters.length) return;
+    this.violations.push(`the members of shard ${shard} change in term ${term} before a majority has an entry of it`);
   }
 
   /** Whether a committed configuration at this index does not name the node. */

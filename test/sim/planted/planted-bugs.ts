@@ -64,8 +64,13 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
       {
         file: "src/shard/apply/apply-session.ts",
         text: "if (session === null) return NO_SUCH_SESSION;",
-        replacement:
-          "if (timeOf(context) === null) return context.command.type === CommandType.put ? NO_SUCH_SESSION : null;",
+        // Only a single put is still refused.
+        replacement: "if (session === null) return context.command.type === CommandType.put ? NO_SUCH_SESSION : null;",
+      },
+      {
+        file: "src/shard/apply/apply-session.ts",
+        text: "const SESSIONS_MAX =",
+        replacement: 'import { CommandType } from "../../record/command-format.ts"; const SESSIONS_MAX =',
       },
     ],
     seedCount: 20,
