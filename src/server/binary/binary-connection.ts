@@ -35,7 +35,7 @@ import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
 import { LoginGuard } from "./guard.ts";
 import { ARGUMENT_BYTES, OPERATION_BYTES } from "../port/underway.ts";
-import { failure } from "./replies.ts";
+import { failure, TOO_MANY_REQUESTS } from "./replies.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 const ARGUMENTS_PER_OPERATION = 4;
@@ -64,7 +64,6 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   readonly #frames = new BinaryFrameReader(crc32Range);
   readonly #output: FrameOutput;
   readonly #timer: RequestTimer;
-  #compression: CompressionName | null = null;
   #magicBytes = 0;
   /** The expanded size of the last request. */
   #bodyBytes = 0;
@@ -80,7 +79,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   get unansweredCount(): number {
-    return this.session.unansweredCount;
+    return this.session.pending.count;
   }
 
   get unsentBytes(): number {
@@ -110,11 +109,11 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   protected get underwayCount(): number {
-    return this.session.keyOperationCount;
+    return this.session.pending.keyWeight;
   }
 
   protected isUnanswered(id: number): boolean {
-    return this.session.isUnderway(id);
+    return this.session.pending.isUnderway(id);
   }
 
   protected get mayHoldLocks(): boolean {
@@ -158,11 +157,11 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   get openCount(): number {
-    return this.session.openCount;
+    return this.session.pending.weight;
   }
 
   get openReadCount(): number {
-    return this.session.openReadCount;
+    return this.session.pending.openReadCount;
   }
 
   get readAccount(): MemoryAccount {
@@ -217,7 +216,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   protected answerAsUnknown(): void {
-    this.session.giveUp();
+    this.session.pending.giveUpAll();
   }
 
   /** An idle reader and an empty output hold no memory. */
@@ -242,7 +241,6 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
   }
 
   agreed(compression: CompressionName | null): void {
-    this.#compression = compression;
     this.#output.compression = compression;
     this.#frames.frameBytesMax = this.port.binary.limits.frameBytesMax;
   }
@@ -311,7 +309,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     if (request.type === "credit" || request.type === "cancel") return true;
     // If a rollback were refused, the transaction would keep its locks until its timeout.
     if (request.type === "rollback") return true;
-    this.reply(requestId, failure("RATE_LIMITED", "too many requests a second; it was not executed", "safe"));
+    this.reply(requestId, TOO_MANY_REQUESTS);
     return false;
   }
 
@@ -333,8 +331,9 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   #bodyOf({ isCompressed, body }: BinaryFrame): Uint8Array {
     if (!isCompressed) return body;
-    if (this.#compression === null) throw new EnvelopeError("PROTOCOL", "a compressed body, and none was agreed upon");
+    const { compression } = this.#output;
+    if (compression === null) throw new EnvelopeError("PROTOCOL", "a compressed body, and none was agreed upon");
     const { expandedBytes, compressed } = compressedParts(body, this.port.binary.limits.frameBytesMax);
-    return expand(this.#compression, compressed, expandedBytes);
+    return expand(compression, compressed, expandedBytes);
   }
 }

@@ -62,9 +62,9 @@ export class BinarySession {
   readonly #coordinator: Coordinator;
   readonly #sink: ReplySink;
   readonly #guard: Guard;
-  readonly #pending: PendingRequests;
   readonly #parts: SessionParts;
   readonly #past: PastRequests;
+  readonly pending: PendingRequests;
   readonly keys: KeyRequests;
   readonly transactions: TransactionRequests;
   readonly scans: ClientScans;
@@ -83,8 +83,8 @@ export class BinarySession {
     this.#guard = guard;
     this.#coordinator = services.coordinator;
     this.#sink = sink;
-    this.#pending = new PendingRequests(services.clock, sink);
-    const parts = { ...services, pending: this.#pending, sink, guard };
+    this.pending = new PendingRequests(services.clock, sink);
+    const parts = { ...services, pending: this.pending, sink, guard };
     this.#parts = parts;
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
@@ -104,30 +104,6 @@ export class BinarySession {
     return this.#greeting === "under way";
   }
 
-  /** Operations under way: a batch counts as many as it has. */
-  get openCount(): number {
-    return this.#pending.weight;
-  }
-
-  get keyOperationCount(): number {
-    return this.#pending.keyWeight;
-  }
-
-  /** Whether this request has no answer, and will get one by itself. */
-  isUnderway(id: number): boolean {
-    const pending = this.#pending.find(id);
-    return pending !== null && (pending.kind !== "other" || pending.mayWrite);
-  }
-
-  get openReadCount(): number {
-    return this.#pending.openReadCount;
-  }
-
-  /** Requests without an answer. */
-  get unansweredCount(): number {
-    return this.#pending.count;
-  }
-
   /**
    * Handles a request that arrived at `receivedMs` on the monotonic clock. Throws PROTOCOL if its id is invalid or in
    * use, so that it cannot be answered. Then the connection must be closed.
@@ -138,10 +114,10 @@ export class BinarySession {
       this.watches.account(request.target, request.credits);
       return this.scans.account(request.target, request.credits);
     }
-    if (request.type === "cancel") return this.#pending.cancel(request.target);
+    if (request.type === "cancel") return this.pending.cancel(request.target);
     if (request.type === "trace") return;
     if (id === NO_REQUEST) throw new EnvelopeError("PROTOCOL", "a request with the id 0");
-    if (this.#pending.find(id) !== null) throw new EnvelopeError("PROTOCOL", `a second request with the id ${id}`);
+    if (this.pending.find(id) !== null) throw new EnvelopeError("PROTOCOL", `a second request with the id ${id}`);
     if (request.type === "hello") return this.#greet(id, request);
     const objection = this.#guard.objection(request);
     if (objection !== null) return this.#sink.reply(id, objection);
@@ -165,14 +141,9 @@ export class BinarySession {
       this.#tellTopology(this.#services.topology.current());
   }
 
-  /** The node stops, and cannot wait for the open requests any longer. */
-  giveUp(): void {
-    this.#pending.giveUpAll();
-  }
-
   /** The client has disconnected. */
   end(): void {
-    this.#pending.close();
+    this.pending.close();
     this.transactions.end();
     this.#services.topology.remove(this.#tellTopology);
     this.#coordinator.clients.endOrdering(this.keys.ordering);
@@ -190,11 +161,11 @@ export class BinarySession {
     const refusal = hello.watchesTopology ? this.#refusal : null;
     if (refusal !== null) return this.#sink.reply(id, refusal);
     this.#greeting = "under way";
-    const pending = this.#pending.beginOther(id, Number.POSITIVE_INFINITY, false);
+    const pending = this.pending.beginOther(id, Number.POSITIVE_INFINITY, false);
     this.#guard.admit(hello.credentials, (problem) => {
       this.#greeting = problem === null ? "done" : "due";
       if (problem === null) this.#welcome(pending, hello, version);
-      else this.#pending.finish(pending, problem);
+      else this.pending.finish(pending, problem);
       this.#sink.eased();
     });
   }
@@ -213,7 +184,7 @@ export class BinarySession {
     this.clientVersion = shown(hello.clientVersion);
     const node = this.#coordinator.status.nodeName;
     const facts = { version, serverVersion, node, compression, limits, topology: this.#visible(topology.current()) };
-    this.#pending.finish(pending, { type: "welcome", ...facts });
+    this.pending.finish(pending, { type: "welcome", ...facts });
     this.#sink.agreed(compression);
     this.#watchesTopology = hello.watchesTopology;
     if (hello.watchesTopology) topology.add(this.#tellTopology);
@@ -252,19 +223,19 @@ export class BinarySession {
         return this.#sink.reply(id, this.#status());
       case "openSession":
       case "closeSession": {
-        const pending = this.#pending.beginOther(id, deadlineMs, true);
+        const pending = this.pending.beginOther(id, deadlineMs, true);
         const { clients } = this.#coordinator;
         const { sessionOwner } = this.#guard;
         const work =
           request.type === "openSession"
             ? clients.openSession(sessionOwner, request.ttlMs)
             : clients.closeSession(ownedSession(sessionOwner, request.session));
-        return runCatching<unknown>(work, (outcome) => this.#pending.finish(pending, sessionReply(outcome)));
+        return runCatching<unknown>(work, (outcome) => this.pending.finish(pending, sessionReply(outcome)));
       }
       default:
         if (isIn(MODULE_REQUESTS, request)) return this.#moduleRequest(id, request, deadlineMs);
         if (isIn(BUCKET_REQUESTS, request)) return handleBucketRequest(this.#parts, id, request, deadlineMs);
-        if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs, this.#guard.sessionOwner);
+        if (isIn(PAST_REQUESTS, request)) return this.#past.handle(id, request, deadlineMs);
         return this.transactions.handle(id, request, deadlineMs);
     }
   }

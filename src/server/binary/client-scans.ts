@@ -10,7 +10,7 @@ import { viewAt, whenOf } from "../scan/past-points.ts";
 import { OneMomentScan } from "./one-moment-scan.ts";
 import type { SessionParts } from "./pending-requests.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { failure, readFailure } from "./replies.ts";
 import { type ScanEvents, type ScanSource, ScanStream } from "./scan-stream.ts";
 import { supports } from "../../core/bucket-kinds.ts";
 
@@ -58,7 +58,7 @@ export class ClientScans {
       page: (entries, isLast) => {
         // The user may have lost the right since the scan began.
         const objection = this.#session.guard.objection(scan);
-        if (objection !== null) return this.#end(id, objection);
+        if (objection !== null) return this.#session.pending.fail(id, objection);
         total += entries.length;
         if (isLast) {
           const count = { type: "integer", value: BigInt(total) } as const;
@@ -66,9 +66,8 @@ export class ClientScans {
         } else if (isCount) this.#session.clock.soon(() => stream.account(1));
         else this.#session.sink.reply(id, { type: "page", entries, isLast });
       },
-      failed: ({ code, message }) =>
-        this.#session.pending.answerEarly(pending, failure(code, message, readRetry(code))),
-      starved: () => (isCount ? undefined : this.#end(id)),
+      failed: (error) => this.#session.pending.answerEarly(pending, readFailure(error)),
+      starved: () => (isCount ? undefined : this.#session.pending.fail(id, ENDING)),
       ended: () => {
         if (source instanceof OneMomentScan) source.end();
         this.#session.pending.end(pending.tag);
@@ -104,7 +103,7 @@ export class ClientScans {
 
   /** Ends all scans. Another connection may continue them. */
   stop(): void {
-    for (const id of [...this.#streams.keys()]) this.#end(id);
+    for (const id of [...this.#streams.keys()]) this.#session.pending.fail(id, ENDING);
   }
 
   #sourceOf(request: ScanRequest | ScanAtRequest): ScanSource {
@@ -129,11 +128,6 @@ export class ClientScans {
     return since === null
       ? viewAt(moments, at, this.#session.guard.sessionOwner)
       : moments.differences(whenOf(since), whenOf(at));
-  }
-
-  #end(id: number, reply = ENDING): void {
-    const { pending } = this.#session;
-    pending.answerEarly(pending.find(id), reply);
   }
 }
 

@@ -11,7 +11,7 @@ import type { RequestOf } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import { problemWith } from "./key-commands.ts";
 import type { PendingRequest, SessionParts } from "./pending-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { failure, readFailure } from "./replies.ts";
 
 /** The memory of a wait, here and at its leader, besides the copies of its key and group. */
 const WAIT_BYTES = 1024;
@@ -74,6 +74,6 @@ export class ClientWaits {
 }
 
 function replyOf(result: Result): BinaryReply {
-  if (result.kind === "error") return failure(result.code, result.message, readRetry(result.code));
+  if (result.kind === "error") return readFailure(result);
   return { type: "flag", value: result === FOUND };
 }

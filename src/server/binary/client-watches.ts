@@ -5,11 +5,10 @@
  */
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import type { RunningWatch } from "../../cluster/changes/watching.ts";
-import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { WatchRequest } from "../../wire/binary-request-format.ts";
 import { bucketNameProblem } from "./bucket-requests.ts";
 import type { SessionParts } from "./pending-requests.ts";
-import { failure, readRetry } from "./replies.ts";
+import { failure, readFailure } from "./replies.ts";
 
 const WATCHES_MAX = 10_000;
 /** The limit for the keys of all watches together. */
@@ -51,11 +50,11 @@ export class ClientWatches {
       page: (changes, token) => {
         // The user may have lost the right since the watch began.
         const objection = this.#session.guard.objection(request);
-        if (objection !== null) return this.#end(id, objection);
+        if (objection !== null) return this.#session.pending.fail(id, objection);
         watch.credits -= 1;
         this.#session.sink.reply(id, { type: "changes", token, changes });
       },
-      failed: (code, message) => this.#end(id, failure(code, message, readRetry(code))),
+      failed: (code, message) => this.#session.pending.fail(id, readFailure({ code, message })),
     });
     const watch: OpenWatch = { running, credits: request.credits };
     this.#watches.set(id, watch);
@@ -87,7 +86,7 @@ export class ClientWatches {
 
   /** Ends all watches. Another connection may resume them. */
   stop(): void {
-    for (const id of this.#watches.keys()) this.#end(id, ENDING);
+    for (const id of this.#watches.keys()) this.#session.pending.fail(id, ENDING);
   }
 
   #mayLeave(watch: OpenWatch, valueBytes: number): boolean {
@@ -113,10 +112,5 @@ export class ClientWatches {
       readAccount.release(byteCount);
       this.resume();
     });
-  }
-
-  #end(id: number, reply: ErrorReply): void {
-    const { pending } = this.#session;
-    pending.answerEarly(pending.find(id), reply);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { crc32Range } from "../../core/bytes/crc32.ts";
-import type { Connection } from "../../env/network.ts";
+import type { Connection, SendOutcome } from "../../env/network.ts";
 import { beginBinaryFrame, BINARY_HEADER_BYTES, endBinaryFrame, replaceBody } from "../../wire/binary-format.ts";
 import type { CompressionName } from "../../wire/binary-messages.ts";
 import { type BinaryReply, encodeReply, ReplyType } from "../../wire/binary-reply-format.ts";
@@ -57,7 +57,7 @@ export class FrameOutput {
   }
 
   /** Sends at most `bytesMax` bytes: "sent" all, "full" socket, "more" remains, or the connection is "gone". */
-  send(connection: Connection, bytesMax: number): "sent" | "full" | "more" | "gone" {
+  send(connection: Connection, bytesMax: number): SendOutcome {
     const writer = this.#writer;
     if (writer === null) return "sent";
     const all = writer.length - this.#sent;

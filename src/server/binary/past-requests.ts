@@ -29,11 +29,11 @@ export class PastRequests {
     this.#session = session;
   }
 
-  /** `owner`: the user to whom the client's snapshots belong. */
-  handle(id: number, request: PastRequest, deadlineMs: number, owner: string): void {
+  handle(id: number, request: PastRequest, deadlineMs: number): void {
     const problem = this.#problem(request);
     if (problem !== null) return this.#session.sink.reply(id, problem);
     const { moments } = this.#session.coordinator;
+    const owner = this.#session.guard.sessionOwner;
     const pending = this.#session.pending.beginOther(id, deadlineMs, false);
     const done: Done = (result) => this.#session.pending.finish(pending, replyOf(result));
     const ended = (outcome: unknown): void =>

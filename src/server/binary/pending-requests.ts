@@ -10,7 +10,7 @@ import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.ts";
 import { type ReplyForm, failure, readRetry } from "./replies.ts";
-import type { CompressionName } from "../../wire/binary-messages.ts";
+import type { CompressionName, ErrorReply } from "../../wire/binary-messages.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { STOPPED_BEFORE_RESULT } from "../command/texts.ts";
 import type { Guard } from "./guard.ts";
@@ -52,6 +52,8 @@ const STOPPED = failure("SHUTTING_DOWN", "this node is stopping; use another one
 export class PendingRequests {
   /** Operations under way whose answers may be as large as a value. */
   openReadCount = 0;
+  /** Operations under way, including those of requests that were answered early. A batch counts as many as it has. */
+  weight = 0;
   /** The part of `weight` that is operations on keys. Others, such as scans, may stay open for any time. */
   keyWeight = 0;
   readonly #clock: Clock;
@@ -61,18 +63,12 @@ export class PendingRequests {
   readonly #byId = new Map<number, PendingRequest>();
   /** The reads that follow writes, each with the writes that have no answer yet. */
   readonly #followers = new Map<() => void, Set<PendingRequest>>();
-  #weight = 0;
   #timer: Timer | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock, sink: ReplySink) {
     this.#clock = clock;
     this.#sink = sink;
-  }
-
-  /** Operations under way, including those of requests that were answered early. */
-  get weight(): number {
-    return this.#weight;
   }
 
   /** Requests without an answer. */
@@ -88,6 +84,12 @@ export class PendingRequests {
 
   find(id: number): PendingRequest | null {
     return this.#byId.get(id) ?? null;
+  }
+
+  /** Whether this request has no answer, and will get one by itself. */
+  isUnderway(id: number): boolean {
+    const pending = this.find(id);
+    return pending !== null && (pending.kind !== "other" || pending.mayWrite);
   }
 
   /** A request whose operations return with its tag, or are collected by another object. */
@@ -112,7 +114,7 @@ export class PendingRequests {
     const pending: PendingRequest = { tag, id, deadlineMs, forms, kind, mayWrite, isAnswered: false, stop: null };
     this.#byTag[tag] = pending;
     this.#byId.set(id, pending);
-    this.#weight += weightOf(pending);
+    this.weight += weightOf(pending);
     this.keyWeight += forms.length;
     if (deadlineMs < this.#timerMs) this.#arm(deadlineMs);
     return pending;
@@ -124,7 +126,7 @@ export class PendingRequests {
     assert(pending !== null, "an operation comes back once");
     this.#byTag[tag] = null;
     this.#freeTags.push(tag);
-    this.#weight -= weightOf(pending);
+    this.weight -= weightOf(pending);
     this.keyWeight -= pending.forms.length;
     return pending;
   }
@@ -163,8 +165,14 @@ export class PendingRequests {
   }
 
   /** Sends the last reply of a request whose operations may continue. Does nothing if it has been answered. */
-  answerEarly(pending: PendingRequest | null, reply: BinaryReply): void {
-    if (pending !== null && this.answer(pending)) this.#sink.reply(pending.id, reply);
+  answerEarly(pending: PendingRequest, reply: BinaryReply): void {
+    if (this.answer(pending)) this.#sink.reply(pending.id, reply);
+  }
+
+  /** As `answerEarly`, for the request with this id. */
+  fail(id: number, error: ErrorReply): void {
+    const pending = this.find(id);
+    if (pending !== null) this.answerEarly(pending, error);
   }
 
   cancel(id: number): void {

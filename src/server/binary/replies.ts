@@ -64,6 +64,7 @@ export const DONE = {
 } as const;
 const STAMP = new DataView(new ArrayBuffer(8));
 const CONFLICT = failure("CONFLICT", "the condition does not hold; nothing was done");
+export const TOO_MANY_REQUESTS = failure("RATE_LIMITED", "too many requests a second; it was not executed");
 
 export function failure(code: ErrorCode, message: string, retry: Retry = retryOf(code)): ErrorReply {
   return { type: "error", code, message, retry };

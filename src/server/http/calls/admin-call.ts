@@ -18,9 +18,9 @@ import { ConnectionShare } from "../../port/connection-share.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
-import { TOO_MANY_REQUESTS } from "./session-call.ts";
 import { codeOfDoubt, HttpError, thrown } from "../http-reply.ts";
 import { OVER_RATE } from "../../command/texts.ts";
+import { TOO_MANY_REQUESTS } from "../../binary/replies.ts";
 
 /** The cost in the units of connection-share.ts. */
 const CALL_COST = 10;

@@ -14,7 +14,7 @@ import type { ConnectionLogin } from "../../access/connection-login.ts";
 import type { BinaryPort } from "../../binary/binary-connection.ts";
 import { BinarySession } from "../../binary/binary-session.ts";
 import { LoginGuard } from "../../binary/guard.ts";
-import { failure } from "../../binary/replies.ts";
+import { failure, TOO_MANY_REQUESTS } from "../../binary/replies.ts";
 import type { ReplySink } from "../../binary/pending-requests.ts";
 import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
@@ -32,7 +32,6 @@ const REQUEST_ID = 1;
 /** Costs in the units of connection-share.ts. */
 const HTTP_COST = 40;
 const ARGUMENTS_PER_OPERATION = 4;
-export const TOO_MANY_REQUESTS = failure("RATE_LIMITED", "too many requests a second; it was not executed");
 
 export class SessionCall implements PortClient, ReplySink, TurnTaker {
   /** The client port does not list it. */
