@@ -2,8 +2,8 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import type { GrowthOptions, GrowthPlan, GrowthProgress, MoveTarget } from "../../core/reports/growth-report.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { INVALID_BUCKET, isBucketName } from "../access/bucket-name.ts";
 import { act, type Actor, perform, query } from "./actor.ts";
+import { onBucket } from "./buckets.ts";
 
 export interface MoveOptions extends GrowthOptions {
   /** Whether the answer waits for the end of the move. Default: true. */
@@ -33,8 +33,7 @@ export function growthProgress(actor: Actor): Waiting<GrowthProgress> {
 export function moveBucket(actor: Actor, name: string, target: MoveTarget, options: MoveOptions): Waiting<number> {
   const { growth } = actor.coordinator;
   const task = { ...act("bucket|move", name, moveDetails(target, options)), bucket: name };
-  return perform(actor, task, function* () {
-    if (!isBucketName(name)) throw INVALID_BUCKET;
+  return onBucket(actor, name, task, function* () {
     const ticket = yield* growth.move(name, target, options);
     const failure = options.wait === false ? null : yield* growth.ended(ticket);
     if (failure !== null) throw new EnvelopeError("CONFLICT", `'${name}' stays where it is: ${failure}`);
@@ -45,10 +44,7 @@ export function moveBucket(actor: Actor, name: string, target: MoveTarget, optio
 /** Returns false if the bucket is not being moved, or is already being switched. */
 export function cancelMove(actor: Actor, name: string): Waiting<boolean> {
   const task = { ...act("bucket|move", name, { to: "cancel" }), bucket: name };
-  return perform(actor, task, function* () {
-    if (!isBucketName(name)) throw INVALID_BUCKET;
-    return yield* actor.coordinator.growth.cancel(name);
-  });
+  return onBucket(actor, name, task, () => actor.coordinator.growth.cancel(name));
 }
 
 export function moveDetails(target: MoveTarget, options: GrowthOptions): Readonly<Record<string, string>> {

@@ -11,7 +11,7 @@ import type { Waiting } from "../../core/waiting.ts";
 import type { AccessRecord } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { hasUserManager, NO_MANAGER, putEntry } from "./access-entries.ts";
+import { hasUserManager, isManageable, NO_MANAGER } from "./access-entries.ts";
 import { act, perform } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
@@ -27,7 +27,7 @@ export function restoreUsers(actor: LoginActor, rows: Uint8Array, replaces: bool
     const steps = plan(access, saved, replaces);
     if (steps === null) throw NO_MANAGER;
     for (const [kind, name, record] of steps)
-      yield* putEntry(access, kind, name, access.content[kind].get(name)?.revision ?? 0, record);
+      yield* access.admin.change(kind, name, access.content[kind].get(name)?.revision ?? 0, record);
     return [...new Set(steps.map(([kind, name]) => `${kind === "users" ? "user" : "role"}/${name}`))];
   });
 }
@@ -48,7 +48,7 @@ function plan(access: Access, saved: AccessContent, replaces: boolean): Step[] |
   const roles = [...saved.roles].filter(([name]) => replaces || !content.roles.has(name));
   const allUsers = new Map([...content.users, ...users]);
   const allRoles = new Map([...content.roles, ...roles]);
-  if (!access.isOpenWith(allUsers) && !hasUserManager(allUsers, allRoles)) return null;
+  if (!isManageable(access, allUsers, allRoles)) return null;
   const userSteps = users.map((user): Step => ["users", ...user]);
   const roleSteps = roles.map((role): Step => ["roles", ...role]);
   const manager = users.find((user) => hasUserManager(new Map([user]), allRoles));

@@ -6,7 +6,7 @@ import { type Grant, isAccessName } from "../../record/system/access-format.ts";
 import type { Access } from "../access/access.ts";
 import { grantDetails } from "../access/act-details.ts";
 import { BUILT_IN_ROLES, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
-import { hasUserManager, INVALID_NAME, NO_MANAGER, putEntry, removeEntry, putUserEntry } from "./access-entries.ts";
+import { INVALID_NAME, isManageable, NO_MANAGER, putUserEntry } from "./access-entries.ts";
 import { act, inquire, InUse, NotFound, type Parsed, perform, query } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
@@ -57,7 +57,7 @@ export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boo
     if (known === undefined) throw notChangeable(name);
     if (isForced instanceof EnvelopeError) throw isForced;
     rest.delete(name);
-    if (!isManageable(access, rest)) throw NO_MANAGER;
+    if (!staysManageable(access, rest)) throw NO_MANAGER;
     const holders = holdersOf(access, name);
     if (holders.length > 0 && !isForced) {
       throw new InUse(`the role is in use by ${listed(holders)}: ROLE DEL ${name} FORCE takes it from them`);
@@ -67,7 +67,7 @@ export function removeRole(actor: LoginActor, name: string, isForced: Parsed<boo
       if (user !== undefined)
         yield* putUserEntry(access, holder, { ...user, roles: user.roles.filter((role) => role !== name) });
     }
-    yield* removeEntry(access, "roles", name, known.revision);
+    yield* access.admin.remove("roles", name, known.revision);
   });
 }
 
@@ -94,13 +94,13 @@ function* saveRole(access: Access, name: string, grants: Parsed<readonly Grant[]
     throw invalidArgument(`${listed(holders)} ${advice}`);
   }
   const after = { grants, revision: roles.get(name)?.revision ?? 0 };
-  if (!isManageable(access, new Map(roles).set(name, after))) throw NO_MANAGER;
-  yield* putEntry(access, "roles", name, after.revision, after);
+  if (!staysManageable(access, new Map(roles).set(name, after))) throw NO_MANAGER;
+  yield* access.admin.change("roles", name, after.revision, after);
 }
 
-function isManageable(access: Access, roles: AccessContent["roles"]): boolean {
+function staysManageable(access: Access, roles: AccessContent["roles"]): boolean {
   const { users } = access.content;
-  return users.size === 0 || access.isOpenWith(users) || hasUserManager(users, roles);
+  return users.size === 0 || isManageable(access, users, roles);
 }
 
 function holdersOf({ content }: Access, role: string): string[] {

@@ -16,7 +16,7 @@ import {
   TOKEN_SECONDS_MAX,
   userRevocation,
 } from "../access/tokens.ts";
-import { NO_USER, putEntry, removeEntry } from "./access-entries.ts";
+import { userNamed } from "./access-entries.ts";
 import { act, inquire, type Parsed, perform, query } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 
@@ -62,8 +62,7 @@ export function issueToken(
 ): Waiting<IssuedToken> {
   const { access, coordinator } = actor;
   return perform(actor, act("token|issue", name, { seconds, ...grantDetails(limits) }), function* () {
-    const user = access.content.users.get(name);
-    if (user === undefined) throw NO_USER;
+    const user = userNamed(access, name);
     if (seconds < 1 || seconds > TOKEN_SECONDS_MAX)
       throw invalidArgument(`a token lives 1 to ${TOKEN_SECONDS_MAX} seconds`);
     if (limits instanceof EnvelopeError) throw limits;
@@ -102,11 +101,9 @@ export function revokeToken(actor: LoginActor, given: string): Waiting {
 
 /** Revokes all present tokens of the user. Later ones are valid. */
 export function revokeUserTokens(actor: LoginActor, name: string): Waiting {
-  return perform(actor, act("token|revoke", "", { user: name }), function* () {
-    const user = actor.access.content.users.get(name);
-    if (user === undefined) throw NO_USER;
-    yield* revokeAllOf(actor.access, user.id);
-  });
+  return perform(actor, act("token|revoke", "", { user: name }), () =>
+    revokeAllOf(actor.access, userNamed(actor.access, name).id),
+  );
 }
 
 /** Adds a key first, so that one always signs. Then the old keys retire, or with `isNow` they are removed. */
@@ -119,8 +116,8 @@ export function rotateTokenKey(actor: LoginActor, isNow: boolean): Waiting {
     for (const [id, key] of old) {
       const isRetired = key.retiredMs > 0;
       if (isNow || (isRetired && nowMs > key.retiredMs + LIFETIME_MS_MAX))
-        yield* removeEntry(access, "tokenKeys", id, key.revision);
-      else if (!isRetired) yield* putEntry(access, "tokenKeys", id, key.revision, { ...key, retiredMs: nowMs });
+        yield* access.admin.remove("tokenKeys", id, key.revision);
+      else if (!isRetired) yield* access.admin.change("tokenKeys", id, key.revision, { ...key, retiredMs: nowMs });
     }
   });
 }
@@ -143,16 +140,16 @@ function* putRevocation(access: Access, entry: string, expiresMs: number): Waiti
   const nowMs = access.wallMs();
   const ended = [...access.content.revocations].filter(([, other]) => nowMs > other.expiresMs + FORGET_MS);
   for (const [other, { revision }] of ended.slice(0, FORGET_COUNT)) {
-    runCatching(removeEntry(access, "revocations", other, revision));
+    runCatching(access.admin.remove("revocations", other, revision));
   }
   const known = access.content.revocations.get(entry)?.revision ?? 0;
-  yield* putEntry(access, "revocations", entry, known, { expiresMs, revision: 0 });
+  yield* access.admin.change("revocations", entry, known, { expiresMs, revision: 0 });
 }
 
 function* addKey({ access, coordinator }: LoginActor): Waiting {
   const secret = crypto.getRandomValues(new Uint8Array(SECRET_BYTES));
   const record = { secret, createdMs: coordinator.wallMs(), retiredMs: 0, revision: 0 };
-  yield* putEntry(access, "tokenKeys", `k${randomHex().slice(0, 12)}`, 0, record);
+  yield* access.admin.change("tokenKeys", `k${randomHex().slice(0, 12)}`, 0, record);
 }
 
 function randomHex(): string {

@@ -3,7 +3,6 @@
  * passwords are overwritten once they are hashed or refused. Main thread only.
  */
 import { Feature } from "../../cluster/api/features.ts";
-import type { AccessContent } from "../../cluster/catalog/access-catalog.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { awaited, catching, type Waiting } from "../../core/waiting.ts";
 import { type Grant, isAccessName, type UserRecord } from "../../record/system/access-format.ts";
@@ -13,15 +12,7 @@ import { ANYBODY } from "../access/principal.ts";
 import { BUILT_IN_ROLES, givenRoles, isDefaultLeftOpen, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
 import type { UserOptions } from "../access/user-options.ts";
 import type { AdminOperation } from "../command/command-rights.ts";
-import {
-  hasUserManager,
-  INVALID_NAME,
-  NO_MANAGER,
-  NO_USER,
-  putEntry,
-  removeEntry,
-  putUserEntry,
-} from "./access-entries.ts";
+import { INVALID_NAME, isManageable, NO_MANAGER, putUserEntry, userNamed } from "./access-entries.ts";
 import { act, inquire, InUse, type Parsed, perform, query, type Task } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";
 import { revokeAllOf, userRevocationProblem } from "./tokens.ts";
@@ -47,11 +38,7 @@ export function listUsers(actor: LoginActor): Waiting<UserInfo[]> {
 }
 
 export function describeUser(actor: LoginActor, name: string): Waiting<UserInfo> {
-  return inquire(actor, query("user|info", name), () => {
-    const user = actor.access.content.users.get(name);
-    if (user === undefined) throw NO_USER;
-    return infoOf(name, user);
-  });
+  return inquire(actor, query("user|info", name), () => infoOf(name, userNamed(actor.access, name)));
 }
 
 export function addUser(actor: LoginActor, name: string, options: Parsed<UserOptions>): Waiting {
@@ -65,8 +52,7 @@ export function addUser(actor: LoginActor, name: string, options: Parsed<UserOpt
 
 export function changeUser(actor: LoginActor, name: string, options: Parsed<UserOptions>): Waiting {
   return performWiping(actor, act("user|set", name, userDetails(options)), options, function* () {
-    const known = actor.access.content.users.get(name);
-    if (known === undefined) throw NO_USER;
+    const known = userNamed(actor.access, name);
     if (options instanceof EnvelopeError) throw options;
     yield* saveUser(actor, name, known, options);
   });
@@ -101,11 +87,9 @@ export function* changeOwnPassword(actor: LoginActor, oldPassword: Uint8Array, o
 
 /** Commits the user unchanged, because any change of a user clears its failed logins on every node. */
 export function unlockUser(actor: LoginActor, name: string): Waiting {
-  return perform(actor, act("user|unlock", name), function* () {
-    const known = actor.access.content.users.get(name);
-    if (known === undefined) throw NO_USER;
-    yield* putUserEntry(actor.access, name, known);
-  });
+  return perform(actor, act("user|unlock", name), () =>
+    putUserEntry(actor.access, name, userNamed(actor.access, name)),
+  );
 }
 
 export function removeUser(actor: LoginActor, name: string): Waiting {
@@ -149,7 +133,7 @@ function* saveUser(actor: LoginActor, name: string, known: UserRecord | undefine
   const before = known ?? NEW_USER;
   const after = { ...changedUser(before, options, hash), roles: rolesAfter(name, before, options) };
   if (!isManageable(access, new Map(access.content.users).set(name, after))) throw NO_MANAGER;
-  yield* putEntry(access, "users", name, before.revision, after);
+  yield* access.admin.change("users", name, before.revision, after);
   if (!options.revokesTokens || known === undefined) return;
   const error = yield* catching(revokeAllOf(access, known.id));
   if (error !== undefined) throw new EnvelopeError(error.code, `${error.message}; the user is changed`);
@@ -210,10 +194,6 @@ function rolesAfter(name: string, before: UserRecord, options: UserOptions): rea
   return leavesOpen && name !== ANYBODY.name ? [...roles, LEAVES_DEFAULT_OPEN] : roles;
 }
 
-function isManageable(access: Access, users: AccessContent["users"]): boolean {
-  return access.isOpenWith(users) || hasUserManager(users, access.content.roles);
-}
-
 /** The hash of the second valid password; empty: none. */
 function formerHashOf({ hash, formerHash = "" }: UserRecord, { formerPassword }: UserOptions, isNew: boolean): string {
   if (isNew) return formerPassword === "keep" ? hash : "";
@@ -221,13 +201,12 @@ function formerHashOf({ hash, formerHash = "" }: UserRecord, { formerPassword }:
 }
 
 function* remove(access: Access, name: string): Waiting {
+  const known = userNamed(access, name);
   const rest = new Map(access.content.users);
-  const known = rest.get(name);
-  if (known === undefined) throw NO_USER;
   rest.delete(name);
   if (rest.size === 0 && access.isOpen && name !== ANYBODY.name) {
     // The catalog keeps its last user, so `default` takes the place.
-    yield* putEntry(access, "users", ANYBODY.name, 0, { ...NEW_USER, roles: [LEAVES_DEFAULT_OPEN] });
+    yield* access.admin.change("users", ANYBODY.name, 0, { ...NEW_USER, roles: [LEAVES_DEFAULT_OPEN] });
   } else if (!isManageable(access, rest)) {
     throw NO_MANAGER;
   } else if (!isDefaultLeftOpen(access.content)) {
@@ -235,5 +214,5 @@ function* remove(access: Access, name: string): Waiting {
     const marked = [...rest].filter(([, { roles }]) => roles.includes(LEAVES_DEFAULT_OPEN));
     for (const [other, user] of marked) yield* putUserEntry(access, other, { ...user, roles: givenRoles(user) });
   }
-  yield* removeEntry(access, "users", name, known.revision);
+  yield* access.admin.remove("users", name, known.revision);
 }
