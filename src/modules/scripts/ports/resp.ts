@@ -17,6 +17,7 @@ import type { Invocation } from "../../../server/command/scripting.ts";
 import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../../server/command/texts.ts";
 import { reply, replyLater, replyWhenDone } from "../../../server/command/replies.ts";
 import { compile, stringAt, stringsIn, submit } from "../../../server/command/run-as-script.ts";
+import { hasFlushOption } from "../../../server/commands/admin/buckets.ts";
 
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 const FIRST_KEY = 3;
@@ -126,7 +127,7 @@ function exists(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function flushScripts(client: ConnectedClient, request: RequestArguments): void {
-  if (!hasFlushOption(request)) return client.replyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  if (!hasFlushOption(request, 2)) return client.replyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   const done = replyWhenDone(client);
   client.port.scripts.cache.flush(concernedUser(client), () => done(null));
 }
@@ -143,12 +144,8 @@ function kill(client: ConnectedClient): void {
 
 function flushFunctions(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) client.replyError(unknownForm(request, "FUNCTION"));
-  else if (hasFlushOption(request)) client.replyOk();
+  else if (hasFlushOption(request, 2)) client.replyOk();
   else client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-}
-
-function hasFlushOption(request: RequestArguments): boolean {
-  return request.count === 2 || (request.count === 3 && ["async", "sync"].includes(request.word(2)));
 }
 
 function listFunctions(client: ConnectedClient, request: RequestArguments): void {

@@ -256,12 +256,12 @@ function drop(client: ConnectedClient, request: RequestArguments): void {
 }
 
 function flushdb(client: ConnectedClient, request: RequestArguments): void {
-  if (!isFlushOption(request)) client.replyError(SYNTAX);
+  if (!hasFlushOption(request, 1)) client.replyError(SYNTAX);
   else administer(client, emptyBucket, [client.session.bucket.name]);
 }
 
 function flushall(client: ConnectedClient, request: RequestArguments): void {
-  if (isFlushOption(request)) replyOutcome(client, emptyAll(client.coordinator));
+  if (hasFlushOption(request, 1)) replyOutcome(client, emptyAll(client.coordinator));
   else client.replyError(SYNTAX);
 }
 
@@ -305,11 +305,12 @@ function* emptyIfFilled(coordinator: Coordinator, name: string): Waiting {
   if (!isEmpty) yield* coordinator.buckets.renew(name);
 }
 
-/** ASYNC and SYNC are the same: the keys are gone when the answer arrives, and their space is freed later. */
-function isFlushOption(request: RequestArguments): boolean {
-  if (request.count === 1) return true;
-  const option = request.word(1);
-  return request.count === 2 && (option === "async" || option === "sync");
+/**
+ * Whether the request ends before the word at `first`, or with ASYNC or SYNC there. These two are the same: the keys
+ * are gone when the answer arrives, and their space is freed later.
+ */
+export function hasFlushOption(request: RequestArguments, first: number): boolean {
+  return request.count === first || (request.count === first + 1 && ["async", "sync"].includes(request.word(first)));
 }
 
 function maintain(what: "flush" | "compact"): CommandHandler {
