@@ -1,34 +1,25 @@
 /** The interface of the port for its connections, in any protocol. Main thread only. */
-import type { Coordinator } from "../../cluster/coordinator.ts";
-import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
-import type { Access } from "../access/access.ts";
 import type { ClientMemory } from "../port/client-memory.ts";
-import type { Operations } from "../monitor/operations.ts";
-import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
 import type { Connection, ConnectionHandler } from "../../env/network.ts";
-import type { PortIntake, Stallable } from "../port/port-intake.ts";
+import type { PortIntake } from "../port/port-intake.ts";
 import type { PortOutput } from "../port/port-output.ts";
+import type { Taker } from "../port/underway.ts";
+import type { CommandPort } from "../command/command-client.ts";
 
 /** A connection, as its port uses it. */
-export interface PortClient extends Stallable {
+export interface PortClient extends Taker {
   readonly id: number;
   readonly commandCount: number;
-  flush(): void;
 }
 
-export interface ConnectionPort {
+export interface ConnectionPort
+  extends Pick<CommandPort, "coordinator" | "clock" | "access" | "settings" | "operations" | "traffic"> {
   readonly intake: PortIntake;
   readonly output: PortOutput;
-  readonly coordinator: Coordinator;
-  readonly clock: Clock;
   readonly log: Logger;
-  readonly access: Access;
-  readonly settings: ClientPortSettings;
   readonly memory: ClientMemory;
-  readonly operations: Operations;
-  readonly traffic: Traffic;
   /** Unsent bytes of replies at which the requests of a connection wait. */
   readonly outputPauseBytes: number;
   /** The connection is closed. */

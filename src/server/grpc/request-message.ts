@@ -11,7 +11,7 @@ import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { type Compression, encodeEnvelope } from "@connectrpc/connect/protocol";
 import { EnvelopeError } from "../../core/errors.ts";
-import { DECODED_FACTOR, type Exchange } from "../http/exchange.ts";
+import { DECODED_FACTOR, type Exchange, GONE } from "../http/exchange.ts";
 import { bodyBytesMax, checkJsonFields, FIELDS_MAX, tooManyFields } from "../http/request-input.ts";
 import { SHORT_BYTES } from "../port/arrivals.ts";
 
@@ -55,7 +55,7 @@ function expanded(exchange: Exchange, bytes: Uint8Array, bytesMax: number): Prom
   const expansion = lastExpansion.then(async () => {
     // The expanded size is unknown, so the message waits like a long one.
     await exchange.room?.take(SHORT_BYTES + 1);
-    if (exchange.isGone) throw new EnvelopeError("CANCELLED", "the client has gone");
+    if (exchange.isGone) throw GONE;
     const message = await GZIP.decompress(bytes as Uint8Array<ArrayBuffer>, bytesMax).catch((cause) => {
       throw cause.code === "ERR_BUFFER_TOO_LARGE"
         ? new EnvelopeError("TOO_LARGE", `the expanded message is too large, the limit is ${bytesMax} bytes`)

@@ -23,7 +23,7 @@ const PIECE_BYTES = 64 * 1024;
 const OWN_BYTES = 8 * 1024;
 /** A body of JSON or protobuf takes this multiple of its size as text and objects. */
 export const DECODED_FACTOR = 4;
-const GONE = new EnvelopeError("CANCELLED", "the client has gone");
+export const GONE = new EnvelopeError("CANCELLED", "the client has gone");
 const HTTP2_NO_ERROR = 0;
 const HTTP2_CANCEL = 8;
 
@@ -35,15 +35,11 @@ const USUAL_HEADERS: ReplyHeaders = {
   "x-content-type-options": "nosniff",
 };
 
-/** The state that all exchanges of a port share. */
-export interface ExchangeCommons {
-  readonly longValues: Map<string, LongValue>;
-}
-
 /** The connection of an exchange. */
 export interface ExchangeOwner {
   readonly port: ConnectionPort;
-  readonly commons: ExchangeCommons;
+  /** Shared by all exchanges of the port. */
+  readonly longValues: Map<string, LongValue>;
   readonly remoteAddress: string;
   /** The room for the bodies of HTTP/1.1. */
   readonly room: BodyRoom;
@@ -88,7 +84,7 @@ export class Exchange {
     this.request = request;
     this.response = response;
     this.timer = new CallTimer(connection.port.operations, request.headers);
-    this.longValues = new LongValues(connection.commons.longValues, connection.port.memory);
+    this.longValues = new LongValues(connection.longValues, connection.port.memory);
     this.#bodyWatch = new FrameWatch(connection.port.clock);
     const gone = (): void => this.abandon();
     request.on("error", gone);

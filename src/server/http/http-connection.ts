@@ -12,14 +12,7 @@ import type { MemoryHolder } from "../port/client-memory.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { BodyRoom } from "./body-room.ts";
 import { ConnectionStream } from "./connection-stream.ts";
-import {
-  Exchange,
-  type ExchangeCommons,
-  type ExchangeOwner,
-  type NodeRequest,
-  type NodeResponse,
-  tooSlow,
-} from "./exchange.ts";
+import { Exchange, type ExchangeOwner, type NodeRequest, type NodeResponse, tooSlow } from "./exchange.ts";
 import { errorJson, HttpError, jsonText } from "./http-reply.ts";
 import { type HttpParsers, IDLE_MS_MAX, type ParserEvents } from "./http-parsers.ts";
 
@@ -28,8 +21,7 @@ const HTTP2_START = Buffer.from("PRI ");
 const HTTP2_REFUSED_STREAM = 7;
 
 /** The port of a connection. */
-export interface ConnectionHome extends ExchangeCommons {
-  readonly port: ConnectionPort;
+export interface ConnectionHome extends Pick<ExchangeOwner, "port" | "longValues"> {
   readonly parsers: HttpParsers;
   /** Never rejects. */
   answer(exchange: Exchange): Promise<void>;
@@ -96,8 +88,8 @@ export class HttpConnection implements ConnectionHandler, ExchangeOwner, MemoryH
     return this.#stream.sentMs <= sinceMs;
   }
 
-  get commons(): ExchangeCommons {
-    return this.#home;
+  get longValues(): ExchangeOwner["longValues"] {
+    return this.#home.longValues;
   }
 
   /** Whether a reply has yet to leave. Requests that are still queued when the connection ends get none. */

@@ -5,13 +5,7 @@ import { Arrivals } from "./arrivals.ts";
 import { type ClientPortSettings, type IntakeLimit, intakeRoom } from "./settings.ts";
 import { TransactionRoom } from "./transaction-room.ts";
 import { TurnShares } from "./turn-shares.ts";
-import { Underway } from "./underway.ts";
-
-export interface Stallable {
-  /** It has only a few short requests. */
-  readonly isQuiet?: boolean;
-  tryContinue(): void;
-}
+import { type Taker, Underway } from "./underway.ts";
 
 interface IntakeHost {
   readonly coordinator: Coordinator;
@@ -25,7 +19,7 @@ export class PortIntake {
   readonly underway: Underway;
   readonly transactions: TransactionRoom;
   readonly #port: IntakeHost;
-  readonly #stalled = new Set<Stallable>();
+  readonly #stalled = new Set<Taker>();
   #reliefRegistered = false;
   #prefersQuiet = false;
   #limit: IntakeLimit = { bytesMax: Number.POSITIVE_INFINITY, share: 1 };
@@ -61,7 +55,7 @@ export class PortIntake {
   }
 
   /** Resumes the connection when the node is not congested any more. */
-  waitForRelief(connection: Stallable): void {
+  waitForRelief(connection: Taker): void {
     this.#stalled.add(connection);
     if (this.#reliefRegistered) return;
     this.#reliefRegistered = true;
@@ -80,7 +74,7 @@ export class PortIntake {
     });
   }
 
-  forget(connection: Stallable): void {
+  forget(connection: Taker): void {
     this.#stalled.delete(connection);
   }
 }

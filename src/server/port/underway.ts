@@ -21,7 +21,10 @@ const PACE_MS = 500;
 /** So many commands may always be open. */
 const PACED_COUNT_MIN = 2048;
 
+/** A connection or call that may have to wait before it takes a request. */
 export interface Taker {
+  /** It has only a few short requests. */
+  readonly isQuiet?: boolean;
   /** Takes further requests, or waits again. */
   tryContinue(): void;
 }

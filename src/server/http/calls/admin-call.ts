@@ -102,8 +102,6 @@ export class AdminCall<Value> implements ActingClient, PortClient, TurnTaker {
     this.takeTurn();
   }
 
-  flush(): void {}
-
   *#start(): Waiting<Value> {
     const work = this.#work;
     if (work.shownAs === null) return yield* work.start(new LoginActor(this, FIRST_BUCKET));

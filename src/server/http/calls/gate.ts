@@ -8,7 +8,7 @@ import { hostOf, type Identity } from "../../access/access.ts";
 import { ADMIN_RIGHTS, type AdminOperation, CLUSTER } from "../../command/command-rights.ts";
 import { Caller } from "./caller.ts";
 import { type CookieSession, CookieSessions, isSameSecret } from "../login/cookie-sessions.ts";
-import type { Exchange } from "../exchange.ts";
+import { type Exchange, GONE } from "../exchange.ts";
 import { HeaderLogins } from "../login/header-logins.ts";
 import { HttpError } from "../http-reply.ts";
 import type { HttpNode } from "../http-node.ts";
@@ -70,7 +70,7 @@ export class Gate {
     const session = this.#sessionOf(exchange, purpose);
     const identity = session?.identity ?? (await this.#identityOf(exchange, purpose));
     if (this.#hasGivenUp) throw STOPPING;
-    if (exchange.isGone) throw new EnvelopeError("CANCELLED", "the client has gone");
+    if (exchange.isGone) throw GONE;
     const caller = new Caller(this.#node.port, exchange, identity, session);
     this.#callers.set(exchange, caller);
     if (this.#isClosed) caller.finish(STOPPING);
