@@ -3,10 +3,9 @@ import { expect, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { MemoryNetwork } from "../../src/env/network/memory-network.ts";
 import { ClientPort } from "../../src/server/client-port.ts";
-import { NO_CONTROL } from "../../src/server/port/node-control.ts";
 import { SimulatedCluster } from "../cluster/simulated-cluster.ts";
 import { fakeAccess } from "../server/fake-access.ts";
-import { SETTINGS } from "../server/started-port.ts";
+import { NO_CONTROL, SETTINGS } from "../server/started-port.ts";
 
 const NO_MODULES = { commands: [], ofBucket: [], handlers: {} };
 const END = "$3\r\nend\r\n";

@@ -7,11 +7,25 @@ import { RealClock } from "../../src/env/real-clock.ts";
 import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
 import { ClientPort } from "../../src/server/client-port.ts";
-import { NO_CONTROL, type NodeControl } from "../../src/server/port/node-control.ts";
+import type { NodeControl } from "../../src/server/port/node-control.ts";
 import type { ClientPortSettings } from "../../src/server/port/settings.ts";
 import { fakeAccess } from "./fake-access.ts";
 import { FakeCoordinator } from "./fake-coordinator.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
+
+/** For a port without a node around it. */
+export const NO_CONTROL: NodeControl = {
+  shutdown: () => false,
+  settings: {
+    texts: () => new Map(),
+    scopeOf: () => null,
+    problemOf: () => "cannot be changed here",
+    change: (_, done) => done(null),
+  },
+  reports: null,
+  hasBucket: () => false,
+  databaseId: () => "",
+};
 
 export const SETTINGS: ClientPortSettings = {
   keyBytesMax: 65_536,

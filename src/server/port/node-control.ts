@@ -34,17 +34,3 @@ export interface NodeReports {
   /** Asks all members, and calls `done` within a second. */
   ofCluster<Name extends keyof Reports>(name: Name, done: (report: ClusterReport<Reports[Name]>) => void): void;
 }
-
-/** For a port without a node around it. */
-export const NO_CONTROL: NodeControl = {
-  shutdown: () => false,
-  settings: {
-    texts: () => new Map(),
-    scopeOf: () => null,
-    problemOf: () => "cannot be changed here",
-    change: (_, done) => done(null),
-  },
-  reports: null,
-  hasBucket: () => false,
-  databaseId: () => "",
-};

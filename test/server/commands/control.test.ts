@@ -1,8 +1,8 @@
 /** What clients may change while a node runs, and what they may do to it. */
 import { describe, expect, test } from "bun:test";
 import { liveSettings } from "../monitor/settings-home.ts";
-import { NO_CONTROL, type NodeControl } from "../../../src/server/port/node-control.ts";
-import { command, exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
+import type { NodeControl } from "../../../src/server/port/node-control.ts";
+import { command, exchange, NO_CONTROL, RawClient, type StartedPort, startPort } from "../started-port.ts";
 
 interface Controlled extends StartedPort {
   readonly done: string[];
