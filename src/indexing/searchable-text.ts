@@ -12,7 +12,6 @@
  */
 import { noteAllocated } from "../core/bytes/allocation.ts";
 import { plainCharacter } from "./search-words.ts";
-import TABLE from "./searchable-table.json" with { type: "json" };
 
 /** The characters below this are looked up only once. */
 const REMEMBERED_CODES = 0x3100;
@@ -85,13 +84,14 @@ function syllableOf(jamo: string): string {
 }
 
 function readRules(): Rules {
+  const table = require("./searchable-table.json") as typeof import("./searchable-table.json");
   const folds = new Map<string, string>();
-  for (const fold of TABLE.folds.split(",")) {
+  for (const fold of table.folds.split(",")) {
     const [plain, characters] = fold.split("=");
     for (const character of characters!) folds.set(character, plain!);
   }
-  const ranks = new Map(TABLE.marks.split(" ").flatMap((marks, rank) => [...marks].map((mark) => [mark, rank])));
-  const pairs = new Map(TABLE.pairs.split(" ").map((three) => [three.slice(0, 2), three[2]!]));
+  const ranks = new Map(table.marks.split(" ").flatMap((marks, rank) => [...marks].map((mark) => [mark, rank])));
+  const pairs = new Map(table.pairs.split(" ").map((three) => [three.slice(0, 2), three[2]!]));
   const marks = new RegExp(`[${[...ranks.keys()].join("")}]{2,8}`, "gu");
   return { folds, ranks, marks, pairs, pair: new RegExp([...pairs.keys()].join("|"), "g") };
 }

@@ -33,7 +33,7 @@ import { type OwedReplies, PortConnection } from "../connection/port-connection.
 import { type BinaryServices, BinarySession } from "./binary-session.ts";
 import type { ReplySink } from "./pending-requests.ts";
 import { FrameOutput, type WriterPool } from "./frame-output.ts";
-import { LoginGuard } from "./guard.ts";
+import { LoginGuard } from "./login-guard.ts";
 import { ARGUMENT_BYTES, OPERATION_BYTES } from "../port/underway.ts";
 import { failure, TOO_MANY_REQUESTS } from "./replies.ts";
 import type { Pace } from "../port/turn-shares.ts";

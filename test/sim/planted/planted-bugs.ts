@@ -252,7 +252,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
       { file: "src/cluster/upkeep.ts", text: "isDue(intervalMs)", replacement: "false" },
     ],
-    seedCount: 100,
+    seedCount: 500,
     weather: "renewals",
   },
   // The new leader's log may be ahead of its known commit index, so a read there may return old data.

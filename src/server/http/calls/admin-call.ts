@@ -10,7 +10,7 @@ import type { ConnectionLogin } from "../../access/connection-login.ts";
 import { type Actor, NotFound } from "../../admin/actor.ts";
 import { type ActingClient, errorText, LoginActor } from "../../admin/login-actor.ts";
 import { actorOf, failureOf } from "../../binary/bucket-requests.ts";
-import { LoginGuard } from "../../binary/guard.ts";
+import { LoginGuard } from "../../binary/login-guard.ts";
 import { mayWrite } from "../../binary/rights.ts";
 import type { ClientPort } from "../../client-port.ts";
 import type { PortClient } from "../../connection/connection-port.ts";

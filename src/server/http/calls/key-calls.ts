@@ -14,7 +14,7 @@ import type {
 import { type Caller, checkSizes } from "./caller.ts";
 import { badRequest, HttpError, thrown } from "../http-reply.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { LoginGuard } from "../../binary/guard.ts";
+import { LoginGuard } from "../../binary/login-guard.ts";
 import { failure, formOf } from "../../binary/replies.ts";
 
 export const OPERATIONS_MAX = 10_000;

@@ -13,7 +13,7 @@ import type { BinaryRequest } from "../../../wire/binary-request-format.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import type { BinaryPort } from "../../binary/binary-connection.ts";
 import { BinarySession } from "../../binary/binary-session.ts";
-import { LoginGuard } from "../../binary/guard.ts";
+import { LoginGuard } from "../../binary/login-guard.ts";
 import { failure, TOO_MANY_REQUESTS } from "../../binary/replies.ts";
 import type { ReplySink } from "../../binary/pending-requests.ts";
 import { mayWrite } from "../../binary/rights.ts";
