@@ -98,7 +98,7 @@ export class ClusterNode implements NodeParts {
       ended: () => this.#depart(),
     });
     this.transport = this.#newTransport(host);
-    this.questions = new NodeQuestions(this, this.transport.session);
+    this.questions = new NodeQuestions(this);
     this.groups = new NodeGroups(this, host);
     this.lanes = this.groups.lanes;
     this.servers = new ForwardServers(this);
@@ -120,7 +120,7 @@ export class ClusterNode implements NodeParts {
       onWelcomed: (peer) => this.membership.welcomedBy(peer),
       onRefusedBy: (peerName, why) => this.membership.refusedBy(peerName, why),
       onConnected: (peer) => {
-        log.info("peer connected", { peer: this.health.nameOf(peer) });
+        log.info("peer connected", { peer: this.members.nameOf(peer) });
         this.health.hasNews = true;
         this.subsystems.connected(peer);
         this.turns.wake();
@@ -128,7 +128,7 @@ export class ClusterNode implements NodeParts {
       onJoin: (body, say, isNamed) => this.membership.joins.asked(body, say, isNamed),
       onLost: (peer) => {
         if (this.turns.isStopped) return;
-        log.info("peer lost", { peer: this.health.nameOf(peer) });
+        log.info("peer lost", { peer: this.members.nameOf(peer) });
         this.subsystems.lost(peer);
         this.turns.wake();
       },

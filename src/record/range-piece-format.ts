@@ -26,7 +26,7 @@ import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { isCollection, keyTypeOf, VersionKind } from "./version.ts";
+import { isCollection, keyTypeOf, type VersionCursor, VersionKind } from "./version.ts";
 
 const MAGIC = 0x5050_5645;
 const VERSION = 3;
@@ -37,16 +37,7 @@ const LAST_OFFSET = 10;
 const COUNT_OFFSET = 24;
 
 /** A version in a piece, always with its complete value. */
-export interface GivenVersion {
-  readonly bucket: number;
-  readonly key: Uint8Array;
-  readonly stampHigh: number;
-  readonly stampLow: number;
-  readonly origin: number;
-  readonly expiryMs: number;
-  readonly value: Uint8Array;
-  readonly kind: VersionKind;
-}
+export type GivenVersion = Omit<VersionCursor, "valid" | "seek" | "next" | "leap">;
 
 export interface RangePiece {
   readonly ordinal: number;

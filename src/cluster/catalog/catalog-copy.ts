@@ -7,28 +7,15 @@ import { utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { encodeSettings, SETTINGS_KEY } from "../../record/system/cluster-settings-format.ts";
 import { CATALOG_COPY_FILE, type CopiedCatalog } from "../../record/system/ring-format.ts";
-import type { Environment } from "../../env/environment.ts";
-import { type AccessCatalog, AccessContent } from "./access-catalog.ts";
-import type { SettingsCatalog } from "./settings-catalog.ts";
+import { AccessContent } from "./access-catalog.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** The file is written as a whole, so a run of changes to many users may spend only a tenth of its time on it. */
 const PAUSE_FACTOR = 9;
 const PAUSE_MS_MAX = 1_000;
 
-interface Catalogs {
-  readonly access: AccessCatalog;
-  readonly settings: SettingsCatalog;
-}
-
-interface CopyHost {
-  readonly records: Catalogs;
-  readonly environment: Environment;
-  readonly ring: { readonly current: object | null };
-  readonly identity: {
-    readFile(file: typeof CATALOG_COPY_FILE): CopiedCatalog | null;
-    saveFile(file: typeof CATALOG_COPY_FILE, copy: CopiedCatalog): void;
-  };
-}
+type Catalogs = Pick<NodeParts["records"], "access" | "settings">;
+type CopyHost = Pick<NodeParts, "records" | "environment" | "ring" | "identity">;
 
 export function copyOfCatalog({ access, settings }: Catalogs): CopiedCatalog {
   const stored = { key: SETTINGS_KEY, value: encodeSettings(settings.record) };

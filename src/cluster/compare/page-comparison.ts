@@ -25,7 +25,8 @@ import {
   partOf,
 } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
-import type { CompareParts, Replicas } from "./replicas.ts";
+import type { Replicas } from "./replicas.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 const ROUNDS_MAX = 8;
 
@@ -54,12 +55,12 @@ interface Known {
 }
 
 export class PageComparison {
-  readonly #node: CompareParts;
+  readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
   readonly #replicas: Replicas;
   #count = 0;
 
-  constructor(node: CompareParts, dispatcher: Dispatcher, replicas: Replicas) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, replicas: Replicas) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#replicas = replicas;

@@ -3,21 +3,9 @@ import { INTEGRITY_QUERY, type IntegrityAnswer, type IntegrityQuery } from "../.
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
-import type { Logger } from "../../env/environment.ts";
 import { isError } from "../../record/result.ts";
-import type { NodeHealth } from "../health/node-health.ts";
 import { readReplica } from "./integrity-reads.ts";
-import type { NodeQuestions } from "../peers/node-questions.ts";
-import type { RoutingParts } from "../routing/dispatcher.ts";
-
-/** The parts of a node that comparisons need. */
-export interface CompareParts extends RoutingParts {
-  readonly environment: { readonly log: Logger };
-  readonly identity: { readonly nodeId: NodeId };
-  readonly times: { readonly timeoutFactor: number };
-  readonly health: NodeHealth;
-  readonly questions: NodeQuestions;
-}
+import type { NodeParts } from "../node-parts.ts";
 
 const TOPIC = "hashes";
 /** The argument of the topic. The answer is that of the query, or nil. */
@@ -32,9 +20,9 @@ export interface ReplicaAnswer<Answer> {
 }
 
 export class Replicas {
-  readonly #node: CompareParts;
+  readonly #node: NodeParts;
 
-  constructor(node: CompareParts) {
+  constructor(node: NodeParts) {
     this.#node = node;
     node.questions.serveLater(TOPIC, (argument, answer) => {
       const question = argument instanceof Uint8Array ? decodeWhole(QUESTION, argument) : null;
@@ -44,7 +32,7 @@ export class Replicas {
   }
 
   nameOf(node: NodeId): string {
-    return this.#node.health.nameOf(node) ?? `(${node})`;
+    return this.#node.members.nameOf(node) ?? `(${node})`;
   }
 
   /** Reads the replica of this node. `minIndex` must be committed. */

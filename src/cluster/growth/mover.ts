@@ -6,12 +6,10 @@ import { readU32 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
 import type { MoveProgress, MoveTarget } from "../../core/reports/growth-report.ts";
 import { catching, runCatching, type Waiting } from "../../core/waiting.ts";
-import type { Logger } from "../../env/environment.ts";
 import { FIRST_FREE_BUCKET, NEXT_BUCKET_KEY } from "../../record/system/catalog-format.ts";
 import type { Goal, Move, Moves, Order } from "../../record/system/move-format.ts";
 import type { BucketRef } from "../api/request.ts";
 import { catalogValue } from "../catalog/system-access.ts";
-import type { NewShards } from "../members/new-shards.ts";
 import { afterMove, withOutcome } from "./move-records.ts";
 import { changeInPlace, isWidened, liesAt, lostPast, moveRefusal, placeFor, widening } from "./move-rules.ts";
 import { Targets } from "./round-copy.ts";
@@ -23,12 +21,6 @@ const RETRY_MS = 50;
 const SAMPLE = { keyCount: 1000, ms: 10_000 } as const;
 /** These errors end a move for good. */
 const FAILURES: ReadonlySet<ErrorCode> = new Set(["DISKFULL", "QUOTA_EXCEEDED", "TOO_LARGE", "INVALID_ARGUMENT"]);
-
-export interface MoverHost extends MoveHost {
-  readonly log: Logger;
-  shards(): NewShards;
-  wantsSlots(): boolean;
-}
 
 /** What only the leader of shard 0 knows. */
 export interface MoverState {
@@ -43,7 +35,7 @@ export interface MoverState {
 
 export class Mover {
   readonly counts = { moves_finished: 0, moves_abandoned: 0 };
-  readonly #host: MoverHost;
+  readonly #host: MoveHost;
   #isRunning = false;
   #retryMs = 0;
   #obstacle: string | null = null;
@@ -56,7 +48,7 @@ export class Mover {
   /** Everything whose change counts as progress, and when it was first seen. It is empty without work. */
   #advanced = { state: "", atMs: 0 };
 
-  constructor(host: MoverHost) {
+  constructor(host: MoveHost) {
     this.#host = host;
   }
 
@@ -78,10 +70,10 @@ export class Mover {
 
   /** A further order is no progress, and neither is a page that is read again after an error. */
   #noteProgress(): void {
-    const { node, shards } = this.#host;
+    const { node } = this.#host;
     const { move, outcomes } = node.catalog.moves;
     const parts = [move?.newId, move?.round, move?.isSwitched, outcomes.at(-1)?.ticket, this.#targets?.advanceCount];
-    const state = [shards().usableCount, ...parts].join();
+    const state = [node.membership.shards.usableCount, ...parts].join();
     if (state !== this.#advanced.state) this.#advanced = { state, atMs: node.time.monotonicMs() };
   }
 
@@ -113,13 +105,13 @@ export class Mover {
 
   *#advance(move: Move): Waiting {
     const { bucket, newId } = move;
-    const { records, log } = this.#host;
+    const { node, records } = this.#host;
+    const { log } = node.environment;
     if (this.#targets?.bucket !== newId) this.#targets = new Targets(this.#host.dispatcher, move);
     const running = new RunningMove(this.#host, move, this.#targets);
     this.#present = running;
-    const { time } = this.#host.node;
     // An error that comes back at once stays visible. One that has passed is forgotten.
-    const clearing = time.after(10 * RETRY_MS, () => (this.#obstacle = null));
+    const clearing = node.time.after(10 * RETRY_MS, () => (this.#obstacle = null));
     let error = yield* catching(running.run());
     clearing.cancel();
     if (error === undefined) {
@@ -146,9 +138,9 @@ export class Mover {
   }
 
   *#beginOrder(moves: Moves, { ticket, bucket: name, target, forgetPast }: Order): Waiting {
-    const { node, dispatcher, records, shards } = this.#host;
+    const { node, dispatcher, records } = this.#host;
     const bucket = node.catalog.ref(name);
-    const { usableCount } = shards();
+    const { usableCount } = node.membership.shards;
     const isCopied = !liesAt(bucket, target, usableCount);
     const failure =
       bucket.id === 0
@@ -162,27 +154,29 @@ export class Mover {
 
   /** Takes the next step of a growth. Returns false while it waits for its shards. */
   *#grow(moves: Moves, { ticket, shardCount, forgetPast, passed, failure }: Goal): Waiting<boolean> {
-    const { node, records, shards, wantsSlots, log } = this.#host;
-    if (shards().usableCount < shardCount) {
-      yield* shards().add(shardCount);
-      this.#obstacle = shards().obstacle();
+    const { node, records } = this.#host;
+    const { shards } = node.membership;
+    if (shards.usableCount < shardCount) {
+      yield* shards.add(shardCount);
+      this.#obstacle = shards.obstacle();
       return false;
     }
     this.#obstacle = null;
     const bucket = toWiden(node.catalog.list(), { shardCount, forgetPast, passed })[0];
-    if (bucket !== undefined) yield* this.#begin(moves, ticket, bucket, widening(bucket, wantsSlots()));
+    if (bucket !== undefined) yield* this.#begin(moves, ticket, bucket, widening(bucket, node.health.wantsSlots));
     else {
       yield* records.replace(moves, withOutcome(moves, { ticket, bucket: null, failure }));
-      log.info("growth ended", { shards: shardCount });
+      node.environment.log.info("growth ended", { shards: shardCount });
     }
     return true;
   }
 
   /** The catalog refuses the move if the bucket has been changed since it was judged. */
   *#begin(moves: Moves, ticket: number, bucket: BucketRef, target: MoveTarget): Waiting {
-    const { dispatcher, records, shards, log } = this.#host;
+    const { node, dispatcher, records } = this.#host;
+    const { log } = node.environment;
     const { name, id: oldId, revision, seed, shard, width, hasSlots } = bucket;
-    const to = placeFor(bucket, target, shards().usableCount);
+    const to = placeFor(bucket, target, node.membership.shards.usableCount);
     const stored = yield* catalogValue(dispatcher, NEXT_BUCKET_KEY);
     const newId = stored === null ? FIRST_FREE_BUCKET : readU32(stored, 0);
     const places = { from: { seed, shard, width, hasSlots }, to, isSingle: target.kind === "shard" };

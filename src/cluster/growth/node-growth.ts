@@ -47,7 +47,7 @@ const UNKNOWN_STATE: MoverState = { move: null, obstacle: "the leader of shard 0
 interface GrowthParts {
   readonly dispatcher: Dispatcher;
   readonly moments: Moments;
-  readonly status: { readonly keyEstimates: Pick<KeyEstimates, "of" | "refresh">; readonly wantsSlots: boolean };
+  readonly status: { readonly keyEstimates: Pick<KeyEstimates, "of" | "refresh"> };
 }
 
 export class NodeGrowth implements Growth {
@@ -73,12 +73,8 @@ export class NodeGrowth implements Growth {
       moments,
       records: this.#records,
       lock: new MoveLock(node, dispatcher),
-      log: node.environment.log,
-      shards: () => node.membership.shards,
       visitsMax: () => this.visitsMax,
-      wantsSlots: () => this.#wantsSlots,
       leadsCatalog: () => !node.turns.isStopped && node.lanes[CATALOG_SHARD]!.group.accepting && mayMove(),
-      memberInRepair: () => this.#memberInRepair(),
     });
     node.groups.calls.serve(CallType.flushShard, ({ group, answer }) => group.maintain("flush", answer));
     node.groups.calls.serve(CallType.moverState, ({ answer }) =>
@@ -222,10 +218,6 @@ export class NodeGrowth implements Growth {
     return progressOf(move, count instanceof EnvelopeError ? 0 : count, false);
   }
 
-  get #wantsSlots(): boolean {
-    return this.#parts.status.wantsSlots;
-  }
-
   #checkAgreed(): void {
     if (!this.#node.features.isAgreed(Feature.growth)) throw NOT_UPGRADED;
   }
@@ -249,7 +241,7 @@ export class NodeGrowth implements Growth {
   }
 
   #leftBucket(bucket: BucketRef, shardCount: number): LeftBucket {
-    const target = widening(bucket, this.#wantsSlots);
+    const target = widening(bucket, this.#node.health.wantsSlots);
     const refusal = moveRefusal(bucket, target, shardCount);
     const last = { kind: "shard", shard: shardCount - 1 } as const;
     const move = refusal === null ? target : moveRefusal(bucket, last, shardCount) === null ? last : null;
@@ -274,12 +266,6 @@ export class NodeGrowth implements Growth {
     return awaited((done) =>
       this.#parts.dispatcher.call(CATALOG_SHARD, CallType.moverState, EMPTY_BYTES, (result) => done(stateIn(result))),
     );
-  }
-
-  /** A node without others has no source for a repair. */
-  #memberInRepair(): string | null {
-    const members = this.#node.health.members().filter(({ connected }) => connected);
-    return members.length === 1 ? null : (members.find(({ report }) => (report?.quarantined ?? 0) > 0)?.name ?? null);
   }
 }
 

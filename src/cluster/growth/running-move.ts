@@ -55,8 +55,6 @@ export interface MoveHost extends CopyHost {
   readonly records: MoveRecords;
   readonly lock: MoveLock;
   leadsCatalog(): boolean;
-  /** The name of a member that repairs damaged files from another one; null if there is none. */
-  memberInRepair(): string | null;
 }
 
 export class RunningMove {
@@ -239,7 +237,7 @@ export class RunningMove {
 
   /** Call this between pages, outside the lock. It renews the pins, and throws if the move must end. */
   *#proceed(): Waiting {
-    const { node, moments, leadsCatalog, memberInRepair } = this.#host;
+    const { node, moments, leadsCatalog } = this.#host;
     for (;;) {
       if (!leadsCatalog()) throw SUPERSEDED;
       this.#own(node.catalog.moves);
@@ -248,7 +246,7 @@ export class RunningMove {
         yield* runAll(pinsOf(this.#move).map((pin) => moments.renew(pin, this.#leaseOf(LEASE_MS))));
         this.#renewalMs = node.time.monotonicMs() + RENEWAL_MS;
       }
-      const repairing = memberInRepair();
+      const repairing = memberInRepair(node);
       this.obstacle = repairing && `${repairing} repairs damaged files`;
       if (repairing === null) return;
       yield (resume) => node.time.after(REPAIR_PAUSE_MS, resume);
@@ -311,6 +309,12 @@ export function progressOf(move: Move, keysCopied: number, isLocked: boolean): O
   const { bucket, round, isSwitched } = move;
   const phase = isLocked || isSwitched ? "switching" : round > 1 ? "catching up" : "copying";
   return { bucket, phase, round, keysCopied };
+}
+
+/** The name of a member that repairs damaged files from another one, or null. A node without others has no source. */
+function memberInRepair({ health }: MoveHost["node"]): string | null {
+  const members = health.members().filter(({ connected }) => connected);
+  return members.length === 1 ? null : (members.find(({ report }) => (report?.quarantined ?? 0) > 0)?.name ?? null);
 }
 
 function fenceKey(id: number): Uint8Array {

@@ -159,7 +159,7 @@ export class NodeHealth implements Subsystem {
     const readable = isOwn ? group.isLeading : this.#node.transport.connected(leader) && this.#isServing(group, leader);
     const hasLeaderRoom = isOwn ? group.hasRoom : this.#gossip.reportOf(leader)?.isWritable !== false;
     const writable = readable && hasLeaderRoom && this.#hasQuorumRoom(shard);
-    return { leader: this.nameOf(leader), readable, writable };
+    return { leader: this.#node.members.nameOf(leader), readable, writable };
   }
 
   /**
@@ -376,10 +376,6 @@ export class NodeHealth implements Subsystem {
   get wantsSlots(): boolean {
     const reports = [this.redisCluster, ...this.#node.members.list().map(({ id }) => this.#gossip.reportOf(id))];
     return reports.some((report) => report?.redisClusterPort !== undefined);
-  }
-
-  nameOf(id: number): string | null {
-    return this.#node.members.nameOf(id);
   }
 
   members(): readonly MemberStatus[] {

@@ -8,25 +8,12 @@ import { showMs } from "../../core/text/quantities.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { stallMsOf } from "../api/cluster-settings.ts";
-import type { Members } from "../members/members.ts";
-import type { GroupAims } from "../members/placement.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** A sentence names at most so many shards. */
 const NAMED_SHARDS_MAX = 8;
-
-interface WatchedParts {
-  readonly settings: { readonly electionMs: number };
-  readonly members: Members;
-  readonly membership: { readonly aims: GroupAims };
-  readonly health: {
-    stalls: ReadonlyMap<NodeId, string>;
-    configurationOf(shard: number): Configuration;
-    isConnected(node: NodeId): boolean;
-    snapshotPiecesOf(node: NodeId): number;
-  };
-}
 
 interface Group extends Configuration {
   readonly shard: number;
@@ -34,13 +21,13 @@ interface Group extends Configuration {
 }
 
 export class StallWatch implements Subsystem {
-  readonly #node: WatchedParts;
+  readonly #node: NodeParts;
   readonly #isInRing: (member: MemberRecord) => boolean;
   /** Everything whose change counts as progress, and when it was first seen. */
   #state = "";
   #sinceMs = 0;
 
-  constructor(node: WatchedParts, isInRing: (member: MemberRecord) => boolean) {
+  constructor(node: NodeParts, isInRing: (member: MemberRecord) => boolean) {
     this.#isInRing = isInRing;
     this.#node = node;
   }

@@ -5,14 +5,11 @@ import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, orThrow, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
-import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
-import type { Members } from "../members/members.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 export interface Host {
-  readonly node: RoutingParts & {
-    readonly members: Pick<Members, "catalogList">;
-    readonly times: { readonly timeoutFactor: number };
-  };
+  readonly node: NodeParts;
   readonly dispatcher: Dispatcher;
   readonly coordinator: Coordinator;
 }

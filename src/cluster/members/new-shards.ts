@@ -34,18 +34,6 @@ import { placement, storedPlacementOf } from "./placement.ts";
 import type { ShardView } from "./removal.ts";
 import type { Tick } from "../subsystem.ts";
 
-/** The part of a growth that adds empty shards. */
-export interface NewShards {
-  /** The number of shards that buckets can use, as far as this node knows. */
-  readonly usableCount: number;
-  /** Throws the reason why shards cannot be added now: too many, a member that is down, too little disk or memory. */
-  check(shardCount: number): Waiting;
-  /** Logs the new count, unless as many shards are logged already. They then become usable without a further call. */
-  add(shardCount: number): Waiting;
-  /** What keeps the logged shards from becoming usable, such as a member that is down; null if nothing is known. */
-  obstacle(): string | null;
-}
-
 export interface GrowingParts extends MemberParts {
   readonly catalog: Catalog;
   readonly lanes: readonly {
@@ -83,7 +71,7 @@ const ROUND_MS = 100;
 /** The list of members may change, or reach this node late, while shards are being logged. */
 const ATTEMPTS_MAX = 50;
 
-export class ShardAdmin implements NewShards {
+export class ShardAdmin {
   readonly #node: GrowingParts;
   readonly #access: SystemAccess;
   #nextOpeningMs = 0;
@@ -101,10 +89,12 @@ export class ShardAdmin implements NewShards {
     this.#noteUsable();
   }
 
+  /** The number of shards that buckets can use, as far as this node knows. */
   get usableCount(): number {
     return this.#node.catalog.usableShardCount;
   }
 
+  /** Throws the reason why shards cannot be added now: too many, a member that is down, too little disk or memory. */
   *check(shardCount: number): Waiting {
     const { members, features } = this.#node;
     if (!Number.isInteger(shardCount) || shardCount < 1 || shardCount > SHARDS_MAX)
@@ -124,6 +114,7 @@ export class ShardAdmin implements NewShards {
     }
   }
 
+  /** Logs the new count, unless as many shards are logged already. They then become usable without a further call. */
   *add(shardCount: number): Waiting {
     const { members, environment } = this.#node;
     yield* this.check(shardCount);
@@ -139,6 +130,7 @@ export class ShardAdmin implements NewShards {
     }
   }
 
+  /** What keeps the logged shards from becoming usable, such as a member that is down; null if nothing is known. */
   obstacle(): string | null {
     const { members, health, identity } = this.#node;
     if (!this.#isPending) return null;

@@ -6,24 +6,17 @@ import type { NodeId } from "../../core/ids.ts";
 import { gather } from "../../core/waiting.ts";
 import type { Done, ErrorResult, Result } from "../../record/result.ts";
 import { NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { PeerCalls } from "../peers/peer-calls.ts";
-import type { PeerTransport } from "../peers/peer-transport.ts";
 import { MOMENT_CALL, type MomentAsk } from "./barrier-format.ts";
-import { Barrier, type BarrierParts, LEADER_MISSING } from "./barrier.ts";
+import { Barrier, LEADER_MISSING } from "./barrier.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** The shards of each leader. */
 export type Leaders = ReadonlyMap<NodeId, readonly number[]>;
 
-interface AskingParts extends BarrierParts {
-  readonly identity: { readonly nodeId: NodeId };
-  readonly transport: Pick<PeerTransport, "connected">;
-  readonly peerCalls: PeerCalls;
-}
-
 export class LeaderBarriers {
-  readonly #node: AskingParts;
+  readonly #node: NodeParts;
 
-  constructor(node: AskingParts) {
+  constructor(node: NodeParts) {
     this.#node = node;
     const barrier = new Barrier(node);
     node.peerCalls.serve(MOMENT_CALL, (ask, from, answer) =>

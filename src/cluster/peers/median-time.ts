@@ -5,8 +5,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Members } from "../members/members.ts";
-import type { NodeQuestions } from "./node-questions.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** Every answer carries its sender's clock, also that of a build which does not know the topic. */
 const CLOCK_TOPIC = "clock";
@@ -14,12 +13,7 @@ const READING_INTERVAL_MS = 1_000;
 /** Clocks with a smaller difference count as equal. */
 const EQUAL_MS = 100;
 
-interface TimeHost {
-  readonly environment: { readonly clock: Clock };
-  readonly members: Members;
-  readonly transport: { connected(node: NodeId): boolean };
-  readonly questions: NodeQuestions;
-}
+type TimeHost = Pick<NodeParts, "environment" | "members" | "transport" | "questions">;
 
 interface Reading {
   /** The peer's wall clock minus this node's. */

@@ -60,10 +60,10 @@ export class NodeQuestions {
   readonly #topics = new Map<string, Handler>();
   #lastId: number;
 
-  /** `session` identifies this process, so that an answer to an earlier process matches no question. */
-  constructor(node: QuestionHost, session: number) {
+  constructor(node: QuestionHost) {
     this.#node = node;
-    this.#lastId = session;
+    // The session identifies this process, so an answer to an earlier process matches no question.
+    this.#lastId = node.transport.session;
     node.peerCalls.serve(TOPIC_CALL, ([id, topic, argument], _, answer) =>
       this.#answerTo(topic, argument, (value) => answer([id, node.environment.clock.wallMs(), value])),
     );

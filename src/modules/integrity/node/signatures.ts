@@ -6,35 +6,14 @@ import { run, type Waiting } from "../../../core/waiting.ts";
 import { noteOf } from "../../../proofs/note-format.ts";
 import { type ErrorResult, errorResult } from "../../../record/result.ts";
 import type { KeyList } from "../../../record/system/key-list-format.ts";
-import type { MemberRecord } from "../../../record/system/member-format.ts";
 import { NO_SHARD } from "../../../wire/peer-frame-format.ts";
-import type { Catalog } from "../../../cluster/catalog/catalog.ts";
-import type { KeyCatalog } from "../../../cluster/catalog/key-catalog.ts";
-import type { MemberParts } from "../../../cluster/members/member-admin.ts";
-import type { ClusterTime } from "../../../cluster/peers/cluster-time.ts";
-import type { PeerCalls } from "../../../cluster/peers/peer-calls.ts";
-import type { Lane } from "../../../cluster/routing/lane.ts";
 import { SIGN_CALL, type SignAsk } from "./sign-format.ts";
 import { checkedLine, isVerifierKey, SigningKey } from "./signing-key.ts";
+import type { NodeParts } from "../../../cluster/node-parts.ts";
 
 const KEY_MS_MAX = 1_000;
 /** A signer may itself wait a second, for its clock or for the key of another member. */
 const SIGNATURE_MS_MAX = 2_500;
-
-/** The parts of a node that signing uses. */
-export interface SigningParts extends MemberParts {
-  readonly catalog: Catalog;
-  readonly records: { readonly keys: KeyCatalog };
-  readonly lanes: readonly Lane[];
-  readonly peerCalls: PeerCalls;
-  readonly times: { readonly timeoutFactor: number };
-  readonly time: Pick<ClusterTime, "aheadMs">;
-  readonly health: {
-    readonly departed: readonly MemberRecord[];
-    configurationOf(shard: number): { readonly voters: readonly NodeId[] };
-    isConnected(node: NodeId): boolean;
-  };
-}
 
 /** The text that this node is willing to sign for a question, or why it refuses. */
 export type Judge = (ask: Exclude<SignAsk, { kind: "key" }>) => Waiting<string | ErrorResult>;
@@ -47,11 +26,11 @@ export interface Wanted {
 }
 
 export class Signatures {
-  readonly #node: SigningParts;
+  readonly #node: NodeParts;
   #key: SigningKey | null = null;
   #lastId = 0;
 
-  constructor(node: SigningParts, judge: Judge) {
+  constructor(node: NodeParts, judge: Judge) {
     this.#node = node;
     node.peerCalls.serve(SIGN_CALL, ({ id, ask }, _, answer) =>
       run(this.#answer(ask, judge, (given, refusal) => answer({ id, given, refusal }))),

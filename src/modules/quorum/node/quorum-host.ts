@@ -1,19 +1,7 @@
 /** The parts of a node that quorum buckets use, and the times on which their rules rest. Main thread only. */
-import type { MemoryPool } from "../../../core/memory-pool.ts";
-import type { Random } from "../../../core/random.ts";
 import type { Waiting } from "../../../core/waiting.ts";
-import type { Environment } from "../../../env/environment.ts";
 import type { ScanEntry } from "../../../record/result.ts";
-import type { ClusterSettings } from "../../../cluster/api/cluster-settings.ts";
-import type { Features } from "../../../cluster/api/features.ts";
-import type { Catalog } from "../../../cluster/catalog/catalog.ts";
-import type { Identity } from "../../../cluster/members/identity.ts";
-import type { Members } from "../../../cluster/members/members.ts";
-import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
-import type { PeerTransport } from "../../../cluster/peers/peer-transport.ts";
-import type { KnownRing } from "../../../cluster/members/known-ring.ts";
-import type { NodeRecords } from "../../../cluster/node-records.ts";
-import type { NodeGroups } from "../../../cluster/node-groups.ts";
+import type { NodeParts } from "../../../cluster/node-parts.ts";
 
 const HOUR_MS = 3_600_000;
 /** Examining a key takes as long as this many bytes of its value. */
@@ -29,24 +17,8 @@ export const MESSAGE_AGE_MS_MAX = 3 * HOUR_MS;
 /** The time from finding a tombstone on every owner until they forget it. */
 export const PURGE_DELAY_MS = 24 * HOUR_MS;
 
-export interface QuorumHost {
-  /** Stamps and purges use this node's own clock, because the cluster's time needs a leader. */
-  readonly environment: Environment;
-  readonly identity: Identity;
-  readonly settings: ClusterSettings;
-  readonly members: Members;
-  readonly features: Features;
-  readonly commonValueBytesMax: number;
-  readonly ring: KnownRing;
-  readonly catalog: Catalog;
-  readonly records: Pick<NodeRecords, "access" | "settings">;
-  readonly random: Random;
-  readonly memory: MemoryPool;
-  readonly transport: Pick<PeerTransport, "session" | "connected" | "frame" | "backlogBytes">;
-  readonly questions: NodeQuestions;
-  readonly turns: { readonly isStopped: boolean; wake(): void; wakeForPeers(): void };
-  readonly groups: Pick<NodeGroups, "openLocal" | "failed">;
-}
+/** Stamps and purges use this node's own clock, because the cluster's time needs a leader. */
+export type QuorumHost = Omit<NodeParts, "time" | "lanes">;
 
 /** Whether a message or hint that was made at this time is still valid. If not, it is too old or a clock is wrong. */
 export function isTimely(madeMs: number, nowMs: number): boolean {
