@@ -4,12 +4,12 @@ import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../c
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
-import { awaited, awaitedAll, type Waiting } from "../core/waiting.ts";
+import { awaitedAll, type Waiting } from "../core/waiting.ts";
 import { errorAmong, orThrow, type Result } from "../record/result.ts";
 import type { Retirement } from "../record/system/retirement-format.ts";
 import { Feature } from "./api/features.ts";
 import { type ConnectionOrdering, withQuorumOptions } from "./api/operation.ts";
-import { awaitedOk, type BucketRef, type Waiter } from "./api/request.ts";
+import type { BucketRef, Waiter } from "./api/request.ts";
 import { AccessAdmin } from "./catalog/access-admin.ts";
 import { BackupAdmin } from "./catalog/backup-admin.ts";
 import { NodeChanges } from "./changes/node-changes.ts";
@@ -148,7 +148,7 @@ function bucketsOf(
     const wasQuorum = isQuorum(catalog.ref(name).settings);
     yield* work;
     if (!wasQuorum && !isQuorum(catalog.ref(name).settings)) return;
-    const spread = yield* awaited<Result>((done) => keeper!.spread(name, discardsKeys && wasQuorum, done));
+    const spread = yield* keeper!.spread(name, discardsKeys && wasQuorum);
     if (needsAll) orThrow(spread);
   }
   return {
@@ -176,7 +176,7 @@ function bucketsOf(
       );
       checkAgreed(settings);
       if (isQuorum(given) && keeper === undefined) throw invalidArgument("this node was built without quorum buckets");
-      if (isQuorum(given)) yield* awaitedOk((done) => keeper!.found(done));
+      if (isQuorum(given)) yield* keeper!.found();
       const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : settings;
       const discardsKeys = replacedId !== undefined;
       yield* change(name, buckets.create(name, stored, replacedId), { discardsKeys });
@@ -202,7 +202,9 @@ function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
     add: (name, peerAddress) => node.membership.add(name, peerAddress),
     remove: (name, forced) => node.membership.remove(name, forced),
     transferShard: (shard, name) => node.membership.transfer(shard, name),
-    repair: () => awaited((done) => (inRing === null ? done({ members: [] }) : inRing.repair(done))),
+    *repair() {
+      return inRing === null ? { members: [] } : yield* inRing.repair();
+    },
     setReplicas: (count) => node.membership.admin.setReplicas(count),
   };
 }

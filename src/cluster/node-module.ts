@@ -9,7 +9,7 @@ import type { ShardGroup } from "./group/shard-group.ts";
 import type { Keys } from "./coordinator.ts";
 import type { Operation } from "./api/operation.ts";
 import type { BucketRef } from "./api/request.ts";
-import type { Done } from "../record/result.ts";
+import type { Result } from "../record/result.ts";
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { QuorumLimits } from "../core/levels.ts";
 import type { QuorumStatus, RepairStart, UnconfirmedDrop } from "../core/reports/quorum-report.ts";
@@ -58,9 +58,9 @@ export interface RingBuckets {
   };
   readonly keeper: CatalogKeeper & {
     /** Creates the ring if there is none. */
-    found(done: Done): void;
-    /** Answers when all connected members serve the change of a bucket. */
-    spread(bucket: string, discardsKeys: boolean, done: Done): void;
+    found(): Waiting;
+    /** Waits until all connected members serve the change of a bucket. An error is returned, not thrown. */
+    spread(bucket: string, discardsKeys: boolean): Waiting<Result>;
   };
   limits: QuorumLimits;
   /** Whether operations are under way. A stop waits for them. */
@@ -68,7 +68,7 @@ export interface RingBuckets {
   readonly unconfirmedDrops: readonly UnconfirmedDrop[];
   /** The node is complete, so the local shard can be opened. Throws as opening any shard does. */
   open(): void;
-  repair(done: (start: RepairStart) => void): void;
+  repair(): Waiting<RepairStart>;
   /** Null without such a bucket. */
   status(): QuorumStatus | null;
 }

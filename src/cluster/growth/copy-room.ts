@@ -4,10 +4,9 @@
  * thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import type { ClusterReport } from "../../core/reports/node-figures.ts";
 import { showBytes } from "../../core/text/quantities.ts";
 import { liesIn, shardsOf } from "../../core/token-table.ts";
-import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { gather, type Waiting } from "../../core/waiting.ts";
 import type { ShardStats } from "../../bridge/shard-protocol.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -40,7 +39,7 @@ export class CopyRoom {
   *check(buckets: readonly BucketRef[], targetCount: number): Waiting {
     const { questions, members, settings } = this.#node;
     if (buckets.length === 0) return;
-    const { nodes } = yield* awaited<ClusterReport<Room>>((done) => questions.askAll(TOPIC, null, done));
+    const nodes = yield* questions.survey<Room>(TOPIC);
     const rooms = nodes.flatMap(({ report }) => report ?? []);
     const copyBytes = buckets.reduce((sum, bucket) => sum + this.#bytesOf(bucket, rooms), 0);
     const factor = members.catalogList.replicationFactor ?? settings.replicationFactor;

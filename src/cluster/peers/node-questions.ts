@@ -10,7 +10,7 @@ import { encode } from "@msgpack/msgpack";
 import type { Field } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ClusterReport, MemberReport } from "../../core/reports/node-figures.ts";
-import { gather } from "../../core/waiting.ts";
+import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
@@ -97,6 +97,11 @@ export class NodeQuestions {
         (nodes) => done({ ...head, nodes }),
       ),
     );
+  }
+
+  /** As `askAll`, for work that waits. Returns an entry for each member. */
+  *survey<Report>(topic: string, argument: unknown = null): Waiting<readonly MemberReport<Report>[]> {
+    return (yield* awaited<ClusterReport<Report>>((done) => this.askAll(topic, argument, done))).nodes;
   }
 
   /** Asks one other member. Calls `done` once, within a second at the default times. */

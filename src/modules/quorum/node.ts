@@ -30,6 +30,7 @@ import type { Frames } from "../../cluster/subsystem.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { decodeRing } from "../../record/system/ring-format.ts";
 import { beginRepair, flatQuorumFigures, quorumStatus } from "./node/quorum-status.ts";
+import type { Waiting } from "../../core/waiting.ts";
 
 /** A sweep begins this long after a peer has connected or was lost, so that hints and writes under way arrive first. */
 const SWEEP_DELAY_MS = 1_000;
@@ -107,8 +108,8 @@ export class NodeQuorum implements NodePart, RingBuckets, QuorumParts, HintParts
     this.links.flush();
   }
 
-  repair(done: (start: RepairStart) => void): void {
-    beginRepair(this, done);
+  repair(): Waiting<RepairStart> {
+    return beginRepair(this);
   }
 
   status(): QuorumStatus | null {

@@ -9,6 +9,7 @@ import {
 } from "../../../core/reports/quorum-report.ts";
 import type { Ring } from "../../../cluster/members/ring.ts";
 import type { QuorumHost } from "./quorum-host.ts";
+import type { Waiting } from "../../../core/waiting.ts";
 
 interface Reporter {
   readonly node: QuorumHost;
@@ -63,14 +64,13 @@ export function flatQuorumFigures(quorum: Reporter): Readonly<Record<string, num
 }
 
 /** Makes every member that may have keys begin a sweep. It needs no majority. */
-export function beginRepair(quorum: Reporter, done: (start: RepairStart) => void): void {
+export function* beginRepair(quorum: Reporter): Waiting<RepairStart> {
   const holders = quorumStatus(quorum)?.layout.holders;
-  if (holders === undefined) return done({ members: [] });
-  quorum.node.questions.askAll<QuorumFigures>(SWEEP_TOPIC, null, ({ nodes }) => {
-    const members = holders.map((name) => {
-      const report = nodes.find((node) => node.name === name)?.report ?? null;
-      return { name, sweep: report && report.sweeps.begunCount + 1, sentKeys: report?.counts.sentKeys ?? 0 };
-    });
-    done({ members });
+  if (holders === undefined) return { members: [] };
+  const nodes = yield* quorum.node.questions.survey<QuorumFigures>(SWEEP_TOPIC);
+  const members = holders.map((name) => {
+    const report = nodes.find((node) => node.name === name)?.report ?? null;
+    return { name, sweep: report && report.sweeps.begunCount + 1, sentKeys: report?.counts.sentKeys ?? 0 };
   });
+  return { members };
 }

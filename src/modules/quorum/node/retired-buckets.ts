@@ -5,10 +5,9 @@
  */
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../../core/ids.ts";
-import type { ClusterReport } from "../../../core/reports/node-figures.ts";
 import type { UnconfirmedDrop } from "../../../core/reports/quorum-report.ts";
 import { stampMs } from "../../../core/stamp.ts";
-import { awaited, run, type Waiting } from "../../../core/waiting.ts";
+import { run, type Waiting } from "../../../core/waiting.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { changeStampIn, isVersion, stampIn } from "../../../record/quorum-version-format.ts";
 import { type EntriesResult, type ErrorResult, isError } from "../../../record/result.ts";
@@ -84,7 +83,7 @@ export class RetiredBuckets {
     const { questions, ring, environment } = this.#node;
     let firstMs = heardMs;
     for (let askCount = 0; askCount < ASKS_MAX; askCount++) {
-      const { nodes } = yield* awaited<ClusterReport<Drop | false>>((done) => questions.askAll(DROP_TOPIC, id, done));
+      const nodes = yield* questions.survey<Drop | false>(DROP_TOPIC, id);
       for (const { report, clockAheadMs } of nodes) {
         if (!report) continue;
         firstMs = Math.min(firstMs, report.heardMs - clockAheadMs);

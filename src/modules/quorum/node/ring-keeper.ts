@@ -6,13 +6,12 @@
 import { EMPTY_BYTES, utf8 } from "../../../core/bytes/bytes.ts";
 import { CATALOG_SHARD } from "../../../core/ids.ts";
 import { QUORUM_TOPIC, type QuorumFigures, UNCONFIRMED_RISK } from "../../../core/reports/quorum-report.ts";
-import type { ClusterReport } from "../../../core/reports/node-figures.ts";
-import { awaited, run, type Waiting } from "../../../core/waiting.ts";
+import { awaited, catching, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { type Done, errorResult, isError, OK, type Result } from "../../../record/result.ts";
 import type { MemberRecord } from "../../../record/system/member-format.ts";
 import { decodeRing, encodeRingPart, type Layout, RING_KEY } from "../../../record/system/ring-format.ts";
-import type { SystemAccess } from "../../../cluster/catalog/system-access.ts";
+import { catalogCommand, type SystemAccess } from "../../../cluster/catalog/system-access.ts";
 import { firstLayout, layoutAfterSweeps, layoutForMembers } from "./layouts.ts";
 import { pause, type QuorumHost } from "./quorum-host.ts";
 
@@ -31,12 +30,9 @@ export class RingKeeper {
   }
 
   /** Creates the ring unless it exists. */
-  found(done: Done): void {
+  *found(): Waiting {
     const { ring, members, identity } = this.#node;
-    if (ring.current !== null) return done(OK);
-    this.#propose(firstLayout(members.list(), identity.nodeId), (result) =>
-      done(isError(result) && result.code === "CONFLICT" ? OK : result),
-    );
+    if (ring.current === null) yield* catching(this.#propose(firstLayout(members.list(), identity.nodeId)), "CONFLICT");
   }
 
   /** Reads the ring from the catalog, unless that is under way. */
@@ -49,21 +45,17 @@ export class RingKeeper {
   }
 
   /**
-   * Called after a change of a quorum bucket. Waits until all connected members serve the catalog's ring. `done` gets
+   * Called after a change of a quorum bucket. Waits until all connected members serve the catalog's ring. Returns
    * ok, or UNKNOWN_OUTCOME with the names of the members that have not confirmed it. These are logged too.
    */
-  spread(bucket: string, discardsKeys: boolean, done: Done): void {
-    run(this.#spreading(), (missing) => {
-      if (missing.length === 0) return done(OK);
-      const nodes = missing.join(", ");
-      const risk = discardsKeys ? UNCONFIRMED_RISK : SETTINGS_RISK;
-      this.#node.environment.log.warn("some nodes have not confirmed a change of a quorum bucket", {
-        bucket,
-        nodes,
-        risk,
-      });
-      done(unconfirmed(nodes));
-    });
+  *spread(bucket: string, discardsKeys: boolean): Waiting<Result> {
+    const { log } = this.#node.environment;
+    const missing = yield* this.#spreading();
+    if (missing.length === 0) return OK;
+    const nodes = missing.join(", ");
+    const risk = discardsKeys ? UNCONFIRMED_RISK : SETTINGS_RISK;
+    log.warn("some nodes have not confirmed a change of a quorum bucket", { bucket, nodes, risk });
+    return unconfirmed(nodes);
   }
 
   /** Whether a leaving member must stay, because it may have keys that their new owners lack. */
@@ -74,23 +66,24 @@ export class RingKeeper {
 
   /** Called regularly on the leader of shard 0. */
   tick(): void {
-    const { ring, members, questions } = this.#node;
+    const { ring, members } = this.#node;
     if (ring.current === null || this.#isBusy || members.version === 0) return;
-    const { layout } = ring.current;
-    const propose = (next: Layout | null): void => {
-      this.#isBusy = next !== null;
-      if (next === null) return;
-      this.#propose(next, () => propose(null));
-    };
-    const next = layoutForMembers(layout, members.list());
-    if (next !== null || layout.phase === "settled") return propose(next);
     this.#isBusy = true;
-    questions.askAll<QuorumFigures>(QUORUM_TOPIC, null, ({ nodes }) => {
-      const swept = nodes.filter(({ report }) => report?.sweptLayout === layout.number).map(({ name }) => name);
-      propose(
-        layout.holders.every((id) => swept.includes(members.nameOf(id) ?? "")) ? layoutAfterSweeps(layout) : null,
-      );
+    runCatching(this.#advance(ring.current.layout), () => {
+      this.#isBusy = false;
     });
+  }
+
+  /** Proposes the next layout if the members have changed, or if all holders have finished their sweeps. */
+  *#advance(layout: Layout): Waiting {
+    const { members, questions } = this.#node;
+    const next = layoutForMembers(layout, members.list());
+    if (next !== null) return yield* this.#propose(next);
+    if (layout.phase === "settled") return;
+    const nodes = yield* questions.survey<QuorumFigures>(QUORUM_TOPIC);
+    const swept = nodes.filter(({ report }) => report?.sweptLayout === layout.number).map(({ name }) => name);
+    const isSwept = layout.holders.every((id) => swept.includes(members.nameOf(id) ?? ""));
+    if (isSwept) yield* this.#propose(layoutAfterSweeps(layout));
   }
 
   /** Returns the names of those that have not confirmed the ring. */
@@ -100,9 +93,7 @@ export class RingKeeper {
     if (isError(yield* awaited<Result>((resume) => this.#read(resume)))) return ["the catalog"];
     const { epoch } = ring;
     for (;;) {
-      const { nodes } = yield* awaited<ClusterReport<QuorumFigures>>((resume) =>
-        questions.askAll(QUORUM_TOPIC, null, resume),
-      );
+      const nodes = yield* questions.survey<QuorumFigures>(QUORUM_TOPIC);
       const late = nodes.filter(({ report }) => report === null || report.epoch < epoch || report.isStarting);
       if (late.every(({ report }) => report === null) || environment.clock.monotonicMs() >= deadlineMs) {
         const holders = ring.current?.layout.holders.map((id) => this.#node.members.nameOf(id)) ?? [];
@@ -119,12 +110,9 @@ export class RingKeeper {
     });
   }
 
-  #propose(layout: Layout, done: Done): void {
-    this.#system.command(CATALOG_SHARD, CommandType.changeLayout, EMPTY_BYTES, encodeRingPart(layout), (result) => {
-      if (!isError(result))
-        this.#node.environment.log.info("the ring has a new layout", { number: layout.number, phase: layout.phase });
-      done(result);
-    });
+  *#propose(layout: Layout): Waiting {
+    yield* catalogCommand(this.#system, CommandType.changeLayout, EMPTY_BYTES, encodeRingPart(layout));
+    this.#node.environment.log.info("the ring has a new layout", { number: layout.number, phase: layout.phase });
   }
 }
 
