@@ -116,3 +116,13 @@ export interface ShardLink {
   /** Whether the shard is further behind than the link can buffer: its clients must be paused. */
   readonly congested: boolean;
 }
+
+/** A shard, as used by the thread that runs it. Its replies go to the callback with which it was opened. */
+export interface DirectShard {
+  /** Milliseconds until it has work without a request. */
+  readonly idleMs: number;
+  handle(request: ShardRequest): void;
+  takeAndWrite(): void;
+  applyCommitted(): void;
+  backgroundStep(): boolean;
+}

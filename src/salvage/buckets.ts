@@ -4,7 +4,6 @@
  */
 import { Catalog } from "../cluster/catalog/catalog.ts";
 import { isQuorum } from "../core/bucket-kinds.ts";
-import { utf8 } from "../core/bytes/bytes.ts";
 import { decodeWhole, u32 } from "../core/bytes/message-fields.ts";
 import { SYNC } from "../core/durability.ts";
 import { type BucketPlace, TokenTable } from "../core/token-table.ts";
@@ -16,6 +15,7 @@ import {
   bucketKey,
   decodeBucketEntry,
   FENCE_PREFIX,
+  fenceKey,
   FIRST_FREE_BUCKET,
   NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
@@ -111,7 +111,7 @@ export class Buckets {
     const { isArriving: _, ...profile } = stored.profile;
     const { value, doubt } = recordIn(shards[0]!, bucketKey(name));
     const isDoubtful = doubt !== null && (hasKeys || value !== null) && !isQuorum(profile);
-    const fence = utf8(`${FENCE_PREFIX}${stored.id}`);
+    const fence = fenceKey(stored.id);
     const mayBeGone = isDoubtful && hasKeys && shards.every((shard) => recordIn(shard, fence).doubt !== null);
     const isEmptied = (this.gone.has(stored.id) && !isQuorum(profile)) || (mayBeGone && !keepDoubtful);
     const id = isEmptied ? this.nextId++ : stored.id;

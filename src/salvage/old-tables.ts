@@ -13,7 +13,7 @@ import { type VersionCursor, VersionKind } from "../record/version.ts";
 import { MergeCursor } from "../storage/cursors/merge-cursor.ts";
 import { decodeEdit, type FlushedPosition, FrameKind, ManifestVersion } from "../storage/manifest-format.ts";
 import { Manifest, storageFiles } from "../storage/manifest.ts";
-import { BlockCursor } from "../storage/table/block-cursor.ts";
+import { BlockVersion } from "../storage/table/block-cursor.ts";
 import { BlockPlace } from "../storage/table/block-format.ts";
 import { tableName } from "../storage/table/table-format.ts";
 import type { TreeIdentity } from "../storage/tree-options.ts";
@@ -159,41 +159,20 @@ function spansBetween(tables: readonly Span[]): Span[] {
 }
 
 /** Reads tables that do not overlap once, from the first key on. */
-class OldRun implements VersionCursor {
+class OldRun extends BlockVersion implements VersionCursor {
   rank = 0;
-  readonly #block = new BlockCursor();
   readonly #blocks: Generator<BlockPlace, void>;
 
   constructor(old: OldShard, tables: readonly RankedTable[], gaps: Gaps) {
+    super();
     this.#blocks = this.#blocksOf(old, tables, gaps);
   }
 
   get valid(): boolean {
-    return this.#block.valid;
+    return this.block.valid;
   }
   get bucket(): number {
-    return this.#block.bucket;
-  }
-  get key(): Uint8Array {
-    return this.#block.key;
-  }
-  get stampHigh(): number {
-    return this.#block.entry.stampHigh;
-  }
-  get stampLow(): number {
-    return this.#block.entry.stampLow;
-  }
-  get origin(): number {
-    return this.#block.entry.origin;
-  }
-  get kind(): VersionKind {
-    return this.#block.entry.kind;
-  }
-  get expiryMs(): number {
-    return this.#block.entry.expiryMs;
-  }
-  get value(): Uint8Array {
-    return this.#block.value;
+    return this.block.bucket;
   }
 
   seek(bucket: number, key: Uint8Array): void {
@@ -202,8 +181,8 @@ class OldRun implements VersionCursor {
   }
 
   next(): void {
-    this.#block.next();
-    if (!this.#block.valid) this.#nextBlock();
+    this.block.next();
+    if (!this.block.valid) this.#nextBlock();
   }
 
   close(): void {
@@ -212,7 +191,7 @@ class OldRun implements VersionCursor {
 
   #nextBlock(): void {
     const { value: place } = this.#blocks.next();
-    if (place !== undefined) this.#block.first(place);
+    if (place !== undefined) this.block.first(place);
   }
 
   *#blocksOf({ disk, directory, identity, report }: OldShard, tables: readonly RankedTable[], gaps: Gaps) {

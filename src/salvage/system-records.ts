@@ -16,7 +16,7 @@ import { encodeSettings, SET_BUCKET, settingsIn, settingsKey } from "../record/s
 import {
   BUCKET_PREFIX,
   bucketKey,
-  FENCE_PREFIX,
+  fenceKey,
   NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
   QUOTA_PREFIX,
@@ -55,7 +55,7 @@ export class SystemRecords {
 
   /** The records that every shard has. The feeds of the `touched` buckets begin anew at `now`. */
   addShard(shard: GatheredShard, buckets: Buckets, touched: ReadonlySet<number>, now: Stamp): void {
-    for (const id of buckets.gone) this.set(`${FENCE_PREFIX}${id}`, EMPTY_BYTES);
+    for (const id of buckets.gone) this.set(fenceKey(id), EMPTY_BYTES);
     const limits = recordIn(shard, utf8(LIMITS_KEY)).value;
     if (limits !== null) this.set(LIMITS_KEY, limits);
     for (const [id, { name, entry }] of buckets.live) {

@@ -14,7 +14,7 @@ import type { Clock } from "../env/clock.ts";
 import type { ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
-import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
+import type { DirectShard, ShardReply } from "../bridge/shard-protocol.ts";
 import { HeldReport } from "./held-report.ts";
 import { Shard } from "./shard.ts";
 import type { ModularEnvironment, SideThread } from "./shard-module.ts";
@@ -109,16 +109,7 @@ function sendRest(port: WorkerRingPort): void {
 // Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later
 // errors, and an inert shard takes its place.
 
-/** A shard, as used by the worker's loop. */
-export interface HostedShard {
-  readonly stopped: boolean;
-  /** Milliseconds until it has work without a request. */
-  readonly idleMs: number;
-  handle(request: ShardRequest): void;
-  takeAndWrite(): void;
-  applyCommitted(): void;
-  backgroundStep(): boolean;
-}
+type HostedShard = DirectShard & Pick<Shard, "stopped">;
 
 function openShard(
   env: ModularEnvironment,

@@ -2,7 +2,7 @@
  * Follows the head of every collection to all its pages, in the tables of a shard that is not in use. A head and its
  * pages enter one memtable, so the tables are complete wherever they end.
  */
-import { byteString, EMPTY_BYTES, utf8 } from "../core/bytes/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { isUserBucket, pageSpaceOf } from "../core/companions.ts";
 import { SYSTEM_BUCKET } from "../core/ids.ts";
@@ -17,7 +17,7 @@ import {
   pageKey,
   revisionOf,
 } from "../record/collections/page-format.ts";
-import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
+import { fenceKey } from "../record/system/catalog-format.ts";
 import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import type { Tree } from "../storage/tree.ts";
 import type { Check } from "./check.ts";
@@ -37,7 +37,7 @@ export function verifyCollections(check: Check, directory: string, tree: Tree): 
   using cursor = tree.cursor([], null);
   for (cursor.seek(SYSTEM_BUCKET + 1, EMPTY_BYTES); cursor.valid && isUserBucket(cursor.bucket); ) {
     const { bucket } = cursor;
-    const isFenced = stored(SYSTEM_BUCKET, utf8(FENCE_PREFIX + bucket)) !== null;
+    const isFenced = stored(SYSTEM_BUCKET, fenceKey(bucket)) !== null;
     for (const keys = cursor.newestKeys(bucket, EMPTY_BYTES, EMPTY_BYTES); keys.valid && !isFenced; keys.next()) {
       if (!isCollection(keys.kind) || !isVisible(keys.kind, keys.expiryMs, nowMs)) continue;
       const head = decodeHead(stored(bucket, keys.key)!);

@@ -9,7 +9,7 @@ import { SYSTEM_BUCKET } from "../core/ids.ts";
 import { MAX_STAMP, stampOf } from "../core/stamp.ts";
 import { LedgerAudit, type LedgerSource, ledgerSize, valueIn } from "../record/ledger/ledger-audit.ts";
 import { SETTINGS_PREFIX, type ShardSettings, settingsIn } from "../record/system/bucket-settings-format.ts";
-import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
+import { fenceKey } from "../record/system/catalog-format.ts";
 import type { Tree } from "../storage/tree.ts";
 import type { Check } from "./check.ts";
 
@@ -71,5 +71,5 @@ function ledgersIn(source: LedgerSource, shard: number): ShardSettings[] {
     if (settings === null) break;
     if (settings.more.ledger?.shard === shard) ledgers.set(settings.bucket, settings);
   }
-  return [...ledgers.values()].filter(({ bucket }) => !valueIn(source, SYSTEM_BUCKET, utf8(FENCE_PREFIX + bucket)));
+  return [...ledgers.values()].filter(({ bucket }) => !valueIn(source, SYSTEM_BUCKET, fenceKey(bucket)));
 }

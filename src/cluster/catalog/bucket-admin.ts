@@ -7,7 +7,13 @@ import { isLedger, isQuorum, supports } from "../../core/bucket-kinds.ts";
 import { encode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { BUCKET_PREFIX, bucketKey, PENDING_PREFIX, type Profile } from "../../record/system/catalog-format.ts";
+import {
+  BUCKET_PREFIX,
+  bucketKey,
+  fenceKey,
+  PENDING_PREFIX,
+  type Profile,
+} from "../../record/system/catalog-format.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { awaited, catching, failingAs, runAll, runCatching, SharedRun, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -231,7 +237,7 @@ export class BucketAdmin {
   /** Fences the id in every shard and records that in the catalog. */
   *#fenceNow(id: number): Waiting<OlderIds> {
     const fence = (_: unknown, shard: number): Waiting<Result> =>
-      catalogCommand(this.#access, CommandType.fence, utf8(`fence/${id}`), encodeFence(id), shard);
+      catalogCommand(this.#access, CommandType.fence, fenceKey(id), encodeFence(id), shard);
     yield* runAll(Array.from({ length: this.#access.shardCount }, fence));
     // Ask now, because the catalog forgets the id once `fenceDone` is applied.
     const older = this.#catalog.retiredBefore(id);

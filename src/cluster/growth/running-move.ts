@@ -10,14 +10,14 @@
  * Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import type { MoveProgress } from "../../core/reports/growth-report.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { awaited, runAll, type Waiting } from "../../core/waiting.ts";
 import { decodeIndexes, encodeIndexes, indexesKey, NO_INDEXES } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { bucketKey, decodeBucketEntry, FENCE_PREFIX } from "../../record/system/catalog-format.ts";
+import { bucketKey, decodeBucketEntry, fenceKey } from "../../record/system/catalog-format.ts";
 import type { Move, Moves } from "../../record/system/move-format.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
@@ -315,8 +315,4 @@ export function progressOf(move: Move, keysCopied: number, isLocked: boolean): O
 function memberInRepair({ health }: MoveHost["node"]): string | null {
   const members = health.members().filter(({ connected }) => connected);
   return members.length === 1 ? null : (members.find(({ report }) => (report?.quarantined ?? 0) > 0)?.name ?? null);
-}
-
-function fenceKey(id: number): Uint8Array {
-  return utf8(`${FENCE_PREFIX}${id}`);
 }

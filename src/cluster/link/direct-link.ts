@@ -10,16 +10,7 @@
  * A shard without pending steps is *idle* until it gets a message, sends one, or its time has come (`stir`). Calls in
  * between cost nothing.
  */
-import type { ShardLink, ShardRequest } from "../../bridge/shard-protocol.ts";
-
-/** The shard, as used here. Its messages arrive through the callback with which it was opened. */
-export interface DirectShard {
-  handle(request: ShardRequest): void;
-  takeAndWrite(): void;
-  applyCommitted(): void;
-  backgroundStep(): boolean;
-  readonly idleMs: number;
-}
+import type { DirectShard, ShardLink, ShardRequest } from "../../bridge/shard-protocol.ts";
 
 export class DirectLink implements ShardLink {
   /** Always false: a shard that works during the call is never behind. */

@@ -9,7 +9,7 @@ import type { Worker } from "node:worker_threads";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest, encodeShard, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
-import { type CompactorEnd, IS_SPARE, type WorkerData, type WorkerShard } from "../../bridge/worker-data.ts";
+import { IS_SPARE, type WorkerData, type WorkerShard } from "../../bridge/worker-data.ts";
 import { NOT_KEPT, ringFill } from "../../bridge/ring.ts";
 import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
 import { assert } from "../../core/assert.ts";
@@ -19,27 +19,18 @@ import type { ShardId } from "../../core/ids.ts";
 /** A worker blocks while more bytes of replies wait for room in its ring. */
 const REPLY_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface ShardWorkerOptions {
+export interface ShardWorkerOptions extends Omit<WorkerData<unknown>, "rings" | "queueBytesMax" | "shards"> {
   /** The worker's entry file. */
   readonly entry: string | URL;
   /** Threads that already run this file, and wait for shards. The thread of a scratch node returns here. */
   readonly spares?: Worker[];
   /** The name of a new thread. A spare one keeps its own. */
   readonly threadName?: string;
-  readonly isScratch?: boolean;
   readonly ringBytes: number;
   /** Bytes of requests for each shard that may wait for room in the ring. */
   readonly queueBytesMax: number;
-  /** Size of the cache of unpacked blocks for its shards. */
-  readonly blockCacheBytes: number;
-  readonly plannedBytes?: number | undefined;
-  readonly logLevel: WorkerData<unknown>["logLevel"];
-  readonly logFields: WorkerData<unknown>["logFields"];
   /** Gets the lines of level info and above that the worker logs. */
   readonly onEvent?: (event: Omit<NodeEvent, "id">) => void;
-  readonly compactors: readonly CompactorEnd[];
-  readonly hold?: WorkerData<unknown>["hold"];
-  readonly dataKey?: WorkerData<unknown>["dataKey"];
 }
 
 export class ShardWorker {

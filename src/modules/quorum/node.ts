@@ -14,7 +14,7 @@ import {
   SWEEP_TOPIC,
 } from "../../core/reports/quorum-report.ts";
 import { CatalogCopy } from "../../cluster/catalog/catalog-copy.ts";
-import { type HintParts, Hints } from "./node/hints.ts";
+import { Hints } from "./node/hints.ts";
 import { LocalDamage } from "./node/local-damage.ts";
 import { LocalShard } from "./node/local-shard.ts";
 import { OperationRunner, type QuorumParts } from "./node/operation-runner.ts";
@@ -38,7 +38,7 @@ const DROPPED_HINT_DELAY_MS = 5_000;
 
 export const QUORUM: NodeModule = { start: (host) => new NodeQuorum(host) };
 
-export class NodeQuorum implements NodePart, RingBuckets, QuorumParts, HintParts {
+export class NodeQuorum implements NodePart, RingBuckets, QuorumParts {
   readonly inRing = this;
   readonly frames: Frames = {
     [FrameType.replicaAsks]: (from, { body }, session) => this.links.asked(from, session, body),

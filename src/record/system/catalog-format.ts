@@ -79,6 +79,10 @@ export function bucketKey(name: string): Uint8Array {
   return utf8(BUCKET_PREFIX + name);
 }
 
+export function fenceKey(id: number): Uint8Array {
+  return utf8(`${FENCE_PREFIX}${id}`);
+}
+
 /** The bucket with this name, given the value of its key or null. Null if there is no such bucket. */
 export function decodeBucketEntry(name: string, value: Uint8Array | null): BucketEntry | null {
   if (value === null && !NUMBERED_BUCKETS.includes(name)) return null;

@@ -20,7 +20,7 @@ import {
   type BucketEntry,
   bucketKey,
   decodeBucketEntry,
-  FENCE_PREFIX,
+  fenceKey,
   FIRST_FREE_BUCKET,
   NEXT_BUCKET_KEY,
   NUMBERED_BUCKETS,
@@ -65,7 +65,7 @@ export function fence(
   const byteCount = FIXED_BYTES + (lean === null ? 0 : encodeSettings(lean).length);
   if (!context.hasRoom(byteCount + other.byteCount, WRITES_MAX + 1 + other.versionCount)) return false;
   if (context.fences.has(id)) return true;
-  context.setSystem(utf8(`${FENCE_PREFIX}${id}`), EMPTY_BYTES);
+  context.setSystem(fenceKey(id), EMPTY_BYTES);
   for (const key of [indexesKey(id), arrivalKey(id)])
     if (context.systemValue(key) !== null) context.setSystem(key, null);
   context.fences.add(id);

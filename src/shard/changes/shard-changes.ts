@@ -2,7 +2,7 @@
  * Joins the parts of a shard that report changes: the stored feeds, the tap for listeners, and expiry. Shard thread.
  */
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { caught, EnvelopeError } from "../../core/errors.ts";
 import type { ShardSettings } from "../../record/system/bucket-settings-format.ts";
 import type { CommandContext } from "../command-context.ts";
 import { DueTimers } from "./due-timers.ts";
@@ -67,12 +67,9 @@ export class ShardChanges {
   }
 
   #unlessDamaged<Found>(read: () => Found): Found | null {
-    try {
-      return read();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#context.damage.onDamage(cause);
-      return null;
-    }
+    const found = caught(read);
+    if (!(found instanceof EnvelopeError)) return found;
+    this.#context.damage.onDamage(found);
+    return null;
   }
 }

@@ -339,24 +339,15 @@ export class Installer {
     for (const name of this.#home.disk.list(directory)) {
       if (name.endsWith(PART_ENDING)) this.#home.disk.remove(`${directory}/${name}`);
     }
-    return files.map((file) => {
-      const path = `${directory}/${file.name}`;
-      const heldBytes = this.#home.disk.exists(path) ? file.byteCount : 0;
-      return { ...file, heldBytes, heldChecksum: 0, unsyncedBytes: 0, opened: null, isProven: false };
-    });
+    return files.map((file) =>
+      incomingFile(file, this.#home.disk.exists(`${directory}/${file.name}`) ? file.byteCount : 0),
+    );
   }
 
   #started(encoded: Uint8Array, description: SnapshotDescription): Incoming {
     const { generation, directory } = this.#newDirectory();
     replaceFile(this.#home.disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
-    const files = description.files.map((file) => ({
-      ...file,
-      heldBytes: 0,
-      heldChecksum: 0,
-      unsyncedBytes: 0,
-      opened: null,
-      isProven: false,
-    }));
+    const files = description.files.map((file) => incomingFile(file, 0));
     return { generation, directory, encoded, description, files };
   }
 
@@ -379,6 +370,10 @@ export class Installer {
       return null;
     }
   }
+}
+
+function incomingFile(file: SnapshotFile, heldBytes: number): IncomingFile {
+  return { ...file, heldBytes, heldChecksum: 0, unsyncedBytes: 0, opened: null, isProven: false };
 }
 
 /** The data that will replace the present ones. */

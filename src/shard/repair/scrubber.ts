@@ -99,9 +99,7 @@ export class Scrubber {
 
   /** Closes the current file. */
   close(): void {
-    this.#walk?.return();
-    this.#walk = null;
-    this.#item = null;
+    this.#leave();
     this.#items = [];
   }
 

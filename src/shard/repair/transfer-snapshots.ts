@@ -15,7 +15,7 @@
  * thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { corruption, EnvelopeError } from "../../core/errors.ts";
+import { caught, corruption, EnvelopeError } from "../../core/errors.ts";
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { Log } from "../../log/log.ts";
@@ -121,14 +121,7 @@ export class TransferSnapshots {
   step(): boolean {
     const making = this.#making[0];
     if (making === undefined) return false;
-    let outcome: Uint8Array | EnvelopeError | null;
-    try {
-      outcome = this.#stepOne(making);
-    } catch (cause) {
-      // A failed assertion is no error of the disk.
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      outcome = cause;
-    }
+    const outcome = caught(() => this.#stepOne(making));
     if (outcome === null) return true;
     this.#making.shift();
     this.#endOf(making);

@@ -12,7 +12,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts
 import { SESSION_BUCKET, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP } from "../../core/stamp.ts";
 import type { TwoWayCursor, VersionKind } from "../../record/version.ts";
-import { BlockCursor } from "../table/block-cursor.ts";
+import { BlockVersion } from "../table/block-cursor.ts";
 import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../table/block-format.ts";
 import { ReadAhead } from "../table/read-ahead.ts";
 import { RunCursor } from "./run-cursor.ts";
@@ -209,42 +209,21 @@ export class DamagedRunCursor implements TwoWayCursor {
 /**
  * The versions of one of the shard's own buckets in one table. Reads and verifies only blocks that may contain some.
  */
-class OwnCursor {
+class OwnCursor extends BlockVersion {
   readonly #table: TablePart;
   readonly bucket: number;
-  readonly #block = new BlockCursor();
   readonly #place = new BlockPlace();
   readonly #ahead = new ReadAhead();
   #blockIndex = 0;
 
   constructor(table: TablePart, bucket: number) {
+    super();
     this.#table = table;
     this.bucket = bucket;
   }
 
   get valid(): boolean {
-    return this.#block.valid && this.#block.bucket === this.bucket;
-  }
-  get key(): Uint8Array {
-    return this.#block.key;
-  }
-  get stampHigh(): number {
-    return this.#block.entry.stampHigh;
-  }
-  get stampLow(): number {
-    return this.#block.entry.stampLow;
-  }
-  get origin(): number {
-    return this.#block.entry.origin;
-  }
-  get kind(): VersionKind {
-    return this.#block.entry.kind;
-  }
-  get expiryMs(): number {
-    return this.#block.entry.expiryMs;
-  }
-  get value(): Uint8Array {
-    return this.#block.value;
+    return this.block.valid && this.block.bucket === this.bucket;
   }
 
   seek(key: Uint8Array): void {
@@ -253,13 +232,13 @@ class OwnCursor {
     const isBefore = compareBytes(this.#table.footer.smallest, target) >= 0;
     this.#blockIndex = isBefore ? 0 : this.#table.findBlock(target, target.length);
     this.#table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-    this.#block.seek(this.#place, target, target.length);
-    if (!this.#block.valid) this.#enterNext();
+    this.block.seek(this.#place, target, target.length);
+    if (!this.block.valid) this.#enterNext();
   }
 
   next(): void {
-    this.#block.next();
-    if (!this.#block.valid) this.#enterNext();
+    this.block.next();
+    if (!this.block.valid) this.#enterNext();
   }
 
   /** If a block's anchor is behind the bucket, the block has no version of it. */
@@ -267,10 +246,10 @@ class OwnCursor {
     const table = this.#table;
     this.#blockIndex += 1;
     if (this.#blockIndex >= table.blockCount || table.anchorBucket(this.#blockIndex) !== this.bucket) {
-      this.#block.leave();
+      this.block.leave();
       return;
     }
     table.loadBlock(this.#blockIndex, this.#place, this.#ahead);
-    this.#block.first(this.#place);
+    this.block.first(this.#place);
   }
 }

@@ -15,6 +15,7 @@ import {
   tableKeyBucket,
 } from "./block-format.ts";
 import { isCutMark } from "./retention.ts";
+import type { VersionKind } from "../../record/version.ts";
 
 const CACHE_LINE_BYTES = 64;
 /** Bytes touched in advance after a restart: most of sixteen average entries. */
@@ -326,5 +327,32 @@ export class BlockCursor {
   #growKey(keyBytes: number): void {
     this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
     this.#key = EMPTY_BYTES;
+  }
+}
+
+/** The version at which a cursor over damaged tables stands. RunCursor has its own getters, which stay monomorphic. */
+export abstract class BlockVersion {
+  protected readonly block = new BlockCursor();
+
+  get key(): Uint8Array {
+    return this.block.key;
+  }
+  get stampHigh(): number {
+    return this.block.entry.stampHigh;
+  }
+  get stampLow(): number {
+    return this.block.entry.stampLow;
+  }
+  get origin(): number {
+    return this.block.entry.origin;
+  }
+  get kind(): VersionKind {
+    return this.block.entry.kind;
+  }
+  get expiryMs(): number {
+    return this.block.entry.expiryMs;
+  }
+  get value(): Uint8Array {
+    return this.block.value;
   }
 }

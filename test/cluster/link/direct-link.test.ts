@@ -1,7 +1,7 @@
 /** The short way to a shard: whatever comes between a turn and the steps behind it, the next turn does not pass it over. */
 import { expect, test } from "bun:test";
-import type { ShardRequest } from "../../../src/bridge/shard-protocol.ts";
-import { type DirectShard, DirectLink } from "../../../src/cluster/link/direct-link.ts";
+import type { DirectShard, ShardRequest } from "../../../src/bridge/shard-protocol.ts";
+import { DirectLink } from "../../../src/cluster/link/direct-link.ts";
 import { logIndex } from "../../../src/core/ids.ts";
 
 const REQUEST: ShardRequest = { type: "commit", commitIndex: logIndex(1) };

@@ -15,7 +15,7 @@ import type { SharedState } from "../../../bridge/shared-state.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
 import { sha256 } from "../../../core/bytes/sha256.ts";
-import { EnvelopeError } from "../../../core/errors.ts";
+import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { compareStamps, type Stamp, stampMilliseconds, stampMs, stampOf } from "../../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../../record/result.ts";
 import { PROVE, PROVED, type StateEntry, type StateTop } from "../../../record/system/prove-format.ts";
@@ -250,14 +250,11 @@ export class ShardStates {
   }
 
   #unlessDamaged<Found>(bucket: StateBucket, read: () => Found): Found | null {
-    try {
-      return read();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError)) throw cause;
-      this.#context.damage.onReadDamage(cause);
-      this.#markDamaged(bucket);
-      return null;
-    }
+    const found = caught(read);
+    if (!(found instanceof EnvelopeError)) return found;
+    this.#context.damage.onReadDamage(found);
+    this.#markDamaged(bucket);
+    return null;
   }
 
   #entries(id: number, trie: StateTrie, keys: readonly Uint8Array[]): readonly StateEntry[] {

@@ -7,14 +7,11 @@ import { assert } from "../../../core/assert.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Level } from "../../../core/levels.ts";
-import type { QuorumCounts } from "../../../core/reports/quorum-report.ts";
 import { type ErrorResult, errorResult, type Result } from "../../../record/result.ts";
 import type { BucketRef, Waiter } from "../../../cluster/api/request.ts";
-import type { Hints } from "./hints.ts";
+import type { HintParts, Hints } from "./hints.ts";
 import type { KnownRing } from "../../../cluster/members/known-ring.ts";
-import type { LocalShard } from "./local-shard.ts";
 import { type Poll, type PollContext, type Refusal, STALE } from "./poll.ts";
-import type { QuorumHost } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
 import type { RingBucket } from "../../../cluster/members/ring.ts";
@@ -30,14 +27,10 @@ const NO_RING = errorResult("UNAVAILABLE", "this node has not heard of the bucke
 const BEHIND_FAILURE = errorResult("UNAVAILABLE", "earlier requests on the key have used up the time of this one");
 
 /** The parts of this node that serve quorum buckets. */
-export interface QuorumParts {
-  readonly node: QuorumHost;
-  readonly local: LocalShard;
+export interface QuorumParts extends HintParts {
   readonly replica: Replica;
-  readonly links: ReplicaLinks;
   readonly hints: Hints;
   readonly keeper: RingKeeper;
-  readonly counts: QuorumCounts;
   /** The longest value that every member can store, as of the last tick. */
   readonly valueBytesMax: number;
 }

@@ -3,7 +3,6 @@
  * discards its writes when it gets the newer ring. So the others report that node until it has confirmed the ring, and
  * the node itself counts the discarded keys before it fences the bucket in its local shard. Main thread only.
  */
-import { utf8 } from "../../../core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../../core/ids.ts";
 import type { UnconfirmedDrop } from "../../../core/reports/quorum-report.ts";
 import { stampMs } from "../../../core/stamp.ts";
@@ -11,7 +10,7 @@ import { run, type Waiting } from "../../../core/waiting.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { changeStampIn, isVersion, stampIn } from "../../../record/quorum-version-format.ts";
 import { type EntriesResult, type ErrorResult, isError } from "../../../record/result.ts";
-import { FENCE_PREFIX } from "../../../record/system/catalog-format.ts";
+import { fenceKey } from "../../../record/system/catalog-format.ts";
 import type { Drop } from "../../../record/system/ring-format.ts";
 import { encodeFence } from "../../../cluster/catalog/fence-set.ts";
 import type { LocalShard } from "./local-shard.ts";
@@ -61,8 +60,7 @@ export class RetiredBuckets {
     const drop = ring.drops.find((one) => one.id === id);
     if (drop !== undefined && id !== this.#countedId) yield* this.#logDiscarded(drop);
     this.#countedId = id;
-    const key = utf8(`${FENCE_PREFIX}${id}`);
-    const fence = { type: CommandType.fence, bucket: SYSTEM_BUCKET, key, value: encodeFence(id) };
+    const fence = { type: CommandType.fence, bucket: SYSTEM_BUCKET, key: fenceKey(id), value: encodeFence(id) };
     if (!(yield* this.#local.writeAll([fence])).some(isError)) ring.retiredIds.delete(id);
   }
 
