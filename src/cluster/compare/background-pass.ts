@@ -5,7 +5,7 @@ import { isError } from "../../record/result.ts";
 import { comparePlaces, type KeyPlace, SHARD_END, SHARD_START } from "../../record/system/compare-format.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { KeyWalk } from "./key-walk.ts";
-import type { NodeParts } from "../node-parts.ts";
+import type { CompareParts } from "./replicas.ts";
 
 /** The work for a page and for a key, in bytes that take as long to hash. */
 const PAGE_COST_BYTES = 64 * 1024;
@@ -28,14 +28,14 @@ export class BackgroundPass {
   bytesPerSecond = 0;
   /** The number of shards that were compared to their end. */
   shardCount = 0;
-  readonly #node: NodeParts;
+  readonly #node: CompareParts;
   readonly #walk: KeyWalk;
   readonly #progress = new Map<number, Progress>();
   #shard = 0;
   #owedBytes = PAUSE_BYTES;
   #sinceMs: number;
 
-  constructor(node: NodeParts, walk: KeyWalk) {
+  constructor(node: CompareParts, walk: KeyWalk) {
     this.#node = node;
     this.#walk = walk;
     this.#sinceMs = node.time.monotonicMs();

@@ -28,9 +28,8 @@ import { orThrow } from "../../record/result.ts";
 import { addHash, comparePlaces, PLACE, SHARD_END, SHARD_START } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { KeyWalk } from "./key-walk.ts";
-import type { Replicas } from "./replicas.ts";
+import type { CompareParts, Replicas } from "./replicas.ts";
 import { invalidArgument } from "../../core/errors.ts";
-import type { NodeParts } from "../node-parts.ts";
 
 /** A step begins no further page after this time. */
 const STEP_MS = 500;
@@ -49,7 +48,7 @@ const START = { shard: 0, from: SHARD_START, unknown: [], isSplit: false, keys: 
 const BAD_CURSOR = invalidArgument("this is not the cursor of a check");
 
 export interface CheckParts {
-  readonly node: NodeParts;
+  readonly node: CompareParts;
   readonly dispatcher: Dispatcher;
   readonly replicas: Replicas;
   readonly walk: KeyWalk;

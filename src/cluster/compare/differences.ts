@@ -9,8 +9,7 @@ import type { Difference } from "../../core/reports/comparison.ts";
 import { showKey } from "../../core/text/shown-bytes.ts";
 import { comparePlaces, type KeyPlace } from "../../record/system/compare-format.ts";
 import type { ComparedPage, DifferingKeys } from "./page-comparison.ts";
-import type { Replicas } from "./replicas.ts";
-import type { NodeParts } from "../node-parts.ts";
+import type { CompareParts, Replicas } from "./replicas.ts";
 
 const OPEN_MAX = 256;
 /** The time after which a difference is compared again. */
@@ -24,11 +23,11 @@ interface Open extends DifferingKeys {
 export class Differences {
   /** All differences since the start. */
   foundCount = 0;
-  readonly #node: NodeParts;
+  readonly #node: CompareParts;
   readonly #replicas: Replicas;
   readonly #open = new Map<string, Open>();
 
-  constructor(node: NodeParts, replicas: Replicas) {
+  constructor(node: CompareParts, replicas: Replicas) {
     this.#node = node;
     this.#replicas = replicas;
   }

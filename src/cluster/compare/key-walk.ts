@@ -9,8 +9,7 @@ import type { KeyPlace } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Differences } from "./differences.ts";
 import { type ComparedPage, type DifferingKeys, PageComparison } from "./page-comparison.ts";
-import type { Replicas } from "./replicas.ts";
-import type { NodeParts } from "../node-parts.ts";
+import type { CompareParts, Replicas } from "./replicas.ts";
 
 /** The longest wait for a connected replica whose hashes are unknown, and the pause between two attempts. */
 const WAIT_MS_MAX = 10_000;
@@ -25,11 +24,11 @@ export class KeyWalk {
   readonly differences: Differences;
   /** The bytes of keys and values that this node has had compared. */
   byteCount = 0;
-  readonly #node: NodeParts;
+  readonly #node: CompareParts;
   readonly #pages: PageComparison;
   #paused: (() => void)[] = [];
 
-  constructor(node: NodeParts, dispatcher: Dispatcher, replicas: Replicas) {
+  constructor(node: CompareParts, dispatcher: Dispatcher, replicas: Replicas) {
     this.#node = node;
     this.#pages = new PageComparison(node, dispatcher, replicas);
     this.differences = new Differences(node, replicas);

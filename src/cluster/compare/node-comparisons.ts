@@ -13,13 +13,12 @@ import { BackgroundPass } from "./background-pass.ts";
 import { type CheckParts, checkStep } from "./database-check.ts";
 import { KeyWalk } from "./key-walk.ts";
 import type { DifferingKeys } from "./page-comparison.ts";
-import { Replicas } from "./replicas.ts";
+import { type CompareParts, Replicas } from "./replicas.ts";
 import { replicaRoots } from "./replica-roots.ts";
 import { RootWatch } from "./root-watch.ts";
 import { successorOf } from "../../core/key-bounds.ts";
 import { GOSSIP_MS } from "../health/gossip.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
-import type { NodeParts } from "../node-parts.ts";
 
 const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "comparing replicas needs a newer build on every member");
 
@@ -30,7 +29,7 @@ export class NodeComparisons implements Subsystem {
   /** The kinds of work that are under way. Each runs once at a time. */
   readonly #running = new Set<string>();
 
-  constructor(node: NodeParts, dispatcher: Dispatcher) {
+  constructor(node: CompareParts, dispatcher: Dispatcher) {
     const replicas = new Replicas(node);
     const walk = new KeyWalk(node, dispatcher, replicas);
     this.#parts = { node, dispatcher, replicas, walk };

@@ -25,8 +25,7 @@ import {
   partOf,
 } from "../../record/system/compare-format.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
-import type { Replicas } from "./replicas.ts";
-import type { NodeParts } from "../node-parts.ts";
+import type { CompareParts, Replicas } from "./replicas.ts";
 
 const ROUNDS_MAX = 8;
 
@@ -55,12 +54,12 @@ interface Known {
 }
 
 export class PageComparison {
-  readonly #node: NodeParts;
+  readonly #node: CompareParts;
   readonly #dispatcher: Dispatcher;
   readonly #replicas: Replicas;
   #count = 0;
 
-  constructor(node: NodeParts, dispatcher: Dispatcher, replicas: Replicas) {
+  constructor(node: CompareParts, dispatcher: Dispatcher, replicas: Replicas) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#replicas = replicas;

@@ -6,6 +6,10 @@ import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
 import { isError } from "../../record/result.ts";
 import { readReplica } from "./integrity-reads.ts";
 import type { NodeParts } from "../node-parts.ts";
+import type { RoutingParts } from "../routing/dispatcher.ts";
+
+/** The parts of a node that comparisons need. */
+export type CompareParts = RoutingParts & Pick<NodeParts, "environment" | "times" | "members" | "health" | "questions">;
 
 const TOPIC = "hashes";
 /** The argument of the topic. The answer is that of the query, or nil. */
@@ -20,9 +24,9 @@ export interface ReplicaAnswer<Answer> {
 }
 
 export class Replicas {
-  readonly #node: NodeParts;
+  readonly #node: CompareParts;
 
-  constructor(node: NodeParts) {
+  constructor(node: CompareParts) {
     this.#node = node;
     node.questions.serveLater(TOPIC, (argument, answer) => {
       const question = argument instanceof Uint8Array ? decodeWhole(QUESTION, argument) : null;

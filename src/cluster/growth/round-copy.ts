@@ -26,7 +26,7 @@ import {
 import type { Move } from "../../record/system/move-format.ts";
 import { Feature } from "../api/features.ts";
 import { awaitedValue, waiterOf } from "../api/request.ts";
-import type { Dispatcher } from "../routing/dispatcher.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 
 /** Batches are counted like transactions. The smallest memtable has room for the first limit. */
@@ -41,7 +41,7 @@ const MARK_PAGES = 16;
 const UNEXPECTED = errorResult("PROTOCOL", "a shard has answered a step of a move in an unknown way");
 
 export interface CopyHost {
-  readonly node: NodeParts;
+  readonly node: RoutingParts & Pick<NodeParts, "environment" | "membership" | "health">;
   readonly dispatcher: Dispatcher;
   /** The most versions that the read of one page visits. */
   visitsMax(): number;

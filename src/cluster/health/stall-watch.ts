@@ -20,14 +20,16 @@ interface Group extends Configuration {
   readonly placed: readonly NodeId[];
 }
 
+type WatchedParts = Pick<NodeParts, "settings" | "members" | "membership" | "health">;
+
 export class StallWatch implements Subsystem {
-  readonly #node: NodeParts;
+  readonly #node: WatchedParts;
   readonly #isInRing: (member: MemberRecord) => boolean;
   /** Everything whose change counts as progress, and when it was first seen. */
   #state = "";
   #sinceMs = 0;
 
-  constructor(node: NodeParts, isInRing: (member: MemberRecord) => boolean) {
+  constructor(node: WatchedParts, isInRing: (member: MemberRecord) => boolean) {
     this.#isInRing = isInRing;
     this.#node = node;
   }

@@ -5,11 +5,14 @@ import { awaited, gather, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, orThrow, type Result } from "../../record/result.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BucketRef, Waiter } from "../api/request.ts";
-import type { Dispatcher } from "../routing/dispatcher.ts";
-import type { NodeParts } from "../node-parts.ts";
+import type { Dispatcher, RoutingParts } from "../routing/dispatcher.ts";
+import type { Members } from "../members/members.ts";
 
 export interface Host {
-  readonly node: NodeParts;
+  readonly node: RoutingParts & {
+    readonly members: Pick<Members, "catalogList">;
+    readonly times: { readonly timeoutFactor: number };
+  };
   readonly dispatcher: Dispatcher;
   readonly coordinator: Coordinator;
 }

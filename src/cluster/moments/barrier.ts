@@ -25,7 +25,7 @@ export const LEADER_MISSING = errorResult(
   "a snapshot needs the leaders of all shards, and one did not take part",
 );
 
-interface BarrierParts {
+export interface BarrierParts {
   readonly lanes: readonly Lane[];
   readonly time: Clock;
   readonly turns: Pick<Turns, "wake" | "isStopped">;

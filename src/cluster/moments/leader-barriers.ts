@@ -7,16 +7,18 @@ import { gather } from "../../core/waiting.ts";
 import type { Done, ErrorResult, Result } from "../../record/result.ts";
 import { NO_SHARD } from "../../wire/peer-frame-format.ts";
 import { MOMENT_CALL, type MomentAsk } from "./barrier-format.ts";
-import { Barrier, LEADER_MISSING } from "./barrier.ts";
+import { Barrier, LEADER_MISSING, type BarrierParts } from "./barrier.ts";
 import type { NodeParts } from "../node-parts.ts";
 
 /** The shards of each leader. */
 export type Leaders = ReadonlyMap<NodeId, readonly number[]>;
 
-export class LeaderBarriers {
-  readonly #node: NodeParts;
+type AskingParts = BarrierParts & Pick<NodeParts, "identity" | "transport" | "peerCalls">;
 
-  constructor(node: NodeParts) {
+export class LeaderBarriers {
+  readonly #node: AskingParts;
+
+  constructor(node: AskingParts) {
     this.#node = node;
     const barrier = new Barrier(node);
     node.peerCalls.serve(MOMENT_CALL, (ask, from, answer) =>

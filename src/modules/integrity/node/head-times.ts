@@ -7,7 +7,7 @@
 import { type Stamp, stampMs } from "../../../core/stamp.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { Feature } from "../../../cluster/api/features.ts";
-import type { NodeParts } from "../../../cluster/node-parts.ts";
+import type { SigningParts } from "./signatures.ts";
 
 /** The largest difference between the time of a head and the clock of a signer. */
 const ERROR_MS_MAX = 1_000;
@@ -15,11 +15,11 @@ const ERROR_MS_MAX = 1_000;
 const DATE_STEP_MS = 100;
 
 export class HeadTimes {
-  readonly #node: NodeParts;
+  readonly #node: SigningParts;
   /** The latest time that this node has signed. Clients reject a head that is older than their last one. */
   #signedMs = 0;
 
-  constructor(node: NodeParts) {
+  constructor(node: SigningParts) {
     this.#node = node;
   }
 

@@ -20,9 +20,8 @@ import type { MemberRecord } from "../../../record/system/member-format.ts";
 import { Feature } from "../../../cluster/api/features.ts";
 import { catalogValue, type SystemAccess } from "../../../cluster/catalog/system-access.ts";
 import type { SignAsk } from "./sign-format.ts";
-import type { Signatures } from "./signatures.ts";
+import type { Signatures, SigningParts } from "./signatures.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import type { NodeParts } from "../../../cluster/node-parts.ts";
 
 /** Every head carries the signed lists. This is room for about 70 lists of three members. */
 const SIGNED_CHARS_MAX = 32 * 1024;
@@ -42,14 +41,14 @@ export function trustOf({ cluster, number, threshold, signers }: Omit<KeyList, "
 }
 
 export class KeyLists {
-  readonly #node: NodeParts;
+  readonly #node: SigningParts;
   readonly #system: SystemAccess;
   readonly #signatures: Signatures;
   readonly #reads = new SharedRun(() => this.#read());
   readonly #renewals = new SharedRun(() => this.#renewing());
   #checkedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(node: NodeParts, system: SystemAccess, signatures: Signatures) {
+  constructor(node: SigningParts, system: SystemAccess, signatures: Signatures) {
     this.#node = node;
     this.#system = system;
     this.#signatures = signatures;

@@ -11,14 +11,14 @@ import type { Dispatcher } from "../../../cluster/routing/dispatcher.ts";
 import type { HeadTimes } from "./head-times.ts";
 import { readReplica } from "../../../cluster/compare/integrity-reads.ts";
 import type { SignAsk } from "./sign-format.ts";
-import type { NodeParts } from "../../../cluster/node-parts.ts";
+import type { SigningParts } from "./signatures.ts";
 
 export type HeadAsk = Extract<SignAsk, { kind: "ledger" | "state" | "datedState" }>;
 
 const refusal = (why: string): ErrorResult => errorResult("UNAVAILABLE", why);
 
 export function* ownHeadText(
-  { catalog, lanes, health }: NodeParts,
+  { catalog, lanes, health }: SigningParts,
   dispatcher: Dispatcher,
   times: HeadTimes,
   cluster: string,

@@ -10,6 +10,11 @@ import { NO_SHARD } from "../../../wire/peer-frame-format.ts";
 import { SIGN_CALL, type SignAsk } from "./sign-format.ts";
 import { checkedLine, isVerifierKey, SigningKey } from "./signing-key.ts";
 import type { NodeParts } from "../../../cluster/node-parts.ts";
+import type { MemberParts } from "../../../cluster/members/member-admin.ts";
+
+/** The parts of a node that signing uses. */
+export type SigningParts = MemberParts &
+  Pick<NodeParts, "catalog" | "records" | "lanes" | "peerCalls" | "times" | "time" | "health">;
 
 const KEY_MS_MAX = 1_000;
 /** A signer may itself wait a second, for its clock or for the key of another member. */
@@ -26,11 +31,11 @@ export interface Wanted {
 }
 
 export class Signatures {
-  readonly #node: NodeParts;
+  readonly #node: SigningParts;
   #key: SigningKey | null = null;
   #lastId = 0;
 
-  constructor(node: NodeParts, judge: Judge) {
+  constructor(node: SigningParts, judge: Judge) {
     this.#node = node;
     node.peerCalls.serve(SIGN_CALL, ({ id, ask }, _, answer) =>
       run(this.#answer(ask, judge, (given, refusal) => answer({ id, given, refusal }))),

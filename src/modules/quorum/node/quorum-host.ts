@@ -18,7 +18,24 @@ export const MESSAGE_AGE_MS_MAX = 3 * HOUR_MS;
 export const PURGE_DELAY_MS = 24 * HOUR_MS;
 
 /** Stamps and purges use this node's own clock, because the cluster's time needs a leader. */
-export type QuorumHost = Omit<NodeParts, "time" | "lanes">;
+export type QuorumHost = Pick<
+  NodeParts,
+  | "environment"
+  | "identity"
+  | "settings"
+  | "members"
+  | "features"
+  | "commonValueBytesMax"
+  | "ring"
+  | "catalog"
+  | "records"
+  | "random"
+  | "memory"
+  | "transport"
+  | "questions"
+  | "turns"
+  | "groups"
+>;
 
 /** Whether a message or hint that was made at this time is still valid. If not, it is too old or a clock is wrong. */
 export function isTimely(madeMs: number, nowMs: number): boolean {
