@@ -8,29 +8,19 @@
  *   - an emptied bucket keeps its width, and its old id is fenced in all its shards
  *   - a growth leaves a bucket with a unique index in its shard
  */
-import type { Coordinator } from "../cluster/coordinator.ts";
 import { EMPTY_BYTES, text, utf8 } from "../core/bytes/bytes.ts";
-import { decodePage, decodeRows, type RowPlace } from "../core/reports/backup-row-format.ts";
 import type { Stamp } from "../core/stamp.ts";
 import { parseDefinition } from "../indexing/definition.ts";
 import { CommandType } from "../record/command-format.ts";
 import { integerResult, isError, type Result } from "../record/result.ts";
 import { censusOf, holds } from "./faults/rest.ts";
-import { idAt, type Request, transact, working, writing } from "./requests.ts";
+import { type Request, transact, WHOLE_SCAN, working, writing } from "./requests.ts";
 import type { SimNode } from "./sim-node.ts";
-import { type Task, type Tasks, takeMoment } from "./tasks.ts";
+import { backupRows, takeMoment, type Task, type Tasks } from "./tasks.ts";
 import { NodeIndexes } from "../modules/search/node.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => utf8(`wide/${i}`));
-const ALL_KEYS = {
-  prefix: EMPTY_BYTES,
-  lower: null,
-  upper: null,
-  isReverse: false,
-  keysOnly: false,
-  entriesMax: 100,
-  bytesMax: 4096,
-};
+const ALL_KEYS = { ...WHOLE_SCAN, prefix: EMPTY_BYTES, entriesMax: 100, bytesMax: 4096 };
 /** No other client uses this database. */
 const WITH_UNIQUE_INDEX = "14";
 const LEASE_MS = 2000;
@@ -217,18 +207,6 @@ function* scanned(name: string, stamp: Stamp): Task<readonly string[] | null> {
 
 /** As `scanned`, the way a tool for backups reads. */
 function* backedUp(name: string, stamp: Stamp): Task<readonly string[] | null> {
-  const values: string[] = [];
-  let shardCount = 1;
-  for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
-    const read = { type: "backup", stamp, since: null, place, bytesMax: PAGE_BYTES } as const;
-    const result: Result = yield working(function* (node: Coordinator) {
-      shardCount = node.status.birthShardCount;
-      return yield* node.backups.read(shard, { ...read, bucket: yield* idAt(node, name, stamp) });
-    });
-    if (result.kind !== "bytes") return null;
-    const page = decodePage(result.bytes);
-    values.push(...decodeRows(page.rows, "a page of a backup").map(({ value }) => text(value ?? EMPTY_BYTES)));
-    place = page.next;
-  }
-  return values;
+  const rows = yield* backupRows(name, stamp, null, PAGE_BYTES);
+  return rows?.map(({ value }) => text(value ?? EMPTY_BYTES)) ?? null;
 }

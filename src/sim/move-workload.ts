@@ -14,15 +14,26 @@ import { EMPTY_BYTES, text, utf8 } from "../core/bytes/bytes.ts";
 import { runAll, type Waiting } from "../core/waiting.ts";
 import { INCOMPLETE } from "../keys/collections/collection.ts";
 import { CommandType } from "../record/command-format.ts";
-import { errorResult, integerResult, isError, OK, type PageResult, type Result } from "../record/result.ts";
+import { errorResult, integerResult, isError, type PageResult, type Result } from "../record/result.ts";
 import { ScanCursors } from "../server/command/scan-cursors.ts";
 import { scanPage } from "../server/commands/keys/scan.ts";
 import { walkKeys } from "../server/scan/key-walk.ts";
 import { errorsIn } from "./checks/client-errors.ts";
 import { direct, wordsOf } from "./collections/calls.ts";
-import { atNode, i64Bytes, read, type Request, resolveWith, transact, working, write, writing } from "./requests.ts";
+import {
+  atNode,
+  i64Bytes,
+  IDLE,
+  read,
+  type Request,
+  resolveWith,
+  transact,
+  working,
+  write,
+  writing,
+} from "./requests.ts";
 import { CLOCK_DRIFT_MAX } from "./sim-node.ts";
-import { type Pace, type Task, type Tasks, takeMoment } from "./tasks.ts";
+import { createBucket, type Pace, takeMoment, type Task, type Tasks } from "./tasks.ts";
 import { MoveClients } from "./clients/move-clients.ts";
 
 /** The keys with this prefix exist from the start, and only FLUSHDB deletes them. */
@@ -75,14 +86,12 @@ class MoveWorkload {
     this.#pace = {
       giveUpMs: 300,
       delayMs: (_, previous) => tasks.random.fraction() * THINK_MS_MAX * (isError(previous) ? 3 : 1),
-      deliver: (result, resume) => resume(result),
     };
   }
 
   *run(): Task {
     const tasks = this.#tasks;
-    const create = working(({ buckets }) => buckets.create(this.#name, {}));
-    for (let result = yield create; isError(result) && result.code !== "BUCKET_EXISTS"; ) result = yield create;
+    yield* createBucket(this.#name, {});
     if (isError(yield this.#put(FIXED_KEYS))) return;
     this.#filledMs = tasks.nowMs;
     for (let isSpread = tasks.random.chance(0.5); !this.#mayBeEmptied; isSpread = !isSpread) {
@@ -234,7 +243,7 @@ class MoveWorkload {
     const tasks = this.#tasks;
     const name = this.#name;
     const shift = this.#shift;
-    while (operator.round === 0 && this.#lasts(shift)) yield (_, waiter, tag) => waiter.resolve(tag, OK);
+    while (operator.round === 0 && this.#lasts(shift)) yield IDLE;
     if (!this.#lasts(shift)) return;
     this.#mayBeEmptied = true;
     const flushed = yield working(function* ({ buckets, growth }) {

@@ -31,6 +31,16 @@ export type Request = (node: Coordinator, waiter: ClientWaiter, tag: number, ord
 
 export type WriteOperation = Extract<TransactionOperation, { kind: "write" }>;
 
+const SESSION_MS = 600_000;
+/** How often a client sends one command of a session before it gives up. */
+export const ONCE_TRIES = 4;
+export const OPEN_SESSION: Request = working(({ clients }) => clients.openSession("", SESSION_MS));
+/** Asks for nothing, so that a task only waits for its pace. */
+export const IDLE: Request = (_, waiter, tag) => waiter.resolve(tag, OK);
+export const VERSIONED: WriteOptions = { once: undefined, isVersioned: true };
+/** The options of a scan over all keys of a prefix, with their values. */
+export const WHOLE_SCAN = { lower: null, upper: null, isReverse: false, keysOnly: false };
+
 /** Sends a request over a connection of its own. */
 export function submit(
   request: Request,

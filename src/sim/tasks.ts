@@ -1,12 +1,17 @@
 /** Runs clients that are written as generators. Each of their requests goes to a random node. */
+import { ownedResult } from "../cluster/commit/read-results.ts";
 import type { Moment, Moments } from "../cluster/moments/moments.ts";
+import type { BucketSettings } from "../core/bucket-settings.ts";
 import type { Random } from "../core/random.ts";
+import { decodePage, decodeRows, type Row, type RowPlace } from "../core/reports/backup-row-format.ts";
+import type { Stamp } from "../core/stamp.ts";
+import type { Once } from "../record/command-format.ts";
 import { errorResult, NIL, OK, type Result } from "../record/result.ts";
 import { type ClientKind, unexplainedErrors } from "./checks/client-errors.ts";
 import { noWork } from "./cluster-run.ts";
 import type { Scheduler } from "./world/scheduler.ts";
 import type { SimNode } from "./sim-node.ts";
-import { outcomeOfWork, type Request, submit } from "./requests.ts";
+import { idAt, OPEN_SESSION, outcomeOfWork, type Request, submit, working } from "./requests.ts";
 
 const CROWDED_THINK_MS_MAX = 30;
 const NO_ANSWER = errorResult("UNKNOWN_OUTCOME", "the client has given up");
@@ -19,8 +24,11 @@ export interface Pace {
   readonly giveUpMs: number;
   /** Returns the time until a request reaches its node. `node` is undefined if none is running. */
   delayMs(node: SimNode | undefined, previous: Result): number;
-  /** Passes a result to its task. Its bytes are valid only during this call. */
-  deliver(result: Result, resume: (result: Result) => void): void;
+  /**
+   * A task continues in an event of its own, with a copy of the result. Otherwise it continues during the answer, and
+   * the bytes of the result are valid only until its next request.
+   */
+  readonly isDeferred?: boolean;
 }
 
 export class Tasks {
@@ -68,6 +76,11 @@ export class Tasks {
     this.#scheduler.schedule(delayMs, this.#scheduler.running, run);
   }
 
+  /** A request that its node answers after this time. */
+  pause(ms: number): Request {
+    return (_, waiter, tag) => this.later(ms, () => waiter.resolve(tag, OK));
+  }
+
   start(kind: ClientKind, tasks: readonly Task[], pace = briskPace(this.random)): void {
     this.#workingCount += tasks.length;
     for (const task of tasks) this.#continue(kind, task, pace, NIL);
@@ -84,7 +97,9 @@ export class Tasks {
     const end = (result: Result): void => {
       if (!isOpen) return;
       isOpen = false;
-      pace.deliver(result, (delivered) => this.#continue(kind, task, pace, delivered));
+      if (pace.isDeferred !== true) return this.#continue(kind, task, pace, result);
+      const owned = ownedResult(result);
+      this.#scheduler.schedule(0, null, () => this.#continue(kind, task, pace, owned));
     };
     const wasFounding = this.isFounding;
     const judge = (result: Result): void => this.judge(kind, result, wasFounding);
@@ -109,7 +124,6 @@ function briskPace(random: Random): Pace {
   return {
     giveUpMs: 300,
     delayMs: (_, previous) => random.fraction() * (previous.kind === "error" ? 40 : 4),
-    deliver: (result, resume) => resume(result),
   };
 }
 
@@ -123,4 +137,37 @@ export function* takeMoment(options: Parameters<Moments["take"]>[0]): Task<Momen
       waiter.resolve(0, OK);
     });
   return taken[0] ?? null;
+}
+
+/** Repeats the request until the bucket exists. */
+export function* createBucket(name: string, settings: Partial<BucketSettings>): Task {
+  for (;;) {
+    const result = yield working(({ buckets }) => buckets.create(name, settings));
+    if (result.kind !== "error" || result.code === "BUCKET_EXISTS") return;
+  }
+}
+
+/** Numbers the command after `last` in its session. Without `last`, it opens a session; null if that fails. */
+export function* nextOnce(last: Once | null): Task<Once | null> {
+  if (last !== null) return { session: last.session, sequence: last.sequence + 1 };
+  const opened = yield OPEN_SESSION;
+  return opened.kind === "integer" ? { session: Number(opened.value), sequence: 1 } : null;
+}
+
+/** Reads the rows of a bucket the way a tool for backups does, in pages of `bytesMax`. Null after an error. */
+export function* backupRows(name: string, stamp: Stamp, since: Stamp | null, bytesMax: number): Task<Row[] | null> {
+  const rows: Row[] = [];
+  let shardCount = 1;
+  for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
+    const read = { type: "backup", stamp, since, place, bytesMax } as const;
+    const result: Result = yield working(function* (node) {
+      shardCount = node.status.birthShardCount;
+      return yield* node.backups.read(shard, { ...read, bucket: yield* idAt(node, name, stamp) });
+    });
+    if (result.kind !== "bytes") return null;
+    const page = decodePage(result.bytes);
+    rows.push(...decodeRows(page.rows, "a page of a backup"));
+    place = page.next;
+  }
+  return rows;
 }

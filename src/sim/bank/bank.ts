@@ -2,8 +2,7 @@
  * Tellers that run transactions over shards and buckets (teller.ts) beside the other clients of a simulated cluster.
  * After the last fault every teller must complete an audit, and no lock may be left.
  */
-import { ownedResult } from "../../cluster/commit/read-results.ts";
-import { OK } from "../../record/result.ts";
+import { IDLE } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -36,10 +35,7 @@ export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number
       startScripts(node.coordinator!, scheduler, node.process);
       return random.fraction() * thinkMsMax;
     },
-    deliver: (result, resume) => {
-      const owned = ownedResult(result);
-      scheduler.schedule(0, null, () => resume(owned));
-    },
+    isDeferred: true,
   });
   return books;
 }
@@ -53,7 +49,7 @@ export function openDoubter(tasks: Tasks, books: Books, acknowledged: () => void
     const teller = { books, random: tasks.random };
     while (!tasks.isClosing) {
       yield* transferAndDoubt(teller, acknowledged);
-      for (const endMs = tasks.nowMs + DOUBT_MS; tasks.nowMs < endMs; ) yield (_, waiter) => waiter.resolve(0, OK);
+      for (const endMs = tasks.nowMs + DOUBT_MS; tasks.nowMs < endMs; ) yield IDLE;
     }
   }
   tasks.start("bank", [work()]);

@@ -4,13 +4,12 @@
  * they leave the memtables. Some scripts publish a message, so the leader returns them to the node of their client.
  * If the bucket has a history, each posting must have a version of its own.
  */
-import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import { readAtOnce, working, write, writing } from "../requests.ts";
-import type { Task, Tasks } from "../tasks.ts";
+import { readAtOnce, write, writing } from "../requests.ts";
+import { createBucket, type Task, type Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import { Books } from "./books.ts";
 import { pipeline, type ScriptCall, startScripts } from "./script-requests.ts";
@@ -42,11 +41,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
   const { random } = scheduler;
   const books = new Books(tasks);
   function* work(): Task {
-    for (let isOpen = false; !isOpen; ) {
-      const settings = { placement: "single", ...(hasHistory && { historyMs: HISTORY_MS }) } as const;
-      const result = yield working((node) => node.buckets.create(BUCKET, settings));
-      isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
-    }
+    yield* createBucket(BUCKET, { placement: "single", ...(hasHistory && { historyMs: HISTORY_MS }) });
     while (!tasks.isClosing && books.transferCount < TRANSFERS_MAX)
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
     while (!(yield* transfer(books, random, true)));
@@ -58,10 +53,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
       if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, BRANCH_STALL_MS);
       return random.fraction() * 20;
     },
-    deliver: (result, resume) => {
-      const owned = ownedResult(result);
-      scheduler.schedule(0, null, () => resume(owned));
-    },
+    isDeferred: true,
   });
 }
 

@@ -2,7 +2,7 @@
 import type { ReadMode } from "../../cluster/api/request.ts";
 import type { LockedWork } from "../../cluster/commit/job.ts";
 import type { Moment } from "../../cluster/moments/moments.ts";
-import { decodePage, decodeRows, type Row, type RowPlace } from "../../core/reports/backup-row-format.ts";
+import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
 import { retryOf } from "../../core/errors.ts";
 import type { Random } from "../../core/random.ts";
@@ -14,21 +14,22 @@ import type { Books } from "./books.ts";
 import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
 import {
   atNode,
+  ONCE_TRIES,
   promised,
   readAtOnce,
   reading,
   readStamped,
   type Request,
-  idAt,
   transact,
   transactBulk,
   unchanged,
+  WHOLE_SCAN,
   working,
   write,
   type WriteOperation,
   writing,
 } from "../requests.ts";
-import { type Task, takeMoment } from "../tasks.ts";
+import { backupRows, nextOnce, takeMoment, type Task } from "../tasks.ts";
 import { gather } from "../../core/waiting.ts";
 
 const ACCOUNT_COUNT = 8;
@@ -43,18 +44,8 @@ const REPORT_COUNT = 4;
 const REPORT_BYTES = 5000;
 const ROUND_MS = 150;
 const MOMENT_MS = 1000;
-const ALL_ACCOUNTS = {
-  prefix: utf8("account/"),
-  lower: null,
-  upper: null,
-  isReverse: false,
-  keysOnly: false,
-  entriesMax: ACCOUNT_COUNT,
-  bytesMax: 1 << 20,
-};
+const ALL_ACCOUNTS = { ...WHOLE_SCAN, prefix: utf8("account/"), entriesMax: ACCOUNT_COUNT, bytesMax: 1 << 20 };
 const BACKUP_PAGE_BYTES = 16 * 1024;
-const ONCE_TRIES = 4;
-const SESSION_MS = 600_000;
 
 export interface Teller {
   readonly books: Books;
@@ -84,32 +75,28 @@ export const TELLER_TASKS: readonly ((teller: Teller) => Task<unknown>)[] = [
   report,
 ];
 
-function* transfer(teller: Teller): Task {
-  const { id, operations } = newTransfer(teller);
+/** Returns its accounts; null after an error. */
+function* transfer(teller: Pick<Teller, "books" | "random">): Task<readonly number[] | null> {
+  const { id, accounts, operations } = newTransfer(teller);
   const result = yield transact(BUCKETS[0], { conditions: [], operations });
-  if (result.kind !== "error") teller.books.work.transfers += 1;
   noteOutcome(teller, id, result);
+  if (result.kind === "error") return null;
+  teller.books.work.transfers += 1;
+  return accounts;
 }
 
 /** Reads both accounts of a transfer from followers, which may have applied its lock and not yet its writes. */
 export function* transferAndDoubt(teller: Pick<Teller, "books" | "random">, acknowledged: () => void): Task {
-  const { id, accounts, operations } = newTransfer(teller);
-  const result = yield transact(BUCKETS[0], { conditions: [], operations });
-  noteOutcome(teller, id, result);
-  if (result.kind === "error") return;
-  teller.books.work.transfers += 1;
+  const accounts = yield* transfer(teller);
+  if (accounts === null) return;
   acknowledged();
   for (const account of accounts.toReversed()) yield* readAccount(teller, account, "follower");
 }
 
 /** Repeats a transfer whose outcome is unknown. */
 function* transferOnce(teller: Teller): Task {
-  if (teller.once === null) {
-    const opened = yield working((coordinator) => coordinator.clients.openSession("", SESSION_MS));
-    if (opened.kind !== "integer") return;
-    teller.once = { session: Number(opened.value), sequence: 0 };
-  }
-  teller.once = { session: teller.once.session, sequence: teller.once.sequence + 1 };
+  teller.once = yield* nextOnce(teller.once);
+  if (teller.once === null) return;
   const { id, operations } = newTransfer(teller);
   for (let tries = 0; tries < ONCE_TRIES; tries++) {
     const result = yield transact(
@@ -262,7 +249,7 @@ export function* backUp({ books }: Teller): Task {
     const pin = yield* takeMoment({ leaseMs: MOMENT_MS, isDurable: true });
     if (pin === null) break;
     pins.push(pin);
-    const rows = yield* backupRows(pin.stamp, since);
+    const rows = yield* rowsOfBuckets(pin.stamp, since);
     if (rows === null) break;
     // The versions of a key come newest first.
     for (const { key, value } of rows.toReversed()) journals.set(text(key), text(value ?? EMPTY_BYTES));
@@ -273,23 +260,14 @@ export function* backUp({ books }: Teller): Task {
 }
 
 /** Reads the rows of both buckets; null after an error. */
-function* backupRows(stamp: Stamp, since: Stamp | null): Task<Row[] | null> {
-  const rows: Row[] = [];
-  let shardCount = 1;
+function* rowsOfBuckets(stamp: Stamp, since: Stamp | null): Task<Row[] | null> {
+  const all: Row[] = [];
   for (const name of BUCKETS) {
-    for (let shard = 0, place: RowPlace | null = null; shard < shardCount; shard += place === null ? 1 : 0) {
-      const read = { type: "backup", stamp, since, place, bytesMax: BACKUP_PAGE_BYTES } as const;
-      const result: Result = yield working(function* (node) {
-        shardCount = node.status.birthShardCount;
-        return yield* node.backups.read(shard, { ...read, bucket: yield* idAt(node, name, stamp) });
-      });
-      if (result.kind !== "bytes") return null;
-      const page = decodePage(result.bytes);
-      rows.push(...decodeRows(page.rows, "a page of a backup"));
-      place = page.next;
-    }
+    const rows = yield* backupRows(name, stamp, since, BACKUP_PAGE_BYTES);
+    if (rows === null) return null;
+    all.push(...rows);
   }
-  return rows;
+  return all;
 }
 
 function accountsIn(journals: ReadonlyMap<string, string>): string[] {

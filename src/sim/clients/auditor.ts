@@ -9,8 +9,8 @@ import { NONCE_BYTES, parseKey, parseKeyList, parseNote } from "../../proofs/not
 import type { Head, Proof, Trust, VerifiedHead } from "../../proofs/proof.ts";
 import { type ErrorResult, errorResult, isError, OK } from "../../record/result.ts";
 import type { Witness } from "../checks/witness.ts";
-import { outcomeOfWork, working } from "../requests.ts";
-import type { Pace, Task, Tasks } from "../tasks.ts";
+import { outcomeOfWork } from "../requests.ts";
+import { createBucket, type Pace, type Task, type Tasks } from "../tasks.ts";
 import { NodeIntegrity } from "../../modules/integrity/node.ts";
 
 /** Transactions write this bucket together with a ledger or a state. No other client of the simulation uses it. */
@@ -21,7 +21,6 @@ export class Auditor {
   readonly pace: Pace = {
     giveUpMs: 700,
     delayMs: (_, previous) => this.tasks.random.fraction() * (previous.kind === "error" ? 60 : 30),
-    deliver: (result, resume) => resume(result),
   };
   readonly #witness: Witness;
   #trust: Trust | null = null;
@@ -40,8 +39,7 @@ export class Auditor {
   /** Returns the id. Several clients do this at once, so one often finds a ledger that another has not revealed. */
   *create(bucket: string, settings: Partial<BucketSettings>): Task<number> {
     for (;;) {
-      const result = yield working((node) => node.buckets.create(bucket, settings));
-      if (result.kind === "error" && result.code !== "BUCKET_EXISTS") continue;
+      yield* createBucket(bucket, settings);
       const id = yield* asked(({ buckets }) =>
         awaitedValue<number>((done) => done(buckets.list().find(({ name }) => name === bucket)?.id ?? 0)),
       );

@@ -10,7 +10,6 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { OK } from "../../record/result.ts";
 import { atNode, readAtOnce, readPage, transact, working, write, writing } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 
@@ -125,7 +124,7 @@ export class CacheClients {
         keyCount += page.kind === "page" ? page.matchCount : 0;
       }
       if (keyCount <= KEYS_MAX) return;
-      yield (_, waiter, tag) => this.#tasks.later(SHRINK.pauseMs, () => waiter.resolve(tag, OK));
+      yield this.#tasks.pause(SHRINK.pauseMs);
     }
     this.#tasks.violations.push(`the cache ${name} keeps ${keyCount} keys, above its limit of ${KEYS_MAX}`);
   }

@@ -20,22 +20,14 @@ import { CommandType } from "../../record/command-format.ts";
 import { encodeBit } from "../../record/strings/part-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import { takeMoment, type Task, type Tasks } from "../tasks.ts";
-import { working, write, writing } from "../requests.ts";
+import { WHOLE_SCAN, working, write, writing } from "../requests.ts";
 
 const KEPT = { name: "13" };
 const KEYS = Array.from({ length: 8 }, (_, i) => utf8(`chronicle${i}`));
 const KEPT_PLACES = [1, 3, 5, 7];
 /** Longer than any jump of a clock. */
 const LONG_MS = 100 * 86_400_000;
-const BACKWARDS = {
-  prefix: utf8("chronicle"),
-  lower: null,
-  upper: null,
-  isReverse: true,
-  keysOnly: false,
-  entriesMax: 8,
-  bytesMax: 65_536,
-};
+const BACKWARDS = { ...WHOLE_SCAN, prefix: utf8("chronicle"), isReverse: true, entriesMax: 8, bytesMax: 65_536 };
 
 interface Seen {
   readonly moment: Moment;

@@ -7,7 +7,7 @@ import { ERRORS } from "../../core/errors.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { Doc, DocumentHistory, KeyState } from "../checks/document-history.ts";
-import { atNode, type Request, transact, working, write, writing } from "../requests.ts";
+import { atNode, ONCE_TRIES, OPEN_SESSION, type Request, transact, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import type { Auditor } from "./auditor.ts";
 import { PREFIXES, randomDoc } from "./random-documents.ts";
@@ -16,8 +16,6 @@ const SLOT_COUNT = 8;
 const SHORT_LIFE_MS_MAX = 150;
 /** No clock of a run gets so far. */
 const LONG_LIFE_MS = 1000 * 86_400_000;
-const ONCE_TRIES = 4;
-const SESSION_MS = 600_000;
 
 export interface DocumentWrite {
   readonly bucket: string;
@@ -43,7 +41,7 @@ export class DocumentWriter {
   /** `judge` gets each answer that is certain, after the model has taken it. */
   *task(judge: (writes: readonly DocumentWrite[], result: Result) => void): Task {
     const { tasks } = this.#auditor;
-    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
+    const opened = yield OPEN_SESSION;
     for (let sequence = 1; !tasks.isClosing; sequence++) {
       const isOnce = opened.kind === "integer" && tasks.random.chance(0.4);
       const slots = this.#chooseSlots();

@@ -16,12 +16,14 @@ import type { Task, Tasks } from "../tasks.ts";
 import {
   atNode,
   type ClientWaiter,
+  IDLE,
   outcomeOfWork,
   readAtOnce,
   reading,
   type Request,
   transact,
   transactBulk,
+  VERSIONED,
   working,
   write,
   writing,
@@ -34,7 +36,6 @@ const READER_COUNT = 4;
 const KEY_COUNT = 3;
 const LIFE_MS = { min: 25, max: 100 };
 const KEPT_MS = 86_400_000;
-const VERSIONED = { once: undefined, isVersioned: true };
 
 export class ExpiringKeys {
   readonly #tasks: Tasks;
@@ -84,7 +85,7 @@ export class ExpiringKeys {
     while (!this.#tasks.isClosing) {
       const keys = this.#held[random.below(HOLDER_COUNT)];
       if (keys === undefined) {
-        yield (_, waiter) => waiter.resolve(0, OK);
+        yield IDLE;
         continue;
       }
       const key = random.pick(keys);

@@ -15,7 +15,7 @@ import { readCheckpoint } from "../../proofs/verifier.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import { encodeRecord, nodeHash, recordHash } from "../../record/ledger/ledger-format.ts";
 import { type ErrorResult, isError, type Result } from "../../record/result.ts";
-import { readAtOnce, type Request, transact, working, write, writing } from "../requests.ts";
+import { ONCE_TRIES, OPEN_SESSION, readAtOnce, type Request, transact, write, writing } from "../requests.ts";
 import type { Task } from "../tasks.ts";
 import { asked, type Auditor, PLAIN_BUCKET } from "./auditor.ts";
 import { NodeIntegrity } from "../../modules/integrity/node.ts";
@@ -24,8 +24,6 @@ const LEDGER = "ledger";
 const SETTINGS = { integrity: "ledger", batch: 8 } as const;
 /** The records of so many keys fill a good part of a memtable, so a freeze often cuts their transaction. */
 const LARGE_KEY_COUNT = 40;
-const ONCE_TRIES = 4;
-const SESSION_MS = 600_000;
 
 interface Addition {
   readonly keys: readonly string[];
@@ -54,7 +52,7 @@ export class LedgerClients {
   *#write(): Task {
     const { tasks } = this.#auditor;
     yield* this.#auditor.create(LEDGER, SETTINGS);
-    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
+    const opened = yield OPEN_SESSION;
     for (let sequence = 1; !tasks.isClosing; sequence++) {
       const isOnce = opened.kind === "integer" && tasks.random.chance(0.4);
       yield* this.#add(isOnce ? { session: Number(opened.value), sequence } : undefined);

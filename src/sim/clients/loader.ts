@@ -6,19 +6,18 @@
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { reading, type Request, transact, working, writing } from "../requests.ts";
+import { OPEN_SESSION, reading, type Request, transact, working, writing } from "../requests.ts";
 
 /** No other client of the simulation uses it. */
 const BUCKET = "11";
 const KEY_COUNT = 3;
 const TRIES_MAX = 6;
-const SESSION_MS = 600_000;
 
 export function* load(tasks: Tasks): Task {
   const { random, violations } = tasks;
   for (let round = 0; !tasks.isClosing; round++) {
     const keys = Array.from({ length: random.between(1, KEY_COUNT) }, (_, i) => utf8(`load/${round}/${i}`));
-    const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
+    const opened = yield OPEN_SESSION;
     if (opened.kind !== "integer") continue;
     const session = Number(opened.value);
     const attempt = batchOf(keys, "loaded", { session, sequence: 1 });

@@ -9,8 +9,8 @@
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { MoveTarget } from "../../core/reports/growth-report.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { isError, OK } from "../../record/result.ts";
-import { type Request, working } from "../requests.ts";
+import { isError } from "../../record/result.ts";
+import { working } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
 
 const PAUSE_MS_MAX = 150;
@@ -41,7 +41,7 @@ export class MoveClients {
     const tasks = this.#tasks;
     const { random } = tasks;
     while (!tasks.isClosing) {
-      yield this.#pause(random.below(PAUSE_MS_MAX));
+      yield tasks.pause(random.below(PAUSE_MS_MAX));
       const name = random.pick(this.#names);
       yield* this.move(name, this.#spreadNames.includes(name) && random.chance(0.6));
     }
@@ -64,7 +64,7 @@ export class MoveClients {
     let failure: string | null | undefined;
     let round = 0;
     while (failure === undefined) {
-      yield this.#pause(POLL_MS);
+      yield tasks.pause(POLL_MS);
       if (tasks.random.chance(CANCEL_CHANCE)) yield working(({ growth }) => growth.cancel(name));
       yield working(function* ({ growth }) {
         const { outcomes, move } = yield* growth.progress();
@@ -90,9 +90,5 @@ export class MoveClients {
     const isThere = target.kind === "shard" ? isSingle && shard === target.shard : !isSingle;
     if (!isThere && openTickets.length === 0 && outcomes.filter(({ bucket }) => bucket === name).length === 1)
       violations.push(`${name} is in shard ${shard} after ${moveCount} moves, and not at ${JSON.stringify(target)}`);
-  }
-
-  #pause(ms: number): Request {
-    return (_, waiter, tag) => this.#tasks.later(ms, () => waiter.resolve(tag, OK));
   }
 }

@@ -12,8 +12,8 @@ import type { Random } from "../../core/random.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { OK, type Result } from "../../record/result.ts";
 import { errorsIn, isUnknown } from "../checks/client-errors.ts";
-import { i64Bytes, read, reading, type Request, transact, working, write, writing } from "../requests.ts";
-import type { Task, Tasks } from "../tasks.ts";
+import { i64Bytes, read, reading, type Request, transact, write, writing } from "../requests.ts";
+import { createBucket, type Task, type Tasks } from "../tasks.ts";
 
 const SPREAD = "8";
 const TIGHT = "tight";
@@ -49,18 +49,12 @@ export function startPipeliners(tasks: Tasks, count: number, giveUpMs: number): 
   const { random } = tasks;
   let pipelineCount = 0;
   function* work(): Task {
-    for (let isOpen = false; !isOpen; ) {
-      const result = yield working((node) =>
-        node.buckets.create(TIGHT, { placement: "single", quotaBytes: QUOTA_BYTES }),
-      );
-      isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
-    }
+    yield* createBucket(TIGHT, { placement: "single", quotaBytes: QUOTA_BYTES });
     while (!tasks.isClosing) yield* runPipeline(tasks, `line${++pipelineCount}`);
   }
   tasks.start("pipelines", Array.from({ length: count }, work), {
     giveUpMs,
     delayMs: () => random.fraction() * THINK_MS_MAX,
-    deliver: (result, resume) => resume(result),
   });
 }
 

@@ -12,7 +12,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { stampIn } from "../../record/quorum-version-format.ts";
 import { type EntriesResult, OK, type Result } from "../../record/result.ts";
 import { type Found, type QuorumCall, QuorumHistory, type StoredVersion } from "../checks/quorum-history.ts";
-import { atNode, readStamped, type Request, working, write, writing } from "../requests.ts";
+import { atNode, IDLE, readStamped, type Request, VERSIONED, working, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Pace, Task, Tasks } from "../tasks.ts";
 import { QuorumResets } from "./quorum-resets.ts";
@@ -34,7 +34,6 @@ const PIPELINE_MAX = 6;
 const PADDING_BYTES = 3000;
 const LIFE_MS_MAX = 500;
 const SCAN_ENTRIES_MAX = 8;
-const VERSIONED = { once: undefined, isVersioned: true };
 // biome-ignore format: a table
 const KINDS = [[8, "get"], [6, "put"], [3, "delete"], [1, "expire"]] as const;
 // biome-ignore format: a table
@@ -74,11 +73,7 @@ export class QuorumClients {
       histories: new Map(),
       inUse: [],
     }));
-    const pace: Pace = {
-      giveUpMs: 60,
-      delayMs: () => random.fraction() * 40,
-      deliver: (result, resume) => resume(result),
-    };
+    const pace: Pace = { giveUpMs: 60, delayMs: () => random.fraction() * 40 };
     tasks.start(
       "quorum",
       Array.from({ length: clientCount }, () => this.#work()),
@@ -100,7 +95,7 @@ export class QuorumClients {
 
   *#awaitFounding(): Task {
     // A ring that is made before the catalog has all racks begins with a move, which any absent node holds up.
-    for (let i = 0; i < this.#foundingWaitCount; i++) yield (_, waiter) => waiter.resolve(0, OK);
+    for (let i = 0; i < this.#foundingWaitCount; i++) yield IDLE;
   }
 
   *#work(): Task {

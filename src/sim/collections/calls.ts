@@ -15,8 +15,8 @@ import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
 import { pipeline, scriptError } from "../bank/script-requests.ts";
 import { isUnknown } from "../checks/client-errors.ts";
-import { promised, type Request, transact, working, write, writing } from "../requests.ts";
-import type { Task, Tasks } from "../tasks.ts";
+import { ONCE_TRIES, promised, type Request, transact, write, writing } from "../requests.ts";
+import { nextOnce, type Task, type Tasks } from "../tasks.ts";
 import { type Command, REFUSED } from "./model.ts";
 
 const GENERIC: Readonly<Record<string, CommandType>> = {
@@ -24,8 +24,6 @@ const GENERIC: Readonly<Record<string, CommandType>> = {
   rename: CommandType.rename,
   copy: CommandType.copy,
 };
-const ONCE_TRIES = 4;
-const SESSION_MS = 600_000;
 const TRANSACTION_MS = 1000;
 
 /** The reply of a command that has exceeded a limit, and so has changed nothing. */
@@ -86,12 +84,8 @@ export class CommandSender {
   }
 
   *#sendOnce(bucket: string, commands: readonly Command[], padding: string): Task<Replies> {
-    if (this.#once === null) {
-      const opened = yield working((node) => node.clients.openSession("", SESSION_MS));
-      if (opened.kind !== "integer") return "refused";
-      this.#once = { session: Number(opened.value), sequence: 0 };
-    }
-    this.#once = { ...this.#once, sequence: this.#once.sequence + 1 };
+    this.#once = yield* nextOnce(this.#once);
+    if (this.#once === null) return "refused";
     for (let tries = 0; tries < ONCE_TRIES; tries++) {
       const answer = yield direct(bucket, commands, this.#once, false);
       const replies = this.#repliesOf(commands, answer, padding);

@@ -5,14 +5,12 @@
  * At any time, every head in a replica must reach its pages. After the faults, all replicas must have the same heads
  * and pages, and the collector must free all other pages.
  */
-import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { OK } from "../../record/result.ts";
 import { startScripts } from "../bank/script-requests.ts";
-import { atNode, working, write, writing } from "../requests.ts";
+import { atNode, IDLE, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
-import type { Pace, Task, Tasks } from "../tasks.ts";
+import { createBucket, type Pace, type Task, type Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import { CommandSender } from "./calls.ts";
 import { changeHashes, verifyHashes } from "./indexed-hashes.ts";
@@ -48,10 +46,7 @@ export class CollectionClients {
         if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process);
         return tasks.random.fraction() * (previous.kind === "error" ? 60 : this.#queues.isOver ? 2 : 20);
       },
-      deliver: (result, resume) => {
-        const owned = ownedResult(result);
-        scheduler.schedule(0, null, () => resume(owned));
-      },
+      isDeferred: true,
     };
     tasks.start("collections", [this.#setUp()]);
   }
@@ -63,10 +58,7 @@ export class CollectionClients {
   }
 
   *#setUp(): Task {
-    for (let isOpen = false; !isOpen; ) {
-      const result = yield working((node) => node.buckets.create(SINGLE, { placement: "single" }));
-      isOpen = result.kind !== "error" || result.code === "BUCKET_EXISTS";
-    }
+    yield* createBucket(SINGLE, { placement: "single" });
     const { teams, producerCount, calmQueueCount } = this.#tasks.isCrowded ? CROWDED : ALONE;
     const players = teams.flatMap((team) => [false, false, true].map((isReader) => this.rounds.client(team, isReader)));
     const producers = Array.from({ length: producerCount }, () => this.#queues.producer(calmQueueCount));
@@ -95,7 +87,7 @@ export class CollectionClients {
 
   *#inspect(): Task {
     while (!this.#tasks.isClosing) {
-      yield (_, waiter) => waiter.resolve(0, OK);
+      yield IDLE;
       this.#surveys(this.#tasks.random.pick(this.#nodes));
     }
   }
