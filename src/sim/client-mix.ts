@@ -44,7 +44,6 @@ const EVERYTHING = {
 
 export type ClientMix = Readonly<typeof EVERYTHING>;
 
-/** Tasks have their own pace, so their cost would grow with the drawn times. */
 const NO_TASKS: ClientMix = {
   pipelinerCount: 0,
   tellerCount: 0,
@@ -68,10 +67,12 @@ const NO_TASKS: ClientMix = {
 export function clientMixOf(seed: number, weather: Weather, scenario: Scenario): ClientMix {
   if (weather === "everything") return EVERYTHING;
   if (weather === "caches") return { ...NO_TASKS, hasCaches: true, hasMoves: seed % 3 === 0 };
+  // Tasks have their own pace, so their cost would grow with the drawn times.
   if (weather === "times") return NO_TASKS;
   if (weather === "failover") return failoverMixOf(seed);
   if (weather === "growth" && seed % 8 !== 0) return movingMixOf(seed, scenario);
   return {
+    ...NO_TASKS,
     pipelinerCount: seed % 7 === 5 ? 2 : 0,
     tellerCount: scenario === "transfers" ? 8 : seed % 3 === 0 ? 4 : 0,
     branchTellerCount: weather === "scripts" ? 8 : 0,
@@ -85,10 +86,6 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
     hasIndexes: weather === "indexes",
     hasCollections: weather === "collections",
     hasProofs: weather === "proofs" || seed % 11 === 0,
-    hasCaches: false,
-    hasMoves: false,
-    hasMoveWorkload: false,
-    isCrowded: false,
   };
 }
 
@@ -96,21 +93,14 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
 function failoverMixOf(seed: number): ClientMix {
   const turn = seed % 8;
   return {
+    ...NO_TASKS,
     pipelinerCount: 4,
     tellerCount: turn === 1 || turn === 6 ? 8 : 0,
     branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
-    hasBranchHistory: false,
-    quorumClientCount: 0,
-    hasDoubter: false,
-    hasChronicle: false,
     hasLoader: turn === 5,
     hasWatches: turn === 5,
     hasIndexes: turn === 7,
     hasCollections: turn === 0 || turn === 3,
-    hasProofs: false,
-    hasCaches: false,
-    hasMoves: false,
-    hasMoveWorkload: false,
     isCrowded: turn === 0 || turn === 3 || turn === 7,
   };
 }
@@ -121,19 +111,14 @@ function movingMixOf(seed: number, scenario: Scenario): ClientMix {
   const hasMoveWorkload = seed % 3 === 1;
   const turn = hasMoveWorkload ? 0 : seed % 8;
   return {
+    ...NO_TASKS,
     pipelinerCount: turn === 1 || turn === 7 ? 3 : 0,
     tellerCount: turn === 2 ? 6 : turn === 7 ? 2 : 0,
     branchTellerCount: turn === 3 ? 4 : 0,
-    hasBranchHistory: false,
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 2 : 0,
-    hasDoubter: false,
-    hasChronicle: false,
     hasLoader: turn === 1,
-    hasWatches: false,
     hasIndexes: turn === 4,
     hasCollections: turn === 5 || turn === 6,
-    hasProofs: false,
-    hasCaches: false,
     hasMoves: !hasMoveWorkload,
     hasMoveWorkload,
     isCrowded: turn === 4 || turn === 5,

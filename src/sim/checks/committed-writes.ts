@@ -19,7 +19,7 @@ import { assert } from "../../core/assert.ts";
 import { text, viewOf } from "../../core/bytes/bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { COMPANIONS, companionId } from "../../core/companions.ts";
-import { compareStamps, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
+import { isAbove, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { ARRIVE } from "../../record/system/arrival-format.ts";
 import { decodeLock } from "../../record/system/commit-format.ts";
@@ -118,7 +118,7 @@ export class CommittedWrites {
     const ofShard = this.#stamps.getOrInsert(shard, []);
     let last = ofShard[index - 1] ?? ZERO_STAMP;
     for (const stamp of stamps) {
-      if (compareStamps(stamp.high, stamp.low, last.high, last.low) <= 0) {
+      if (!isAbove(stamp, last)) {
         const said = `entry ${index} of shard ${shard} has a command stamped ${stamp.high}.${stamp.low}`;
         this.#wrong.push(`${said}, not above ${last.high}.${last.low} before it`);
       }
@@ -255,8 +255,8 @@ function contentsOf(entry: Uint8Array): Contents {
   for (let ordinal = 0; offset < entry.length; ordinal++) {
     offset = command.read(offset, entry.length);
     assert(offset > 0, "what is appended parses");
-    const { bucket, stampHigh, stampLow } = command;
-    contents.stamps.push({ high: stampHigh, low: stampLow });
+    const { bucket } = command;
+    contents.stamps.push(stampOf(command));
     contents.buckets.push(bucket);
     if (isWatched(command)) {
       contents.watched.push(loggedCommand(command));

@@ -23,7 +23,7 @@ const STEP_MS = 60;
 
 /** The parts of the nemesis that these faults use. */
 export interface Operator {
-  isOver(): boolean;
+  readonly isOver: boolean;
   powerCut(node: SimNode, downMs: number): void;
   restartAfter(node: SimNode, downMs: number): void;
 }
@@ -39,7 +39,7 @@ export class Failovers {
 
   restart(node: SimNode, random: Random): void {
     const downMs = drawn(random, DOWN_MS);
-    if (!node.isUp || this.#operator.isOver()) return;
+    if (!node.isUp || this.#operator.isOver) return;
     if (random.chance(POWER_CUT_CHANCE)) return this.#operator.powerCut(node, downMs);
     node.kill();
     this.#operator.restartAfter(node, downMs);

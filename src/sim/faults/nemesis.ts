@@ -90,11 +90,7 @@ export class Nemesis {
       if (scenario === "moves") this.calendar.set(node);
       return node;
     });
-    this.#failovers = new Failovers(stage, {
-      isOver: () => this.isOver,
-      powerCut: (node, downMs) => this.powerCut(node, downMs),
-      restartAfter: (node, downMs) => this.#restartAfter(node, downMs),
-    });
+    this.#failovers = new Failovers(stage, this);
     for (const node of stage.nodes) this.#watched(node);
     if (isStruck(scenario)) this.#strikeLater(options.calmMs);
   }
@@ -154,7 +150,13 @@ export class Nemesis {
 
   powerCut(node: SimNode, downMs: number): void {
     node.crash({ sector: survival(this.#random) });
-    this.#restartAfter(node, downMs);
+    this.restartAfter(node, downMs);
+  }
+
+  restartAfter(node: SimNode, downMs: number): void {
+    this.#stage.scheduler.schedule(downMs, null, () => {
+      if (!node.isUp && !node.isRetired) node.start();
+    });
   }
 
   isolate(side: readonly SimNode[]): void {
@@ -219,9 +221,7 @@ export class Nemesis {
     clockError: (victim, random) => this.calendar.misadjust(victim, random, true),
     wrongClock: (victim, random) => {
       this.calendar.misadjust(victim, random, false);
-      this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
-        this.calendar.set(victim),
-      );
+      this.#later(random, PARTITION_MS, () => this.calendar.set(victim));
     },
     dayPasses: () => this.calendar.pass(DAY_MS),
     absence: (victim, random) => this.#sendAway(victim, random),
@@ -259,15 +259,13 @@ export class Nemesis {
   /** Another program fills nearly the whole disk, for a while. */
   #fill(victim: SimNode, random: Random): void {
     victim.disk.leaveRoom(random.below(ROOM_BYTES_MAX));
-    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () => victim.disk.giveRoom());
+    this.#later(random, PARTITION_MS, () => victim.disk.giveRoom());
   }
 
   /** The node's log and applied state fall behind, while it still receives and answers messages. */
   #slow(victim: SimNode, random: Random): void {
     victim.disk.slowSyncs(this.#stretched(SLOW_SYNC_MS));
-    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
-      victim.disk.slowSyncs(null),
-    );
+    this.#later(random, PARTITION_MS, () => victim.disk.slowSyncs(null));
   }
 
   /**
@@ -338,13 +336,7 @@ export class Nemesis {
   }
 
   #restartLater(node: SimNode, random: Random): void {
-    this.#restartAfter(node, drawn(random, this.#stretched(DOWN_MS)));
-  }
-
-  #restartAfter(node: SimNode, downMs: number): void {
-    this.#stage.scheduler.schedule(downMs, null, () => {
-      if (!node.isUp && !node.isRetired) node.start();
-    });
+    this.restartAfter(node, drawn(random, this.#stretched(DOWN_MS)));
   }
 
   /** A failed shard stays silent for the rest of its life, so the operator restarts the process. */
@@ -418,13 +410,15 @@ export class Nemesis {
   /** No node receives its messages, so another one is elected, of which it hears at once. */
   #mute(leader: SimNode, random: Random): void {
     for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
-    this.#stage.scheduler.schedule(drawn(random, this.#stretched(MUTE_MS)), null, () => this.#stage.wire.healAll());
+    this.#later(random, MUTE_MS, () => this.#stage.wire.healAll());
   }
 
   #healLater(random: Random): void {
-    this.#stage.scheduler.schedule(drawn(random, this.#stretched(PARTITION_MS)), null, () =>
-      this.#stage.wire.healAll(),
-    );
+    this.#later(random, PARTITION_MS, () => this.#stage.wire.healAll());
+  }
+
+  #later(random: Random, delayMs: Range, run: () => void): void {
+    this.#stage.scheduler.schedule(drawn(random, this.#stretched(delayMs)), null, run);
   }
 }
 
