@@ -3,11 +3,10 @@
  * passed on. So a command started like this checks the chain regularly, and stops when a process in it is gone. A
  * command started in another way may outlive its parent (nohup, a supervisor) and is not affected. Linux only (/proc).
  */
-import { readFileSync } from "node:fs";
+import { parentOf } from "../env/threads/system-thread.ts";
 
 const LOOK_MS = 500;
 const CHAIN_MAX = 3;
-const FIELD_PARENT = 1;
 
 /** Aborts when the npm (or npx) that started this process is gone; never, if there was none. */
 export function launcherGone(): AbortSignal {
@@ -35,14 +34,4 @@ function ancestors(): readonly number[] {
     pid = parent;
   }
   return chain;
-}
-
-function parentOf(pid: number): number | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[FIELD_PARENT]);
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== undefined) return null;
-    throw cause;
-  }
 }

@@ -12,6 +12,7 @@ import { withRetries } from "../../env/retries.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
 import { Random } from "../../core/random.ts";
+import { processMicros } from "../../env/threads/system-thread.ts";
 import type { Reply } from "../resp/reply.ts";
 import { mayPass, RespClient } from "../resp/resp-client.ts";
 import type { Target, TargetTls } from "../../client/target.ts";
@@ -21,7 +22,6 @@ import { type Distribution, keyDistribution } from "./key-distribution.ts";
 import { ProgressLine } from "../progress.ts";
 import { exitCodeOf, stopSignals } from "../stop-signals.ts";
 import { printWarning } from "../surroundings.ts";
-import { readFileSync } from "node:fs";
 
 const SIGNIFICANT_DIGITS = 3;
 const LATENCY_MICROS_MAX = 600_000_000;
@@ -272,26 +272,4 @@ function networkTo(tls: TargetTls | null): Network {
     handshakesMax: 0,
     refused: () => undefined,
   });
-}
-
-// Processor time of processes from /proc (Linux): user and system, in microseconds.
-
-/** The kernel counts in USER_HZ, which is 100 on every Linux architecture that Bun runs on. */
-const MICROS_PER_TICK = 10_000;
-const FIELD_USER = 11;
-const FIELD_SYSTEM = 12;
-
-/** Null if the process cannot be read: it has ended, or this is not Linux. */
-function processMicros(pid: number): number | null {
-  let stat: string;
-  try {
-    stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  } catch (cause) {
-    if (cause instanceof Error) return null;
-    throw cause;
-  }
-  // The name in parentheses may contain spaces, so fields are counted from the one after it ("state").
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const ticks = Number(fields[FIELD_USER]) + Number(fields[FIELD_SYSTEM]);
-  return Number.isFinite(ticks) ? ticks * MICROS_PER_TICK : null;
 }

@@ -20,6 +20,7 @@ export interface SystemThread {
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 /** Offsets of fields in /proc/PID/stat after the process name, which ends with the last bracket. */
 const FIELD_STATE = 0;
+const FIELD_PARENT = 1;
 const FIELD_STARTED_AT = 19;
 /** States of a process that has ended and was not waited for (zombie), or is ending. */
 const ENDED_STATES = ["Z", "X", "x"];
@@ -62,14 +63,29 @@ export function probeProcess(pid: number): "own" | "foreign" | "gone" {
 function startOf(pid: number, thread: number): number | null {
   const stat = nullOn(["ENOENT", "ESRCH"], () => readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1"));
   if (stat === null) return null;
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const fields = fieldsIn(stat);
   return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
 }
 
-// The processor time of single threads. The system knows a worker by the name that it was given.
+/** Null if the process cannot be read: it has ended, or this is not Linux. */
+export function parentOf(pid: number): number | null {
+  const stat = readStat(`/proc/${pid}`);
+  return stat === null ? null : Number(fieldsIn(stat)[FIELD_PARENT]);
+}
+
+function readStat(directory: string): string | null {
+  return nullOn("any", () => readFileSync(`${directory}/stat`, "latin1"));
+}
+
+function fieldsIn(stat: string): string[] {
+  return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+}
+
+// The processor time of processes and single threads. The system knows a worker by the name that it was given.
 
 const FIELD_USER_TICKS = 11;
 const FIELD_SYSTEM_TICKS = 12;
+/** The kernel counts in USER_HZ, which is 100 on every Linux architecture that Bun runs on. */
 const TICK_MS = 10;
 
 let namedCount = 0;
@@ -83,16 +99,24 @@ export function newThreadName(): string {
 export function threadTimes(): ReadonlyMap<string | null, number> {
   const times = new Map<string | null, number>();
   for (const thread of nullOn("any", () => readdirSync("/proc/self/task")) ?? []) {
-    const stat = nullOn("any", () => readFileSync(`/proc/self/task/${thread}/stat`, "latin1"));
+    const stat = readStat(`/proc/self/task/${thread}`);
     if (stat === null) continue;
-    const nameEnd = stat.lastIndexOf(")");
-    const name = Number(thread) === process.pid ? null : stat.slice(stat.indexOf("(") + 1, nameEnd);
-    const fields = stat.slice(nameEnd + 2).split(" ");
+    const name = Number(thread) === process.pid ? null : stat.slice(stat.indexOf("(") + 1, stat.lastIndexOf(")"));
     // A thread that a worker starts may inherit its name, and is listed after it.
-    if (!times.has(name))
-      times.set(name, TICK_MS * (Number(fields[FIELD_USER_TICKS]) + Number(fields[FIELD_SYSTEM_TICKS])));
+    if (!times.has(name)) times.set(name, processorMsIn(stat));
   }
   return times;
+}
+
+/** Null if the process cannot be read. */
+export function processMicros(pid: number): number | null {
+  const stat = readStat(`/proc/${pid}`);
+  return stat === null ? null : 1000 * processorMsIn(stat);
+}
+
+function processorMsIn(stat: string): number {
+  const fields = fieldsIn(stat);
+  return TICK_MS * (Number(fields[FIELD_USER_TICKS]) + Number(fields[FIELD_SYSTEM_TICKS]));
 }
 
 /** Returns a function that gives the figures of the calling thread from now on; undefined if the system has none. */
