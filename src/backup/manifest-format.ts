@@ -13,6 +13,7 @@
 import { z } from "zod";
 import { equalBytes, text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { parseIfJson } from "../core/text/exact-json.ts";
 
 /**
  * A manifest has the lowest format that its content allows: 2 with a ledger, whose records an older build would take
@@ -153,13 +154,9 @@ export function encodeManifest(content: unknown): Uint8Array {
 
 /** Throws CORRUPTION or NEWER_FORMAT, which name `path`. */
 export function decodeManifest<Content>(bytes: Uint8Array, schema: z.ZodType<Content>, path: string): Content {
-  let document: { readonly format?: unknown; readonly content?: unknown } | null;
-  try {
-    document = JSON.parse(text(bytes));
-  } catch (cause) {
-    throw cause instanceof SyntaxError ? damaged(path, "it is not JSON") : cause;
-  }
-  const { format, content = null } = document ?? {};
+  const document = parseIfJson(text(bytes));
+  if (document === undefined) throw damaged(path, "it is not JSON");
+  const { format, content = null }: { readonly format?: unknown; readonly content?: unknown } = document ?? {};
   if (typeof format === "number" && format > FORMAT) {
     throw new EnvelopeError("NEWER_FORMAT", `${path} has format ${format}; use the release that wrote it`);
   }

@@ -202,11 +202,8 @@ export class Repository {
 }
 
 /** Returns the errors that concern one file, and throws those that concern the location. */
-export async function orDamage<Result>(read: Promise<Result>): Promise<Result | EnvelopeError> {
-  const outcome = await outcomeOf(read);
-  const ofFile = ["CORRUPTION", "MISSING_FILE", "NEWER_FORMAT", "IO"];
-  if (outcome instanceof EnvelopeError && !ofFile.includes(outcome.code)) throw outcome;
-  return outcome;
+export function orDamage<Result>(read: Promise<Result>): Promise<Result | EnvelopeError> {
+  return outcomeOf(read, ["CORRUPTION", "MISSING_FILE", "NEWER_FORMAT", "IO"]);
 }
 
 /** The segments that continue a backup with this stamp without a gap. */

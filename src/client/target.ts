@@ -36,9 +36,7 @@ export interface Login {
 
 /** Targets without TLS. Throws EnvelopeError INVALID_ARGUMENT that quotes the invalid part. */
 export function parseTargets(text: string, login: Login | null = null): readonly Target[] {
-  const targets = text.split(",").map((part) => parseTarget(part.trim(), login));
-  if (targets.length === 0) throw new EnvelopeError("INVALID_ARGUMENT", "no target given");
-  return targets;
+  return text.split(",").map((part) => parseTarget(part.trim(), login));
 }
 
 /** Like `parseTargets`, for one target. */

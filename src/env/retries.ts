@@ -1,5 +1,5 @@
 /** Repeats calls to the cluster and to S3 while they fail for a reason that may pass. */
-import { EnvelopeError } from "../core/errors.ts";
+import { EnvelopeError, type ErrorCode } from "../core/errors.ts";
 
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;
@@ -30,12 +30,15 @@ export function checkInterrupt(signal: AbortSignal): void {
   if (signal.aborted) throw new EnvelopeError("CANCELLED", "interrupted");
 }
 
-/** The result or the expected error, for a caller that continues either way. */
-export async function outcomeOf<Result>(work: Promise<Result>): Promise<Result | EnvelopeError> {
+/** The result or the expected error, for a caller that continues either way. With `codes`, other errors are thrown. */
+export async function outcomeOf<Result>(
+  work: Promise<Result>,
+  codes?: readonly ErrorCode[],
+): Promise<Result | EnvelopeError> {
   try {
     return await work;
   } catch (cause) {
-    if (cause instanceof EnvelopeError) return cause;
+    if (cause instanceof EnvelopeError && (codes === undefined || codes.includes(cause.code))) return cause;
     throw cause;
   }
 }

@@ -11,6 +11,7 @@
 import { hostname } from "node:os";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { probeProcess } from "../../env/threads/system-thread.ts";
 import { type Location, writeListed } from "./location.ts";
 import { Folder, sha256Of } from "../manifest-format.ts";
 import { outcomeOf } from "../../env/retries.ts";
@@ -73,9 +74,5 @@ export class LocationLock implements AsyncDisposable {
 
 /** A lock with the id of this process was left by an earlier run. */
 function isOtherProcess(pid: number): boolean {
-  try {
-    return pid !== process.pid && process.kill(pid, 0);
-  } catch (cause) {
-    return (cause as NodeJS.ErrnoException).code !== "ESRCH";
-  }
+  return pid !== process.pid && probeProcess(pid) !== "gone";
 }

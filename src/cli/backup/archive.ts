@@ -110,10 +110,8 @@ export class Archive {
 
 /** Null if a pin has ended. */
 async function unlessGone<Value>(work: Promise<Value>): Promise<Value | null> {
-  const outcome = await outcomeOf(work);
-  if (!(outcome instanceof EnvelopeError)) return outcome;
-  if (outcome.code === "HISTORY_GONE") return null;
-  throw outcome;
+  const outcome = await outcomeOf(work, ["HISTORY_GONE"]);
+  return outcome instanceof EnvelopeError ? null : outcome;
 }
 
 /** A growth ends the pin only in shard 0. The other shards would keep all versions until its lease ends. */

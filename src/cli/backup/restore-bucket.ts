@@ -29,10 +29,8 @@ interface Identity {
 
 export async function identityOf({ caller }: Links, bucket: string): Promise<Identity> {
   const call = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
-  const reply = await outcomeOf(caller.perform(call, {}, ["buckets"]));
-  if (!(reply instanceof EnvelopeError)) return reply.buckets[0]!;
-  if (reply.code !== "NO_BUCKET") throw reply;
-  return { id: 0, seed: 0 };
+  const reply = await outcomeOf(caller.perform(call, {}, ["buckets"]), ["NO_BUCKET"]);
+  return reply instanceof EnvelopeError ? { id: 0, seed: 0 } : reply.buckets[0]!;
 }
 
 /**
@@ -67,9 +65,8 @@ async function replace(links: Links, { name, profile }: SavedBucket, before: Ide
     const force = (await isLedger(link, name)) ? ["FORCE"] : [];
     await link.change(null, ["BUCKET", "DROP", name, ...force], isGone);
   }
-  const created = await outcomeOf(send(["BUCKET", "CREATE", name], exact));
+  const created = await outcomeOf(send(["BUCKET", "CREATE", name], exact), ["IO"]);
   if (!(created instanceof EnvelopeError)) return;
-  if (created.code !== "IO") throw created;
   // An older server has no integrity, and refuses the option.
   await send(["BUCKET", "CREATE", name], fixed);
 }

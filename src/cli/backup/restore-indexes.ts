@@ -11,7 +11,7 @@ import { kindName } from "../../core/bucket-kinds.ts";
 import { isAccepted, kindOfPresent } from "./saved-catalog.ts";
 
 /** An older server, a bucket that is spread now, and values that break a unique index. None goes away in a retry. */
-const LASTING: ReadonlySet<ErrorCode> = new Set(["PROTOCOL", "INVALID_ARGUMENT", "DUPLICATE", "TOO_LARGE"]);
+const LASTING: readonly ErrorCode[] = ["PROTOCOL", "INVALID_ARGUMENT", "DUPLICATE", "TOO_LARGE"];
 
 /** A spread bucket had one shard if it has a unique index. In a database with more, it gets the placement `single`. */
 export async function placedForIndexes(
@@ -41,9 +41,8 @@ function hasUniqueIndex({ profile }: SavedBucket): boolean {
 /** A numbered bucket is emptied, not created again, so its indexes would stay. */
 export async function dropIndexes(caller: RetryingCaller, bucket: string): Promise<void> {
   const indexes = new BucketIndexes(caller, bucket);
-  const present = await outcomeOf(indexes.list());
+  const present = await outcomeOf(indexes.list(), LASTING);
   if (!(present instanceof EnvelopeError)) for (const { name } of present) await indexes.drop(name);
-  else if (!LASTING.has(present.code)) throw present;
 }
 
 /** Waits for the builds. Returns a note for each index that this database refuses or warns of. */
@@ -55,11 +54,9 @@ export async function buildIndexes(caller: RetryingCaller, task: Task, bucket: S
     const subject = `the index ${quoted(index.name)} of bucket ${bucket.name}`;
     task.progress.note(`building ${subject}`);
     const given = { options: JSON.stringify(definition), prefixes };
-    const built = await outcomeOf(indexes.createFrom(index.name, given, { signal: task.signal }));
-    if (built instanceof EnvelopeError) {
-      if (!LASTING.has(built.code)) throw built;
-      notes.push(`${subject} is NOT restored: ${built.message}`);
-    } else if (built.warning !== undefined) notes.push(`in ${subject}, ${built.warning}`);
+    const built = await outcomeOf(indexes.createFrom(index.name, given, { signal: task.signal }), LASTING);
+    if (built instanceof EnvelopeError) notes.push(`${subject} is NOT restored: ${built.message}`);
+    else if (built.warning !== undefined) notes.push(`in ${subject}, ${built.warning}`);
   }
   return notes;
 }

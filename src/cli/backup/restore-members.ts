@@ -63,10 +63,8 @@ function canLoad({ hosts, placements }: RingView, absent: readonly string[], { p
 
 /** Null from a server without reports. */
 async function figuresOf({ link }: Run): Promise<Figures | null> {
-  const reply = await outcomeOf(link.command("REPORT", "FIGURES"));
-  if (!(reply instanceof EnvelopeError)) return JSON.parse(replyText(reply)!);
-  if (reply.code !== "IO") throw reply;
-  return null;
+  const reply = await outcomeOf(link.command("REPORT", "FIGURES"), ["IO"]);
+  return reply instanceof EnvelopeError ? null : JSON.parse(replyText(reply)!);
 }
 
 function refusal(reason: string): EnvelopeError {

@@ -25,9 +25,7 @@ export async function bucketNames(link: ClusterLink): Promise<ReadonlySet<string
 
 /** False if the server refuses the command, as an older one does with what it lacks. Other failures are thrown. */
 export async function isAccepted(command: Promise<unknown>): Promise<boolean> {
-  const outcome = await outcomeOf(command);
-  if (outcome instanceof EnvelopeError && outcome.code !== "IO") throw outcome;
-  return !(outcome instanceof EnvelopeError);
+  return !((await outcomeOf(command, ["IO"])) instanceof EnvelopeError);
 }
 
 /** The bucket must exist. */

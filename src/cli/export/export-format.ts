@@ -15,6 +15,7 @@
  * the value's cell, and the encoding is `collection`.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
+import { parseIfJson } from "../../core/text/exact-json.ts";
 import { escapeInvisible, visibleJson } from "../../core/text/visible-text.ts";
 import type { RdbPart } from "../../record/rdb/value-format.ts";
 import { pieceJson, pieceOfJson, TEXT_BYTES_MAX } from "./collection-json.ts";
@@ -128,12 +129,8 @@ export function entryOfRow(row: Fields): KeyEntry | string {
 }
 
 function pieceOfCell(cell: unknown): Piece | string {
-  try {
-    return pieceOfJson(JSON.parse(String(cell)));
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return "the collection is not JSON";
-    throw cause;
-  }
+  const fields = parseIfJson(String(cell));
+  return fields === undefined ? "the collection is not JSON" : pieceOfJson(fields);
 }
 
 function fieldBytes(row: Fields, name: string, encoding: "text" | "escaped" | "base64"): Uint8Array | string {

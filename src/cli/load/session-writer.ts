@@ -114,10 +114,8 @@ export class SessionWriter {
   async bucketId(): Promise<number | null> {
     const { caller, bucket } = this.#calls;
     const call = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
-    const reply = await outcomeOf(caller.perform(call, this.#call, ["buckets"]));
-    if (!(reply instanceof EnvelopeError)) return reply.buckets[0]?.id ?? null;
-    if (reply.code === "NO_BUCKET") return null;
-    throw reply;
+    const reply = await outcomeOf(caller.perform(call, this.#call, ["buckets"]), ["NO_BUCKET"]);
+    return reply instanceof EnvelopeError ? null : (reply.buckets[0]?.id ?? null);
   }
 
   /** Closes the sessions, after which unanswered writes cannot take effect any more. */
@@ -236,9 +234,8 @@ export class SessionWriter {
   async #awaitQuota(write: KeyWrite): Promise<void> {
     const giveUpAfterMs = Math.min(QUOTA_WAIT_MS, this.#options.giveUpAfterMs);
     await withRetries({ ...this.#options, giveUpAfterMs }, async () => {
-      const refusal = await outcomeOf(this.#send([operationOf(write)]));
-      if (refusal === undefined) return;
-      throw refusal.code === "QUOTA_EXCEEDED" ? new EnvelopeError("UNAVAILABLE", refusal.message) : refusal;
+      const refusal = await outcomeOf(this.#send([operationOf(write)]), ["QUOTA_EXCEEDED"]);
+      if (refusal !== undefined) throw new EnvelopeError("UNAVAILABLE", refusal.message);
     });
   }
 

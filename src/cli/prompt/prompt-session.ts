@@ -5,6 +5,7 @@
 import { EnvelopeError } from "../../core/errors.ts";
 import { text as textOf } from "../../core/bytes/bytes.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
+import { outcomeOf } from "../../env/retries.ts";
 import { splitCommandLine } from "../resp/request.ts";
 import { type Reply, replyText } from "../resp/reply.ts";
 import { RespClient } from "../resp/resp-client.ts";
@@ -127,13 +128,8 @@ export class PromptSession {
   }
 
   async #ask(...args: string[]): Promise<readonly Reply[]> {
-    try {
-      const reply = await this.#client.command(...args);
-      return "items" in reply ? reply.items : [];
-    } catch (cause) {
-      if (cause instanceof EnvelopeError) return [];
-      throw cause;
-    }
+    const reply = await outcomeOf(this.#client.command(...args));
+    return "items" in reply ? reply.items : [];
   }
 
   #notice(args: readonly Uint8Array[], reply: Reply): void {

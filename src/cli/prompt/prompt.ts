@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Target } from "../../client/target.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
+import { nullOn } from "../../env/system-error.ts";
 import { type Outcome, PromptSession } from "./prompt-session.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { StringDecoder } from "node:string_decoder";
@@ -125,23 +126,14 @@ function show(outcome: Outcome | null): number {
 
 /** Newest first, as readline expects. Without a file the history is empty. */
 function readHistory(path: string): string[] {
-  try {
-    const lines = readFileSync(path, "utf8").split("\n").filter(Boolean);
-    return lines.slice(-HISTORY_LINES_MAX).reverse();
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== undefined) return [];
-    throw cause;
-  }
+  const kept = nullOn("any", () => readFileSync(path, "utf8")) ?? "";
+  return kept.split("\n").filter(Boolean).slice(-HISTORY_LINES_MAX).reverse();
 }
 
 function keepHistory(path: string, line: string): void {
   if (line.trim() === "" || HOLDS_SECRETS.test(line)) return;
-  try {
-    appendFileSync(path, `${line}\n`, { mode: 0o600 });
-  } catch (cause) {
-    // If the history cannot be written, the prompt continues; the lines stay in memory.
-    if ((cause as NodeJS.ErrnoException).code === undefined) throw cause;
-  }
+  // If the history cannot be written, the prompt continues; the lines stay in memory.
+  nullOn("any", () => appendFileSync(path, `${line}\n`, { mode: 0o600 }));
 }
 
 const LINE_BYTES_MAX = 64 * 1024 * 1024;

@@ -88,9 +88,7 @@ export class ClusterLink implements Disposable {
       const connection = await this.#client.connection();
       // The node that has answered this read is in touch with the leader, so unknown outcomes are rare.
       await sendAll(connection, [["BUCKET", "LIST"], ...(bucket === null ? [] : [["USE", bucket]])]);
-      const reply = await outcomeOf(sendAll(connection, [args]));
-      if (reply instanceof EnvelopeError && reply.code !== "UNKNOWN_OUTCOME") throw reply;
-      return reply;
+      return outcomeOf(sendAll(connection, [args]), ["UNKNOWN_OUTCOME"]);
     });
     if (!(outcome instanceof EnvelopeError)) return outcome;
     const giveUpAfterMs = Math.min(EFFECT_WAIT_MS, this.#retries.giveUpAfterMs);

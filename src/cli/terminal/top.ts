@@ -1,9 +1,9 @@
 /**
  * `top`: asks one node for the figures of all, at an interval. A screen on a terminal; otherwise text or JSON lines.
  */
+import { outcomeOf } from "../../env/retries.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
-import { EnvelopeError } from "../../core/errors.ts";
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { overviewOf } from "../../overview/overview.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
@@ -57,9 +57,7 @@ async function showLive(screen: TopScreen, next: NextUpdate, intervalMs: number)
   let isShown = true;
   const follow = async (): Promise<void> => {
     for (await Bun.sleep(intervalMs); isShown; await Bun.sleep(intervalMs)) {
-      screen.show(
-        await next(screen.bucket).catch((cause) => (cause instanceof EnvelopeError ? cause : Promise.reject(cause))),
-      );
+      screen.show(await outcomeOf(next(screen.bucket)));
     }
   };
   await Promise.race([showScreen(screen), follow()]);

@@ -5,7 +5,9 @@
  * that was known when they were sent, but could contradict each other. So only one read at a time may advance the head.
  * Any other is accepted if it has a head that is accepted already, and is otherwise sent again.
  */
+import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { parseIfJson } from "../../core/text/exact-json.ts";
 import { NONCE_BYTES, parseHeadText, parseNote, toBase64 } from "../../proofs/note-format.ts";
 import { type Head, type Proof, ProofError, type Trust, type VerifiedHead } from "../../proofs/proof.ts";
 import { verifyHead, verifyProof } from "../../proofs/verifier.ts";
@@ -154,11 +156,7 @@ async function endOf(advancing: Promise<void> | undefined, deadline: CallDeadlin
 }
 
 function parsed<Document>(json: Uint8Array): Document {
-  try {
-    const document = JSON.parse(new TextDecoder().decode(json));
-    if (typeof document === "object" && document !== null) return document;
-  } catch (cause) {
-    if (!(cause instanceof SyntaxError)) throw cause;
-  }
+  const document = parseIfJson(text(json));
+  if (typeof document === "object" && document !== null) return document as Document;
   throw new ProofError("the node's answer is cut, or is no JSON document");
 }

@@ -5,7 +5,9 @@
 import { z } from "zod";
 import { concatBytes } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
+import { outcomeOf } from "../../../env/retries.ts";
 import type { KeyEntry } from "../../export/key-entry.ts";
+import { pemOptions } from "../../resp/connection.ts";
 import { type KeyBatch, type KeySource, LOGIN_ADVICE, type SourceAddress, type SourceOptions } from "./key-source.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -73,13 +75,8 @@ export class EtcdSource implements KeySource {
   async whyStale(position: string): Promise<string | null> {
     const [cluster, revision] = position.split(":");
     if (cluster !== this.#cluster) return "it is another etcd cluster";
-    try {
-      await this.#range({ count_only: true, revision });
-      return null;
-    } catch (cause) {
-      if (cause instanceof EnvelopeError && cause.code === "HISTORY_GONE") return `revision ${revision} is gone`;
-      throw cause;
-    }
+    const counted = await outcomeOf(this.#range({ count_only: true, revision }), ["HISTORY_GONE"]);
+    return counted instanceof EnvelopeError ? `revision ${revision} is gone` : null;
   }
 
   async *batches(position: string | null): AsyncGenerator<KeyBatch> {
@@ -164,14 +161,13 @@ export class EtcdSource implements KeySource {
   /** GET without a body, otherwise POST. Null if the answer is not JSON. */
   async #fetch(path: string, body: object | null): Promise<unknown> {
     const { host, isTls } = this.#address;
-    const { authority: ca, certificate: cert, key } = this.#options.tls;
     try {
       const response = await fetch(`${isTls ? "https" : "http"}://${host}/${path}`, {
         ...(body === null ? {} : { method: "POST", body: JSON.stringify(body) }),
         headers: this.#token === null ? {} : { authorization: this.#token },
         redirect: "manual",
         signal: AbortSignal.timeout(TIMEOUT_MS),
-        tls: { ...(ca === null ? {} : { ca }), ...(cert === null || key === null ? {} : { cert, key }) },
+        tls: pemOptions(this.#options.tls),
       });
       return JSON.parse(await response.text());
     } catch (cause) {

@@ -3,6 +3,7 @@
  * CRC-32, so that a resumed import notices another input. It never lies inside a collection.
  */
 import { resolve } from "node:path";
+import { parseIfJson } from "../../../core/text/exact-json.ts";
 import { type Reply, replyText } from "../../resp/reply.ts";
 import { ReplyReader } from "../../resp/reply-reader.ts";
 import { equalBytes, text, utf8 } from "../../../core/bytes/bytes.ts";
@@ -128,13 +129,10 @@ function rowOf({ bytes, problem }: InputRecord): KeyEntry | string | null {
   const json = textIn(bytes);
   if (problem !== null || json === null) return problem ?? NOT_UTF8;
   if (json.trim() === "") return null;
-  try {
-    const row = exportFields(JSON.parse(json));
-    return row === null ? NO_ROW : entryOfRow(row);
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return "not JSON";
-    throw cause;
-  }
+  const record = parseIfJson(json);
+  if (record === undefined) return "not JSON";
+  const row = exportFields(record);
+  return row === null ? NO_ROW : entryOfRow(row);
 }
 
 async function* commandsOf(chunks: AsyncGenerator<Uint8Array>, file: string): Found {
