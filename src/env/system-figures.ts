@@ -21,7 +21,15 @@ export function anonymousBytes(): number | null {
 
 export function diskSpace(directory: string): { readonly freeBytes: number; readonly totalBytes: number } | null {
   const found = nullOn("any", () => statfsSync(directory));
-  return found === null ? null : { freeBytes: found.bavail * found.bsize, totalBytes: found.blocks * found.bsize };
+  return found && { freeBytes: found.bavail * blockBytesOf(found), totalBytes: found.blocks * blockBytesOf(found) };
+}
+
+/**
+ * The unit of a file system's counts of blocks. `bsize` is the best length of a write, much larger on some network and
+ * FUSE file systems. Some file systems set only one of the sizes, and the other to 0.
+ */
+export function blockBytesOf({ frsize, bsize }: { readonly frsize: number; readonly bsize: number }): number {
+  return frsize || bsize;
 }
 
 // The memory limit of this process's control group on Linux, in version 1 or 2.

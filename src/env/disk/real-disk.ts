@@ -38,6 +38,7 @@ import { allocate, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { nullOn, reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
+import { blockBytesOf } from "../system-figures.ts";
 
 /** Writeback is started for whole units of this size. */
 const WRITEBACK_BYTES = 512 * 1024;
@@ -134,7 +135,8 @@ export class RealDisk implements Disk {
   }
 
   freeBytes(directory: string): number {
-    return guarded(directory, "measure", () => availableBytes(statfsSync(directory)));
+    const stats = guarded(directory, "measure", () => statfsSync(directory));
+    return stats.bavail * blockBytesOf(stats);
   }
 
   directWriteObstacle(directory: string): string | null {
@@ -289,19 +291,6 @@ class DirectlyReadFile extends RealFile {
   override read(into: Uint8Array, position: number): number {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
   }
-}
-
-/**
- * Blocks are counted in `frsize`. `bsize` is the best length of a write, much larger on some network and FUSE file
- * systems.
- */
-export function availableBytes(stats: {
-  readonly bavail: number;
-  readonly frsize: number;
-  readonly bsize: number;
-}): number {
-  // Some file systems set only one of the sizes, and the other to 0.
-  return stats.bavail * (stats.frsize || stats.bsize);
 }
 
 function guarded<T>(path: string, action: string, run: () => T): T {

@@ -99,8 +99,8 @@ export class RaftRules {
   }
 
   /**
-   * Call this before a configuration is appended; `voters` are those that it replaces. Without this rule, the changes of
-   * two leaders can have majorities that do not overlap, but only rare schedules lose an entry by that.
+   * Call this before a configuration is appended; `voters` are those that it replaces. Without this rule, the changes
+   * of two leaders can have majorities that do not overlap, but only rare schedules lose an entry by that.
    */
   checkChange(shard: number, term: number, voters: readonly string[]): void {
     const writers = this.#writers.get(`${shard}/${term}`);

@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ErrorCode, EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
-import { availableBytes, RealDisk } from "../../../src/env/disk/real-disk.ts";
+import { RealDisk } from "../../../src/env/disk/real-disk.ts";
+import { blockBytesOf } from "../../../src/env/system-figures.ts";
 import { newSeed } from "../../seed.ts";
 
 const directories: string[] = [];
@@ -243,6 +244,6 @@ test("where a probe cannot be made, direct reads have an obstacle and nothing is
 });
 
 test("free blocks are counted in the size that the file system counts in, not in that of its best write", () => {
-  expect(availableBytes({ bavail: 10, frsize: 4096, bsize: 1024 * 1024 })).toBe(40_960);
-  expect(availableBytes({ bavail: 10, frsize: 0, bsize: 4096 })).toBe(40_960);
+  expect(blockBytesOf({ frsize: 4096, bsize: 1024 * 1024 })).toBe(4096);
+  expect(blockBytesOf({ frsize: 0, bsize: 4096 })).toBe(4096);
 });
