@@ -33,7 +33,7 @@ import { parseDuration } from "../core/text/units.ts";
 import { isLoopback, splitAddress } from "../core/address.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
-import { roomObjection } from "./growth/added-shards.ts";
+import { roomObjection } from "./added-shards.ts";
 import { NODE_MODULES } from "./modules.ts";
 import type { Refused } from "../cluster/members/peer-refusals.ts";
 

@@ -29,7 +29,7 @@ import type { GraphOptions, ShardOptions } from "../shard/shard-options.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";
 import { hasLocalWorker, type LocalPlan, planLocalShard } from "./resource-plan.ts";
-import { settingsForAdded } from "./growth/added-shards.ts";
+import { settingsForAdded } from "./added-shards.ts";
 
 /** A shard keeps `uncommittedBytes` of entries in memory until they are applied, within these bounds. */
 const PENDING_BYTES_MIN = 8 * 1024 * 1024;

@@ -22,7 +22,7 @@ import type { PortClient } from "./connection/connection-port.ts";
 import type { PortConnection } from "./connection/port-connection.ts";
 import type { RespPort } from "./resp/resp-port.ts";
 import { ScanCursors } from "./command/scan-cursors.ts";
-import { SlotMaps } from "./slots/slot-map.ts";
+import { SlotMaps } from "./command/slot-map.ts";
 import { Traffic } from "./port/traffic.ts";
 import { parseTenant } from "./port/turn-shares.ts";
 import { type ClientPortSettings, outputPauseBytes, respLimits } from "./port/settings.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { settingsForShards } from "../../src/node/config.ts";
-import { settingsForAdded } from "../../src/node/growth/added-shards.ts";
+import { settingsForAdded } from "../../src/node/added-shards.ts";
 
 const MIB = 2 ** 20;
 

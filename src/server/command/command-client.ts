@@ -38,7 +38,7 @@ import type { ReadChoice, Session } from "../port/session.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
 import type { Traffic } from "../port/traffic.ts";
 import type { TransactionAccount } from "../port/transaction-room.ts";
-import type { SlotMaps } from "../slots/slot-map.ts";
+import type { SlotMaps } from "./slot-map.ts";
 import type { Messaging } from "../messages/messaging.ts";
 
 export interface CommandClient {

@@ -14,7 +14,7 @@ import { slotOf } from "../../core/token-table.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type CommandInfo, keysIn, scriptKeys } from "../command/command-info.ts";
-import { clusterDown, type SlotMap } from "../slots/slot-map.ts";
+import { clusterDown, type SlotMap } from "../command/slot-map.ts";
 import type { WaitingClient } from "./client-wait.ts";
 import { SlotHolds } from "./slot-holds.ts";
 

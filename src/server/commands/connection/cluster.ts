@@ -1,6 +1,6 @@
 /**
  * CLUSTER, READONLY, READWRITE and ASKING: the commands by which clients of Redis Cluster find the leaders
- * (slots/slot-map.ts). They work on the port `redisCluster`. The ordinary port refuses them, as a single Redis does.
+ * (command/slot-map.ts). They work on the port `redisCluster`. The ordinary port refuses them, as a single Redis does.
  */
 import { sha256 } from "../../../core/bytes/sha256.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
@@ -22,7 +22,7 @@ import {
 import { mapOf, reply, type ReplyValue, verbatim } from "../../command/replies.ts";
 import { echo, errorReply } from "../../command/texts.ts";
 import { LINEARIZABLE } from "../../port/session.ts";
-import type { SlotMap, SlotNode } from "../../slots/slot-map.ts";
+import type { SlotMap, SlotNode } from "../../command/slot-map.ts";
 
 const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
 const ID_BYTES = 20;

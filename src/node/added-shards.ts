@@ -2,9 +2,9 @@
  * The threads, memory and disk of shards that are added while a node runs. The running shards keep what they have, so
  * the new ones get a share of their own. The next start divides everything evenly. Main thread.
  */
-import { leastArenaBytes } from "../../core/arena-bytes.ts";
-import { showBytes } from "../../core/text/quantities.ts";
-import { leastMemoryMiB, type NodeSettings, settingsForShards } from "../config.ts";
+import { leastArenaBytes } from "../core/arena-bytes.ts";
+import { showBytes } from "../core/text/quantities.ts";
+import { leastMemoryMiB, type NodeSettings, settingsForShards } from "./config.ts";
 
 const MIB = 1024 ** 2;
 /** The share of the planned memory for the memtables of all added shards. Each growth takes half of what is left. */
