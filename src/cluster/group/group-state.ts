@@ -29,9 +29,11 @@ const NO_READS = { memoryCount: 0, shardCount: 0 };
 
 /**
  * A module's rule for the writes that a leader admits. It is asked about the writes to its buckets and, while it has
- * any, about the locks of two-phase commits.
+ * any, about the locks of two-phase commits. One write may change several keys: `plainCommands` lists the commands of a
+ * transaction, `rolesOf` names the target of a RENAME or COPY, and `decodeLock` lists the keys of a lock.
  */
 export interface Gate {
+  /** By id. An emptied bucket gets a new one, which `catalog.ref(name).id` follows. */
   readonly buckets: Pick<ReadonlySet<number>, "size" | "has">;
   /** Whether the write has to stay queued. Later operations may wait behind it, so the wait must end soon. */
   mustWait(write: Write): boolean;
