@@ -221,7 +221,7 @@ export interface Clients {
    */
   setReadMode(ordering: Ordering, mode: ReadMode, staleMs: number): void;
   /** Applies to the operations that the connection submits from now on. */
-  setQuorumOptions(ordering: Ordering, terms: QuorumOptions): void;
+  setQuorumOptions(ordering: Ordering, options: QuorumOptions): void;
   /** The operations of a connection that wait for its own earlier transactions across shards. */
   queuedCount(ordering: Ordering): number;
   /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */

@@ -188,6 +188,6 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   startPipeliners(tasks, mix.pipelinerCount, SCENARIOS[scenario].giveUpMs);
   if (mix.hasCaches) tasks.start("caches", new CacheClients(tasks).tasks());
   if (mix.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(mix)).tasks());
-  if (mix.hasMoveWorkload) tasks.start("household", [runMoveWorkloads(tasks)]);
+  if (mix.hasMoveWorkload) tasks.start("moveWorkload", [runMoveWorkloads(tasks)]);
   return { books, quorum, collections };
 }

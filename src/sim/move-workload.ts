@@ -112,7 +112,7 @@ class MoveWorkload {
     ];
     const clients = [...steps.map((step) => this.#repeat(step, this.#shift)), this.#saveList(operator)];
     if (tasks.random.chance(FLUSH_CHANCE)) clients.push(this.#flushAtSwitch(operator));
-    tasks.start("household", clients, this.#pace);
+    tasks.start("moveWorkload", clients, this.#pace);
     yield* this.#scan(operator.move(this.#name, isSpread));
     for (let i = 0; i < LATE_STALE_READS; i++) yield* this.#readStale();
     this.#shift += 1;

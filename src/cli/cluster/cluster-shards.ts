@@ -54,9 +54,9 @@ export async function cancelShards(targets: readonly Target[]): Promise<number> 
 /** Returns the exit code. Throws the refusal, or the reason why the growth has ended early. */
 export async function growShards(targets: readonly Target[], count: number, flags: GrowthFlags): Promise<number> {
   using client = await connectForAdmin(targets);
-  const terms = [String(count), ...(flags.forgetPast ? ["FORGETPAST"] : [])];
+  const words = [String(count), ...(flags.forgetPast ? ["FORGETPAST"] : [])];
   const before = await askJson<GrowthProgress>(client, "GROWTH", "STATUS");
-  const plan = await askJson<GrowthPlan>(client, "GROWTH", "PLAN", ...terms);
+  const plan = await askJson<GrowthPlan>(client, "GROWTH", "PLAN", ...words);
   const isJoining = before.wantedCount === count;
   print(isJoining ? [`A growth to ${count} shards is under way. This command follows it.`] : planLines(plan));
   const hasWork = plan.shardCount !== count || plan.widened.length > 0;
@@ -70,7 +70,7 @@ export async function growShards(targets: readonly Target[], count: number, flag
   const retries = { giveUpAfterMs: ORDER_MS_MAX, signal: stop, onRetry: () => undefined };
   // The link learns the addresses of the other members, so the command outlasts this node.
   using link = await ClusterLink.open(client.targets, retries);
-  const order = ["GROWTH", "START", ...terms];
+  const order = ["GROWTH", "START", ...words];
   const start = async (): Promise<number> => {
     const reply = await answer(client, order).catch((cause: EnvelopeError) => {
       // An equal order joins the first one.

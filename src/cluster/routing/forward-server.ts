@@ -135,7 +135,7 @@ export class ForwardServer {
         this.#head = head;
         this.#hasReservations ||= operation.reservationBytes > 0;
         this.#take({ head, operation, sinceMs: null });
-      } else if ("reservationBytes" in operation) this.#reads.granted(operation.requestId, operation.reservationBytes);
+      } else if ("reservationBytes" in operation) this.#reads.reserved(operation.requestId, operation.reservationBytes);
       else if (hasReceipts) {
         this.#close(head.epoch);
         this.#closing = { head, closing: operation };

@@ -2,7 +2,7 @@
  * The accounts of forwarded reads (Feature.readGrants). The result takes memory on both nodes, so it needs room on
  * both:
  *
- *   requester  read with its offer ─▶            ◀─ needs n ── waits in its pool ── grant n ─▶          ◀─ result
+ *   requester  read with its offer ─▶            ◀─ needs n ── waits in its pool ── reservation n ─▶    ◀─ result
  *   leader                    defers the read ──┘                         waits for the peer's window ──┘
  *
  * The leader repeats `needs` for as long as the read is deferred. That renews the requester's deadline, and replaces a
@@ -97,9 +97,9 @@ export class AskedReads {
 }
 
 interface DeferredRead {
-  /** The bytes that the requester has yet to grant; 0 if it has. */
+  /** The bytes that the requester has yet to reserve; 0 if it has. */
   neededBytes: number;
-  readonly granted: (isGranted: boolean) => void;
+  readonly reserved: (isReserved: boolean) => void;
 }
 
 /** The leader's side: the deferred reads of one peer in one shard, by their request ids. */
@@ -118,7 +118,7 @@ export class ServedReads {
     return this.#deferred.size;
   }
 
-  /** Waits until the requester has granted `neededBytes`, and then until the peer's window has room for `byteCount`. */
+  /** Waits for the requester's reservation of `neededBytes`, and then for `byteCount` in the peer's window. */
   defer(requestId: number, neededBytes: number, byteCount: number, done: (isReserved: boolean) => void): void {
     const isCurrent = (): boolean => this.#deferred.get(requestId) === read;
     const end = (isReserved: boolean): void => {
@@ -127,19 +127,19 @@ export class ServedReads {
       else if (isReserved) this.peer.release(byteCount);
       done(isReserved && isWanted);
     };
-    const granted = (isGranted: boolean): void => (isGranted ? this.peer.wait(byteCount, 0, end) : end(false));
-    const read = { neededBytes, granted };
+    const reserved = (isReserved: boolean): void => (isReserved ? this.peer.wait(byteCount, 0, end) : end(false));
+    const read = { neededBytes, reserved };
     this.#deferred.set(requestId, read);
-    if (neededBytes === 0) granted(true);
+    if (neededBytes === 0) reserved(true);
     else this.#sendNeeds(requestId, neededBytes);
   }
 
   /** Takes the requester's reservation. A repeated one has no effect. */
-  granted(requestId: number, byteCount: number): void {
+  reserved(requestId: number, byteCount: number): void {
     const read = this.#deferred.get(requestId);
     if (read === undefined || read.neededBytes === 0 || (byteCount > 0 && byteCount < read.neededBytes)) return;
     read.neededBytes = 0;
-    read.granted(byteCount > 0);
+    read.reserved(byteCount > 0);
   }
 
   repeatNeeds(): void {
@@ -150,7 +150,7 @@ export class ServedReads {
   clear(): void {
     const reads = [...this.#deferred.values()];
     this.#deferred.clear();
-    for (const { neededBytes, granted } of reads) if (neededBytes > 0) granted(false);
+    for (const { neededBytes, reserved } of reads) if (neededBytes > 0) reserved(false);
   }
 }
 

@@ -54,7 +54,7 @@ const OF_REQUESTS = {
   // A bucket may not exist yet, or may have an index that keeps it where it is.
   moves: ["NO_BUCKET", "INVALID_ARGUMENT"],
   // An order whose answer was lost may be in the way of the next one. FLUSHDB may come before a RENAME.
-  household: ["BUCKET_EXISTS", "INVALID_ARGUMENT", "SESSION_GONE", "HISTORY_GONE", "NO_KEY", "CONFLICT"],
+  moveWorkload: ["BUCKET_EXISTS", "INVALID_ARGUMENT", "SESSION_GONE", "HISTORY_GONE", "NO_KEY", "CONFLICT"],
   watches: [],
   plain: [],
 } as const satisfies Record<string, readonly ErrorCode[]>;

@@ -24,21 +24,21 @@ export class Ranking {
   /** The nearest first. */
   readonly hits: NearHit[] = [];
   readonly vector: Uint8Array;
-  readonly #terms: NearestRequest;
+  readonly #request: NearestRequest;
   readonly #field: IndexField;
   #distanceMax: number;
   #hitBytes = 0;
 
-  constructor(terms: NearestRequest, field: IndexField) {
-    this.#terms = terms;
+  constructor(request: NearestRequest, field: IndexField) {
+    this.#request = request;
     this.#field = field;
-    this.#distanceMax = terms.radius ?? Number.POSITIVE_INFINITY;
-    this.vector = Uint8Array.fromBase64(terms.vector);
+    this.#distanceMax = request.radius ?? Number.POSITIVE_INFINITY;
+    this.vector = Uint8Array.fromBase64(request.vector);
   }
 
   /** False if the key has no entry. Throws CORRUPTION. */
   consider(rows: Rows, key: string, budget: Budget): boolean {
-    const entryKey = bytesOfString(this.#terms.head + VECTOR + key);
+    const entryKey = bytesOfString(this.#request.head + VECTOR + key);
     const entry = rows.get("entries", entryKey, 0);
     if (entry !== null) this.#consider(rows, { key, entryKey, entry }, budget);
     return entry !== null;
@@ -53,7 +53,7 @@ export class Ranking {
     const walk = { space: "entries", ranges, isReverse: false, from } as const;
     const reached = walkStep(rows, walk, budget, (whole, entry, entryKey) => {
       const key = whole.slice(keyStartOf(entry.value));
-      if (whole.startsWith(this.#terms.head)) this.#consider(rows, { key, entryKey, entry }, budget);
+      if (whole.startsWith(this.#request.head)) this.#consider(rows, { key, entryKey, entry }, budget);
       else if (!met.has(key)) {
         met.add(key);
         this.consider(rows, key, budget);
@@ -64,7 +64,7 @@ export class Ranking {
 
   #consider(rows: Rows, found: { key: string; entryKey: Uint8Array; entry: Version }, budget: Budget): void {
     const { key, entryKey, entry } = found;
-    const { filter, prefixes, keysOnly, hashFields } = this.#terms;
+    const { filter, prefixes, keysOnly, hashFields } = this.#request;
     const { metric } = this.#field.vector!;
     const { stampHigh, stampLow } = entry;
     const distance = exactDistance(metric, this.vector, entry.value);
@@ -93,7 +93,7 @@ export class Ranking {
 
   #keep(hit: NearHit): void {
     const { hits } = this;
-    const { k } = this.#terms;
+    const { k } = this.#request;
     let [low, high] = [0, hits.length];
     while (low < high) {
       const middle = (low + high) >> 1;

@@ -76,10 +76,10 @@ export class ShardGraph {
     this.#link.send({ type: "put", graph: this.#graph, key, vector });
   }
 
-  search(terms: Omit<Extract<GraphOrder, { type: "search" }>, "type" | "graph">, found: Found): void {
+  search(order: Omit<Extract<GraphOrder, { type: "search" }>, "type" | "graph">, found: Found): void {
     if (this.#isStale || this.isClosed) return found(null);
     this.#searches.push(found);
-    this.#link.send({ type: "search", graph: this.#graph, ...terms });
+    this.#link.send({ type: "search", graph: this.#graph, ...order });
     this.#link.flush();
   }
 

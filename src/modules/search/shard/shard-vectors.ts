@@ -268,13 +268,13 @@ function* candidates(
   wake: () => void,
 ): Generator<void, NearKeys | null> {
   let found: NearKeys | null = null;
-  const terms = {
+  const order = {
     vector,
     k: candidateCount,
     ef: efSearch,
     prefixes: testsPrefixes ? prefixes.map(bytesOfString) : null,
   };
-  graph.search(terms, (near) => {
+  graph.search(order, (near) => {
     found = near;
     wake();
   });
