@@ -12,7 +12,7 @@ use crate::codec::decode;
 use crate::database::bounded;
 use crate::key::whole_key;
 use crate::transport::{Effect, Request, Route};
-use crate::wire::{Body, Reply, expiry_after, expiry_at, milliseconds, operation, reply, request};
+use crate::wire::{Body, Operation, Reply, expiry_after, expiry_at, milliseconds, operation, reply, request};
 use crate::{Database, Decode, Error, Json, Key, Raw, Result, ToKey, Transaction};
 
 const WAVE_CALLS_MAX: usize = 128;
@@ -88,25 +88,6 @@ impl Answer {
             }
             _ => Self::Bytes(answer.expect(reply::VALUE)?.bin()?.to_vec()),
         })
-    }
-}
-
-/// An operation on a key.
-#[derive(Debug)]
-pub(crate) struct Operation {
-    pub code: u8,
-    pub key: Key,
-    /// The fields that follow the key.
-    pub fields: Body,
-}
-
-impl Operation {
-    fn get(key: impl ToKey, is_versioned: bool) -> Result<Self> {
-        Ok(Self { code: operation::GET, key: whole_key(key)?, fields: body![is_versioned] })
-    }
-
-    pub fn body(&self) -> Body {
-        body![self.code, self.key.0].then(&self.fields)
     }
 }
 
@@ -194,6 +175,20 @@ impl<C, S> fmt::Debug for Bucket<C, S> {
     }
 }
 
+impl Database {
+    /// Returns a handle, and sends nothing. The bucket must exist when the handle is used.
+    pub fn bucket(&self, name: impl Into<String>) -> Bucket {
+        Bucket::new(self.clone(), name.into(), None)
+    }
+}
+
+impl Transaction {
+    /// Returns a handle whose calls are part of this transaction.
+    pub fn bucket(&self, name: impl Into<String>) -> Bucket<Json, InTransaction> {
+        Bucket::new(self.db().clone(), name.into(), Some(self.clone()))
+    }
+}
+
 fn value_of<C: Decode<T>, T>(key: &Key, answer: Reply) -> Result<Option<T>> {
     if answer.kind == reply::ABSENT {
         return Ok(None);
@@ -202,7 +197,7 @@ fn value_of<C: Decode<T>, T>(key: &Key, answer: Reply) -> Result<Option<T>> {
 }
 
 impl<C, S> Bucket<C, S> {
-    pub(crate) fn new(db: Database, name: String, transaction: Option<Transaction>) -> Self {
+    fn new(db: Database, name: String, transaction: Option<Transaction>) -> Self {
         let target = Target { db, name, level: None, read: Read::default(), transaction };
         Self { target: Arc::new(target), types: PhantomData }
     }
@@ -323,7 +318,27 @@ impl<C> Bucket<C> {
         C: Decode<T>,
     {
         let (key, Target { db, name, .. }) = (whole_key(key)?, &*self.target);
-        let stored = tokio::time::timeout(db.timeout, db.verifier.read(db, name, &key.0)).await;
+        let stored = tokio::time::timeout(db.timeout, db.verifier.read(&db.caller, db.timeout, name, &key.0)).await;
         stored.map_err(|_| Error::too_late(false, None))??.map(|stored| decode::<C, T>(&key, stored)).transpose()
+    }
+}
+
+impl<C> Bucket<C, InTransaction> {
+    /// Locks keys until the transaction ends, so that it need not run again because of them.
+    pub async fn lock(&self, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
+        self.take_locks(false, keys).await
+    }
+
+    /// Like `lock`, but other transactions may hold shared locks of the same keys.
+    pub async fn lock_shared(&self, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
+        self.take_locks(true, keys).await
+    }
+
+    async fn take_locks(&self, is_shared: bool, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
+        let keys = keys.into_iter().try_fold(body![], |keys, key| whole_key(key).map(|key| keys.and(&key.0)))?;
+        let Some(transaction) = &self.target.transaction else {
+            return Err(Error::invalid("a lock needs a transaction"));
+        };
+        transaction.ask(request::LOCK, body![self.name(), is_shared, keys]).await.map(drop)
     }
 }

@@ -1,6 +1,6 @@
 //! The handle of a cluster, and the calls that concern whole buckets.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use crate::proof::Verifier;
 use crate::transport::{Caller, Effect};
-use crate::wire::{Body, Fields, reply, request};
-use crate::{Bucket, Code, Head, Result, lock};
+use crate::wire::{Body, reply, request};
+use crate::{BucketInfo, Code, Head, Result, lock};
 
 /// Limits a timeout to what the protocol carries, which is about 24 days.
 pub(crate) fn bounded(timeout: Duration) -> Duration {
@@ -46,11 +46,6 @@ impl Database {
     /// Returns a handle whose calls, transactions and buckets have another timeout.
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self { timeout: bounded(timeout), ..self.clone() }
-    }
-
-    /// Returns a handle, and sends nothing. The bucket must exist when the handle is used.
-    pub fn bucket(&self, name: impl Into<String>) -> Bucket {
-        Bucket::new(self.clone(), name.into(), None)
     }
 
     /// Creates a bucket.
@@ -103,32 +98,6 @@ impl Database {
     /// Closes the sessions and connections of all clones. Calls that are still running fail.
     pub async fn close(&self) {
         self.caller.close().await;
-    }
-}
-
-/// A bucket in the list of [`Database::list_buckets`].
-#[derive(Clone, Debug)]
-pub struct BucketInfo {
-    /// The name.
-    pub name: String,
-    /// The durability, and the settings that differ from their defaults.
-    pub settings: BTreeMap<String, String>,
-    pub(crate) seed: u32,
-    pub(crate) shard: Option<usize>,
-}
-
-impl BucketInfo {
-    pub(crate) fn read(row: &mut Fields) -> Result<Self> {
-        let (name, _id, seed) = (row.text()?.into(), row.skip()?, row.int::<i64>()? as u32);
-        let mut settings = BTreeMap::from([("durability".into(), row.text()?.into())]);
-        let _key_count = row.skip()?;
-        for name in ["history", "changes"] {
-            let ms = row.optional(Fields::int::<u64>)?.filter(|ms| *ms > 0);
-            settings.extend(ms.map(|ms| (name.into(), format!("{ms}ms"))));
-        }
-        let more = row.optional(|row| row.rows(|pair| Ok((pair.text()?.into(), pair.text()?.into()))))?;
-        settings.extend(more.unwrap_or_default());
-        Ok(Self { name, settings, seed, shard: row.optional(Fields::int)? })
     }
 }
 

@@ -40,7 +40,7 @@ mod tests;
 pub use bucket::{Answer, Bucket, InTransaction, Level, Read, Standalone, Versioned};
 pub use codec::{Decode, Encode, Json, Raw};
 pub use connect::{Connect, connect, connect_url};
-pub use database::{BucketInfo, BucketSettings, Database};
+pub use database::{BucketSettings, Database};
 pub use error::{Code, Error, Result, Retry};
 pub use key::{Key, Part, ToKey, ToPart};
 pub use proof::{Head, Integrity};
@@ -48,6 +48,7 @@ pub use query::{CreateIndex, Find, Nearest, Neighbour};
 pub use scan::{Entries, Entry, Scan};
 pub use tokio_rustls::rustls;
 pub use transaction::Transaction;
+pub use transport::BucketInfo;
 pub use watch::{Change, Event, StartWatch, Watch};
 
 #[cfg(not(test))]

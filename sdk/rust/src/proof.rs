@@ -3,16 +3,18 @@
 use std::collections::{HashMap, HashSet};
 use std::str::FromStr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::rand::{SecureRandom, SystemRandom};
 use ring::signature::{ED25519, UnparsedPublicKey};
 use serde_json::Value;
+use tokio::time::Instant;
 
-use crate::transport::{Effect, Request, Route};
+use crate::transport::{Caller, Effect, Request, Route};
 use crate::wire::{INT_MAX, reply, request, unescaped};
-use crate::{Code, Database, Error, Result, Retry, lock};
+use crate::{Code, Error, Result, Retry, lock};
 
 const DOCUMENT_BYTES_MAX: usize = 96 << 20;
 const NOTE_BYTES_MAX: usize = 256 << 10;
@@ -63,7 +65,13 @@ impl Verifier {
         Self { trust, heads: Mutex::new(heads), turns: Mutex::default() }
     }
 
-    pub async fn read(&self, db: &Database, bucket: &str, key: &[u8]) -> Result<Option<Vec<u8>>> {
+    pub async fn read(
+        &self,
+        caller: &Arc<Caller>,
+        timeout: Duration,
+        bucket: &str,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>> {
         let refusal = || Error::invalid("a verified read needs Connect::trust, with the output of `envelopedb trust`");
         let trust = self.trust.as_ref().ok_or_else(refusal)?;
         let head = || lock(&self.heads).get(bucket).cloned();
@@ -76,7 +84,7 @@ impl Verifier {
         let fields = body![bucket, key, nonce[..], last.as_ref().map_or(0, |head| head.size)];
         let route = Route { bucket, key: Some(key), level: None };
         let request = Request { kind: request::PROVE, effect: Effect::Read, route, fields };
-        let answer = db.caller.call(request, db.deadline()).await.map_err(|error| match error.code() {
+        let answer = caller.call(request, Instant::now() + timeout).await.map_err(|error| match error.code() {
             Code::NoKey => failed("the node says that the ledger lacks this key, and nothing can prove that"),
             Code::InvalidArgument if last.is_some() => {
                 failed(format!("the bucket had a head, but the node says {error}"))

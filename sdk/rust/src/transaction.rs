@@ -11,11 +11,9 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::bucket::Operation;
-use crate::key::whole_key;
 use crate::transport::{Connection, Effect, Grant, Route, pause_of, remaining_ms};
-use crate::wire::{Body, Reply, operation, reply, request};
-use crate::{Bucket, Code, Database, Error, InTransaction, Json, Result, Retry, ToKey};
+use crate::wire::{Body, Operation, Reply, operation, reply, request};
+use crate::{Code, Database, Error, Result, Retry};
 
 const TIMEOUT_MAX: Duration = Duration::from_secs(600);
 const RATE_PAUSE: Duration = Duration::from_millis(50);
@@ -46,14 +44,13 @@ impl fmt::Debug for Transaction {
 }
 
 impl Transaction {
-    /// Returns a handle whose calls are part of this transaction.
-    pub fn bucket(&self, name: impl Into<String>) -> Bucket<Json, InTransaction> {
-        Bucket::new(self.0.db.clone(), name.into(), Some(self.clone()))
-    }
-
     /// The number of this run, from 1.
     pub fn attempt(&self) -> u32 {
         self.0.attempt
+    }
+
+    pub(crate) fn db(&self) -> &Database {
+        &self.0.db
     }
 
     pub(crate) async fn step(&self, bucket: &str, operation: &Operation) -> Result<Reply> {
@@ -81,26 +78,6 @@ impl Transaction {
         });
         *failure = outcome.as_ref().err().cloned();
         outcome
-    }
-}
-
-impl<C> Bucket<C, InTransaction> {
-    /// Locks keys until the transaction ends, so that it need not run again because of them.
-    pub async fn lock(&self, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
-        self.take_locks(false, keys).await
-    }
-
-    /// Like `lock`, but other transactions may hold shared locks of the same keys.
-    pub async fn lock_shared(&self, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
-        self.take_locks(true, keys).await
-    }
-
-    async fn take_locks(&self, is_shared: bool, keys: impl IntoIterator<Item = impl ToKey>) -> Result<()> {
-        let keys = keys.into_iter().try_fold(body![], |keys, key| whole_key(key).map(|key| keys.and(&key.0)))?;
-        let Some(transaction) = &self.target.transaction else {
-            return Err(Error::invalid("a lock needs a transaction"));
-        };
-        transaction.ask(request::LOCK, body![self.name(), is_shared, keys]).await.map(drop)
     }
 }
 

@@ -11,7 +11,8 @@ use std::time::{Duration, SystemTime};
 use rmp::Marker;
 use rmp::encode::{self, ByteBuf};
 
-use crate::{Error, Result};
+use crate::key::whole_key;
+use crate::{Error, Key, Result, ToKey};
 
 pub const PREAMBLE: [u8; 4] = [0xED, b'D', b'B', 1];
 pub const HEADER_BYTES: usize = 16;
@@ -365,4 +366,23 @@ pub fn unescaped(text: &str) -> Option<String> {
         bytes.extend(rest.bytes());
     }
     String::from_utf8(bytes).ok()
+}
+
+/// An operation on a key.
+#[derive(Debug)]
+pub(crate) struct Operation {
+    pub code: u8,
+    pub key: Key,
+    /// The fields that follow the key.
+    pub fields: Body,
+}
+
+impl Operation {
+    pub fn get(key: impl ToKey, is_versioned: bool) -> Result<Self> {
+        Ok(Self { code: operation::GET, key: whole_key(key)?, fields: body![is_versioned] })
+    }
+
+    pub fn body(&self) -> Body {
+        body![self.code, self.key.0].then(&self.fields)
+    }
 }

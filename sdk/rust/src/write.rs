@@ -6,10 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::future::BoxFuture;
 
-use crate::bucket::{Operation, Target};
+use crate::bucket::Target;
 use crate::error::Flaw;
 use crate::key::whole_key;
-use crate::wire::{Body, Fields, Reply, expiry_after, expiry_at, operation, reply, request};
+use crate::wire::{Body, Fields, Operation, Reply, expiry_after, expiry_at, operation, reply, request};
 use crate::{Answer, Bucket, Code, Encode, Error, Json, Key, Result, ToKey};
 
 /// The kind of [`Bucket::put`].

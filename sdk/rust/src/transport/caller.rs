@@ -9,10 +9,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::connection::Subscription;
 use super::nodes::Nodes;
-use super::routes::Place;
+use super::routes::{BucketInfo, Place, Route};
 use super::sessions::{Sessions, TTL};
 use super::{Connection, Dial, Grant, pause_of};
-use crate::database::BucketInfo;
 use crate::wire::{Body, Reply, milliseconds, reply, request};
 use crate::{Code, Error, Result, Retry, lock};
 
@@ -21,19 +20,6 @@ const PLACE_AGE_MAX: Duration = Duration::from_secs(60);
 const PLACES_MAX: usize = 4096;
 /// The timeout of the requests that the client makes for itself.
 const OWN_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The bucket and the key that choose the node. Without a key, any node will do.
-#[derive(Clone, Copy)]
-pub struct Route<'a> {
-    pub bucket: &'a str,
-    pub key: Option<&'a [u8]>,
-    /// The level of the handle. The one that is sent depends on the node.
-    pub level: Option<&'static str>,
-}
-
-impl Route<'_> {
-    pub const ANY: Self = Self { bucket: "", key: None, level: None };
-}
 
 pub enum Effect {
     /// It may be repeated at any time.

@@ -5,7 +5,6 @@
 
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -16,11 +15,10 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::routes::Topology;
+use super::routes::{Address, Topology};
 use crate::wire::{self, Body, Decoder, Reply, reply, request};
 use crate::{Code, Error, Result, Retry, lock};
 
-const DEFAULT_PORT: u16 = 9001;
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const UNSENT_BYTES_MAX: usize = 64 << 20;
 const WRITE_BYTES: usize = 256 << 10;
@@ -29,32 +27,6 @@ const WRITE_BYTES: usize = 256 << 10;
 const TICK: Duration = Duration::from_millis(500);
 const PING_TICKS: u32 = 3;
 const SILENT_TICKS_MAX: u32 = 6;
-
-#[derive(Clone, PartialEq, Eq)]
-pub struct Address {
-    host: String,
-    port: u16,
-}
-
-impl Address {
-    /// Reads `host`, `host:port` or `[IPv6]:port`.
-    pub fn parse(text: &str) -> Option<Self> {
-        let (host, port) = match text.strip_prefix('[') {
-            Some(rest) => rest.split_once(']')?,
-            None => text.split_at(text.find(':').unwrap_or(text.len())),
-        };
-        let port = if port.is_empty() { DEFAULT_PORT } else { port.strip_prefix(':')?.parse().ok()? };
-        let is_host = !host.is_empty() && !host.contains(|one: char| one.is_whitespace() || "[]/@,?#".contains(one));
-        (is_host && port != 0).then(|| Self { host: host.into(), port })
-    }
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port } = self;
-        if host.contains(':') { write!(out, "[{host}]:{port}") } else { write!(out, "{host}:{port}") }
-    }
-}
 
 pub enum Login {
     Anonymous,

@@ -9,8 +9,9 @@ mod sessions;
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-pub use caller::{Caller, Effect, Pages, Request, Route, remaining_ms};
-pub use connection::{Address, Connection, Dial, Login};
+pub use caller::{Caller, Effect, Pages, Request, remaining_ms};
+pub use connection::{Connection, Dial, Login};
+pub use routes::{Address, BucketInfo, Route};
 #[cfg(test)]
 pub use routes::{Topology, murmur3};
 pub use sessions::Grant;

@@ -7,8 +7,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
-use super::routes::{Place, Topology, murmur3};
-use super::{Address, Connection, Dial, Route, pause_of};
+use super::routes::{Place, Route, Topology, murmur3};
+use super::{Address, Connection, Dial, pause_of};
 use crate::{Code, Error, Result, Retry, lock, process_id};
 
 const NODES_MAX: usize = 1024;

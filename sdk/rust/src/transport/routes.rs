@@ -1,13 +1,27 @@
 //! Finds the leader of a key. A wrong result is harmless, because nodes forward requests.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
+use std::fmt;
 
-use super::Address;
 use crate::Result;
 use crate::wire::Fields;
 
+const DEFAULT_PORT: u16 = 9001;
 /// A larger ring is not built, and any node is used.
 const POINTS_MAX: usize = 256 * 1024;
+
+/// The bucket and the key that choose the node. Without a key, any node will do.
+#[derive(Clone, Copy)]
+pub struct Route<'a> {
+    pub bucket: &'a str,
+    pub key: Option<&'a [u8]>,
+    /// The level of the handle. The one that is sent depends on the node.
+    pub level: Option<&'static str>,
+}
+
+impl Route<'_> {
+    pub const ANY: Self = Self { bucket: "", key: None, level: None };
+}
 
 /// The rule by which a bucket places its keys.
 #[derive(Clone, Copy)]
@@ -15,6 +29,58 @@ pub struct Place {
     pub seed: u32,
     /// The shard of a bucket that lies in one.
     pub shard: Option<usize>,
+}
+
+/// A bucket in the list of [`Database::list_buckets`](crate::Database::list_buckets).
+#[derive(Clone, Debug)]
+pub struct BucketInfo {
+    /// The name.
+    pub name: String,
+    /// The durability, and the settings that differ from their defaults.
+    pub settings: BTreeMap<String, String>,
+    pub(crate) seed: u32,
+    pub(crate) shard: Option<usize>,
+}
+
+impl BucketInfo {
+    pub(crate) fn read(row: &mut Fields) -> Result<Self> {
+        let (name, _id, seed) = (row.text()?.into(), row.skip()?, row.int::<i64>()? as u32);
+        let mut settings = BTreeMap::from([("durability".into(), row.text()?.into())]);
+        let _key_count = row.skip()?;
+        for name in ["history", "changes"] {
+            let ms = row.optional(Fields::int::<u64>)?.filter(|ms| *ms > 0);
+            settings.extend(ms.map(|ms| (name.into(), format!("{ms}ms"))));
+        }
+        let more = row.optional(|row| row.rows(|pair| Ok((pair.text()?.into(), pair.text()?.into()))))?;
+        settings.extend(more.unwrap_or_default());
+        Ok(Self { name, settings, seed, shard: row.optional(Fields::int)? })
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Address {
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+impl Address {
+    /// Reads `host`, `host:port` or `[IPv6]:port`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (host, port) = match text.strip_prefix('[') {
+            Some(rest) => rest.split_once(']')?,
+            None => text.split_at(text.find(':').unwrap_or(text.len())),
+        };
+        let port = if port.is_empty() { DEFAULT_PORT } else { port.strip_prefix(':')?.parse().ok()? };
+        let is_host = !host.is_empty() && !host.contains(|one: char| one.is_whitespace() || "[]/@,?#".contains(one));
+        (is_host && port != 0).then(|| Self { host: host.into(), port })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, port } = self;
+        if host.contains(':') { write!(out, "[{host}]:{port}") } else { write!(out, "{host}:{port}") }
+    }
 }
 
 pub struct Member {
