@@ -45,7 +45,6 @@ export class NodeChanges implements Changes, Subsystem {
   readonly #streams: NoticeStreams;
   readonly #watches: Watches;
   readonly #reader = new ByteReader("PROTOCOL", "a message about changes");
-  #ticks = 0;
 
   constructor(node: NodeParts, dispatcher: Dispatcher) {
     const { lanes, random } = node;
@@ -109,16 +108,15 @@ export class NodeChanges implements Changes, Subsystem {
     );
   }
 
-  tick({ nowMs }: Tick): void {
+  tick({ number, nowMs }: Tick): void {
     const { electionTicks, heartbeatTicks } = this.#node.times;
     const silentTicksMax = SILENT_ELECTIONS_MAX * electionTicks;
-    this.#ticks += 1;
-    const isSweep = this.#ticks % heartbeatTicks === 0 && this.#node.settings.isReadOnly !== true;
+    const isSweep = number % heartbeatTicks === 0 && this.#node.settings.isReadOnly !== true;
     for (const { source, sweep } of this.#shards) {
       source.tick(silentTicksMax);
       if (isSweep && ((source.wants & Want.expiry) !== 0 || sweep.hasFeeds)) sweep.run();
     }
-    this.#streams.tick(this.#ticks % electionTicks === 0, silentTicksMax);
+    this.#streams.tick(number % electionTicks === 0, silentTicksMax);
     this.#watches.tick(nowMs);
   }
 

@@ -18,7 +18,7 @@ import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
 import { WaitQueues } from "./wait-queues.ts";
 import { Registrations } from "./registrations.ts";
 import type { NoticeRequest, Waits, WaitRequest } from "./waits.ts";
-import type { Frames, Subsystem } from "../subsystem.ts";
+import type { Frames, Subsystem, Tick } from "../subsystem.ts";
 
 /** A session is renewed once in an election timeout, and ends after this many without a sign of life. */
 const SILENT_ELECTIONS_MAX = 3;
@@ -34,7 +34,6 @@ export class NodeWaits implements Waits, Subsystem {
   readonly #reader = new ByteReader("PROTOCOL", "a message about waiters");
   /** Frames to this node itself. They are delivered later, so that neither end is entered twice. */
   readonly #ownFrames: (readonly [shard: number, frame: WaitFrame])[] = [];
-  #ticks = 0;
 
   constructor(node: NodeParts, coordinator: Coordinator) {
     const { clock } = node.environment;
@@ -76,9 +75,9 @@ export class NodeWaits implements Waits, Subsystem {
     return { blocked_commands: this.blockedCount };
   }
 
-  tick(): void {
+  tick({ number }: Tick): void {
     const { electionTicks } = this.#node.times;
-    const isRenewal = ++this.#ticks % electionTicks === 0;
+    const isRenewal = number % electionTicks === 0;
     for (const queues of this.#queues.values()) queues.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
     this.#host.registrations.tick(isRenewal, SILENT_ELECTIONS_MAX * electionTicks);
   }
