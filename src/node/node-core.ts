@@ -57,6 +57,8 @@ export interface Claim {
   readonly lock: KeyedLock;
   /** True if the process may continue after a defect of the node. */
   readonly isEmbedded: boolean;
+  /** A further reason against so many shards (see ShardRoom). Only a server has one. */
+  readonly growthObjection?: (shardCount: number, memberCount: number) => string | null;
 }
 
 /**
@@ -185,9 +187,7 @@ export class NodeCore {
   readonly gate: NodeGate | null;
   /** Null for a server, and if the shards run in workers. */
   readonly reads: LocalReads | null;
-  /** A further reason against so many shards (see ShardRoom). */
-  growthObjection: (shardCount: number) => string | null = () => null;
-  /** Called when a connection to the peer port is refused. The ports open after the node. */
+  /** Called when a connection to the peer port is refused. node-ports.ts sets it when the ports open. */
   onPeerRefused: Refused = () => undefined;
   readonly #claim: Claim;
   /** This clock also runs while the gate is closed. */
@@ -252,7 +252,8 @@ export class NodeCore {
       room: {
         objection: (count) =>
           roomObjection(shards.plan.owner.settings, count, environment.disk.freeBytes(settings.data)) ??
-          this.growthObjection(count),
+          this.#claim.growthObjection?.(count, this.node.members.list().length) ??
+          null,
         prepare: (count) => clusterSettings(shards.plan.grow(count)),
       },
       failed: (shard, code, message) =>

@@ -79,14 +79,10 @@ export async function startNode(
     environment.log,
   );
   await prepare?.(settings, memberCount);
-  const core = await openCore(claim, peerEnvironment, logs, group);
   // The local shard of quorum buckets is counted, because it may be opened later.
-  core.growthObjection = (count) =>
-    descriptorObjection(
-      settingsForShards(settings, count + 1),
-      core.node.members.list().length,
-      networks.handshakesMax,
-    );
+  const growthObjection = (shardCount: number, members: number): string | null =>
+    descriptorObjection(settingsForShards(settings, shardCount + 1), members, networks.handshakesMax);
+  const core = await openCore({ ...claim, growthObjection }, peerEnvironment, logs, group);
   const peer = withPort(settings.peer, core.node.start());
   const { client, http, redisCluster } = settings;
   const addresses = { client, http, peer, ...(redisCluster !== undefined && { redisCluster }) };
