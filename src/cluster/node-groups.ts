@@ -214,7 +214,7 @@ export class NodeGroups implements Subsystem {
 
   #newLane(shard: number): Lane {
     const node = this.#node;
-    const { identity, transport, environment, settings, turns } = node;
+    const { identity, transport, environment, settings } = node;
     const group = this.#newGroup(shard, identity.firstVotersOf(shard), () => {
       node.health.hasNews = true;
     });
@@ -227,16 +227,16 @@ export class NodeGroups implements Subsystem {
       hint: () => node.health.leadOf(shard),
       adopted: (operation) => node.coordinator.dispatcher.lookUps.begun(operation),
       answered: (operation, result) => node.coordinator.dispatcher.answered(operation, result),
-      wake: () => {
-        turns.backlog.noteWaiting(shard);
-        turns.wake();
-      },
     });
   }
 
   #newGroup(shard: number, voters: readonly NodeId[], leadershipChanged: () => void): ShardGroup {
     const { transport, peerCalls, turns, records, time, random } = this.#node;
     const options = this.#options(shard, voters);
+    const wakeLane = (): void => {
+      turns.backlog.noteWaiting(shard);
+      turns.wake();
+    };
     const events: GroupEvents = {
       send: (from, message) => {
         if (message.type === "heartbeat" || message.type === "heartbeatReply") this.heartbeats.send(from, message);
@@ -245,6 +245,10 @@ export class NodeGroups implements Subsystem {
       frame: transport.frame.bind(transport),
       peerCalls,
       ...turns.eventsOf(shard),
+      wakeLane,
+      applied: () => {
+        if (this.lanes[shard]?.followerReads.busy === true) wakeLane();
+      },
       systemChanged: (from, changes, isWhole) => {
         if (from !== LOCAL_SHARD) this.logLimits.learn(from, changes, isWhole);
         if (from === CATALOG_SHARD) records.learn(changes, isWhole);

@@ -50,6 +50,9 @@ export class StillClock implements Clock {
   soon(): void {}
 }
 
+/** The lanes that `routerOver` has given to groups. */
+const routed = new WeakMap<ShardGroup, { readonly lane: Lane; wake(): void }>();
+
 const OPTIONS: GroupOptions = {
   shard: 0,
   id: nodeId(1),
@@ -103,6 +106,10 @@ export class LeadingGroup {
         this.wakeCount += 1;
       },
       gathered: () => events.wake(),
+      wakeLane: () => routed.get(this.group)?.wake(),
+      applied: () => {
+        if (routed.get(this.group)?.lane.followerReads.busy === true) events.wakeLane();
+      },
       urged: () => undefined,
       touched: () => undefined,
       frame: (to: NodeId, type: number) => this.frames.push({ to, type }),
@@ -282,9 +289,8 @@ export function routerOver(
   };
   const memory = new MemoryPool(64 * 1024 * 1024, clock);
   const backlog = new Backlog();
-  const lanes = shards.map(
-    ({ group }, shard) => new Lane(group, { ...host, memory, wake: () => backlog.noteWaiting(shard) }),
-  );
+  const lanes = shards.map(({ group }) => new Lane(group, { ...host, memory }));
+  for (const [shard, lane] of lanes.entries()) routed.set(lane.group, { lane, wake: () => backlog.noteWaiting(shard) });
   backlog.lanes = lanes;
   const router = new Router(
     {

@@ -48,6 +48,10 @@ export interface GroupEvents {
   readonly gathered: () => void;
   /** The shard's thread has enough to do with the open entry, so the turn should not wait for more requests. */
   readonly urged: () => void;
+  /** Asks for a turn in which the shard's lane is pumped, including the operations that wait for locks. */
+  readonly wakeLane: () => void;
+  /** This replica has applied more. */
+  applied(): void;
   /** The shard has sent a reply. During a turn it is handled before the turn ends. */
   replied(): void;
   /** The wall-clock time for the write that has just been `gathered`, in milliseconds. */

@@ -68,23 +68,26 @@ export abstract class GroupState {
   isPaused = false;
   /** Whether a bucket may have a change feed here. The sweep clears it. */
   hasFeeds = false;
-  /** Whether nodes listen to the notices of this shard (changes/notice-source.ts). */
+  /** Whether nodes listen to the notices of this shard. changes/notice-source.ts sets it, and `onNotices`. */
   hasListeners = false;
-  /** Whether blocked clients wait for its writes (waits/wait-queues.ts). */
-  hasWaiters = false;
-  /** Runs when more has been applied. */
-  onApplied: (() => void) | null = null;
   onNotices: (batch: Uint8Array) => void = () => undefined;
+  /** Whether blocked clients wait for its writes. waits/wait-queues.ts sets it, and `onWritten`. */
+  hasWaiters = false;
   onWritten: (writes: readonly number[]) => void = () => undefined;
+  /** Called whenever this replica has applied more. */
+  readonly applyListeners = new Set<() => void>();
+  /** See `GroupEvents.wakeLane`. */
+  readonly wakeLane: () => void;
   /** Null until the shard has recovered. */
   protected core: GroupCore | null = null;
   protected readonly latency: DiskLatency;
   protected hasFailed = false;
   protected hasStopped = false;
 
-  constructor({ options, clock, log }: GroupContext) {
+  constructor({ options, events, clock, log }: GroupContext) {
     this.shard = options.shard;
     this.self = options.id;
+    this.wakeLane = events.wakeLane;
     this.ledgers = new LedgerGate(options.shard);
     this.collector = new PageCollector(clock);
     this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);

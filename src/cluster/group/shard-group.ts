@@ -414,7 +414,8 @@ export class ShardGroup extends GroupState {
     // A single voter applies the end of its log after the start, before it leads.
     const isOld = !this.isLeading && core.raft.isAlone;
     this.appliedIndex = reply.appliedIndex;
-    this.onApplied?.();
+    this.#events.applied();
+    if (this.applyListeners.size > 0) for (const listener of this.applyListeners) listener();
     // Operations that were held until now continue in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();
     core.proposer.clock.observe(reply.stampHigh, reply.stampLow);

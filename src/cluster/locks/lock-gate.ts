@@ -73,10 +73,8 @@ export class LockGate {
   ledMs: number | null = null;
   /** While this is false, no operation needs to be checked. */
   any = false;
-  /** Asks for a turn in which `pump` is called. */
-  wake: () => void = () => undefined;
   readonly #table = new CommitLocks();
-  readonly #group: { readonly term: number };
+  readonly #group: { readonly term: number; wakeLane(): void };
   readonly #unique: ReadonlySet<number>;
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
@@ -86,8 +84,8 @@ export class LockGate {
   /** The term of the proposed locks and the holds. */
   #term = 0;
 
-  /** `unique` are the buckets with a unique index. */
-  constructor(group: { readonly term: number }, unique: ReadonlySet<number> = new Set()) {
+  /** `wakeLane` asks for a turn in which `pump` is called. `unique` are the buckets with a unique index. */
+  constructor(group: { readonly term: number; wakeLane(): void }, unique: ReadonlySet<number> = new Set()) {
     this.#group = group;
     this.#unique = unique;
   }
@@ -120,7 +118,7 @@ export class LockGate {
   changed(): void {
     this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
     this.#mayProceed = true;
-    if (this.waitingCount > 0) this.wake();
+    if (this.waitingCount > 0) this.#group.wakeLane();
   }
 
   /**
@@ -190,7 +188,7 @@ export class LockGate {
       if (earlier === undefined) this.#bySource.set(source, [parked]);
       else earlier.push(parked);
     }
-    this.wake();
+    this.#group.wakeLane();
   }
 
   /**

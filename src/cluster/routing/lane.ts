@@ -42,16 +42,12 @@ export interface LaneHost {
   /** A request of the fast path has become an operation, which will be answered like a submitted one. */
   adopted(operation: Operation): void;
   answered(operation: Operation, result: Result): void;
-  /** Asks for a turn in which the lane is pumped. */
-  readonly wake: () => void;
 }
 
 export class Lane {
   readonly group: ShardGroup;
   readonly forwarder: Forwarder;
   readonly followerReads: FollowerReads;
-  /** Called whenever this replica has applied more. */
-  readonly applyListeners = new Set<() => void>();
   readonly heavyWrites: HeavyWrites;
   readonly #host: LaneHost;
   /** Submitted operations without a result. */
@@ -60,7 +56,8 @@ export class Lane {
   readonly #redirected: Operation[] = [];
 
   constructor(group: ShardGroup, host: LaneHost) {
-    const { session, transport, clock, settings, wake } = host;
+    const { session, transport, clock, settings } = host;
+    const wake = group.wakeLane;
     this.group = group;
     this.#host = host;
     this.forwarder = new Forwarder({
@@ -98,11 +95,6 @@ export class Lane {
       answered: (operation, result) => this.#answer(operation, result),
       wake,
     });
-    group.locks.wake = wake;
-    group.onApplied = () => {
-      if (this.followerReads.busy) wake();
-      if (this.applyListeners.size > 0) for (const listener of this.applyListeners) listener();
-    };
   }
 
   /**
@@ -195,7 +187,7 @@ export class Lane {
   submit(operation: Operation): void {
     this.#count(operation);
     this.#dispatch(operation);
-    this.#host.wake();
+    this.group.wakeLane();
   }
 
   /** Fails the operations that have waited too long. */

@@ -6,7 +6,7 @@ import { commitKey, encodeLock, WaitPolicy } from "../../../src/record/system/co
 import { awaited, run } from "../../../src/core/waiting.ts";
 
 test("a backup neither reads nor skips a bucket in which a transaction is unfinished", () => {
-  const gate = new LockGate({ term: 1 });
+  const gate = new LockGate({ term: 1, wakeLane() {} });
   const keys = [{ bucket: 7, key: utf8("a"), isExclusive: true, mark: null }];
   const lock = { stream: 1, sequence: 1, part: 0, home: 0, leaseMs: 1, waitPolicy: WaitPolicy.impatient };
   gate.learn([{ key: commitKey(1, 0), value: encodeLock({ ...lock, keys, ranges: [], staged: [] }) }], false);

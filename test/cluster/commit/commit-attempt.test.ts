@@ -104,7 +104,7 @@ test("work under the lock of a bucket locks no key if the bucket was dropped mea
 });
 
 test("a lock holds back its key and the rest of that connection, in order; other connections pass", () => {
-  const gate = new LockGate({ term: 1 });
+  const gate = new LockGate({ term: 1, wakeLane() {} });
   const keys = [{ bucket: 1, key: utf8("locked"), isExclusive: true, wanted: 0, addedBytes: 0, mark: null }];
   const value = encodeLock({
     stream: 1,

@@ -26,7 +26,7 @@ function holdOf(key: string) {
 
 /** The bucket is locked, and a put of WRITER to the key "k" waits for that lock. */
 function gateWithParkedPut({ isDelayed = false } = {}) {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   if (isDelayed) locks.setDelay(() => () => true);
   const events: string[] = [];
   const park = (name: string, work, source: number): void =>

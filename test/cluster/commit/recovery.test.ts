@@ -19,7 +19,7 @@ import { ALL_FEATURES } from "../all-features.ts";
 const NODE = { features: ALL_FEATURES, settings: { requestTimeoutMs: 1_000 } };
 
 test("the lock of a disconnected coordinator is taken up at once, and any other after its lease", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const random = new Random(1);
   const coordinators = [1, 2, 65_535];
   for (const [home, coordinator] of coordinators.entries()) {
@@ -42,7 +42,7 @@ test("the lock of a disconnected coordinator is taken up at once, and any other 
 });
 
 test("the lease of an earlier leader's lock counts from the last tick with that leader", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const random = new Random(1);
   for (const home of [0, 1]) {
     const stream = newStream(1, random);
@@ -61,7 +61,7 @@ test("the lease of an earlier leader's lock counts from the last tick with that 
 });
 
 test("the lock of a move is taken up as soon as shard 0 has a later term, and no other lock is", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const random = new Random(1);
   for (const [home, move] of [{ oldId: 9, round: 1 }, undefined].entries()) {
     const stream = newStream(1, random);
@@ -79,7 +79,7 @@ test("the lock of a move is taken up as soon as shard 0 has a later term, and no
 });
 
 test("the decision of a disconnected coordinator is completed at once, and any other early in the timeout", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const random = new Random(1);
   for (const coordinator of [1, 2]) {
     const stream = newStream(coordinator, random);
@@ -99,7 +99,7 @@ test("the decision of a disconnected coordinator is completed at once, and any o
 });
 
 test("each further portion of a long command renews the leases of its locks, and of no others", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const random = new Random(1);
   const streams = [newStream(1, random), newStream(1, random)];
   const add = (home: number, part: number): void => {
@@ -127,7 +127,7 @@ test("each further portion of a long command renews the leases of its locks, and
 });
 
 test("a lock whose end is proposed is taken up only after a second lease", () => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const stream = newStream(1, new Random(1));
   const terms = { sequence: 1, part: 1, leaseMs: 2_000, waitPolicy: WaitPolicy.patient };
   const value = encodeLock({ ...terms, stream, home: 0, keys: [], ranges: [], staged: [] });
@@ -140,7 +140,7 @@ test("a lock whose end is proposed is taken up only after a second lease", () =>
 });
 
 test.each(["abort", "release"])("a parked request that its own %s has passed gets no lock", (end) => {
-  const locks = new LockGate({ term: 1 });
+  const locks = new LockGate({ term: 1, wakeLane() {} });
   const key = { bucket: 1, key: new Uint8Array(1), isExclusive: false, wanted: 0, addedBytes: 0, mark: null };
   const terms = { part: 0, home: 0, leaseMs: 2_000, waitPolicy: WaitPolicy.patient, ranges: [], staged: [] };
   const ids = [

@@ -12,7 +12,7 @@ import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
 import { longTest } from "../../scale.ts";
 
 test("a prove waits for the two-phase commits that write its bucket, whose clients may have their answers", () => {
-  const gate = new LockGate({ term: 1 });
+  const gate = new LockGate({ term: 1, wakeLane() {} });
   const proveOf = (bucket) => {
     const value = encodeWhole(PROVE, { bucket, isCompared: false, keys: [], nonces: EMPTY_BYTES });
     return new Write().set(CommandType.prove, NO_BYTES, rangeOf(value));

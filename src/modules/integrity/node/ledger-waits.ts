@@ -10,7 +10,7 @@ import { CallType } from "../../../cluster/api/operation.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { NodeParts } from "../../../cluster/node-parts.ts";
 import type { Dispatcher } from "../../../cluster/routing/dispatcher.ts";
-import type { Lane } from "../../../cluster/routing/lane.ts";
+import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import { readReplica, shardWithIntegrity } from "../../../cluster/compare/integrity-reads.ts";
 
 const WAIT = record({ bucket: u32, size: u64, waitMs: u32 });
@@ -27,7 +27,7 @@ export class LedgerWaits {
     node.groups.calls.serve(CallType.awaitLedger, ({ group, body, answer }) => {
       const wait = decodeWhole(WAIT, body);
       if (wait === null) answer(errorResult("PROTOCOL", "a malformed wait for a ledger"));
-      else this.#hold(node.lanes[group.shard]!, wait, answer);
+      else this.#hold(group, wait, answer);
     });
   }
 
@@ -41,23 +41,23 @@ export class LedgerWaits {
     if (!isError(result) || result.code !== "UNAVAILABLE") orThrow(result);
   }
 
-  #hold({ group, applyListeners }: Lane, { bucket, size, waitMs }: ValueOf<typeof WAIT>, answer: Done): void {
+  #hold(group: ShardGroup, { bucket, size, waitMs }: ValueOf<typeof WAIT>, answer: Done): void {
     const { clock } = this.#node.environment;
     let isOver = false;
     const end = (): void => {
       if (isOver) return;
       isOver = true;
       timer.cancel();
-      applyListeners.delete(lookSoon);
+      group.applyListeners.delete(lookSoon);
       answer(OK);
     };
     const lookSoon = (): void => {
-      applyListeners.delete(lookSoon);
+      group.applyListeners.delete(lookSoon);
       clock.after(PAUSE_MS, look);
     };
     const look = (): void => {
       if (isOver) return;
-      applyListeners.add(lookSoon);
+      group.applyListeners.add(lookSoon);
       readReplica(group, { bucket, minIndex: 0 }, { kind: "ledgerHead", size: null }, (head) => {
         // The follower's next read reports an error.
         if (isError(head) || head.size >= size) end();
