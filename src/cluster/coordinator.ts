@@ -255,10 +255,10 @@ export interface Changes {
   listen(listener: NoticeListener, interest: Interest | null): void;
   /** Sends a message to all other nodes, at most once. */
   publish(message: Publication): void;
-  /** Gets the messages of other nodes. Their bytes are valid during the call. */
+  /** Gets the messages of other nodes. Their bytes are valid during the call. The port's `Channels` sets it. */
   onPublished: (message: Publication) => void;
   /** Asks the other nodes, within a second. One that is silent or older counts for nothing. */
   askSubscribers(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void;
-  /** Answers that question. A channel has one character for each byte. */
+  /** Answers that question. A channel has one character for each byte. The port's `Channels` sets it. */
   subscribersOf: (isSharded: boolean, channels: readonly string[]) => SubscriberCounts;
 }

@@ -38,7 +38,7 @@ export interface TurnEvents {
 export class Turns {
   readonly touched = new TouchedGroups(LOCAL_SHARD + 1);
   readonly backlog = new Backlog();
-  /** Sends the replies that a turn has gathered. */
+  /** Sends the replies that a turn has gathered. `ClusterNode.onTurnEnd` sets it, and again when the ports open. */
   flushClients: (() => void) | null = null;
   /** Also true before `start`: a node with a shard that cannot be opened has no turns. */
   isScheduled = true;

@@ -339,7 +339,7 @@ export class MemoryPool {
   reversalCount = 0;
   /**
    * Called regularly while reads wait for room or the pool is overdrawn. It gets the time at which the call was due,
-   * which leaves out a pause of the process.
+   * which leaves out a pause of the process. The client port sets it (client-memory.ts).
    */
   onShortage: (dueMs: number) => void = () => undefined;
   freeBytes = 0;

@@ -107,7 +107,7 @@ function positionAt({ high, low }: Stamp): FlushedPosition {
   return { ...ORIGIN, sequence: 0, stampHigh: high, stampLow: low, configuration: NO_CONFIGURATION };
 }
 
-/** Tells a listener which keys a command looks up. */
+/** Tells a listener which keys a command looks up. replay.ts sets the listener while it applies a command. */
 class WatchedStore extends VersionStore {
   onFind: ((bucket: number, key: Uint8Array) => void) | null = null;
 

@@ -56,7 +56,7 @@ export class MemtableSet {
   readonly #readers: readonly MemtableReader[];
   /** The longest command whose version is certain to fit into an empty arena. */
   readonly commandBytesMax: number;
-  /** Called before an arena is retired, while it can still be searched. */
+  /** Called before an arena is retired, while it can still be searched. The row cache sets it after recovery. */
   onRetiring: (arena: Pick<MemtableReader, "find">) => void = () => undefined;
   #oldest: number;
   /** The newest arena whose versions are all in tables. */

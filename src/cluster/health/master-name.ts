@@ -45,7 +45,7 @@ export interface MasterHost {
 }
 
 export class MasterName {
-  /** Called when this node names another member than before. */
+  /** Called when this node names another member than before. The client port sets it (sentinel-places.ts). */
   onSwitch: (former: NodeId, present: NodeId) => void = () => undefined;
   /** The newest record that this node knows. */
   record = NO_MASTER;

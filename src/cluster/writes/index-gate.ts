@@ -17,6 +17,7 @@ export class IndexGate {
   readonly unique = new Set<number>();
   /** The buckets with an unfinished build, or with garbage. */
   readonly unfinished = new Set<number>();
+  /** Called when a bucket has such work. The search module sets it after the group has been made. */
   onUnfinished: () => void = () => undefined;
 
   learn({ key, value }: SystemChange): void {

@@ -48,6 +48,7 @@ export const SCRIPTS: NodeModule = { start: (host) => new ScriptRoutes(host) };
 export class ScriptRoutes implements Subsystem {
   /** Scripts of this node's clients that a leader has executed, and queues of whole buckets that have scattered. */
   readonly counts = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
+  /** Runs a script that a peer has forwarded. ports/scripts.ts sets it when the client port opens. */
   onCall = (call: ScriptCall): void => call.answer(NIL);
   readonly #node: NodeParts;
   readonly #host: ModuleHost;

@@ -69,7 +69,7 @@ export class Exchange {
   isCounted = false;
   /** Whether the reply continues until the client disconnects. */
   isEndless = false;
-  /** Called when the client has gone before the end of the reply. */
+  /** Called when the client has gone before the end of the reply. calls/caller.ts sets it for each request. */
   onGone: (reason: EnvelopeError) => void = () => undefined;
   isGone = false;
   #unsentBytes = 0;

@@ -53,7 +53,7 @@ const hashed = new ByteWriter();
 const hash = new Uint8Array(HASH_BYTES);
 
 export class ComparedPages {
-  /** The last committed entry. It is infinite while a start replays the log. */
+  /** The last committed entry. It is infinite while a start replays the log. Then `Generation` sets it. */
   commitIndex: () => number = () => Number.POSITIVE_INFINITY;
   readonly #context: CommandContext;
   readonly #companions: CompanionWrites;

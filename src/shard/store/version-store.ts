@@ -79,7 +79,7 @@ export class VersionStore implements FoundValue {
   readonly undecided: UndecidedKeys;
   /** A computed value of at least this length may stay open (open-versions.ts). */
   readonly longBytes: number;
-  /** Sees each write. Unlike an observer it may see one twice, and lets versions stay open. */
+  /** Sees each write. Unlike an observer it may see one twice, and lets versions stay open. written-keys.ts sets it. */
   onWrite: ((version: ShardVersion) => void) | null = null;
   /** Whether a key of a cache has been evicted since the start. */
   hasEvicted = false;
