@@ -5,11 +5,11 @@ import type { MemoryAccount } from "../core/memory-pool.ts";
 import { ownedSession } from "../core/sessions.ts";
 import type { Waiting } from "../core/waiting.ts";
 import { CommandType, rangeOf } from "../record/command-format.ts";
-import { errorAmong, OK } from "../record/result.ts";
+import { errorAmong, orThrow } from "../record/result.ts";
 import { encodeSessionTtl, MODIFIER_DATED } from "../record/system/session-format.ts";
 import { Feature } from "./api/features.ts";
 import { ConnectionOrdering, type KeyRight } from "./api/operation.ts";
-import { awaitedOk, type QuorumOptions, type ReadMode } from "./api/request.ts";
+import type { QuorumOptions, ReadMode } from "./api/request.ts";
 import { NO_BYTES, Write } from "./api/write.ts";
 import type { Clients } from "./coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -87,14 +87,12 @@ export class NodeClients implements Clients {
   }
 
   /** A session is opened and closed in every shard, because any of them may own a key that it writes. */
-  #everywhere(type: CommandType, session: number, value: Uint8Array): Waiting {
+  *#everywhere(type: CommandType, session: number, value: Uint8Array): Waiting {
     const command = new Write().set(type, NO_BYTES, rangeOf(value));
     if (type === CommandType.openSession && this.#node.features.isAgreed(Feature.growth))
       command.modifiers = MODIFIER_DATED;
     command.bucket = SESSION_BUCKET;
     command.once = { session, sequence: 0 };
-    return awaitedOk((done) =>
-      this.#dispatcher.submitEverywhere(command, (results) => done(errorAmong(results) ?? OK)),
-    );
+    orThrow(errorAmong(yield* this.#dispatcher.submitEverywhere(command)));
   }
 }

@@ -3,9 +3,10 @@
  * forwarded operations queue up behind a pause. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
-import { gather } from "../../core/waiting.ts";
-import type { Done, ErrorResult, Result } from "../../record/result.ts";
+import { gather, type Waiting } from "../../core/waiting.ts";
+import type { Done, Result } from "../../record/result.ts";
 import { NO_SHARD } from "../../wire/peer-frame-format.ts";
+import { awaitedValue } from "../api/request.ts";
 import { MOMENT_CALL, type MomentAsk } from "./barrier-format.ts";
 import { Barrier, LEADER_MISSING, type BarrierParts } from "./barrier.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -26,12 +27,12 @@ export class LeaderBarriers {
     );
   }
 
-  /** `done` gets all results, or the first error. It runs during the call if all answers are there by then. */
-  ask(leaders: Leaders, ask: MomentAsk, deadlineMs: number, done: (results: Result[] | ErrorResult) => void): void {
+  /** Returns all results, or throws the first error at once. It does not wait if all answers come during the call. */
+  ask(leaders: Leaders, ask: MomentAsk, deadlineMs: number): Waiting<Result[]> {
     const { time, peerCalls } = this.#node;
     const asked = [...leaders];
     let hasFailed = false;
-    const askOne = (place: number, answer: Done): void => {
+    const askOne = (place: number, answer: Done, fail: Done<never>): void => {
       if (hasFailed) return;
       const [node, shards] = asked[place]!;
       const question = ask.kind === "pause" ? { ...ask, shards } : ask;
@@ -41,10 +42,10 @@ export class LeaderBarriers {
         if (hasFailed) return;
         if (result.kind !== "error") return answer(result);
         hasFailed = true;
-        done(result);
+        fail(result);
       });
     };
-    gather(asked.length, askOne, done);
+    return awaitedValue((done) => gather<Result>(asked.length, (place, answer) => askOne(place, answer, done), done));
   }
 
   /** Ends the pause of a node without a pin. */

@@ -6,7 +6,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { ownedSession } from "../../core/sessions.ts";
 import { firstStampAt, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
-import { awaited, type Waiting } from "../../core/waiting.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
 import { type Done, errorResult, OK, orThrow, type Result } from "../../record/result.ts";
@@ -147,7 +147,7 @@ export class NodeMoments implements Moments {
     const renewals = [{ stamp, holder: holderOf(id, owner), leaseMs: wholeLease(leaseMs) }];
     const command = renewCommand(renewals, this.#node.settings.syncsAllPins);
     const shardCount = yield* this.#node.membership.shards.countAt(stamp);
-    const result = yield* awaited<Result>((done) => logEverywhere(this.#dispatcher, command, done, shardCount));
+    const result = yield* logEverywhere(this.#dispatcher, command, shardCount);
     if (result.kind === "error" && result.code === "HISTORY_GONE") this.releaseSoon({ stamp, id, owner });
     orThrow(result);
   }
@@ -212,7 +212,7 @@ export class NodeMoments implements Moments {
     if (this.#releases.length === 0 || this.#node.turns.isStopped) return;
     const releasers = this.#releasers.splice(0);
     const renewals = this.#releases.splice(0);
-    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), (result) => {
+    run(logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins)), (result) => {
       for (const done of releasers) done(result);
     });
   };

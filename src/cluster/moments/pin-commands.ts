@@ -2,8 +2,9 @@
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import { isDurable, PIN_MOMENT, type PinMoment, RENEW_PINS, type Renewal } from "../../record/system/pin-format.ts";
-import { type Done, OK, type Result } from "../../record/result.ts";
+import { OK, type Result } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 
@@ -15,8 +16,8 @@ export function renewCommand(renewals: readonly Renewal[], mustSync = false): Wr
   return command(CommandType.renewPins, encodeWhole(RENEW_PINS, renewals), mustSync || renewals.some(isDurable));
 }
 
-export function logEverywhere(dispatcher: Dispatcher, write: Write, done: Done, shardCount?: number): void {
-  dispatcher.submitEverywhere(write, (results) => done(worstOf(results)), shardCount);
+export function* logEverywhere(dispatcher: Dispatcher, write: Write, shardCount?: number): Waiting<Result> {
+  return worstOf(yield* dispatcher.submitEverywhere(write, shardCount));
 }
 
 /** An error among the results, or else the largest integer. */

@@ -12,10 +12,12 @@
  * acknowledged one above S. This node's own shards report and pin at that instant, so they never pause. Main thread
  * only.
  */
+import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
+import { catching, run, runCatching, type Waiting } from "../../core/waiting.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
-import { type Done, type ErrorResult, errorResult, type Result, writtenResult } from "../../record/result.ts";
+import { type Done, errorResult, orThrow, type Result, writtenResult } from "../../record/result.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { LEADER_MISSING } from "./barrier.ts";
@@ -83,7 +85,7 @@ export class Taker {
   }
 
   #begin(): void {
-    const { lanes, identity, transport, turns } = this.#node;
+    const { lanes, identity } = this.#node;
     const own = new Map<NodeId, number[]>();
     const others = new Map<NodeId, number[]>();
     const { shardCount } = this.#dispatcher;
@@ -93,81 +95,76 @@ export class Taker {
       leaders.get(leader)!.push(shard);
     }
     const attempt = { requesters: this.#waiting.splice(0, HOLDERS_MAX), own, others, shardCount };
-    if (turns.isStopped || ![...others.keys()].every((node) => transport.connected(node)))
-      this.#fail(attempt, LEADER_MISSING);
-    else if (this.#pauseMs === null) this.#probe(attempt);
-    else this.#pause(attempt, this.#pauseMs);
-  }
-
-  #probe(attempt: Attempt): void {
-    const { time, random } = this.#node;
-    const beganMs = time.monotonicMs();
-    this.#report(attempt, everyLeader(attempt), random.u32(), 0, () => {
-      this.#pauseMs = Math.ceil(Math.max(PAUSE_MS, PAUSE_TRIPS * (time.monotonicMs() - beganMs)));
-      this.#pause(attempt, this.#pauseMs);
+    runCatching(this.#takeFor(attempt), (answers) => {
+      if (answers instanceof EnvelopeError) return this.#fail(attempt, answers);
+      for (const [place, { answer }] of attempt.requesters.entries()) answer(answers[place]!);
+      this.#next(0);
     });
   }
 
-  #pause(attempt: Attempt, pauseMs: number): void {
-    const askId = this.#node.random.u32();
-    this.#report(attempt, attempt.others, askId, pauseMs, (theirs) =>
-      this.#report(attempt, attempt.own, askId, 0, (own) => this.#pin(attempt, askId, laterStamp(theirs, own))),
-    );
+  /** Returns the answer for each requester. */
+  *#takeFor(attempt: Attempt): Waiting<Result[]> {
+    const { random, transport, turns } = this.#node;
+    const { own, others } = attempt;
+    if (turns.isStopped || ![...others.keys()].every((node) => transport.connected(node))) orThrow(LEADER_MISSING);
+    this.#pauseMs ??= yield* this.#probe(attempt);
+    const askId = random.u32();
+    const theirs = yield* this.#report(others, askId, this.#pauseMs);
+    const ours = yield* this.#report(own, askId, 0);
+    return yield* this.#pin(attempt, askId, laterStamp(theirs, ours));
+  }
+
+  /** Returns the length of a pause. */
+  *#probe(attempt: Attempt): Waiting<number> {
+    const { time, random } = this.#node;
+    const beganMs = time.monotonicMs();
+    yield* this.#report(everyLeader(attempt), random.u32(), 0);
+    return Math.ceil(Math.max(PAUSE_MS, PAUSE_TRIPS * (time.monotonicMs() - beganMs)));
   }
 
   /** Gets the newest stamp of these leaders. */
-  #report(attempt: Attempt, leaders: Leaders, askId: number, pauseMs: number, then: (newest: Stamp) => void): void {
+  *#report(leaders: Leaders, askId: number, pauseMs: number): Waiting<Stamp> {
     const { time, settings } = this.#node;
     const deadlineMs = time.monotonicMs() + settings.electionMs;
-    this.#barriers.ask(leaders, { kind: "pause", askId, shards: [], pauseMs }, deadlineMs, (results) => {
-      if ("kind" in results) return this.#fail(attempt, results);
-      const stamps = results.map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP));
-      then(stamps.reduce(laterStamp, ZERO_STAMP));
-    });
+    const results = yield* this.#barriers.ask(leaders, { kind: "pause", askId, shards: [], pauseMs }, deadlineMs);
+    const stamps = results.map((result) => (result.kind === "written" ? stampOf(result) : ZERO_STAMP));
+    return stamps.reduce(laterStamp, ZERO_STAMP);
   }
 
-  #pin(attempt: Attempt, paused: number, stamp: Stamp): void {
+  *#pin(attempt: Attempt, paused: number, stamp: Stamp): Waiting<Result[]> {
     // Shards that this node has reached meanwhile may be usable at the stamp, and would lack the pin.
-    if (attempt.shardCount !== this.#dispatcher.shardCount) return this.#fail(attempt, LEADER_MISSING);
+    if (attempt.shardCount !== this.#dispatcher.shardCount) orThrow(LEADER_MISSING);
     const { requesters } = attempt;
-    const moment = { stamp, holders: requesters.map(({ holder }) => holder) };
-    const question = { kind: "pin", askId: (paused + 1) >>> 0, paused, moment } as const;
-    this.#barriers.ask(
-      everyLeader(attempt),
-      question,
-      requesters.at(-1)!.deadlineMs,
-      (results: Result[] | ErrorResult) => {
-        if ("kind" in results) {
-          this.#unpin(stamp, moment.holders);
-          return this.#fail(attempt, results);
-        }
-        const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
-        const limited = moment.holders.filter((holder) => !isExempt(holder));
-        if (isOverLimit) this.#unpin(stamp, limited);
-        const taken = writtenResult(stamp);
-        for (const { holder, answer } of requesters) answer(isOverLimit && !isExempt(holder) ? TOO_MANY : taken);
-        this.#next(0);
-      },
-    );
+    const holders = requesters.map(({ holder }) => holder);
+    const question = { kind: "pin", askId: (paused + 1) >>> 0, paused, moment: { stamp, holders } } as const;
+    const results = yield* catching(this.#barriers.ask(everyLeader(attempt), question, requesters.at(-1)!.deadlineMs));
+    if (results instanceof EnvelopeError) {
+      this.#unpin(stamp, holders);
+      throw results;
+    }
+    const isOverLimit = results.some((result) => result.kind === "integer" && result.value > 0n);
+    const limited = holders.filter((holder) => !isExempt(holder));
+    if (isOverLimit) this.#unpin(stamp, limited);
+    const taken = writtenResult(stamp);
+    return holders.map((holder) => (isOverLimit && !isExempt(holder) ? TOO_MANY : taken));
   }
 
   /** Removes pins that some shards may have. If this fails too, the pins end with their leases. */
   #unpin(stamp: Stamp, holders: readonly Holder[]): void {
     if (this.#node.turns.isStopped) return;
     const renewals = holders.map(({ holder }) => ({ stamp, holder, leaseMs: 0 }));
-    logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins), () => undefined);
+    run(logEverywhere(this.#dispatcher, renewCommand(renewals, this.#node.settings.syncsAllPins)));
   }
 
-  #fail({ requesters, others }: Attempt, failure: Result): void {
+  #fail({ requesters, others }: Attempt, { code, message }: EnvelopeError): void {
     const { time, turns, transport } = this.#node;
     this.#pauseMs = null;
     for (const node of others.keys()) if (transport.connected(node)) this.#barriers.resume(node);
-    const isPassing =
-      failure.kind === "error" && (failure.code === "UNAVAILABLE" || failure.code === "UNKNOWN_OUTCOME");
+    const isPassing = code === "UNAVAILABLE" || code === "UNKNOWN_OUTCOME";
     const retryMs = isPassing && !turns.isStopped ? time.monotonicMs() + RETRY_MS : Number.POSITIVE_INFINITY;
     this.#waiting.unshift(...requesters.filter(({ deadlineMs }) => deadlineMs > retryMs));
     for (const { deadlineMs, answer } of requesters)
-      if (deadlineMs <= retryMs) answer(isPassing ? LEADER_MISSING : failure);
+      if (deadlineMs <= retryMs) answer(isPassing ? LEADER_MISSING : errorResult(code, message));
     this.#next(RETRY_MS);
   }
 }

@@ -8,7 +8,7 @@ import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type KeepingAccount, type MemoryPool, UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import { shardsOf, type TokenTable } from "../../core/token-table.ts";
-import { gather, runCatching } from "../../core/waiting.ts";
+import { awaited, gather, runCatching, type Waiting } from "../../core/waiting.ts";
 import { type CommandType, rangeOf } from "../../record/command-format.ts";
 import { type Done, errorResult, NIL, OK, type Result, ValueInPlace } from "../../record/result.ts";
 import { type BucketRef, layoutOf, waiterOf } from "../api/request.ts";
@@ -139,8 +139,8 @@ export class Dispatcher implements SystemAccess {
   }
 
   /** Submits a command of the node itself to every shard that it reaches, or to the first `shardCount`. */
-  submitEverywhere(write: Write, done: (results: readonly Result[]) => void, shardCount = this.shardCount): void {
-    gather(shardCount, (shard, answer) => this.submitOwn(shard, write, answer), done);
+  submitEverywhere(write: Write, shardCount = this.shardCount): Waiting<Result[]> {
+    return awaited((done) => gather<Result>(shardCount, (shard, answer) => this.submitOwn(shard, write, answer), done));
   }
 
   /** Sends a request to the main thread of the shard's leader (leader-calls.ts). `body` must not change afterwards. */
