@@ -2,9 +2,9 @@
 import { kindOf, supports, whyRefused } from "../../core/bucket-kinds.ts";
 import { decodeAnswer, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { invalidArgument } from "../../core/errors.ts";
-import type { Waiting } from "../../core/waiting.ts";
-import { type Done, errorResult, orThrow } from "../../record/result.ts";
-import { type BucketRef, resultOf, waiterOf } from "../api/request.ts";
+import { awaited, type Waiting } from "../../core/waiting.ts";
+import { type ErrorResult, errorResult, orThrow } from "../../record/result.ts";
+import { type BucketRef, resultOf } from "../api/request.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Dispatcher } from "../routing/dispatcher.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -41,10 +41,9 @@ export function readReplica<Query extends IntegrityQuery>(
   group: ShardGroup,
   { bucket, minIndex }: { readonly bucket: number; readonly minIndex: number },
   query: Query,
-  done: Done<IntegrityAnswer<Query>>,
-): void {
-  const waiter = waiterOf((result) => done(decodeAnswer<Query>(result)));
-  group.readApplied({ type: "integrity", bucket, query }, minIndex, waiter);
+): Waiting<IntegrityAnswer<Query> | ErrorResult> {
+  const read = { type: "integrity", bucket, query } as const;
+  return resultOf((waiter) => group.readApplied(read, minIndex, waiter), decodeAnswer<Query>);
 }
 
 const NO_ANSWER = errorResult("UNAVAILABLE", "the leader did not answer with a head; it is safe to retry");
@@ -54,11 +53,12 @@ export function logProve(
   dispatcher: Pick<Dispatcher, "command">,
   shard: number,
   prove: Prove,
-  done: Done<{ readonly head: StateTop; readonly entries: readonly StateEntry[] }>,
-): void {
-  dispatcher.command(shard, CommandType.prove, EMPTY_BYTES, encodeWhole(PROVE, prove), (result) => {
-    // The command changes no key, so an unknown outcome is no concern of the client.
-    if (result.kind === "error") return done(result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result);
-    done((result.kind === "bytes" ? decodeWhole(PROVED, new Uint8Array(result.bytes)) : null) ?? NO_ANSWER);
-  });
+): Waiting<{ readonly head: StateTop; readonly entries: readonly StateEntry[] } | ErrorResult> {
+  return awaited((done) =>
+    dispatcher.command(shard, CommandType.prove, EMPTY_BYTES, encodeWhole(PROVE, prove), (result) => {
+      // The command changes no key, so an unknown outcome is no concern of the client.
+      if (result.kind === "error") return done(result.code === "UNKNOWN_OUTCOME" ? NO_ANSWER : result);
+      done((result.kind === "bytes" ? decodeWhole(PROVED, new Uint8Array(result.bytes)) : null) ?? NO_ANSWER);
+    }),
+  );
 }

@@ -4,7 +4,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
 import { stampNumber } from "../../core/stamp.ts";
-import { awaited, catching, type Waiting } from "../../core/waiting.ts";
+import { catching, type Waiting } from "../../core/waiting.ts";
 import { isError } from "../../record/result.ts";
 import type { StateTop } from "../../record/system/prove-format.ts";
 import type { BucketRef } from "../api/request.ts";
@@ -34,9 +34,9 @@ export function* replicaRoots(parts: CheckParts, bucket: BucketRef): Waiting<Rep
 }
 
 /** Fixes a root of a state on all replicas. Null if the leader has none. */
-export function logComparedProve(dispatcher: Dispatcher, shard: number, bucket: number): Waiting<StateTop | null> {
-  const prove = { bucket, isCompared: true, keys: [], nonces: EMPTY_BYTES };
-  return awaited((done) => logProve(dispatcher, shard, prove, (proved) => done(isError(proved) ? null : proved.head)));
+export function* logComparedProve(dispatcher: Dispatcher, shard: number, bucket: number): Waiting<StateTop | null> {
+  const proved = yield* logProve(dispatcher, shard, { bucket, isCompared: true, keys: [], nonces: EMPTY_BYTES });
+  return isError(proved) ? null : proved.head;
 }
 
 /** The roots at the smallest size of any replica that has caught up with the leader. */

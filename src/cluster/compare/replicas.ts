@@ -2,7 +2,7 @@
 import { INTEGRITY_QUERY, type IntegrityAnswer, type IntegrityQuery } from "../../bridge/integrity-read-format.ts";
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
+import { awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import { isError } from "../../record/result.ts";
 import { readReplica } from "./integrity-reads.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -31,7 +31,7 @@ export class Replicas {
     node.questions.serveLater(TOPIC, (argument, answer) => {
       const question = argument instanceof Uint8Array ? decodeWhole(QUESTION, argument) : null;
       if (question === null) answer(null);
-      else this.#readOwn(question, answer);
+      else run(this.own(question), answer);
     });
   }
 
@@ -40,17 +40,11 @@ export class Replicas {
   }
 
   /** Reads the replica of this node. `minIndex` must be committed. */
-  own<Query extends IntegrityQuery>(question: Question<Query>): Waiting<IntegrityAnswer<Query> | null> {
-    return awaited((done) => this.#readOwn(question, done));
-  }
-
-  #readOwn<Query extends IntegrityQuery>(
-    question: Question<Query>,
-    done: (answer: IntegrityAnswer<Query> | null) => void,
-  ): void {
+  *own<Query extends IntegrityQuery>(question: Question<Query>): Waiting<IntegrityAnswer<Query> | null> {
     const group = this.#node.lanes[question.shard]?.group;
-    if (group === undefined || !group.isMember || !group.isWhole) return done(null);
-    readReplica(group, question, question.query, (answer) => done(isError(answer) ? null : answer));
+    if (group === undefined || !group.isMember || !group.isWhole) return null;
+    const answer = yield* readReplica(group, question, question.query);
+    return isError(answer) ? null : answer;
   }
 
   /** Asks the voters and the learners. */
@@ -60,7 +54,7 @@ export class Replicas {
     return awaitedAll([...voters, ...learners], (node, done) => {
       const note = (answer: unknown): void =>
         done({ node, isVoter: voters.includes(node), answer: answer as IntegrityAnswer<Query> | null });
-      if (node === identity.nodeId) return this.#readOwn(question, note);
+      if (node === identity.nodeId) return run(this.own(question), note);
       questions.ask(node, TOPIC, encodeWhole(QUESTION, question), ({ report }) => note(report));
     });
   }

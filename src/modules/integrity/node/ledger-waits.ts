@@ -4,7 +4,7 @@
  * thread only.
  */
 import { decodeWhole, encodeWhole, record, u32, u64, type ValueOf } from "../../../core/bytes/message-fields.ts";
-import { awaited, type Waiting } from "../../../core/waiting.ts";
+import { awaited, run, type Waiting } from "../../../core/waiting.ts";
 import { type Done, errorResult, isError, OK, orThrow, type Result } from "../../../record/result.ts";
 import { CallType } from "../../../cluster/api/operation.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
@@ -58,7 +58,7 @@ export class LedgerWaits {
     const look = (): void => {
       if (isOver) return;
       group.applyListeners.add(lookSoon);
-      readReplica(group, { bucket, minIndex: 0 }, { kind: "ledgerHead", size: null }, (head) => {
+      run(readReplica(group, { bucket, minIndex: 0 }, { kind: "ledgerHead", size: null }), (head) => {
         // The follower's next read reports an error.
         if (isError(head) || head.size >= size) end();
       });

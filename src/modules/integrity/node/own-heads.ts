@@ -2,9 +2,8 @@
  * What this node signs as a voter. It takes the root from its own replica and the origin from its own catalog, so the
  * asking node chooses only the position. Main thread only.
  */
-import type { IntegrityAnswer, IntegrityQuery } from "../../../bridge/integrity-read-format.ts";
 import { firstStampAt, stampNumber } from "../../../core/stamp.ts";
-import { awaited, catching, type Waiting } from "../../../core/waiting.ts";
+import { catching, type Waiting } from "../../../core/waiting.ts";
 import { checkpointText, originOf, stateText } from "../../../proofs/note-format.ts";
 import { type ErrorResult, errorResult, isError } from "../../../record/result.ts";
 import type { Dispatcher } from "../../../cluster/routing/dispatcher.ts";
@@ -31,14 +30,14 @@ export function* ownHeadText(
   if (id !== ask.bucketId || shard === null || settings.integrity !== integrity)
     return refusal("it has another bucket");
   const origin = originOf(cluster, ask.bucket, seed);
-  const read = <Query extends IntegrityQuery>(query: Query): Waiting<IntegrityAnswer<Query> | ErrorResult> =>
-    awaited((done) => readReplica(lanes[shard]!.group, { bucket: id, minIndex: ask.index }, query, done));
+  const { group } = lanes[shard]!;
+  const place = { bucket: id, minIndex: ask.index };
 
   if (ask.kind === "ledger") {
-    const top = yield* read({ kind: "ledgerHead", size: ask.size });
+    const top = yield* readReplica(group, place, { kind: "ledgerHead", size: ask.size });
     return isError(top) ? top : checkpointText(origin, top.size, top.root);
   }
-  const found = yield* read({ kind: "stateHead", stamp: ask.stamp });
+  const found = yield* readReplica(group, place, { kind: "stateHead", stamp: ask.stamp });
   if (isError(found)) return found;
   if (found.head === null) return refusal("its replica is being rebuilt or is damaged");
   const { stamp, root, noncesHash } = found.head;

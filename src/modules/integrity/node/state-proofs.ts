@@ -4,7 +4,7 @@
  * Main thread only.
  */
 import { isState } from "../../../core/bucket-kinds.ts";
-import { runCatching } from "../../../core/waiting.ts";
+import { run, runCatching } from "../../../core/waiting.ts";
 import type { Clock } from "../../../env/clock.ts";
 import { NONCE_BYTES } from "../../../proofs/note-format.ts";
 import { type Done, type ErrorResult, errorResult, isError } from "../../../record/result.ts";
@@ -88,7 +88,7 @@ export class StateProofs {
     const nonces = batch.flatMap(({ nonce }) => (nonce === null ? [] : [nonce]));
     const prove = { bucket: bucket.id, isCompared: false, keys, nonces: Buffer.concat(nonces) };
     this.#dispatcher.buckets.settings.ensure(bucket);
-    logProve(this.#dispatcher, shard, prove, (proved) => {
+    run(logProve(this.#dispatcher, shard, prove), (proved) => {
       if (isError(proved)) return this.#refused(bucket, proved, batch.length);
       const head = { ...proved.head, bucketId: prove.bucket, nonces };
       const entries = proved.entries.values();
