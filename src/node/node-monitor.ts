@@ -5,6 +5,7 @@
 import { assert } from "../core/assert.ts";
 import { decodeDay } from "../core/reports/day-format.ts";
 import type { ClusterReport, MemoryFigures, Reports } from "../core/reports/node-figures.ts";
+import { run } from "../core/waiting.ts";
 import type { Timer } from "../env/clock.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { postJson } from "../env/network/post-json.ts";
@@ -124,7 +125,7 @@ export class NodeMonitor implements NodeReports {
     const waiting = this.#waiting.get(name) ?? [];
     this.#waiting.set(name, waiting);
     if (waiting.push(done) > 1) return;
-    this.#core.node.questions.askAll<never>(name, null, (report) => {
+    run(this.#core.node.questions.askAll<never>(name, null), (report) => {
       for (const tell of waiting.splice(0)) tell(report);
     });
   }

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { run } from "../../src/core/waiting.ts";
 import { open } from "../../src/embedded.ts";
 import { cli, contents } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
@@ -34,7 +35,7 @@ async function expectAddedShardsToRun(options: object, threads: number[]): Promi
     await server.ask("MSET", ...PAIRS);
     expect(await server.ask("DBSIZE")).toBe("200");
     expect(await server.ask("INFO", "shards")).toMatch(/shard3:.*\r\nlocal:/);
-    const { nodes } = await new Promise((resolve) => node.questions.askAll("figures", null, resolve));
+    const { nodes } = await new Promise((resolve) => run(node.questions.askAll("figures", null), resolve));
     expect(nodes[0].report.shards.map(({ thread }) => thread)).toEqual(threads);
   }
   await using reopened = await serveGrowing(settings);

@@ -5,6 +5,7 @@
  * only.
  */
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
+import { run } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type ByteRange, rangeOf } from "../../record/command-format.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
@@ -58,7 +59,7 @@ export class KeyUse {
   async report(bucket: string): Promise<KeyUseReport> {
     const { mergeTallies } = await import("./key-tally.ts");
     return new Promise((resolve) =>
-      this.#questions.askAll<Summary[]>(TOPIC, bucket, ({ nodes }) => {
+      run(this.#questions.askAll<Summary[]>(TOPIC, bucket), ({ nodes }) => {
         const missingNodes = nodes.filter(({ report }) => report === null).map(({ name }) => name);
         const id = this.#idOf(bucket);
         const summaries = nodes.flatMap(({ report }) => report ?? []).filter(({ bucketId = id }) => bucketId === id);

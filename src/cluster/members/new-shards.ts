@@ -12,9 +12,9 @@
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { CATALOG_SHARD, NO_NODE, type NodeId, SHARDS_MAX } from "../../core/ids.ts";
-import type { ClusterReport } from "../../core/reports/node-figures.ts";
+import type { MemberReport } from "../../core/reports/node-figures.ts";
 import { MAX_STAMP, type Stamp } from "../../core/stamp.ts";
-import { awaited, catching, runCatching, type Waiting } from "../../core/waiting.ts";
+import { catching, runCatching, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { whole } from "../../record/shapes.ts";
 import {
@@ -43,7 +43,7 @@ export interface GrowingParts extends MemberParts {
   readonly health: { isConnected(node: NodeId): boolean; shardViews(): readonly ShardView[] };
   readonly questions: {
     serve(topic: string, answer: (argument: unknown) => unknown): void;
-    askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void;
+    survey<Report>(topic: string, argument: unknown): Waiting<readonly MemberReport<Report>[]>;
   };
   readonly groups: {
     readonly logLimits: LogLimits;
@@ -229,9 +229,7 @@ export class ShardAdmin {
   /** By name; null for a member that does not answer. */
   *#askMembers(shardCount: number): Waiting<ReadonlyMap<string, Readiness | null>> {
     const names = this.#present.map(({ name }) => name);
-    const { nodes } = yield* awaited<ClusterReport<Readiness>>((done) =>
-      this.#node.questions.askAll(TOPIC, shardCount, done),
-    );
+    const nodes = yield* this.#node.questions.survey<Readiness>(TOPIC, shardCount);
     return new Map(names.map((name) => [name, nodes.find((node) => node.name === name)?.report ?? null]));
   }
 

@@ -10,7 +10,7 @@ import { encode } from "@msgpack/msgpack";
 import type { Field } from "../../core/bytes/message-fields.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { ClusterReport, MemberReport } from "../../core/reports/node-figures.ts";
-import { awaited, gather, type Waiting } from "../../core/waiting.ts";
+import { awaited, awaitedAll, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { decodePack } from "../../record/decode-pack.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
@@ -79,29 +79,24 @@ export class NodeQuestions {
     this.#topics.set(topic, handler);
   }
 
-  /** Calls `done` once, as soon as `ask` would. Answers are trusted to have the topic's type. */
-  askAll<Report>(topic: string, argument: unknown, done: (report: ClusterReport<Report>) => void): void {
+  /** Ends as soon as `ask` would. Answers are trusted to have the topic's type. */
+  *askAll<Report>(topic: string, argument: unknown): Waiting<ClusterReport<Report>> {
     const { members, identity, settings, environment } = this.#node;
     const asked = members.list();
     const head = { cluster: settings.clusterName, node: identity.nodeName, timeMs: environment.clock.wallMs() };
     // This node's own work comes first, or it would count in the round trips.
-    this.#answerTo(topic, argument, (own) =>
-      gather<MemberReport<Report>>(
-        asked.length,
-        (place, answer) => {
-          const { id, name, rack, state } = asked[place]!;
-          const note = (outcome: Outcome): void => answer({ name, rack, state, ...outcome } as MemberReport<Report>);
-          if (id === identity.nodeId) note(outcomeOf(own, 0, 0));
-          else this.ask(id, topic, argument, note);
-        },
-        (nodes) => done({ ...head, nodes }),
-      ),
-    );
+    const own = yield* awaited((done) => this.#answerTo(topic, argument, done));
+    const nodes = yield* awaitedAll(asked, ({ id, name, rack, state }, answer: (one: MemberReport<Report>) => void) => {
+      const note = (outcome: Outcome): void => answer({ name, rack, state, ...outcome } as MemberReport<Report>);
+      if (id === identity.nodeId) note(outcomeOf(own, 0, 0));
+      else this.ask(id, topic, argument, note);
+    });
+    return { ...head, nodes };
   }
 
-  /** As `askAll`, for work that waits. Returns an entry for each member. */
+  /** As `askAll`, but returns only the entry of each member. */
   *survey<Report>(topic: string, argument: unknown = null): Waiting<readonly MemberReport<Report>[]> {
-    return (yield* awaited<ClusterReport<Report>>((done) => this.askAll(topic, argument, done))).nodes;
+    return (yield* this.askAll<Report>(topic, argument)).nodes;
   }
 
   /** Asks one other member. Calls `done` once, within a second at the default times. */

@@ -51,7 +51,7 @@ export class SchemaAdmin implements NodePart {
     const result = yield* catalogCommand(this.#dispatcher, CommandType.changeSchema, utf8(name), value);
     yield* failingAs(UNREAD, buckets.lookUp(name));
     // If a node misses this question, leaders turn some of its writes away until it has learned the schema.
-    yield (resume) => questions.askAll(TOPIC, name, resume);
+    yield* questions.askAll(TOPIC, name);
     yield* failingAs(UNREAD, buckets.settings.confirm(catalog.ref(name)));
     return result.kind === "integer" ? Number(result.value) : 0;
   }

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { KeyTally, mergeTallies } from "../../../src/cluster/key-use/key-tally.ts";
 import { KeyUse } from "../../../src/cluster/key-use/key-use.ts";
+import { awaited } from "../../../src/core/waiting.ts";
 import { rangeOf } from "../../../src/record/command-format.ts";
 import { newSeed } from "../../seed.ts";
 
@@ -48,7 +49,7 @@ test("a node counts for two periods, only while it is asked, and at most 16 buck
     { monotonicMs: () => 0, after: (_, run) => timers.push(run) },
     {
       serve: (topic, answer) => topics.set(topic, answer),
-      askAll: (topic, bucket, done) => done({ nodes: [{ report: topics.get(topic)(bucket) }] }),
+      askAll: (topic, bucket) => awaited((done) => done({ nodes: [{ report: topics.get(topic)(bucket) }] })),
     },
     () => 1,
   );

@@ -4,6 +4,7 @@
  * the most bytes loses scripts, first the oldest that only EVAL has brought. Main thread only.
  */
 import { byteString } from "../../../core/bytes/bytes.ts";
+import { run } from "../../../core/waiting.ts";
 import { compile } from "../lua/compiler.ts";
 import { LuaError } from "../lua/errors.ts";
 import { SOURCE_BYTES_MAX } from "../lua/lexer.ts";
@@ -198,7 +199,7 @@ export class Topics {
   /** Silent nodes are left out. */
   ask<Answer>(topic: Topic, argument: unknown, done: (answers: readonly Answer[]) => void): void {
     if (this.#questions === null) return done([this.#served.get(topic)!(argument) as Answer]);
-    this.#questions.askAll<Answer>(topic, argument, ({ nodes }) =>
+    run(this.#questions.survey<Answer>(topic, argument), (nodes) =>
       done(nodes.map(({ report }) => report).filter((report) => report !== null)),
     );
   }
