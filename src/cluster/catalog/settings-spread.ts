@@ -4,10 +4,10 @@
  * is idempotent. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { catching, failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
+import { awaited, catching, failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { type Done, errorResult, OK } from "../../record/result.ts";
+import { errorResult, isError, OK, type Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { BucketDescription } from "./catalog.ts";
 import { catalogCommand, type SystemAccess } from "./system-access.ts";
@@ -87,17 +87,16 @@ export class SettingsSpread {
    * Sends the settings to the one shard of the bucket, so that a failure of another shard delays nothing. If a failover
    * leaves the outcome unknown, the next leader gets them again, because the waiting writes have not begun.
    */
-  confirmUnique(bucket: BucketRef, done: Done): void {
+  *confirmUnique(bucket: BucketRef): Waiting<Result> {
     const { id, shard } = bucket;
     const value = encodeDescription(bucket);
-    const send = (mayRepeat: boolean): void =>
-      this.#shards.command(shard!, CommandType.setBucket, settingsKey(id), value, (result) => {
-        if (result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && mayRepeat) return send(false);
-        if (result.kind === "error") return done(result.code === "DISKFULL" ? result : UNCONFIRMED);
-        if (bucket.id === id) this.#confirmedIds.set(bucket, id);
-        done(OK);
-      });
-    send(true);
+    const send = (): Waiting<Result> =>
+      awaited((done) => this.#shards.command(shard!, CommandType.setBucket, settingsKey(id), value, done));
+    let result = yield* send();
+    if (isError(result) && result.code === "UNKNOWN_OUTCOME") result = yield* send();
+    if (isError(result)) return result.code === "DISKFULL" ? result : UNCONFIRMED;
+    if (bucket.id === id) this.#confirmedIds.set(bucket, id);
+    return OK;
   }
 
   /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */

@@ -2,7 +2,7 @@
  * Makes expiry visible in one shard that this node leads. The shard reports expired keys to listeners itself. For keys
  * of buckets with a feed, the sweep proposes `noteExpiry`. One bounded round is under way at a time. Main thread only.
  */
-import { gather } from "../../core/waiting.ts";
+import { awaited, awaitedAll, run, type Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType, rangeOf } from "../../record/command-format.ts";
 import { type Done, errorAmong } from "../../record/result.ts";
@@ -33,23 +33,23 @@ export class ExpirySweep {
   run(): void {
     if (this.#isRunning || !this.#group.accepting) return;
     this.#isRunning = true;
-    const nowMs = Math.floor(this.#group.admission!.settledMs());
-    this.#group.ask({ type: "sweep", nowMs }, (answer) => this.#propose(answer));
+    run(this.#sweep(), (hasMore) => {
+      this.#isRunning = false;
+      if (hasMore) this.#clock.after(PAUSE_MS, () => this.run());
+    });
   }
 
-  #propose(answer: Answer): void {
-    if (answer.type !== "swept") return this.#end(false);
+  /** Returns whether another sweep should follow soon. */
+  *#sweep(): Waiting<boolean> {
+    const nowMs = Math.floor(this.#group.admission!.settledMs());
+    const answer = yield* awaited<Answer>((done) => this.#group.ask({ type: "sweep", nowMs }, done));
+    if (answer.type !== "swept") return false;
     this.#group.hasFeeds = answer.hasFeeds;
-    const note = (place: number, done: Done): void => {
-      const write = new Write().set(CommandType.noteExpiry, rangeOf(answer.keys[place]!), NO_BYTES);
+    const results = yield* awaitedAll(answer.keys, (key, done: Done) => {
+      const write = new Write().set(CommandType.noteExpiry, rangeOf(key), NO_BYTES);
       write.bucket = answer.bucket;
       this.#dispatcher.submitOwn(this.#group.shard, write.copy(), done);
-    };
-    gather(answer.keys.length, note, (results) => this.#end(answer.hasMore && errorAmong(results) === undefined));
-  }
-
-  #end(hasMore: boolean): void {
-    this.#isRunning = false;
-    if (hasMore) this.#clock.after(PAUSE_MS, () => this.run());
+    });
+    return answer.hasMore && errorAmong(results) === undefined;
   }
 }

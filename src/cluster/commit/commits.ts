@@ -7,7 +7,7 @@
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { type AttemptId, newStream } from "../../record/system/commit-format.ts";
-import { awaited, run, type Waiting } from "../../core/waiting.ts";
+import { run, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, type Result } from "../../record/result.ts";
 import { type Transaction, TRANSACTION_OPERATIONS_MAX, type Words } from "../../record/transaction-format.ts";
 import { inHashOrder } from "../api/key-order.ts";
@@ -259,7 +259,7 @@ export class Commits {
     for (const name of buckets) {
       const bucket = this.#node.catalog.ref(name);
       while (settings.mayLackUnique(bucket)) {
-        const result = yield* awaited<Result>((done) => settings.confirmUnique(bucket, done));
+        const result = yield* settings.confirmUnique(bucket);
         if (result.kind === "error") return result;
       }
     }

@@ -16,6 +16,7 @@
  *
  * The ports limit the memory of the waiting operations (server/port/underway.ts). Main thread only.
  */
+import { run } from "../../core/waiting.ts";
 import type { Done, Result } from "../../record/result.ts";
 import type { SettingsSpread } from "../catalog/settings-spread.ts";
 import type { BucketRef } from "../api/request.ts";
@@ -135,7 +136,7 @@ export class BucketLookUps {
     const { settings } = this.#events;
     if (waiting.some(({ work }) => work.kind === "write") && settings.mayLackUnique(bucket)) {
       lookUp.askedCount = waiting.length;
-      return settings.confirmUnique(bucket, (result) => this.#answered(lookUp, result));
+      return run(settings.confirmUnique(bucket), (result) => this.#answered(lookUp, result));
     }
     this.#lookUps.delete(bucket);
     const held = new Map<Operation["ordering"], Operation[]>();
