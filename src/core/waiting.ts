@@ -8,7 +8,7 @@ import { EnvelopeError, type ErrorCode } from "./errors.ts";
 export type Wait = (resume: (answer?: unknown) => void) => void;
 /**
  * Work of several turns, written as a generator. It fails by throwing an EnvelopeError. It does nothing until it is
- * passed to `yield*`, `run` or `runCatching`.
+ * passed to `yield*`, `run`, `runCatching` or `promised`.
  */
 export type Waiting<Value = void> = Generator<Wait, Value, unknown>;
 
@@ -20,6 +20,13 @@ export function run<Value>(work: Waiting<Value>, done?: (value: Value) => void):
 /** Executes the work, and passes its value or its error to `done`. */
 export function runCatching<Value>(work: Waiting<Value>, done?: (outcome: Value | EnvelopeError) => void): void {
   run(catching(work), done);
+}
+
+/** Executes the work for a caller that awaits promises. The promise rejects with the work's error. */
+export function promised<Value>(work: Waiting<Value>): Promise<Value> {
+  return new Promise((resolve, reject) =>
+    runCatching(work, (outcome) => (outcome instanceof EnvelopeError ? reject(outcome) : resolve(outcome))),
+  );
 }
 
 /** An answer that comes during the call continues in a loop, so any number of them need no deeper stack. */

@@ -1,7 +1,6 @@
 /** The requests that simulated clients make to a node, and the operations of their transactions. */
 import type { ConnectionOrdering } from "../cluster/api/operation.ts";
 import {
-  awaitedValue,
   type BucketRef,
   type Ordering,
   type ReadMode,
@@ -78,12 +77,9 @@ export function atNode(make: (node: Coordinator) => Request): Request {
 }
 
 /** The id that a bucket had at a pinned moment. */
-export function idAt({ moments }: Coordinator, name: string, stamp: Stamp): Waiting<number> {
-  return awaitedValue<number>((done) =>
-    moments.catalogEntry(bucketKey(name), stamp, (result) =>
-      done(isError(result) ? result : decodeBucketEntry(name, result.kind === "stamped" ? result.value : null)!.id),
-    ),
-  );
+export function* idAt({ moments }: Coordinator, name: string, stamp: Stamp): Waiting<number> {
+  const entry = yield* moments.catalogEntry(bucketKey(name), stamp);
+  return decodeBucketEntry(name, entry?.value ?? null)!.id;
 }
 
 export type Judge = (result: Result) => void;

@@ -53,7 +53,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 export class FakeCoordinator implements Coordinator {
   readonly status = this;
   readonly clients = this;
-  readonly keyEstimates = { of: () => null, refresh: (done: () => void) => done() };
+  readonly keyEstimates = { of: () => null, refresh: () => awaited((done) => done(undefined)) };
   readonly keyUse = { report: async (bucket: string) => ({ bucket, hottest: [] }) };
   /** How far the stamps of all shards are ahead of the wall clock. */
   aheadMs = 0;

@@ -110,7 +110,7 @@ export class NodeGrowth implements Growth {
     const hasWork = wantedCount > shardCount || widened.length > 0;
     if (goal === null && !forgetPast && hasWork && (yield* this.#records.isArchived()))
       throw invalidArgument(ARCHIVE_GAP);
-    yield* this.#estimate();
+    yield* this.#parts.status.keyEstimates.refresh();
     if (goal === null) yield* this.#room.check(widened, wantedCount);
     const isLeft = (one: BucketRef): boolean =>
       one.width < wantedCount && !widened.includes(one) && !isQuorum(one.settings);
@@ -144,7 +144,7 @@ export class NodeGrowth implements Growth {
     const isCopied = !liesAt(bucket, target, membership.shards.usableCount);
     if (isCopied && !forgetPast) yield* this.#checkPast(bucket);
     const isOrdered = (yield* this.#records.read()).orders.some((order) => order.bucket === name);
-    yield* this.#estimate();
+    yield* this.#parts.status.keyEstimates.refresh();
     if (isCopied && !isOrdered)
       yield* this.#room.check([bucket], target.kind === "shard" ? 1 : membership.shards.usableCount);
     const { orders } = yield* this.#records.change((moves) => {
@@ -191,7 +191,7 @@ export class NodeGrowth implements Growth {
     if (openTickets.length === 0 && move === null)
       return { ...settled, move: null, queued: [], obstacle: null, msLeft: null, openTickets, outcomes };
     const state = yield* this.#moverState();
-    yield* this.#estimate();
+    yield* this.#parts.status.keyEstimates.refresh();
     const widened = goal === null ? [] : toWiden(catalog.list(), goal).map(({ name }) => name);
     const queued = [...new Set([...orders.map(({ bucket }) => bucket), ...widened])].filter(
       (name) => name !== move?.bucket,
@@ -250,10 +250,6 @@ export class NodeGrowth implements Growth {
     const reason = isWidened(bucket, shardCount) ? lost! : [refusal ?? single, lost ?? []].flat().join("; ");
     const keyCount = this.#keyCountOf(bucket);
     return { bucket: bucket.name, keyCount, reason, move, ...(lost !== null && { needsForgetPast: true }) };
-  }
-
-  #estimate(): Waiting {
-    return awaited((done) => this.#parts.status.keyEstimates.refresh(done));
   }
 
   #keyCountOf(bucket: BucketRef): number {

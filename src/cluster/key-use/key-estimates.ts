@@ -7,6 +7,7 @@ import { isQuorum } from "../../core/bucket-kinds.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { liesIn } from "../../core/token-table.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { Clock } from "../../env/clock.ts";
 import { addKeyCounts, KEY_COUNTS, type KeyCount, NO_KEY_COUNT } from "../../record/key-count.ts";
 import type { Done } from "../../record/result.ts";
@@ -58,17 +59,22 @@ export class KeyEstimates {
     return counts.length === 0 ? null : counts.reduce(addKeyCounts, NO_KEY_COUNT);
   }
 
-  /** Asks the shards that are due, and calls `done` when they have answered, or after WAIT_MS. */
-  refresh(done: () => void): void {
-    if (this.#waiting !== null) return void this.#waiting.push(done);
+  /** Asks the shards that are due, and waits until they have answered, or for WAIT_MS. */
+  *refresh(): Waiting {
+    if (this.#waiting === null) this.#askDue();
+    const waiting = this.#waiting;
+    if (waiting !== null) yield (resume) => waiting.push(resume);
+  }
+
+  #askDue(): void {
     const { clock, features } = this.#host;
     while (this.#shards.length < this.#host.shardCount) this.#shards.push({ counts: new Map(), nextMs: -Infinity });
     const buckets = this.#host.buckets().filter(({ settings }) => !isQuorum(settings));
     const oldest = buckets.sort((a, b) => a.seed - b.seed).slice(0, BUCKETS_MAX);
     const moved = oldest.filter(({ moveCount }) => moveCount > 0);
     const due = [...this.#shards.keys()].filter((shard) => this.#isDue(shard, moved));
-    if (due.length === 0 || !features.isAgreed(Feature.keyCounts)) return done();
-    const waiting = [done];
+    if (due.length === 0 || !features.isAgreed(Feature.keyCounts)) return;
+    const waiting: (() => void)[] = [];
     this.#waiting = waiting;
     const end = (): void => {
       if (this.#waiting === waiting) this.#waiting = null;

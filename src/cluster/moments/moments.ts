@@ -7,7 +7,7 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import type { Done } from "../../record/result.ts";
+import type { Done, StampedResult } from "../../record/result.ts";
 import type { ShardScan, Waiter } from "../api/request.ts";
 
 /** One holder's share of a moment. Any node can read, renew and release it. */
@@ -100,8 +100,8 @@ export interface Moments {
   releaseSoon(moment: Moment): void;
   /** Reads a held moment. A name means the bucket that had it then. The guard checks the reads of an `owner`. */
   at(stamp: Stamp, owner?: string): PastView;
-  /** Reads a key of shard 0's system bucket at a held moment, or now if `stamp` is null. Result: stamped or nil. */
-  catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void;
+  /** Copies an entry of shard 0's system bucket at a held moment, or now if `stamp` is null. Null if it is absent. */
+  catalogEntry(key: Uint8Array, stamp: Stamp | null): Waiting<StampedResult | null>;
   /** Reads buckets with the setting `history`. */
   history(when: When): PastView;
   /** Scans the keys that differ between two moments of a history: entries as of `to`, with their `change`. */

@@ -9,9 +9,9 @@ import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import { HOLDER, LEASE_MS_MAX, type Renewal } from "../../record/system/pin-format.ts";
-import { type Done, errorResult, OK, orThrow, type Result } from "../../record/result.ts";
+import { type Done, errorResult, isError, OK, orThrow, type Result, type StampedResult } from "../../record/result.ts";
 import { CallType } from "../api/operation.ts";
-import { awaitedOk, type Waiter } from "../api/request.ts";
+import { awaitedOk, awaitedValue, type Waiter } from "../api/request.ts";
 import { type Dispatcher, PAGE_BYTES_MAX } from "../routing/dispatcher.ts";
 import { READ_LOST } from "../routing/settlement.ts";
 import { Feature } from "../api/features.ts";
@@ -175,8 +175,13 @@ export class NodeMoments implements Moments {
     return new RoutedView(this.#options(stamp, true, owner));
   }
 
-  catalogEntry(key: Uint8Array, stamp: Stamp | null, done: Done): void {
-    this.#routes.catalogEntry(key, stamp, done);
+  catalogEntry(key: Uint8Array, stamp: Stamp | null): Waiting<StampedResult | null> {
+    return awaitedValue<StampedResult | null>((done) =>
+      this.#routes.catalogEntry(key, stamp, (result) => {
+        if (result.kind === "stamped") done({ ...result, value: result.value.slice() });
+        else done(isError(result) ? result : null);
+      }),
+    );
   }
 
   history(when: When): PastView {

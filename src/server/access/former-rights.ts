@@ -9,6 +9,7 @@ import type { Moments, PastGuard, PinnedRead } from "../../cluster/moments/momen
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isAbove, type Stamp, stampNumber, stampOf } from "../../core/stamp.ts";
+import { promised } from "../../core/waiting.ts";
 import {
   ACCESS_CENSUS_KEY,
   decodeAccessRecord,
@@ -106,12 +107,7 @@ export class FormerRights implements PastGuard {
   }
 
   #entry(key: Uint8Array, stamp: Stamp | null): Promise<StampedResult | null> {
-    return new Promise((resolve, reject) =>
-      this.#moments.catalogEntry(key, stamp, (result) => {
-        if (result.kind === "error") reject(new EnvelopeError(result.code, result.message));
-        else resolve(result.kind === "stamped" ? { ...result, value: result.value.slice() } : null);
-      }),
-    );
+    return promised(this.#moments.catalogEntry(key, stamp));
   }
 }
 

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { KeyEstimates } from "../../../src/cluster/key-use/key-estimates.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { run } from "../../../src/core/waiting.ts";
 import { KEY_COUNTS } from "../../../src/record/key-count.ts";
 
 test("callers wait for a shard that takes two seconds, until it has reported a key", () => {
@@ -9,8 +10,8 @@ test("callers wait for a shard that takes two seconds, until it has reported a k
   const timers = [];
   let nowMs = 0;
   let keys = 0;
-  const after = (ms, run) => {
-    timers.push({ atMs: nowMs + ms, run });
+  const after = (ms, fire) => {
+    timers.push({ atMs: nowMs + ms, fire });
     return { cancel: () => undefined };
   };
   const estimates = new KeyEstimates({
@@ -24,10 +25,10 @@ test("callers wait for a shard that takes two seconds, until it has reported a k
   });
   const seen = [];
   for (keys of [0, 5, 9]) {
-    estimates.refresh(() => seen.push(estimates.of(bucket)?.keys));
-    for (const { atMs, run } of timers.splice(0).sort((a, b) => a.atMs - b.atMs)) {
+    run(estimates.refresh(), () => seen.push(estimates.of(bucket)?.keys));
+    for (const { atMs, fire } of timers.splice(0).sort((a, b) => a.atMs - b.atMs)) {
       nowMs = atMs;
-      run();
+      fire();
     }
   }
   expect(seen).toEqual([0, 5, 5]);
@@ -47,8 +48,8 @@ test("a moved bucket is estimated at once, although its shard has earned a pause
       done({ kind: "bytes", bytes: encodeWhole(KEY_COUNTS, [{ keys: 7, expiring: 0, ttlMs: 0 }]) });
     },
   });
-  estimates.refresh(() => undefined);
+  run(estimates.refresh());
   Object.assign(bucket, { id: 2, moveCount: 1 });
-  estimates.refresh(() => undefined);
+  run(estimates.refresh());
   expect(estimates.of(bucket)?.keys).toBe(7);
 });

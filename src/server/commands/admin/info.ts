@@ -14,7 +14,7 @@ import type { CommandPort, ReportingClient } from "../../command/command-client.
 import { command, type CommandEntry } from "../../command/command-table.ts";
 import { REDIS_VERSION } from "../connection/connection.ts";
 import { verbatim, replyLater } from "../../command/replies.ts";
-import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
+import { catching, run, type Waiting } from "../../../core/waiting.ts";
 import { countBucket } from "../../scan/key-walk.ts";
 import { numberedBucket } from "../../access/bucket-name.ts";
 import { memorySettings } from "./live-settings.ts";
@@ -293,7 +293,7 @@ function memberField(member: MemberStatus, place: number): Fields[number] {
 function* keyspaceFields({ coordinator, login, share }: ReportingClient, isExact: boolean): Waiting<Fields> {
   const { keyEstimates } = coordinator.status;
   const fields: Fields[number][] = [];
-  if (!isExact) yield* awaited<void>((done) => keyEstimates.refresh(done));
+  if (!isExact) yield* keyEstimates.refresh();
   for (const number of NUMBERED_BUCKETS) {
     const bucket = numberedBucket(coordinator, number);
     if (!login.principal.may(Right.read, bucket.name, null)) continue;

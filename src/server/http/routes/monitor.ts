@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { ClusterReport, Reports } from "../../../core/reports/node-figures.ts";
-import type { Waiting } from "../../../core/waiting.ts";
+import { promised, run, type Waiting } from "../../../core/waiting.ts";
 import { metricsOf, visibleClusterFigures, visibleFigures } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
 import { type Actor, inquire, isLoggedIn, isOperator } from "../../admin/actor.ts";
@@ -52,7 +52,7 @@ export const MONITOR_ROUTES: readonly Route[] = [
     replyType: "text/plain",
     handle: async ({ node, caller, headers }) => {
       await withinRate(caller);
-      await new Promise<void>((done) => node.port.coordinator.status.keyEstimates.refresh(done));
+      await promised(node.port.coordinator.status.keyEstimates.refresh());
       const format = acceptedFormat(headers.accept ?? "");
       const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
       return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
@@ -65,7 +65,7 @@ export const MONITOR_ROUTES: readonly Route[] = [
     handle: async ({ node, caller }) => {
       await withinRate(caller);
       // The console asks every second, so it gets the new estimate with its next request.
-      node.port.coordinator.status.keyEstimates.refresh(() => undefined);
+      run(node.port.coordinator.status.keyEstimates.refresh());
       return jsonReply(200, visibleClusterFigures(await gather(node, "figures"), caller.login.principal));
     },
   }),
