@@ -13,6 +13,7 @@ import { Feature, type Features } from "../cluster/api/features.ts";
 import type { SettingsCatalog } from "../cluster/catalog/settings-catalog.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import type { SettingState } from "../core/reports/node-figures.ts";
+import { catching, type Waiting } from "../core/waiting.ts";
 import type { Environment } from "../env/environment.ts";
 import type { SettingChanges } from "../record/system/cluster-settings-format.ts";
 import type { SettingsControl } from "../server/port/node-control.ts";
@@ -87,30 +88,29 @@ export class LiveSettings implements SettingsControl {
     return isTooMany ? `must be at most ${connectionsMax} while the node runs` : null;
   }
 
-  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
+  *change(changes: SettingChanges): Waiting {
     const shared = new Map<string, string | null>();
     const own = new Map<string, string | null>();
     for (const [name, given] of changes) {
       const problem = this.problemOf(name, given);
-      if (problem !== null) return done(new EnvelopeError("INVALID_ARGUMENT", `${name} ${problem}`));
+      if (problem !== null) throw new EnvelopeError("INVALID_ARGUMENT", `${name} ${problem}`);
       const text = given === null ? null : settingText(parsedValue(name, given));
       if (this.#isShared(name)) shared.set(name, text);
       own.set(name, shared.has(name) ? null : text);
     }
-    if (shared.size === 0) return done(this.#changeOwn(own));
-    this.#home.catalog.change(shared, (failure) => {
-      const late = failure === null ? this.#changeOwn(own) : null;
-      if (late === null) done(failure);
-      else done(new EnvelopeError(late.code, `only the settings of the cluster were changed: ${late.message}`));
-    });
+    if (shared.size > 0) yield* this.#home.catalog.change(shared);
+    const failure = this.#changeOwn(own);
+    if (failure === null) return;
+    if (shared.size === 0) throw failure;
+    throw new EnvelopeError(failure.code, `only the settings of the cluster were changed: ${failure.message}`);
   }
 
   /** Moves this node's changes to the catalog if they belong there. After a failure they stay for the next call. */
-  publish(done: () => void): void {
+  *publish(): Waiting {
     const { values } = this.#home.catalog;
     const due = [...this.#own].filter(([name]) => this.#isShared(name));
-    if (due.length === 0) return done();
-    this.change(new Map(due.map(([name, { value }]) => [name, values.get(name) ?? value])), done);
+    if (due.length === 0) return;
+    yield* catching(this.change(new Map(due.map(([name, { value }]) => [name, values.get(name) ?? value]))));
   }
 
   #isShared(name: string): boolean {

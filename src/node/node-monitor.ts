@@ -5,7 +5,7 @@
 import { assert } from "../core/assert.ts";
 import { decodeDay } from "../core/reports/day-format.ts";
 import type { ClusterReport, MemoryFigures, Reports } from "../core/reports/node-figures.ts";
-import { run } from "../core/waiting.ts";
+import { run, type Waiting } from "../core/waiting.ts";
 import type { Timer } from "../env/clock.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { postJson } from "../env/network/post-json.ts";
@@ -90,7 +90,7 @@ export class NodeMonitor implements NodeReports {
     for (const [name, source] of Object.entries(this.#sources)) core.node.questions.serve(name, source);
     this.#spans = this.#newSpans(port.settings.version);
     port.operations.spans = this.#spans;
-    this.#refresh();
+    run(this.#refresh());
   }
 
   /** The governor needs a process of its own: neither a program's nor that of the node which warms it up. */
@@ -139,16 +139,12 @@ export class NodeMonitor implements NodeReports {
     return new SpanExport({ cluster, node, version }, (json) => postJson(url.href, json), clock, log);
   }
 
-  readonly #refresh = (): void => {
+  *#refresh(): Waiting {
     const { node, environment } = this.#core;
-    const later = (): void => {
-      if (!this.#isStopped) this.#timer = environment.clock.after(REFRESH_MS, this.#refresh);
-    };
-    this.settings.publish(() => {
-      // Use the leader's report, because a removed replica still believes for a while that it is a member.
-      const isVoter = node.health.configurationOf(0).voters.includes(node.identity.nodeId);
-      if (this.#isStopped || isVoter) later();
-      else node.records.settings.refresh(later);
-    });
-  };
+    yield* this.settings.publish();
+    // Use the leader's report, because a removed replica still believes for a while that it is a member.
+    const isVoter = node.health.configurationOf(0).voters.includes(node.identity.nodeId);
+    if (!this.#isStopped && !isVoter) yield* node.records.settings.refresh();
+    if (!this.#isStopped) this.#timer = environment.clock.after(REFRESH_MS, () => run(this.#refresh()));
+  }
 }

@@ -3,6 +3,7 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { Random } from "../../src/core/random.ts";
 import type { Logger } from "../../src/env/environment.ts";
 import type { Network } from "../../src/env/network.ts";
+import { awaited } from "../../src/core/waiting.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { RealNetwork } from "../../src/env/network/real-network.ts";
 import type { Access } from "../../src/server/access/access.ts";
@@ -20,7 +21,7 @@ export const NO_CONTROL: NodeControl = {
     texts: () => new Map(),
     scopeOf: () => null,
     problemOf: () => "cannot be changed here",
-    change: (_, done) => done(null),
+    change: () => awaited((done) => done(undefined)),
   },
   reports: null,
   hasBucket: () => false,

@@ -4,8 +4,8 @@
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
-import { EnvelopeError } from "../../core/errors.ts";
 import { CATALOG_SHARD } from "../../core/ids.ts";
+import { catching, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import {
   decodeSettings,
@@ -15,7 +15,8 @@ import {
   type SettingChanges,
   type SettingsRecord,
 } from "../../record/system/cluster-settings-format.ts";
-import type { SystemAccess } from "./system-access.ts";
+import { awaitedOk } from "../api/request.ts";
+import { catalogValue, type SystemAccess } from "./system-access.ts";
 
 export class SettingsCatalog {
   onChange: (() => void) | null = null;
@@ -43,20 +44,20 @@ export class SettingsCatalog {
   }
 
   /** Needs the feature `clusterSettings`. After a success the changes are in `values`. */
-  change(values: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
+  change(values: SettingChanges): Waiting {
     const changes = encodeSettings({ revision: 0, values });
-    this.#system().command(CATALOG_SHARD, CommandType.changeSettings, EMPTY_BYTES, changes, (result) => {
-      if (result.kind === "bytes") this.#adopt(result.bytes);
-      done(result.kind === "error" ? new EnvelopeError(result.code, result.message) : null);
-    });
+    return awaitedOk((done) =>
+      this.#system().command(CATALOG_SHARD, CommandType.changeSettings, EMPTY_BYTES, changes, (result) => {
+        if (result.kind === "bytes") this.#adopt(result.bytes);
+        done(result);
+      }),
+    );
   }
 
   /** Asks shard 0. After an error the known values stay. */
-  refresh(done: () => void): void {
-    this.#system().get(CATALOG_SHARD, utf8(SETTINGS_KEY), (result) => {
-      if (result.kind === "version") this.#adopt(result.value);
-      done();
-    });
+  *refresh(): Waiting {
+    const value = yield* catching(catalogValue(this.#system(), utf8(SETTINGS_KEY)));
+    if (value instanceof Uint8Array) this.#adopt(value);
   }
 
   #adopt(bytes: Uint8Array): void {

@@ -1,8 +1,8 @@
 /**
  * Operations of a client on the node as a whole and its settings, provided by the composition root. Main thread only.
  */
-import type { EnvelopeError } from "../../core/errors.ts";
 import type { ClusterReport, MemoryFigures, Reports, SettingScope } from "../../core/reports/node-figures.ts";
+import type { Waiting } from "../../core/waiting.ts";
 import type { SettingChanges } from "../../record/system/cluster-settings-format.ts";
 
 export interface NodeControl {
@@ -23,8 +23,8 @@ export interface SettingsControl {
   scopeOf(name: string): SettingScope | null;
   /** Why the setting cannot get this text, or (null) be reset; null if it can. */
   problemOf(name: string, text: string | null): string | null;
-  /** Checks all changes, stores them and applies them. `done` is called once, during the call or later. */
-  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void;
+  /** Checks all changes, stores them and applies them. */
+  change(changes: SettingChanges): Waiting;
 }
 
 export interface NodeReports {

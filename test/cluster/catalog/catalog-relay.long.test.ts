@@ -10,7 +10,7 @@ function prepared(nodeCount) {
   const leader = cluster.running.find(({ lanes }) => lanes[0].group.accepting).name;
   const others = Object.keys(cluster.nodes).filter((name) => name !== leader);
   const { access } = nodeOf(leader).coordinator;
-  const change = (start) => expect(cluster.call(leader, (_, done) => start(done))?.kind ?? "ok").toBe("ok");
+  const change = (start) => expect(cluster.call(leader, start)?.kind ?? "ok").toBe("ok");
   const cut = (name, peers) => {
     for (const peer of peers) {
       cluster.wire.block(name, peer);
@@ -30,7 +30,7 @@ test("users and settings arrive through a peer, and outlast a restart without an
   const [far, between] = others;
   cut(far, [leader]);
   removeAnn();
-  change((done) => nodeOf(leader).records.settings.change(new Map([["hintBytes", "1234567"]]), done));
+  change(() => nodeOf(leader).records.settings.change(new Map([["hintBytes", "1234567"]])));
   cluster.settle(2_000);
   expect(usersOf(far)).toEqual(["root"]);
   expect(nodeOf(far).records.settings.values.get("hintBytes")).toBe("1234567");

@@ -2,13 +2,16 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
+import { promised, runCatching } from "../../../src/core/waiting.ts";
 import { replaceFile } from "../../../src/log/replace-file.ts";
 import type { LiveSettings } from "../../../src/node/live-settings.ts";
 import { serveNode } from "./served-node.ts";
 import { DATA, liveSettings } from "./settings-home.ts";
 
 function change(settings: LiveSettings, changes: Record<string, string | null>): Promise<EnvelopeError | null> {
-  return new Promise((resolve) => settings.change(new Map(Object.entries(changes)), resolve));
+  return new Promise((resolve) =>
+    runCatching(settings.change(new Map(Object.entries(changes))), (failure) => resolve(failure ?? null)),
+  );
 }
 
 test("a change is kept until it is unset, or the node starts with another value", async () => {
@@ -38,7 +41,7 @@ test("a shared setting is the node's own during an upgrade, and the cluster's af
   await change(settings, { rateDelayMs: "5" });
   expect([settings.current.rateDelayMs, catalog.values.size]).toEqual([5, 0]);
   catalog.isAgreed = true;
-  await new Promise((resolve) => settings.publish(resolve));
+  await promised(settings.publish());
   expect([settings.current.rateDelayMs, [...catalog.values]]).toEqual([5, [["rateDelayMs", "5"]]]);
   expect(liveSettings({}, disk).settings.current.rateDelayMs).toBe(1000);
 });

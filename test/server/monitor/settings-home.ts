@@ -1,5 +1,6 @@
 /** Live settings over a disk in memory, and a catalog that commits at once. */
 import type { EnvelopeError } from "../../../src/core/errors.ts";
+import type { Waiting } from "../../../src/core/waiting.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { type SettingValues, settingsFrom } from "../../../src/node/config.ts";
 import { LiveSettings } from "../../../src/node/live-settings.ts";
@@ -13,14 +14,14 @@ class FakeCatalog {
   failure: EnvelopeError | null = null;
   isAgreed = true;
 
-  change(changes: SettingChanges, done: (failure: EnvelopeError | null) => void): void {
-    if (this.failure !== null) return done(this.failure);
+  *change(changes: SettingChanges): Waiting {
+    if (this.failure !== null) throw this.failure;
+    yield (commit) => commit();
     for (const [name, text] of changes) {
       if (text === null) this.values.delete(name);
       else this.values.set(name, text);
     }
     this.onChange?.();
-    done(null);
   }
 }
 

@@ -10,7 +10,6 @@ import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../.
 import type { ConnectedClient } from "../../command/command-client.ts";
 import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
-import type { SettingChanges } from "../../../record/system/cluster-settings-format.ts";
 import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changesOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
 import { ACT_NOT_RECORDED, echo, noPermission } from "../../command/texts.ts";
@@ -92,7 +91,7 @@ function* applyChanges(client: ConnectedClient, changes: readonly Change[]): Wai
     if (name === "maxmemory") port.maxMemoryBytes = Number(text);
     else port.tuning.set(name, text);
   }
-  yield* changeSettings(client, textsOf("node"));
+  yield* client.port.control.settings.change(textsOf("node"));
 }
 
 function configUnset(client: ConnectedClient, request: RequestArguments): Waiting {
@@ -102,12 +101,7 @@ function configUnset(client: ConnectedClient, request: RequestArguments): Waitin
     if (name === null) throw invalidArgument(`'${echo(request, i)}' is no setting that can change at run time`);
     changes.set(name, null);
   }
-  return changeSettings(client, changes);
-}
-
-function* changeSettings(client: ConnectedClient, changes: SettingChanges): Waiting {
-  const error = yield* awaited<EnvelopeError | null>((done) => client.port.control.settings.change(changes, done));
-  if (error !== null) throw error;
+  return client.port.control.settings.change(changes);
 }
 
 /** The password of `default`, which from then on has to log in, as every other user. */

@@ -139,10 +139,8 @@ async function changeSettings({
     const problem = settings.problemOf(name, text);
     if (problem !== null) throw new EnvelopeError("INVALID_ARGUMENT", `${name} ${problem}`);
   }
-  const change = (): Promise<void> =>
-    new Promise((resolve, reject) => settings.change(changes, (failure) => (failure ? reject(failure) : resolve())));
   const details = { settings: [...changes].map(([name, text]) => (text === null ? name : `${name}=${text}`)) };
-  await caller.act("config|set", change, details);
+  await caller.act("config|set", () => promised(settings.change(changes)), details);
   return ownSettings(node);
 }
 
