@@ -7037,19 +7037,16 @@ async function endOf(advancing, deadline) {
     throw deadlineError(deadline, false, null);
 }
 function parsed3(json) {
-  try {
-    const document = JSON.parse(new TextDecoder().decode(json));
-    if (typeof document === "object" && document !== null)
-      return document;
-  } catch (cause) {
-    if (!(cause instanceof SyntaxError))
-      throw cause;
-  }
+  const document = parseIfJson(text(json));
+  if (typeof document === "object" && document !== null)
+    return document;
   throw new ProofError("the node's answer is cut, or is no JSON document");
 }
 var LOSSES_MAX = 2;
 var init_proof_calls = __esm(() => {
+  init_bytes();
   init_errors();
+  init_exact_json();
   init_note_format();
   init_proof();
   init_verifier();

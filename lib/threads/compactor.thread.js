@@ -68,8 +68,11 @@ function startOf(pid, thread) {
   const stat = nullOn(["ENOENT", "ESRCH"], () => readFileSync(`/proc/${pid}/task/${thread}/stat`, "latin1"));
   if (stat === null)
     return null;
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const fields = fieldsIn(stat);
   return ENDED_STATES.includes(fields[FIELD_STATE] ?? "") ? null : Number(fields[FIELD_STARTED_AT]);
+}
+function fieldsIn(stat) {
+  return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 var BEHIND_OTHERS = 10;
 function lowerPriority() {
@@ -935,6 +938,9 @@ function anonymousBytes() {
   const kibibytes = /^RssAnon:\s*(\d+)/m.exec(nullOn("any", () => readFileSync3("/proc/self/status", "latin1")) ?? "")?.[1];
   return kibibytes === undefined ? null : 1024 * Number(kibibytes);
 }
+function blockBytesOf({ frsize, bsize }) {
+  return frsize || bsize;
+}
 
 // src/env/threads/thread-garbage.ts
 var GROWTH_BYTES_MIN = (Bun.isMainThread ? 24 : 12) * 1024 * 1024;
@@ -1083,7 +1089,8 @@ class RealDisk {
     });
   }
   freeBytes(directory) {
-    return guarded(directory, "measure", () => availableBytes(statfsSync2(directory)));
+    const stats = guarded(directory, "measure", () => statfsSync2(directory));
+    return stats.bavail * blockBytesOf(stats);
   }
   directWriteObstacle(directory) {
     const probed = guarded(directory, "probe", () => DirectIoWriter.probe(directory));
@@ -1220,9 +1227,6 @@ class DirectlyReadFile extends RealFile {
   read(into, position) {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
   }
-}
-function availableBytes(stats) {
-  return stats.bavail * (stats.frsize || stats.bsize);
 }
 function guarded(path, action, run) {
   try {
