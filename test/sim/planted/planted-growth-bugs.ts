@@ -65,7 +65,7 @@ export const PLANTED_GROWTH_BUGS = {
   ),
   "a renamed collection leaves its pages behind": bug(300, "shard/reads/move-reads", "before !== now", "false"),
   "the switch of a move ignores a FLUSHDB": bug(
-    100,
+    500,
     "shard/apply/apply-moves",
     "entry?.id === move.oldId && entry.revision === move.revision",
     "entry?.revision === move.revision",
