@@ -1,7 +1,7 @@
 /** Ways to judge expiry at another instant than an operation takes effect (see `planted-bugs.ts`). */
 
-function bug(file: string, text: string, replacement: string) {
-  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount: 100, weather: "expiries" } as const;
+function bug(file: string, text: string, replacement: string, seedCount = 100) {
+  return { changes: [{ file: `src/${file}.ts`, text, replacement }], seedCount, weather: "expiries" } as const;
 }
 
 export const PLANTED_EXPIRY_BUGS = {
@@ -29,5 +29,6 @@ export const PLANTED_EXPIRY_BUGS = {
     "cluster/routing/follower-reads",
     "{ minIndex, account, sequence, limitMs }",
     "{ minIndex, account, sequence }",
+    500,
   ),
 };
