@@ -28,6 +28,7 @@ const EVERYTHING = {
   tellerCount: 4,
   branchTellerCount: 2,
   hasBranchHistory: false,
+  hasLongStalls: false,
   quorumClientCount: 3,
   hasDoubter: true,
   hasChronicle: true,
@@ -49,6 +50,7 @@ const NO_TASKS: ClientMix = {
   tellerCount: 0,
   branchTellerCount: 0,
   hasBranchHistory: false,
+  hasLongStalls: false,
   quorumClientCount: 0,
   hasDoubter: false,
   hasChronicle: false,
@@ -97,6 +99,7 @@ function failoverMixOf(seed: number): ClientMix {
     pipelinerCount: 4,
     tellerCount: turn === 1 || turn === 6 ? 8 : 0,
     branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
+    hasLongStalls: turn === 2,
     hasLoader: turn === 5,
     hasWatches: turn === 5,
     hasIndexes: turn === 7,
@@ -175,7 +178,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   if (mix.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
   if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
-  openBranch(tasks, scheduler, mix.branchTellerCount, mix.hasBranchHistory);
+  openBranch(tasks, scheduler, mix);
   const collections = mix.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
   if (mix.hasIndexes) collections?.indexHashes();
   if (mix.hasProofs) {

@@ -22,8 +22,11 @@ const BUSY_COUNT = 3;
 const TRANSFERS_MAX = 600;
 /** Longer than any jump of a clock. */
 const HISTORY_MS = 365 * 86_400_000;
-/** Short, so that a queue that has scattered is soon shared again. */
-const BRANCH_STALL_MS = 5;
+/**
+ * With the short time, a queue that has scattered is soon shared again. With the long one, a forwarded script stays
+ * queued until its node has connected again and asks what has run.
+ */
+const STALL_MS = { short: 5, long: 100 };
 
 /** Arguments: key and posting of each account, and perhaps a channel. */
 const TRANSFER = `
@@ -37,7 +40,15 @@ const READ = `
   for i, key in ipairs(ARGV) do journals[i] = redis.call('get', key) or '' end
   return table.concat(journals, '|')`;
 
-export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: number, hasHistory: boolean): void {
+interface BranchOptions {
+  readonly branchTellerCount: number;
+  readonly hasBranchHistory: boolean;
+  readonly hasLongStalls: boolean;
+}
+
+export function openBranch(tasks: Tasks, scheduler: Scheduler, options: BranchOptions): void {
+  const { branchTellerCount: tellerCount, hasBranchHistory: hasHistory } = options;
+  const stallMs = options.hasLongStalls ? STALL_MS.long : STALL_MS.short;
   const { random } = scheduler;
   const books = new Books(tasks);
   function* work(): Task {
@@ -50,7 +61,7 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, tellerCount: numb
   tasks.start("branch", Array.from({ length: tellerCount }, work), {
     giveUpMs: 700,
     delayMs: (node) => {
-      if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, BRANCH_STALL_MS);
+      if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, stallMs);
       return random.fraction() * 20;
     },
     isDeferred: true,
