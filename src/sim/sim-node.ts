@@ -138,6 +138,11 @@ export class SimNode {
     return this.coordinator?.status.features.isAgreed(Feature.receipts) === false;
   }
 
+  /** Whether it may not vote before the other first members have welcomed it. Also known while it is down. */
+  get awaitsWelcome(): boolean {
+    return this.#identity?.isFounded === false;
+  }
+
   get wallOffsetMs(): number {
     return this.#wallOffsetMs;
   }

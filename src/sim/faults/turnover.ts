@@ -65,10 +65,14 @@ export class Turnover {
     return censusOf(this.#stage.nodes);
   }
 
-  /** Whether every group keeps a majority without the node, by the logs of all nodes, running or not. */
+  /**
+   * Whether every group keeps a majority without the node, by the logs of all nodes, running or not. A first member
+   * that the node has not welcomed yet would never vote.
+   */
   #isSpare(victim: SimNode): boolean {
     const isGone = (name: string): boolean =>
-      name === victim.name || this.#stage.nodes.some((node) => node.name === name && node.isRetired);
+      name === victim.name ||
+      this.#stage.nodes.some((node) => node.name === name && (node.isRetired || node.awaitsWelcome));
     return this.#stage.nodes.every(
       (node) =>
         node.isRetired ||
