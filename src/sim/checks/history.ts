@@ -51,6 +51,7 @@ export class History {
   /** The time of each call or return, ascending. Their numbers start at 1. */
   readonly #timesMs: number[] = [];
   #sessionCount = 0;
+  #answeredCount = 0;
 
   /** `nowMs`: the time that measures the age of reads. */
   constructor(nowMs: () => number) {
@@ -59,6 +60,11 @@ export class History {
 
   get callCount(): number {
     return this.#calls.length;
+  }
+
+  /** Calls with a known outcome. */
+  get answeredCount(): number {
+    return this.#answeredCount;
   }
 
   /** Number of buckets that were certainly emptied. */
@@ -98,6 +104,7 @@ export class History {
 
   returned(call: Call, output: string): void {
     call.outcome = { output, returnedAt: this.#nextEvent() };
+    this.#answeredCount += 1;
   }
 
   notExecuted(call: Call): void {
