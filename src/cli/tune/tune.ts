@@ -3,7 +3,7 @@
  * take turns in several rounds, so that a drift of the machine affects all alike. The user's data directory is only
  * read.
  */
-import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
@@ -244,8 +244,7 @@ function besideData(data: string): string {
 
 function temporaryDirectory(parent: string): string {
   requireWritable(`${resolve(parent)}/`, "give another --directory");
-  const { bavail, bsize } = statfsSync(parent);
-  if (bavail * bsize >= FREE_MIB_MIN * MIB) return mkdtempSync(join(parent, "envelopedb-tune-"));
+  if (new RealDisk().freeBytes(parent) >= FREE_MIB_MIN * MIB) return mkdtempSync(join(parent, "envelopedb-tune-"));
   throw new EnvelopeError("CONFIG", `the trials need ${FREE_MIB_MIN} MiB free in ${parent}; give another --directory`);
 }
 
