@@ -88,7 +88,7 @@ export class Catalog {
   readonly #defaults: BucketSettings;
   readonly #birth: Birth;
   #usableShardCount: number;
-  /** Called with every new id of a name. The dispatcher sets it, which is made after the shards have begun to open. */
+  /** Called with every new id of a name. The dispatcher sets it, after the shards have begun to open. */
   onNewId: (bucket: BucketRef) => void = () => undefined;
 
   /** `defaultDurability` applies to buckets that were created without one. */

@@ -32,7 +32,7 @@ export class KnownRing {
   readonly retiredIds = new Set<number>();
   /** The latest drops that this node has heard of as a holder (retired-buckets.ts). */
   drops: readonly Drop[] = [];
-  /** Called after a newer ring is adopted. The quorum module sets it, which starts after shard 0 has begun to open. */
+  /** Called after a newer ring is adopted. The quorum module sets it, after shard 0 has begun to open. */
   onChange: () => void = () => undefined;
   readonly #identity: Identity;
   readonly #self: Host;

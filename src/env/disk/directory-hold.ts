@@ -130,7 +130,7 @@ function replace(path: string, own: string, text: string): boolean {
 export class DirectoryHold {
   readonly share: HoldShare;
   readonly #state: BigInt64Array;
-  /** Runs once, when another process owns the directory. `NodeCore` sets it, which is made after the hold. */
+  /** Runs once, when another process owns the directory. `NodeCore` is made after the hold, and sets it. */
   onLost: () => void = () => undefined;
   #timer: NodeJS.Timeout | null = null;
   /** The heartbeat being written. */

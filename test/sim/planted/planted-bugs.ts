@@ -415,7 +415,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 500,
     weather: "leases",
   },
-  "a follower's state counts as new for as long as somebody says that he leads": {
+  "a follower treats its state as fresh while it has a leader": {
     changes: [
       {
         file: "src/cluster/routing/follower-reads.ts",
