@@ -4,6 +4,7 @@
  *   a sampled key     u32 hash, u32 high, u32 low of its stamp
  *   an evictable key  blob key, u32 high, u32 low of its stamp, u32 bytes of its value
  */
+import type { CacheLimit } from "../core/bucket-settings.ts";
 import { blob, flag, nullable, record, u64, type ValueOf } from "../core/bytes/message-fields.ts";
 
 export const SAMPLED_KEY_BYTES = 12;
@@ -24,3 +25,8 @@ export const CACHE_REPORT = record({
   next: nullable(blob),
 });
 export type CacheReport = ValueOf<typeof CACHE_REPORT>;
+
+/** The fields of the read that select its keys: those with an expiry, and of these the ones that expire first. */
+export function policyOf(evict: CacheLimit["evict"]): { onlyExpiring: boolean; onlyNearest: boolean } {
+  return { onlyExpiring: evict !== "lru", onlyNearest: evict === "nearestExpiry" };
+}

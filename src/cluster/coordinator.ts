@@ -29,6 +29,7 @@ import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { Interactive } from "./interactive/interactive.ts";
+import type { CacheSizes } from "./key-use/cache-sizes.ts";
 import type { KeyEstimates } from "./key-use/key-estimates.ts";
 import type { KeyUse } from "./key-use/key-use.ts";
 import type { LockReport } from "./locks/lock-report-format.ts";
@@ -63,6 +64,7 @@ export interface Coordinator {
   readonly comparisons: Pick<NodeComparisons, "check" | "roots">;
   /** More shards, and moves of buckets. */
   readonly growth: Growth;
+  readonly cacheSizes: Pick<CacheSizes, "of">;
   /** Blocking commands. */
   readonly waits: Waits;
   /** Gives the ports of a module its part of this node. */

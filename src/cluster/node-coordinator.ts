@@ -21,6 +21,7 @@ import type { Buckets, Clients, Coordinator, Keys, Members, Status } from "./coo
 import type { ShardGroup } from "./group/shard-group.ts";
 import { NodeGrowth } from "./growth/node-growth.ts";
 import { NodeTransactions } from "./interactive/node-transactions.ts";
+import { CacheSizes } from "./key-use/cache-sizes.ts";
 import { KeyEstimates } from "./key-use/key-estimates.ts";
 import { KeyUse } from "./key-use/key-use.ts";
 import { NodeMoments } from "./moments/node-moments.ts";
@@ -50,6 +51,7 @@ export class NodeCoordinator implements Coordinator {
   readonly backups: BackupAdmin;
   readonly comparisons: NodeComparisons;
   readonly growth: NodeGrowth;
+  readonly cacheSizes: CacheSizes;
   /** The parts of the modules, in the order of their list. */
   readonly modules: readonly NodePart[];
   /** Null without its module. No quorum bucket can be created then. */
@@ -90,6 +92,7 @@ export class NodeCoordinator implements Coordinator {
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher);
     this.growth = new NodeGrowth(node, this);
+    this.cacheSizes = new CacheSizes(node);
   }
 
   addGates(group: ShardGroup): void {

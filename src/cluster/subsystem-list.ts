@@ -32,6 +32,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     node.records.master,
     membership.shards,
     coordinator.growth,
+    coordinator.cacheSizes,
     new StallWatch(node, (member) => coordinator.inRing?.keeper.awaits(member) === true),
     node.groups.heartbeats,
   ];

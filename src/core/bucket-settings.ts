@@ -485,7 +485,8 @@ export function hasSizeQuota(settings: BucketSettings): boolean {
 export interface CacheLimit {
   readonly bytes: number;
   readonly keys: number;
-  readonly evict: "lru" | "expiring";
+  /** `nearestExpiry` evicts the same keys as `expiring`, in the order of their expiries instead of their use. */
+  readonly evict: "lru" | "expiring" | "nearestExpiry";
 }
 
 /** Null if the bucket evicts nothing. Redis's policy never evicts under the quota, which belongs to the operator. */
@@ -494,7 +495,14 @@ export function cacheLimitOf(settings: BucketSettings): CacheLimit | null {
   const bytes = tighter(quotaBytes, maxmemory);
   if (evict !== "none") return bytes > 0 || keys > 0 ? { bytes, keys, evict } : null;
   if (maxmemory === 0 || policy === "noeviction") return null;
-  return { bytes: maxmemory, keys: 0, evict: policy.startsWith("allkeys") ? "lru" : "expiring" };
+  const ofVolatile = policy === "volatile-ttl" ? "nearestExpiry" : "expiring";
+  return { bytes: maxmemory, keys: 0, evict: policy.startsWith("allkeys") ? "lru" : ofVolatile };
+}
+
+/** The limits at which a cache is full, whether it then evicts or refuses. Null without eviction and `maxmemory`. */
+export function fillLimitOf(settings: BucketSettings): Omit<CacheLimit, "evict"> | null {
+  const { quotaBytes, quotaKeys: keys, maxmemory } = settings;
+  return maxmemory === 0 ? cacheLimitOf(settings) : { bytes: tighter(quotaBytes, maxmemory), keys };
 }
 
 function tighter(limit: number, other: number): number {

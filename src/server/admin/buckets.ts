@@ -12,6 +12,7 @@ import {
   kindConflictIn,
   parseSettings,
   settingsWhere,
+  UNSET,
   whyFixed,
 } from "../../core/bucket-settings.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
@@ -74,7 +75,9 @@ export function* alterBucket(actor: Actor, name: string, given: GivenSettings): 
       const conflict = kindConflictIn(settings) ?? evictionConflictIn(settings);
       if (conflict !== null) throw invalidArgument(conflict);
     }
-    yield* actor.coordinator.buckets.alter(name, changes);
+    // Redis's policy would continue to evict. A policy in the same request is kept.
+    const implied = changes.evict === "none" && { maxmemoryPolicy: UNSET.maxmemoryPolicy };
+    yield* actor.coordinator.buckets.alter(name, { ...implied, ...changes });
   }
   if (!rows.some(isLimit)) return yield* onBucket(actor, name, alter, work);
   if (rows.every(isLimit)) return yield* onBucket(actor, name, quota, work);

@@ -2,6 +2,10 @@
  * The metrics of a node: the name and meaning of each, and its place in the figures. The manual does not list them, so
  * the help text must explain each.
  */
+import type { BucketRef } from "../../cluster/api/request.ts";
+import type { Coordinator } from "../../cluster/coordinator.ts";
+import { type CacheLimit, fillLimitOf } from "../../core/bucket-settings.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import {
   type ClusterReport,
   type NodeFigures,
@@ -166,11 +170,38 @@ const OF_QUORUM: readonly Metric<QuorumStatus>[] = [
   ["lacking_buckets", "Buckets in which this node has lost data and counts for no level.", (q) => q.damage.lacking.length],
 ];
 
-export function metricsOf(node: NodeFigures): readonly Family[] {
+interface CacheFill {
+  readonly bucket: string;
+  readonly byteCount: number;
+  readonly ratio: number;
+}
+
+// biome-ignore format: one line for each metric
+const OF_CACHE: readonly Metric<CacheFill>[] = [
+  ["cache_used_bytes", "Keys and values of a bucket with evict or maxmemory, in the whole cluster.", (c) => c.byteCount],
+  ["cache_fill_ratio", "Used part of the tightest limit of a bucket with evict or maxmemory.", (c) => c.ratio],
+];
+
+/** Measures the caches whose size the user may know. */
+export function cacheFills({ buckets, cacheSizes }: Coordinator, principal: Principal): Waiting<readonly CacheFill[]> {
+  function* fillOf(bucket: BucketRef, { bytes, keys }: Omit<CacheLimit, "evict">): Waiting<CacheFill> {
+    const { byteCount, keyCount } = yield* cacheSizes.of(bucket);
+    return { bucket: bucket.name, byteCount, ratio: Math.max(bytes && byteCount / bytes, keys && keyCount / keys) };
+  }
+  const fills = buckets.list().flatMap((bucket) => {
+    const limit = fillLimitOf(bucket.settings);
+    const isVisible = principal.mayEverywhere(Right.cluster) || principal.may(Right.read, bucket.name, null);
+    return limit !== null && isVisible ? [fillOf(bucket, limit)] : [];
+  });
+  return runAll(fills);
+}
+
+export function metricsOf(node: NodeFigures, caches: readonly CacheFill[] = []): readonly Family[] {
   const { shards, quorum } = node;
   return [
     ...families("process_", OF_PROCESS, [node], () => ({})),
     ...families(PREFIX, OF_NODE, [node], () => ({})),
+    ...families(PREFIX, OF_CACHE, caches, (place) => ({ bucket: caches[place]!.bucket })),
     ...families(PREFIX, OF_THREAD, node.threads, (thread) => ({ thread })),
     ...families(PREFIX, OF_SHARD, shards, (shard) => ({ shard })),
     ...families(PREFIX, OF_STORE, storesOf(node), (place) => ({ shard: place < shards.length ? place : "local" })),

@@ -256,3 +256,67 @@ test("pipelined commands see each CONFIG SET before them, and none after them", 
     ...["OK", "QUEUED", "OK", refused, "OK"],
   ]);
 });
+
+test("EVICT none also ends the eviction by Redis's policy, unless the same command names one", async () => {
+  using client = await inBucket("MAXMEMORY 20000 MAXMEMORY-POLICY allkeys-lru PLACEMENT single");
+  const alter = `BUCKET ALTER ${client.bucket} EVICT none`;
+  const get = "CONFIG GET maxmemory maxmemory-policy";
+  expect(await client.ask(alter, get)).toBe("maxmemory 20000 maxmemory-policy noeviction");
+  const refused = await client.errors(times(40, (i) => `SET k${i} ${VALUE}`));
+  expect(refused).not.toEqual([]);
+  expect((await client.size()).keys).toBe(40 - refused.length);
+  expect(await client.ask(`${alter} MAXMEMORY-POLICY volatile-lru`, get)).toEndWith("volatile-lru");
+  await served.database.buckets.alter(client.bucket, { evict: "none" });
+  expect(await client.ask(get)).toEndWith("noeviction");
+});
+
+test.each([
+  ["a few", 20, 1000, 1000],
+  ["most", 75, 1000, 1000],
+  ["nearly all, and small", 2000, 10, 8000],
+])("volatile-ttl keeps the keys that expire late if they are %s", async (_, count, sessionBytes, pageBytes) => {
+  using client = await inBucket("MAXMEMORY 100000 MAXMEMORY-POLICY volatile-ttl PLACEMENT single");
+  await client.all(["SET lasting v", ...times(count, (i) => `SET ${i}s ${"v".repeat(sessionBytes)} EX 2592000`)]);
+  const pages = times(200_000 / pageBytes, (i) => `SET ${i}p ${"v".repeat(pageBytes)} EX 600`);
+  expect(await client.errors(pages)).toEqual([]);
+  expect(await client.ask(`EXISTS lasting ${times(count, (i) => `${i}s`).join(" ")}`)).toBe(String(count + 1));
+  await until(async () => (await client.size()).bytes <= 100_000, 2);
+});
+
+test("volatile-ttl orders close expiries, and ignores reads", async () => {
+  using client = await inBucket("MAXMEMORY 200000 MAXMEMORY-POLICY volatile-ttl PLACEMENT single");
+  const lastMs = Date.now() + 86_400_000;
+  await client.all([...times(100, (i) => `SET k${i} ${VALUE} PXAT ${lastMs - i}`), "GET k99"]);
+  await client.ask(`BUCKET ALTER ${client.bucket} MAXMEMORY 50000`);
+  await until(async () => (await client.size()).bytes <= 50_000, 2);
+  expect(await client.all(["EXISTS k99", `EXISTS ${times(35, (i) => `k${i}`).join(" ")}`])).toEqual(["0", "35"]);
+});
+
+test.each(["allkeys-lru", "volatile-ttl", "noeviction"])("used_memory is the size of the bucket: %s", async (how) => {
+  using client = await inBucket("");
+  const info = async (name = "used_memory") => Number((await client.ask("INFO")).match(`\n${name}:(\\d+)`)[1]);
+  await client.ask(`CONFIG SET maxmemory 2mb maxmemory-policy ${how}`);
+  expect(await info()).toBe(0);
+  expect(await info("used_memory_rss")).toBeGreaterThan(2 << 20);
+  const changes = [times(20, (i) => `SET k${i} ${VALUE}`), [`HSET h f ${VALUE}`, "DEL k1 k2"], ["FLUSHDB", "SET k v"]];
+  for (const commands of changes) {
+    await client.all(commands);
+    const { bytes } = await client.size();
+    await until(async () => (await info()) === bytes, 2);
+  }
+  await client.ask("CONFIG SET maxmemory 0");
+  expect(await info()).toBeGreaterThan(2 << 20);
+});
+
+test("the metrics have the fill of each cache, by its tighter limit", async () => {
+  using byKeys = await inBucket("KEYS 100 QUOTA 1MiB EVICT lru");
+  using byBytes = await inBucket("MAXMEMORY 1000");
+  using plain = await inBucket("");
+  for (const client of [byKeys, byBytes, plain]) await client.all(times(10, (i) => `SET k${i} abc`));
+  const metric = async (name: string, { bucket }: Client) =>
+    (await served.ask("GET /metrics")).text.match(`envelopedb_cache_${name}\\{bucket="${bucket}"\\} (.*)`)?.[1];
+  expect(await metric("fill_ratio", byKeys)).toBeDefined();
+  await until(async () => (await metric("fill_ratio", byKeys)) === "0.1", 2);
+  await until(async () => (await metric("fill_ratio", byBytes)) === "0.05", 2);
+  expect([await metric("used_bytes", byBytes), await metric("used_bytes", plain)]).toEqual(["50", undefined]);
+});

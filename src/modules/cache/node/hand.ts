@@ -2,7 +2,7 @@
  * Keeps one cache within its equal part of the limit, in a shard that this node leads. It works in rounds. Each asks
  * the shard for the size of the bucket and for the next page of keys, like the hand of a clock. It evicts the keys
  * whose use is older than a threshold. The threshold comes from a sample of the whole bucket, because neighbouring keys
- * are often equally hot.
+ * are often equally hot. Under `nearestExpiry` the shard selects the keys of the page, and their use does not count.
  *
  *   size    the last report of the shard, which is exact. Only this number causes evictions
  *   since   the growth of the later writes, in which every key counts as new. A write waits unless it fits beside both
@@ -15,7 +15,13 @@
  *
  * Amounts are compared as a *level*: the share of the limit, by bytes or by keys, whichever is more. Main thread only.
  */
-import { CACHE_REPORT, type CacheReport, SAMPLED_KEY_BYTES, STAMP_BYTES } from "../../../bridge/cache-read-format.ts";
+import {
+  CACHE_REPORT,
+  type CacheReport,
+  policyOf,
+  SAMPLED_KEY_BYTES,
+  STAMP_BYTES,
+} from "../../../bridge/cache-read-format.ts";
 import { type BucketRef, type Waiter, waiterOf } from "../../../cluster/api/request.ts";
 import { Write } from "../../../cluster/api/write.ts";
 import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
@@ -263,8 +269,8 @@ export class Hand {
   }
 
   #readOf(keysMax: number) {
-    const onlyExpiring = this.#rules.evict === "expiring";
-    return { type: "cache", bucket: this.#bucket, onlyExpiring, from: this.#from, keysMax, isLast: false } as const;
+    const policy = policyOf(this.#rules.evict);
+    return { type: "cache", bucket: this.#bucket, ...policy, from: this.#from, keysMax, isLast: false } as const;
   }
 
   /** The keys that the next page needs to free enough room, if all writes since the last report have added keys. */
@@ -303,7 +309,7 @@ export class Hand {
     const isDue = (): boolean => left.keyCount > keptCount && this.#level(left, wanted) > endMark;
     this.#isEvicting = isDue() && (this.#isEvicting || this.#level(left, wanted) > this.#mark(FREE.begin));
     if (!this.#isEvicting || sample.length === 0) return 0;
-    const threshold = thresholdOf(sample, this.#host.reads());
+    const threshold = this.#rules.evict === "nearestExpiry" ? Infinity : thresholdOf(sample, this.#host.reads());
     const page = new PageReader(keys);
     let isHeld = false;
     while (this.#isEvicting && !isHeld && page.next(this.#bucket)) {

@@ -25,6 +25,8 @@ const PAGE_BYTES_MAX = 256 * 1024;
 const SLOT_BITS = 7;
 /** A larger sample is halved. One that was halved and has become too small needs a new count. */
 const SAMPLE_KEYS = { min: 32, max: 512 };
+/** The shares of the keys that count as expiring first. Smaller ones are more exact, and visit more keys. */
+const NEAREST_SHARE = { ofSlots: 1 / 32, ofSample: 1 / 8 };
 
 /** One for the thread. */
 const PAGE = new ByteWriter();
@@ -84,7 +86,8 @@ export class CacheTally implements WriteObserver {
   }
 
   /** Continues the count if it has not ended. Throws CORRUPTION. */
-  report({ from, keysMax }: ReadOf<"cache">, nowMs: number): CacheReport {
+  report(read: ReadOf<"cache">, nowMs: number): CacheReport {
+    const { from, keysMax } = read;
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     if (this.#uncounted !== null) this.#count(this.#uncounted);
     const size = { ...this.#lasting };
@@ -98,7 +101,7 @@ export class CacheTally implements WriteObserver {
     const isCounted = this.#uncounted === null;
     const pinned = this.onlyExpiring ? this.#lasting : { byteCount: 0, keyCount: 0 };
     const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from };
-    return { isCounted, size, pinned, ...(isCounted && keysMax > 0 ? this.#page(from, keysMax) : none) };
+    return { isCounted, size, pinned, ...(isCounted && keysMax > 0 ? this.#page(read) : none) };
   }
 
   #count(from: Uint8Array): void {
@@ -114,7 +117,9 @@ export class CacheTally implements WriteObserver {
     this.isSpoiled = false;
   }
 
-  #page(from: Uint8Array, keysMax: number): Page {
+  #page({ from, keysMax, onlyNearest }: ReadOf<"cache">): Page {
+    const sample = this.#encodeSample();
+    const isNearest = onlyNearest ? this.#nearestTest() : null;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
     const keys = PAGE;
@@ -123,6 +128,7 @@ export class CacheTally implements WriteObserver {
     for (let left = VISITS_MAX; found.valid && left > 0; left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX) break;
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found)) continue;
+      if (isNearest !== null && !isNearest(found)) continue;
       keyCount += 1;
       keys.blob(found.key);
       keys.u32(found.stampHigh);
@@ -130,7 +136,35 @@ export class CacheTally implements WriteObserver {
       keys.u32(found.valueBytes);
     }
     const next = found.valid ? found.key.slice() : null;
-    return { sample: this.#encodeSample(), keys: keys.written(), next };
+    return { sample, keys: keys.written(), next };
+  }
+
+  /**
+   * Returns the test for the keys that expire first. The slots know all keys, but only roughly when they expire. The
+   * sample has exact times, so it divides a slot that holds many keys. It must have no expired keys.
+   */
+  #nearestTest(): (version: Version) => boolean {
+    const lastDueMs = this.#lastNearSlot();
+    const sampled = this.#sample.values().filter((version) => slotOf(version) <= lastDueMs);
+    const expiries = Float64Array.from(sampled, ({ expiryMs }) => expiryMs).sort();
+    const lastExpiryMs = expiries[Math.floor(NEAREST_SHARE.ofSample * this.#sample.size)] ?? Infinity;
+    return (version) => version.expiryMs <= lastExpiryMs && slotOf(version) <= lastDueMs;
+  }
+
+  /** The time of the slot up to which the slots hold their share of the bytes or of the keys. */
+  #lastNearSlot(): number {
+    const wanted = { byteCount: 0, keyCount: 0 };
+    for (const { byteCount, keyCount } of this.#slots.values()) {
+      wanted.byteCount += NEAREST_SHARE.ofSlots * byteCount;
+      wanted.keyCount += NEAREST_SHARE.ofSlots * keyCount;
+    }
+    for (const dueMs of Float64Array.from(this.#slots.keys()).sort()) {
+      const { byteCount, keyCount } = this.#slots.get(dueMs)!;
+      wanted.byteCount -= byteCount;
+      wanted.keyCount -= keyCount;
+      if (wanted.byteCount < 0 || wanted.keyCount < 0) return dueMs;
+    }
+    return Infinity;
   }
 
   #encodeSample(): Uint8Array {

@@ -56,14 +56,14 @@ const WIDE = new Set(["all", "everything", "default"]);
 function info(client: ReportingClient, request: RequestArguments): void {
   const asked = new Set(request.texts(1).map((word) => word.toLowerCase()));
   const isWide = asked.size === 0 || !asked.isDisjointFrom(WIDE);
-  const pieces: string[] = [];
+  const sections = new Map<string, Fields>();
   for (const [title, fields] of Object.entries(SECTIONS)) {
-    if (isWide || asked.has(title.toLowerCase())) pieces.push(section(title, fields(client.port, client)));
+    if (isWide || asked.has(title.toLowerCase())) sections.set(title, fields(client.port, client));
   }
   // As in Redis, the default leaves this section out.
   if (["commandstats", "all", "everything"].some((word) => asked.has(word)))
-    pieces.push(section("Commandstats", commandFields(client.port)));
-  run(addSlowSections(client, asked, isWide, pieces));
+    sections.set("Commandstats", commandFields(client.port));
+  run(addSlowSections(client, asked, isWide, sections));
 }
 
 /** Adds the sections that need answers from the shards, and replies. */
@@ -71,13 +71,15 @@ function* addSlowSections(
   client: ReportingClient,
   asked: ReadonlySet<string>,
   isWide: boolean,
-  pieces: string[],
+  sections: Map<string, Fields>,
 ): Waiting {
   const answer = replyLater(client);
+  const memory = sections.get("Memory");
+  if (memory !== undefined) sections.set("Memory", [...(yield* usedMemoryFields(client)), ...memory]);
   const isExact = asked.has("keyspace");
-  if (isExact || isWide) pieces.push(section("Keyspace", yield* keyspaceFields(client, isExact)));
-  if (asked.has("shards")) pieces.push(section("Shards", yield* shardFields(client)));
-  answer(null, verbatim(pieces.join("\r\n")));
+  if (isExact || isWide) sections.set("Keyspace", yield* keyspaceFields(client, isExact));
+  if (asked.has("shards")) sections.set("Shards", yield* shardFields(client));
+  answer(null, verbatim(Array.from(sections, ([title, fields]) => section(title, fields)).join("\r\n")));
 }
 
 function section(title: string, fields: Fields): string {
@@ -124,13 +126,22 @@ function clientsFields(port: CommandPort): Fields {
   ];
 }
 
+/** Alerts divide this figure by `maxmemory`, which limits the selected bucket, or the process if it is tiny. */
+function* usedMemoryFields({ port, coordinator, bucketName }: ReportingClient): Waiting<Fields> {
+  const bucket = coordinator.buckets.ref(bucketName);
+  const isOfBucket = bucket.settings.maxmemory > 0 && port.maxMemoryBytes === 0;
+  const byteCount = isOfBucket ? (yield* coordinator.cacheSizes.of(bucket)).byteCount : process.memoryUsage.rss();
+  return [
+    ["used_memory", byteCount],
+    ["used_memory_human", sizeText(byteCount)],
+  ];
+}
+
 function memoryFields(port: CommandPort, { bucketName }: ReportingClient): Fields {
   const { bytes, policy } = memorySettings(port, bucketName);
   const { rss, heapUsed } = process.memoryUsage();
   const peak = Math.max(rss, process.resourceUsage().maxRSS * 1024);
   return [
-    ["used_memory", rss],
-    ["used_memory_human", sizeText(rss)],
     ["used_memory_rss", rss],
     ["used_memory_rss_human", sizeText(rss)],
     ["used_memory_peak", peak],

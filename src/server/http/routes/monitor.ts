@@ -3,7 +3,7 @@ import { z } from "zod";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { ClusterReport, Reports } from "../../../core/reports/node-figures.ts";
 import { promised, run, type Waiting } from "../../../core/waiting.ts";
-import { metricsOf, visibleClusterFigures, visibleFigures } from "../../monitor/metrics.ts";
+import { cacheFills, metricsOf, visibleClusterFigures, visibleFigures } from "../../monitor/metrics.ts";
 import { acceptedFormat, CONTENT_TYPES, encodeMetrics } from "../../monitor/metrics-format.ts";
 import { type Actor, inquire, isLoggedIn, isOperator } from "../../admin/actor.ts";
 import type { Caller } from "../calls/caller.ts";
@@ -53,9 +53,11 @@ export const MONITOR_ROUTES: readonly Route[] = [
     handle: async ({ node, caller, headers }) => {
       await withinRate(caller);
       await promised(node.port.coordinator.status.keyEstimates.refresh());
+      const caches = await promised(cacheFills(node.port.coordinator, caller.login.principal));
       const format = acceptedFormat(headers.accept ?? "");
       const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
-      return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, encodeMetrics(metricsOf(figures), format));
+      const text = encodeMetrics(metricsOf(figures, caches), format);
+      return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, text);
     },
   }),
   route("getClusterFigures", "GET /v1/cluster/figures", {
