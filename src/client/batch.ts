@@ -89,7 +89,10 @@ export class WriteBatch<T> implements Batch<T> {
 
   async commit(given: CommitOptions = {}): Promise<readonly StepResult[]> {
     checkOptions("commit", given);
-    const { atomic, ...options } = given;
+    return await this.#calls.whole(given, () => this.#commit(given));
+  }
+
+  async #commit({ atomic, ...options }: CommitOptions): Promise<readonly StepResult[]> {
     if (this.#isCommitted) throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
     const operations = this.#values.mayBeAsynchronous

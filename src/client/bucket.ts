@@ -136,9 +136,11 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     if (!wantsVerification(options))
       return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
     const values: (T | undefined)[] = [];
-    await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
-      values[i] = await this.get(key, options);
-    });
+    await this.calls.whole(options, () =>
+      inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+        values[i] = await this.get(key, options);
+      }),
+    );
     return values;
   }
 
@@ -155,7 +157,9 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     checkOptions(of, options);
     const isVersioned = of === "key";
     const chosen: ReadOptions = isVersioned ? { ...options, read: "linearizable" } : options;
-    return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
+    return this.calls.whole(options, () =>
+      readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode),
+    );
   }
 
   async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
@@ -200,11 +204,11 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   scanPage(options: PageOptions & { readonly keysOnly: true }): Promise<Page<KeyEntry>>;
   scanPage(options?: PageOptions & { readonly keysOnly?: false }): Promise<Page<Entry<T>>>;
   scanPage(options: PageOptions = {}): Promise<Page<KeyEntry>> {
-    return scanPage((range) => this.pages(range), this.values, options);
+    return this.calls.whole(options, () => scanPage((range) => this.pages(range), this.values, options));
   }
 
   count(options: CountOptions = {}): Promise<number> {
-    return countKeys(this.calls, (range) => this.pages(range), options);
+    return this.calls.whole(options, () => countKeys(this.calls, (range) => this.pages(range), options));
   }
 
   at(time: PastTime): PastBucket<T> {
@@ -252,8 +256,10 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     checkOptions("key", options);
     const call = { type: "call", key: keyBytes(key), name: "add" } as const;
     const encoded = this.values.encode(value);
-    const stored = encoded instanceof Uint8Array ? encoded : await encoded;
-    const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+    const send = (stored: Uint8Array) => this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+    const reply = await (encoded instanceof Uint8Array
+      ? send(encoded)
+      : this.calls.whole(options, () => encoded.then(send)));
     // Only a transaction gets `done`, and `TransactionBucket` promises no number.
     return (reply.type === "integer" ? Number(reply.value) : undefined) as number;
   }
@@ -272,7 +278,8 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   update(key: Key, change: Updater<T>, options: KeyOptions & Expiry = {}): Promise<T> {
-    return update(this, this.calls.caller, key, change, options);
+    const { caller } = this.calls;
+    return caller.openCalls.run(options, () => update(this, caller, key, change, options), "call");
   }
 
   setPath(key: Key, path: string, value: unknown, options: KeyOptions = {}): Promise<boolean> {
@@ -284,7 +291,8 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   migrate<Old>(change: Migration<T, Old>, options: MigrateOptions = {}): Promise<MigrationProgress> {
-    return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
+    const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
+    return this.calls.whole(options, () => migrate(stored, this.values, change, options));
   }
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {
@@ -294,7 +302,9 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
 
   async putMany(entries: Iterable<readonly [Key, T]>, options: KeyOptions & Expiry = {}): Promise<void> {
     checkOptions("putMany", options);
-    await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
+    await this.calls.whole(options, () =>
+      inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)),
+    );
   }
 
   async delete(key: Key, options: DeleteOptions<T> = {}): Promise<boolean> {
@@ -309,14 +319,16 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   async deleteMany(keys: readonly Key[], options: KeyOptions = {}): Promise<number> {
     checkOptions("key", options);
     let count = 0;
-    await inParallel(checkedList(keys, "keys"), async (key) => {
-      if (await this.delete(key, options)) count += 1;
-    });
+    await this.calls.whole(options, () =>
+      inParallel(checkedList(keys, "keys"), async (key) => {
+        if (await this.delete(key, options)) count += 1;
+      }),
+    );
     return count;
   }
 
   async clear(options: CountOptions = {}): Promise<number> {
-    return await clearKeys((range) => this.pages(range), this, options);
+    return await this.calls.whole(options, () => clearKeys((range) => this.pages(range), this, options));
   }
 
   async append(key: Key, piece: string | Uint8Array, options: KeyOptions = {}): Promise<number> {
@@ -402,7 +414,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
       return this.calls.send(operation, !returnOld, options, types);
     };
     const encoded = this.values.encode(value);
-    return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
+    return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send));
   }
 
   #delete(key: Key, options: DeleteOptions<T>, returnOld: boolean) {

@@ -73,7 +73,7 @@ export class ChannelDatabase implements Database {
   }
 
   snapshot(options: CallOptions = {}): Promise<Snapshot> {
-    return HeldSnapshot.take(this.#caller, options, this.#snapshots);
+    return this.#caller.openCalls.run(options, () => HeldSnapshot.take(this.#caller, options, this.#snapshots));
   }
 
   async status(options: CallOptions = {}): Promise<DatabaseStatus> {
@@ -104,12 +104,13 @@ export class ChannelDatabase implements Database {
   }
 
   transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options: CallOptions = {}): Promise<R> {
-    return this.#transactions.run(work, options);
+    return this.#caller.openCalls.run(options, () => this.#transactions.run(work, options));
   }
 
   async close(): Promise<void> {
     this.#caller.closedBy ??= "close";
-    await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
+    this.#caller.openCalls.noteCloser();
+    await this.#caller.close(() => Promise.all(Array.from(this.#snapshots, (snapshot) => snapshot.close())));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -134,6 +135,10 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
+    await this.#caller.openCalls.run(given, () => this.#create(name, given));
+  }
+
+  async #create(name: string, given: CreateOptions): Promise<void> {
     const settings = settingsIn(given, BUCKET_SETTINGS);
     // Most defaults are not sent, so that an older node accepts the request. A limit of 0 is sent, because it lifts the
     // limit of a dropped bucket.

@@ -526,7 +526,7 @@ export interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGr
    * attempts.
    */
   transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
-  /** Closes the database. Open calls may finish within their timeouts, and later calls reject. */
+  /** Closes the database. Open calls finish all their steps within their timeouts, and later calls reject. */
   close(): Promise<void>;
 }
 

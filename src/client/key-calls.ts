@@ -55,6 +55,11 @@ export class KeyCalls {
     return false;
   }
 
+  /** Runs a call of several steps, all of which `close` waits for. */
+  whole<Result>(options: CallOptions, steps: () => Promise<Result>): Promise<Result> {
+    return this.caller.openCalls.run(options, steps);
+  }
+
   read<Type extends OperationReply["type"]>(
     operation: KeyOperation,
     options: ReadOptions,

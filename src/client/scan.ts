@@ -63,7 +63,7 @@ class Walk {
     if (this.#isOver) return null;
     const deadline = this.#caller.deadline(this.#options);
     try {
-      const page = await this.#page(deadline);
+      const page = await this.#caller.openCalls.requesting(this.#page(deadline));
       this.#passed(page);
       return page;
     } finally {
@@ -103,6 +103,7 @@ class Walk {
   }
 
   async #open(preferred: string | null, avoided: Channel | null, deadline: CallDeadline): Promise<PageStream> {
+    if (this.#caller.isClosed) throw this.#caller.closedError();
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;;) {

@@ -24,6 +24,7 @@ export async function update<T>(
 ): Promise<T> {
   checkOptions("update", options);
   if (typeof change !== "function") throw new InvalidArgumentError("update needs a function that gives the new value");
+  if (caller.isClosed) throw caller.closedError();
   const key = copiedKey(given);
   const expiry = wireExpiry(options).kind === "none" ? ({ keepTtl: true } as const) : {};
   const { signal, traceparent } = options;
@@ -35,6 +36,7 @@ export async function update<T>(
   const earlier = lastUpdates.get(name);
   const ended = Promise.withResolvers<void>();
   lastUpdates.set(name, ended.promise);
+  caller.openCalls.onAbandoned(ended.resolve);
   try {
     if (earlier !== undefined) await deadline.race(earlier);
     if (deadline.over !== null) throw deadlineError(deadline, false, null);

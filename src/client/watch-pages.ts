@@ -40,12 +40,12 @@ export class WatchPages {
   }
 
   get isEnded(): boolean {
-    return this.#ended.signal.aborted || this.#caller.isClosed;
+    return this.#ended.signal.aborted || this.#caller.isClosing;
   }
 
   /** The first page, within the timeout. The request is sent during this call if a connection is open. */
   async begin(): Promise<ChangesReply> {
-    if (this.#caller.isClosed) throw this.#caller.closedError();
+    if (this.#caller.isClosing) throw this.#caller.closedError();
     const page = await this.#connect(null);
     if (page instanceof Error) throw page;
     return page;

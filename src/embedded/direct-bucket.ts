@@ -81,7 +81,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   }
 
   override putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
-    return putMany(this.calls, this.values, entries, options);
+    return this.calls.whole(options, () => putMany(this.calls, this.values, entries, options));
   }
 
   /** Options of the call, and prefixes that are tuples, are left to the request. */

@@ -99,11 +99,13 @@ export class DirectCalls extends KeyCalls {
   ): Promise<ReplyOf<Type>> {
     const writes = this.#writer.endOfOpenWrites();
     if (writes === null) return super.readIntegrity(request, options, ...types);
-    const deadline = this.caller.deadline(options);
-    await deadline.race(writes);
-    deadline.release();
-    if (deadline.over !== null) throw deadlineError(deadline, false, null);
-    return super.readIntegrity(request, { ...options, timeoutMs: deadline.remainingMs }, ...types);
+    return this.whole(options, async () => {
+      const deadline = this.caller.deadline(options);
+      await deadline.race(writes);
+      deadline.release();
+      if (deadline.over !== null) throw deadlineError(deadline, false, null);
+      return super.readIntegrity(request, { ...options, timeoutMs: deadline.remainingMs }, ...types);
+    });
   }
 }
 
@@ -127,7 +129,8 @@ export class DirectWriter {
     const { core, caller, gate, writes } = this.host;
     if (core.settings.isReadOnly === true) return null;
     const channel = this.host.channel();
-    if (calls.ref.id === 0 || caller.isClosed || caller.admission.isQueueing || !channel.isReady) return null;
+    // `close` sees the progress of a call by its requests.
+    if (calls.ref.id === 0 || caller.isClosing || caller.admission.isQueueing || !channel.isReady) return null;
     const byteCount = bytesOf(operation);
     if (problemWith(operation, channel.limits, false) !== null || !caller.admission.enters(byteCount)) return null;
     const { promise, resolve, reject } = Promise.withResolvers<OperationReply>();
@@ -231,7 +234,8 @@ class WriteGroup {
     const verdict = judge({ kind: "reply", reply }, false);
     if (verdict.kind === "failed") return write.reject(verdict.error);
     const timeoutMs = this.#deadline?.remainingMs ?? this.#host.caller.settings.timeoutMs;
-    write.resolve(calls.send(operation, tellsVersion, { timeoutMs }, WRITE_REPLIES));
+    const repeat = (): Promise<OperationReply> => calls.send(operation, tellsVersion, { timeoutMs }, WRITE_REPLIES);
+    write.resolve(calls.caller.openCalls.resume({ timeoutMs }, repeat));
   }
 
   rejectAll(error: Error): void {

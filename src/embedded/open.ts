@@ -230,6 +230,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
 
   closeBy(cause: "close" | "replace"): Promise<void> {
     this.#writer.host.caller.closedBy ??= cause;
+    this.#writer.host.caller.openCalls.noteCloser();
     this.#closed ??= this.#close();
     return this.#closed;
   }

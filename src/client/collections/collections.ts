@@ -79,9 +79,16 @@ export class CollectionCalls<T> {
   /** Writes arguments and encoded values. With `names`, each value follows its name. */
   async writeValues(name: string, before: CallArgument[], values: readonly T[], names?: readonly string[]) {
     const encoded = values.map((value) => this.#values.encode(value));
-    const all = this.#values.mayBeAsynchronous ? await Promise.all(encoded) : (encoded as Uint8Array[]);
-    const args = all.flatMap((value, i) => (names ? [checkedText(names[i]!), value] : [value]));
-    return await this.#write(name, [...before, ...args], this.#options);
+    const send = (all: readonly Uint8Array[]): Promise<CallResult> => {
+      const args = all.flatMap((value, i) => (names ? [checkedText(names[i]!), value] : [value]));
+      return this.#write(name, [...before, ...args], this.#options);
+    };
+    if (encoded.every((value) => value instanceof Uint8Array)) return await send(encoded);
+    return await this.whole(async () => send(await Promise.all(encoded)));
+  }
+
+  whole<Result>(steps: () => Promise<Result>): Promise<Result> {
+    return this.#calls.whole(this.#options, steps);
   }
 
   /** The error of the codec or schema gets the bytes, because a pop has removed them already, and their `place`. */
@@ -245,21 +252,22 @@ function groupOf<T>(calls: CollectionCalls<T>, name: string): StreamGroup<T> {
       return streamEntries(calls, (streams as Items | null)?.[1] ?? null);
     },
     acknowledge: (...ids) => calls.writeEach("xack", ids, name),
-    async claim(consumer, idleMs, limit = 1) {
-      // One command examines ten times as many pending entries as it may take.
-      for (let cursor = "0-0"; ; ) {
-        const [next, claimed] = (await calls.write("xautoclaim", [
-          name,
-          consumer,
-          idleMs,
-          cursor,
-          "COUNT",
-          limit,
-        ])) as Items;
-        cursor = textOf(next!);
-        if ((claimed as Items).length > 0 || cursor === "0-0") return streamEntries(calls, claimed!);
-      }
-    },
+    claim: (consumer, idleMs, limit = 1) =>
+      calls.whole(async () => {
+        // One command examines ten times as many pending entries as it may take.
+        for (let cursor = "0-0"; ; ) {
+          const [next, claimed] = (await calls.write("xautoclaim", [
+            name,
+            consumer,
+            idleMs,
+            cursor,
+            "COUNT",
+            limit,
+          ])) as Items;
+          cursor = textOf(next!);
+          if ((claimed as Items).length > 0 || cursor === "0-0") return streamEntries(calls, claimed!);
+        }
+      }),
   };
 }
 

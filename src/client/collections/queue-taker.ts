@@ -118,7 +118,7 @@ export class QueueTaker {
         deadline.release();
       }
     }
-    if (caller.isClosed) throw caller.closedError();
+    if (caller.isClosing) throw caller.closedError();
     throw new CancelledError("the wait was aborted; nothing was taken", "safe", signal.reason);
   }
 

@@ -27,7 +27,9 @@ export class BucketIndexes<T> implements Indexes<T> {
     if (this.#codecName === "structured")
       throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
-    const index = await this.createFrom(checkedText(name), wireOptions(definition), given);
+    const build = (): Promise<IndexInfo> => this.createFrom(checkedText(name), wireOptions(definition), given);
+    // A build may take hours and continues without this client, so `close` waits for only one timeout.
+    const index = await this.#caller.openCalls.run(given, build, "call");
     const subject = `the index ${JSON.stringify(name)} of bucket ${this.#bucket}`;
     if (index.warning !== undefined) warnOnce(subject, `EnvelopeDB: in ${subject}, ${index.warning}`);
     return index;

@@ -79,7 +79,7 @@ export class BucketLedger<T> implements Ledger<T> {
       }
     } catch (cause) {
       refuseAborted(options);
-      if (follow && hasBegun && caller.isClosed) return;
+      if (follow && hasBegun && caller.isClosing) return;
       throw cause instanceof EnvelopeError && cause.name === "EnvelopeError"
         ? errorOf(cause.code, cause.message)
         : cause;

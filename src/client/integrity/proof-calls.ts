@@ -72,11 +72,20 @@ async function fetchDocument(
 }
 
 /** `takesNewOrigin`: the head may have another origin than the last one. */
-export async function fetchVerified(
+export function fetchVerified(
   calls: KeyCalls,
   key: Uint8Array | null,
   options: CallOptions,
   takesNewOrigin = false,
+): Promise<Verified> {
+  return calls.whole(options, () => verifyInTurn(calls, key, options, takesNewOrigin));
+}
+
+async function verifyInTurn(
+  calls: KeyCalls,
+  key: Uint8Array | null,
+  options: CallOptions,
+  takesNewOrigin: boolean,
 ): Promise<Verified> {
   calls.requirePresent();
   const { caller, bucket } = calls;

@@ -69,7 +69,7 @@ export class HeldSnapshot implements Snapshot {
   async #renew(): Promise<void> {
     const { version, id } = this.#taken;
     const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
-    if (error?.code === "HISTORY_GONE" || this.#caller.isClosed) await this.close();
+    if (error?.code === "HISTORY_GONE") await this.close();
   }
 
   /**
@@ -78,7 +78,9 @@ export class HeldSnapshot implements Snapshot {
    */
   async #send(request: PlainRequest, timeoutMs: number): Promise<EnvelopeError | null> {
     try {
-      await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
+      const call = plainCall("read", request, this.#taken.node);
+      // Open calls may need the snapshot while the database closes.
+      await this.#caller.openCalls.resume({ timeoutMs }, () => this.#caller.perform(call, { timeoutMs }, ["done"]));
       return null;
     } catch (cause) {
       if (cause instanceof EnvelopeError) return cause;

@@ -18,7 +18,8 @@ export function pastBucket<T>(reader: Bucket<T>, calls: PastCalls, values: Value
     path: (key, path, options) => reader.path(key, path, options),
     call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: ((options: ScanOptions = {}) => scanEntries(pages, values, options)) as PastBucket<T>["scan"],
-    scanPage: ((options: PageOptions = {}) => scanPage(pages, values, options)) as PastBucket<T>["scanPage"],
+    scanPage: ((options: PageOptions = {}) =>
+      calls.whole(options, () => scanPage(pages, values, options))) as PastBucket<T>["scanPage"],
     count: (options) => calls.count(options),
   };
 }

@@ -12,6 +12,7 @@ import { expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { Channel, ReplySink } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
 import { bytesOf } from "../key-calls.ts";
+import type { OpenCalls } from "../transport/open-calls.ts";
 import { errorFrom, type Outcome } from "../transport/retry-policy.ts";
 
 /** Operations share a request up to this size, which every node accepts. */
@@ -33,11 +34,13 @@ export class TransactionAttempt {
   failure: EnvelopeError | null = null;
   hasWritten = false;
   readonly #traceparent: ReplySink["traceparent"];
+  readonly #openCalls: OpenCalls;
   #last: Promise<unknown> = Promise.resolve();
   #open: OpenStep | null = null;
   #isClosed = false;
 
-  constructor(channel: Channel, transaction: number, traceparent: ReplySink["traceparent"]) {
+  constructor(channel: Channel, transaction: number, traceparent: ReplySink["traceparent"], openCalls: OpenCalls) {
+    this.#openCalls = openCalls;
     this.#traceparent = traceparent;
     this.channel = channel;
     this.head = { deadlineMs: 0, transaction };
@@ -71,6 +74,12 @@ export class TransactionAttempt {
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
+  }
+
+  /** Rolls back while the function is still running. */
+  abort(failure: EnvelopeError): void {
+    this.failure ??= failure;
+    void this.send({ type: "rollback", ...this.head });
   }
 
   /** Sends a request, and repeats it while the user is over the rate limit. */
@@ -116,7 +125,7 @@ export class TransactionAttempt {
 
   async #reply<Type extends BinaryReply["type"]>(request: TransactionRequest, type: Type): Promise<ReplyOf<Type>> {
     if (this.failure !== null) throw this.failure;
-    const outcome = await this.send(request);
+    const outcome = await this.#openCalls.requesting(this.send(request));
     if (outcome.kind === "lost") throw nodeLost(outcome.reason);
     if (outcome.reply.type === "error") throw errorFrom(outcome.reply);
     return expected(outcome.reply, [type]);

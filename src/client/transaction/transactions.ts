@@ -34,8 +34,6 @@ export class Transactions {
   readonly #caller: RetryingCaller;
   readonly #admission: CallLimiter;
   #lastNumber = 0;
-  #openCount = 0;
-  #closed: Promise<void> | null = null;
 
   constructor(caller: RetryingCaller) {
     this.#caller = caller;
@@ -45,40 +43,34 @@ export class Transactions {
   async run<R>(work: Work<R>, options: CallOptions): Promise<R> {
     checkOptions("call", options);
     if (typeof work !== "function") throw new InvalidArgumentError("a transaction is a function");
-    if (this.#closed !== null) throw this.#caller.closedError();
+    if (this.#caller.isClosed) throw this.#caller.closedError();
     const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
     if (timeoutMs > TRANSACTION_MS_MAX)
       throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
     const deadline = this.#caller.deadline({ ...options, timeoutMs });
     let isAdmitted = false;
-    this.#openCount += 1;
     try {
       isAdmitted = this.#admission.enters(0) || (await this.#admission.waits(0, deadline));
       return await this.#repeat(work, deadline);
     } finally {
-      this.#openCount -= 1;
       deadline.release();
       if (isAdmitted) this.#admission.leave(0);
     }
   }
 
-  /** Lets open transactions end, then closes the caller. */
-  close(): Promise<void> {
-    this.#closed ??=
-      this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
-    return this.#closed;
-  }
-
   async #repeat<R>(work: Work<R>, deadline: CallDeadline): Promise<R> {
+    const { openCalls } = this.#caller;
     const number = ++this.#lastNumber;
     let channel: Channel | null = null;
     let last: EnvelopeError | null = null;
     let outages = 0;
     let runs = 0;
     while (deadline.over === null) {
+      if (this.#caller.isClosed) throw this.#caller.closedError();
       if (channel === null || last === null || !CONTENTION.has(last.code))
         channel = await this.#caller.channel(null, channel, deadline);
-      const attempt: TransactionAttempt = new TransactionAttempt(channel, number, deadline.traceparent);
+      const attempt: TransactionAttempt = new TransactionAttempt(channel, number, deadline.traceparent, openCalls);
+      openCalls.onAbandoned(() => attempt.abort(this.#caller.closedError()));
       const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), deadline);
       if ("value" in ending && attempt.hasWritten) return ending.value;
       const isContended = "failure" in ending && CONTENTION.has(ending.failure.code) && deadline.over === null;
@@ -104,7 +96,7 @@ export class Transactions {
     const ending = await deadline.race(call(attempt, work, deadline.remainingMs));
     if (ending === null) attempt.failure = tooLate(deadline, null);
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await commit(this.#caller, attempt, deadline);
+      attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
     return attempt.failure === null ? ending! : { failure: attempt.failure };
   }

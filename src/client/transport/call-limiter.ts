@@ -70,11 +70,13 @@ export class CallLimiter {
   }
 
   /** Resolves when no call is open or waiting. */
-  drained(): Promise<void> {
-    if (this.#isIdle) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#idle = resolve;
-    });
+  async drained(): Promise<void> {
+    // A direct write leaves before it enters again as a request.
+    while (!this.#isIdle) {
+      await new Promise<void>((resolve) => {
+        this.#idle = resolve;
+      });
+    }
   }
 
   get #isIdle(): boolean {

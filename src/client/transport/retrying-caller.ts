@@ -14,6 +14,7 @@ import type { CallOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError, ShuttingDownError, UnavailableError } from "../errors.ts";
 import { HeldPops } from "./held-pops.ts";
 import { Nodes } from "./nodes.ts";
+import { OpenCalls } from "./open-calls.ts";
 import { CallDeadline } from "./call-deadline.ts";
 import { deadlineError, judge, lastError, type Outcome } from "./retry-policy.ts";
 import { Routes } from "./routes.ts";
@@ -82,14 +83,16 @@ export class RetryingCaller {
   readonly nodes: Nodes;
   readonly sessions: Sessions;
   readonly admission: CallLimiter;
+  readonly openCalls: OpenCalls;
   readonly #retrying: Retrying | undefined;
   readonly #closing = new AbortController();
-  #isClosed = false;
+  #closed: Promise<void> | null = null;
 
   private constructor(settings: Settings, open: OpenChannel, retrying: Retrying | undefined) {
     this.#retrying = retrying;
     this.settings = settings;
     this.admission = new CallLimiter(settings);
+    this.openCalls = new OpenCalls(settings.timeoutMs);
     this.routes = new Routes((bucket) => this.#askPlace(bucket));
     this.nodes = new Nodes(settings, open, (topology: Topology) => this.routes.learn(topology));
     this.sessions = new Sessions(
@@ -109,8 +112,13 @@ export class RetryingCaller {
     throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
   }
 
+  /** Whether the running code may send no more requests. Open calls still may while `close` waits for them. */
   get isClosed(): boolean {
-    return this.#isClosed;
+    return this.openCalls.refusesRequests;
+  }
+
+  get isClosing(): boolean {
+    return this.#closed !== null;
   }
 
   closedError(): ShuttingDownError {
@@ -133,12 +141,20 @@ export class RetryingCaller {
   }
 
   /** Returns a reply of one of these types. Any other result is thrown: an error of the node or of the connection. */
-  async perform<Type extends BinaryReply["type"]>(
+  perform<Type extends BinaryReply["type"]>(
     call: Call,
     options: CallOptions,
     types: readonly Type[],
   ): Promise<ReplyOf<Type>> {
-    if (this.#isClosed) throw this.closedError();
+    return this.openCalls.requesting(this.#perform(call, options, types));
+  }
+
+  async #perform<Type extends BinaryReply["type"]>(
+    call: Call,
+    options: CallOptions,
+    types: readonly Type[],
+  ): Promise<ReplyOf<Type>> {
+    if (this.isClosed) throw this.closedError();
     if (call.kind === "admin") this.heldPops.release();
     const deadline = this.deadline(options);
     let isAdmitted = false;
@@ -176,13 +192,18 @@ export class RetryingCaller {
     return this.routes.isLocal(bucket, level, isWrite) ? { ...request, level: "quorum" } : request;
   }
 
-  /** Open calls may end within their timeout; then every channel is closed. */
-  async close(): Promise<void> {
-    if (this.#isClosed) return;
+  /** Open calls may end within their timeouts. Then `last` runs, and every channel is closed. */
+  close(last?: () => Promise<unknown>): Promise<void> {
+    this.#closed ??= this.#close(last);
+    return this.#closed;
+  }
+
+  async #close(last: (() => Promise<unknown>) | undefined): Promise<void> {
     this.heldPops.release();
-    this.#isClosed = true;
     this.#closing.abort();
+    await this.openCalls.drained();
     await this.admission.drained();
+    await last?.();
     await this.sessions.close();
     this.nodes.close(() => this.closedError());
   }

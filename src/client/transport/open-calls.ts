@@ -1,0 +1,138 @@
+/**
+ * The open calls that take several steps, such as `update` and `putMany`. While the database closes, these calls and
+ * their callbacks may still send requests, and all other code is refused. The asynchronous context tells them apart.
+ * A call of a single request is not listed here, because call-limiter.ts counts it at less cost.
+ *
+ * Requests have timeouts, but the program's callbacks have none. So `drained` abandons a call that has had no open
+ * request for its timeout, or for a moment if it has itself called `close`, which it then probably awaits.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { CallOptions } from "../entry-types.ts";
+
+/** Time is counted in checks and not by the clock, so that a pause of the process abandons no call. */
+const CHECK_MS = 50;
+const CLOSER_IDLE_MS = 300;
+
+/** Whether `timeoutMs` limits each request of a call, or all of it. */
+type TimeoutScope = "request" | "call";
+
+interface OpenCall {
+  /** The call in whose callback this one began. It is cleared at the end, so that ended calls form no chain. */
+  parent: OpenCall | undefined;
+  readonly drainMsMax: number;
+  idleMsMax: number;
+  idleMs: number;
+  /** The open requests, including those of nested calls. */
+  requestCount: number;
+  /** Releases the locks or the turn for which other calls may wait. */
+  onAbandoned: (() => void) | null;
+}
+
+export class OpenCalls {
+  readonly #context = new AsyncLocalStorage<OpenCall>();
+  readonly #calls = new Set<OpenCall>();
+  readonly #timeoutMs: number;
+  #isClosing = false;
+  #onEmpty: (() => void) | null = null;
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** The open call to which the running code belongs. */
+  get current(): OpenCall | undefined {
+    if (this.#calls.size === 0) return undefined;
+    const call = this.#context.getStore();
+    return call !== undefined && this.#calls.has(call) ? call : undefined;
+  }
+
+  get refusesRequests(): boolean {
+    return this.#isClosing && this.current === undefined;
+  }
+
+  /** Starts the steps of a call at once. A call that begins too late is not listed, so its first request fails. */
+  run<Result>(options: CallOptions, steps: () => Promise<Result>, scope: TimeoutScope = "request"): Promise<Result> {
+    return this.refusesRequests ? steps() : this.resume(options, steps, scope);
+  }
+
+  /** Like `run`, for the rest of work that began before `close`. */
+  async resume<Result>(
+    options: CallOptions,
+    steps: () => Promise<Result>,
+    scope: TimeoutScope = "request",
+  ): Promise<Result> {
+    // The steps check the options.
+    const idleMsMax = options?.timeoutMs ?? this.#timeoutMs;
+    const drainMsMax = scope === "call" ? idleMsMax : Number.POSITIVE_INFINITY;
+    const call = { parent: this.current, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null };
+    this.#calls.add(call);
+    try {
+      return await this.#context.run(call, steps);
+    } finally {
+      this.#remove(call);
+    }
+  }
+
+  /** Counts a request for the current call until it ends. */
+  requesting<Reply>(request: Promise<Reply>): Promise<Reply> {
+    return this.current === undefined ? request : counted(this.#enclosing(), request);
+  }
+
+  onAbandoned(release: () => void): void {
+    const call = this.current;
+    if (call !== undefined) call.onAbandoned = release;
+  }
+
+  /** Call this in each `close` of the program, because it may come from a callback. */
+  noteCloser(): void {
+    for (const call of this.#enclosing()) call.idleMsMax = Math.min(call.idleMsMax, CLOSER_IDLE_MS);
+  }
+
+  /** Refuses new calls, and resolves when the open ones have ended or are abandoned. */
+  async drained(): Promise<void> {
+    this.#isClosing = true;
+    if (this.#calls.size === 0) return;
+    let checkCount = 0;
+    const timer = setInterval(() => this.#abandonOverdue(++checkCount * CHECK_MS), CHECK_MS);
+    await new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+    });
+    clearInterval(timer);
+  }
+
+  #enclosing(): OpenCall[] {
+    const calls: OpenCall[] = [];
+    for (let call = this.current; call !== undefined; call = call.parent) calls.push(call);
+    return calls;
+  }
+
+  #abandonOverdue(drainMs: number): void {
+    for (const call of this.#calls) {
+      if (call.requestCount === 0) call.idleMs += CHECK_MS;
+      if (call.idleMs <= call.idleMsMax && drainMs <= call.drainMsMax) continue;
+      call.onAbandoned?.();
+      this.#remove(call);
+    }
+  }
+
+  #remove(call: OpenCall): void {
+    call.parent = undefined;
+    call.onAbandoned = null;
+    if (!this.#calls.delete(call) || this.#calls.size > 0) return;
+    // Before Node 24, an enabled storage slows down all promises of the process.
+    if (!("Bun" in globalThis)) this.#context.disable();
+    this.#onEmpty?.();
+  }
+}
+
+async function counted<Reply>(calls: readonly OpenCall[], request: Promise<Reply>): Promise<Reply> {
+  for (const call of calls) {
+    call.requestCount += 1;
+    call.idleMs = 0;
+  }
+  try {
+    return await request;
+  } finally {
+    for (const call of calls) call.requestCount -= 1;
+  }
+}
