@@ -91,6 +91,11 @@ export class NodeGroups implements Subsystem {
     [FrameType.farewell]: (from, { shard, body }) =>
       this.openLane(shard)?.group.members?.dismissed(from, FAREWELL.read(this.#farewellReader.over(body))),
   };
+  /**
+   * Whether the program that embeds this node is waiting for a call. No reply can be lost within a process, so only the
+   * program's own timeout ends that wait.
+   */
+  hasOwnCaller: () => boolean = () => false;
   readonly #node: GroupsNode;
   readonly #host: ShardHost;
   readonly #log: Logger;
@@ -187,7 +192,7 @@ export class NodeGroups implements Subsystem {
     for (const lane of this.lanes) {
       const { group } = lane;
       if (this.#isFounded) {
-        group.tick(settings.requestTimeoutMs);
+        group.tick(settings.requestTimeoutMs, this.hasOwnCaller());
         group.reconcile(membership.aims.of(group.shard), neighbours);
         group.succession?.relieve(isWell);
         // All groups beat at the same ticks, so that their heartbeats share frames.

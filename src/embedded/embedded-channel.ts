@@ -32,6 +32,8 @@ import type { OpenWrites } from "./open-writes.ts";
 const REQUEST_ID_MAX = 0xffff_ffff;
 /** Number of rounds of reads before the event loop runs. */
 const ROUNDS_IN_A_ROW = 64;
+/** With this time of arrival the session judges no deadline. The caller does, and then cancels its request. */
+const NEVER_LATE = Number.POSITIVE_INFINITY;
 
 interface OpenRequest {
   readonly request: BinaryRequest;
@@ -197,7 +199,7 @@ export class EmbeddedChannel implements Channel, SessionSink {
   #handle(id: number, request: BinaryRequest): void {
     this.#isSending = true;
     try {
-      if (!this.#gate.isBroken) this.session.handle(id, request, this.#services.clock.monotonicMs());
+      if (!this.#gate.isBroken) this.session.handle(id, request, NEVER_LATE);
     } catch (cause) {
       if (cause instanceof EnvelopeError) throw cause;
       reportDefect(this.#gate, cause);

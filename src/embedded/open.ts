@@ -130,6 +130,7 @@ async function openClaimed(claim: Claim, environment: Environment, client: Setti
       newest = channel;
       return channel;
     });
+    core.node.groups.hasOwnCaller = () => !caller.admission.isIdle || !caller.openCalls.isIdle;
     return new OpenDatabase({ core, gate, caller, writes, channel: () => newest });
   } catch (cause) {
     await core.stop();

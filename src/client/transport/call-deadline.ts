@@ -34,6 +34,10 @@ function listenTo(signal: AbortSignal): Listeners {
   return listeners;
 }
 
+/** A timer that fires this late shows that the thread was paused. */
+const PAUSE_MS_MIN = 100;
+const GRACE_MS_MAX = 1_000;
+
 const NOTHING = (): void => undefined;
 
 export type DeadlineEnd = "timeout" | "abort";
@@ -46,7 +50,7 @@ export class CallDeadline {
   /** Sent with every attempt of the call. */
   readonly traceparent: string | undefined;
   readonly #endsAt: number;
-  readonly #timer: ReturnType<typeof setTimeout>;
+  #timer: ReturnType<typeof setTimeout>;
   readonly #unlisten: () => void;
   /** Runs once, at the timeout or abort. */
   onEnd: (() => void) | null = null;
@@ -56,7 +60,7 @@ export class CallDeadline {
     this.signal = signal;
     this.timeoutMs = timeoutMs;
     this.#endsAt = performance.now() + timeoutMs;
-    this.#timer = setTimeout(() => this.#end("timeout"), timeoutMs);
+    this.#timer = setTimeout(() => this.#timeOut(), timeoutMs);
     this.#unlisten = signal === null ? NOTHING : onAbort(signal, () => this.#end("abort"));
     if (signal?.aborted === true) this.#end("abort");
   }
@@ -95,6 +99,13 @@ export class CallDeadline {
   release(): void {
     clearTimeout(this.#timer);
     this.#unlisten();
+  }
+
+  /** After a pause, timers run before the replies that have arrived meanwhile. So the call is extended once. */
+  #timeOut(): void {
+    const lateMs = performance.now() - this.#endsAt;
+    if (lateMs < PAUSE_MS_MIN) this.#end("timeout");
+    else this.#timer = setTimeout(() => this.#end("timeout"), Math.min(lateMs, GRACE_MS_MAX));
   }
 
   #end(why: DeadlineEnd): void {

@@ -72,14 +72,14 @@ export class CallLimiter {
   /** Resolves when no call is open or waiting. */
   async drained(): Promise<void> {
     // A direct write leaves before it enters again as a request.
-    while (!this.#isIdle) {
+    while (!this.isIdle) {
       await new Promise<void>((resolve) => {
         this.#idle = resolve;
       });
     }
   }
 
-  get #isIdle(): boolean {
+  get isIdle(): boolean {
     return this.#count === 0 && this.#waiters.size === 0;
   }
 
@@ -113,6 +113,6 @@ export class CallLimiter {
       this.#resumingCount += 1;
       waiter.finish(true);
     }
-    if (this.#isIdle) this.#idle?.();
+    if (this.isIdle) this.#idle?.();
   }
 }

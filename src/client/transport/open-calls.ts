@@ -46,6 +46,10 @@ export class OpenCalls {
     return call !== undefined && this.#calls.has(call) ? call : undefined;
   }
 
+  get isIdle(): boolean {
+    return this.#calls.size === 0;
+  }
+
   get refusesRequests(): boolean {
     return this.#isClosing && this.current === undefined;
   }

@@ -143,7 +143,8 @@ export class ShardGroup extends GroupState {
     this.#events.wake();
   }
 
-  tick(requestTimeoutMs: number): void {
+  /** With `isPatient`, reads and writes that the shard has accepted do not time out. */
+  tick(requestTimeoutMs: number, isPatient = false): void {
     this.#requestTimeoutMs = requestTimeoutMs;
     if (this.core === null || this.hasFailed) return;
     const { raft, proposer, reader, disk } = this.core;
@@ -153,7 +154,7 @@ export class ShardGroup extends GroupState {
     const hasWork = raft.tick();
     const hasReleased = disk.release(raft.releaseIndex);
     const isAwaited = this.pendingCount > 0 || proposer.openBytes > 0;
-    if (isAwaited) {
+    if (isAwaited && !isPatient) {
       const nowMs = this.#context.clock.monotonicMs();
       const longAgo = nowMs - requestTimeoutMs;
       proposer.expire(nowMs, longAgo);

@@ -128,7 +128,7 @@ export class NodeQuorum implements NodePart, RingBuckets, QuorumParts {
     this.operations.nowMs += tickMs;
     this.operations.resume();
     if (ring.current === null) return;
-    this.local.group?.tick(this.node.settings.requestTimeoutMs);
+    this.local.group?.tick(this.node.settings.requestTimeoutMs, this.node.groups.hasOwnCaller());
     this.valueBytesMax = this.node.commonValueBytesMax;
     this.#copy.save();
     this.#damage.tick();
