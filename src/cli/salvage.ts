@@ -3,7 +3,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { keyAdvice, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
-import type { SalvageKind, SalvageSummary } from "../salvage/salvage-types.ts";
+import type { SalvageKind, SalvageOptions, SalvageSummary } from "../salvage/salvage-types.ts";
 import { salvage } from "../salvage/salvage.ts";
 import { ProgressLine } from "./progress.ts";
 
@@ -17,7 +17,7 @@ const EXIT_CANNOT = 2;
 
 const LABELS: Record<SalvageKind, string> = {
   lost: "lost keys",
-  range: "ranges in which keys may be missing",
+  range: "ranges in which keys may be missing or outdated",
   doubtful: "doubtful keys",
   collection: "incomplete collections, left out",
   transaction: "findings about transactions that may be incomplete",
@@ -36,14 +36,16 @@ export function runSalvage(oldPath: string, newPath: string, { keepDoubtful, rep
   const progress = new ProgressLine("salvage", "versions", process.stderr);
   try {
     const encryptionKey = masterKeyOf(key, oldPath);
-    const summary = salvage(oldPath, newPath, {
+    const unknowns: string[] = [];
+    const options: SalvageOptions = {
       keepDoubtful,
       onProgress: (count, fraction) => progress.update(count, fraction),
       ...(report !== undefined && { report }),
       ...(encryptionKey && { encryptionKey }),
-    });
+    };
+    const summary = salvage(oldPath, newPath, options, unknowns);
     progress.endLine();
-    process.stdout.write(`${visibleLines(summaryText(newPath, summary, keepDoubtful))}\n`);
+    process.stdout.write(`${visibleLines(summaryText(newPath, summary, keepDoubtful, unknowns))}\n`);
     return summary.isComplete ? 0 : EXIT_LOSS;
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
@@ -53,13 +55,24 @@ export function runSalvage(oldPath: string, newPath: string, { keepDoubtful, rep
   }
 }
 
-function summaryText(path: string, summary: SalvageSummary, keepDoubtful: boolean): string {
+function summaryText(
+  path: string,
+  summary: SalvageSummary,
+  keepDoubtful: boolean,
+  unknowns: readonly string[],
+): string {
   const { isComplete, keyCount, findings, report } = summary;
   const fate = keepDoubtful ? ", kept" : ", left out (--keep-doubtful keeps them)";
   const counts = Object.entries(LABELS).flatMap(([kind, label]) => {
     const count = findings[kind as SalvageKind];
     return count === undefined ? [] : [`  ${label}${kind === "doubtful" ? fate : ""}: ${count}`];
   });
-  const verdict = isComplete ? "nothing was lost" : "some data is lost or doubtful";
-  return [`${path} is a sound database with ${keyCount} keys; ${verdict}`, ...counts, `report: ${report}`].join("\n");
+  const atBest = unknowns.length === 0 ? "nothing was lost" : "no loss was found";
+  const verdict = isComplete ? atBest : "some data is lost or doubtful";
+  return [
+    `${path} is a sound database with ${keyCount} keys; ${verdict}`,
+    ...counts,
+    ...unknowns,
+    `report: ${report}`,
+  ].join("\n");
 }

@@ -8,7 +8,7 @@ import { assert, at } from "../core/assert.ts";
 import { corruption, EnvelopeError, isDiskFull } from "../core/errors.ts";
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term, term } from "../core/ids.ts";
 import type { Disk, DiskFile } from "../env/disk.ts";
-import { decodeHardState, encodeHardState, type HardState } from "./hard-state-format.ts";
+import { type CloseRecord, decodeHardState, encodeHardState, type HardState } from "./hard-state-format.ts";
 import { segmentPath, sortLogFiles } from "./log-files.ts";
 import type { LogIdentity } from "./log-options.ts";
 import { replaceFile } from "./replace-file.ts";
@@ -25,12 +25,13 @@ const FIRST_STATE: HardState = {
 export class HardStateFile {
   readonly #identity: LogIdentity;
   readonly #files: readonly DiskFile[];
+  /** It lacks the record of the last close, so the next save erases that. */
   #state: HardState;
   #failed = false;
   /** The copy that is written first: a possibly torn one, so that the other stays good. */
   #first = 0;
 
-  private constructor(identity: LogIdentity, files: readonly DiskFile[], state: HardState) {
+  private constructor(identity: LogIdentity, files: readonly DiskFile[], { closed: _, ...state }: HardState) {
     this.#identity = identity;
     this.#files = files;
     this.#state = state;
@@ -79,6 +80,11 @@ export class HardStateFile {
   saveVotesFrom(index: LogIndex): void {
     const { generation, votesFrom } = this.#state;
     this.#write({ ...this.#state, generation: generation + 1, votesFrom: logIndex(Math.max(index, votesFrom)) });
+  }
+
+  /** The last save before `close`. Throws as `save` does. */
+  saveClose(closed: CloseRecord): void {
+    this.#write({ ...this.#state, generation: this.#state.generation + 1, closed });
   }
 
   close(): void {

@@ -13,9 +13,10 @@
  *       40      8  term, u64
  *       48      8  node voted for in that term, u64; 0: none
  *       56      8  index that the log must reach before this member votes again, u64; 0: it has never given up its log
- *       64         zeros to 4096
+ *       64     64  close record: the fields of CLOSE_FIELDS, u64 each; zeros unless a clean close saved this state
+ *      128         zeros to 4096
  *
- * Version 1 can still be read. It has zeros at 56.
+ * Version 1 can still be read. It has zeros at 56. Earlier releases ignore the close record, and save zeros there.
  */
 import { equalBytes, getU64, setU64, viewOf } from "../core/bytes/bytes.ts";
 import { crc32 } from "../core/bytes/crc32.ts";
@@ -28,12 +29,40 @@ const HARD_STATE_MAGIC = 0x4d50_5645;
 const HARD_STATE_VERSION = 2;
 const CLUSTER_ID_OFFSET = 16;
 const CLUSTER_ID_BYTES = 16;
+const CLOSE_OFFSET = 64;
+const CLOSE_FIELDS = [
+  "manifest",
+  "dataGeneration",
+  "flushedIndex",
+  "lastTable",
+  "tablesChecksum",
+  "firstSegment",
+  "lastIndex",
+  "birthShardCount",
+] as const;
+
+/** The files that a shard had at a clean close. storage/close-record.ts tells whether it still has them. */
+export interface CloseRecord {
+  /** The number of the manifest, which is never 0. */
+  readonly manifest: number;
+  readonly dataGeneration: number;
+  readonly flushedIndex: number;
+  /** The highest number of a live table, and the checksum of all their numbers. */
+  readonly lastTable: number;
+  readonly tablesChecksum: number;
+  /** The log began with this segment, and ended with this entry. */
+  readonly firstSegment: number;
+  readonly lastIndex: number;
+  /** The number of shards with which the database was created; 0 if it is unknown. */
+  readonly birthShardCount: number;
+}
 
 export interface HardState {
   readonly generation: number;
   readonly term: Term;
   readonly vote: NodeId;
   readonly votesFrom: LogIndex;
+  readonly closed?: CloseRecord;
 }
 
 export function encodeHardState(state: HardState, identity: LogIdentity): Uint8Array {
@@ -47,6 +76,7 @@ export function encodeHardState(state: HardState, identity: LogIdentity): Uint8A
   setU64(view, 40, state.term);
   setU64(view, 48, state.vote);
   setU64(view, 56, state.votesFrom);
+  for (const [at, field] of CLOSE_FIELDS.entries()) setU64(view, CLOSE_OFFSET + 8 * at, state.closed?.[field] ?? 0);
   view.setUint32(4, crc32(bytes.subarray(8)), true);
   return bytes;
 }
@@ -74,11 +104,14 @@ export function decodeHardState(
   if (identity !== null && !isOf(hardStateIdentity(bytes), identity)) {
     return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another shard or cluster`);
   }
+  const closed = {} as Record<keyof CloseRecord, number>;
+  for (const [at, field] of CLOSE_FIELDS.entries()) closed[field] = getU64(view, CLOSE_OFFSET + 8 * at);
   return {
     generation: getU64(view, 32),
     term: term(getU64(view, 40)),
     vote: nodeId(getU64(view, 48)),
     votesFrom: logIndex(version === 1 ? 0 : getU64(view, 56)),
+    ...(version > 1 && closed.manifest > 0 && { closed }),
   };
 }
 

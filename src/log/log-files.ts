@@ -34,11 +34,11 @@ export function unfinishedPath(path: string): string {
   return `${path}.next`;
 }
 
-/** Sorts a directory's names. */
-export function sortLogFiles(names: readonly string[]): LogFiles {
+/** Sorts a directory's names, without the `obsolete` segments and their hints. */
+export function sortLogFiles(names: readonly string[], obsolete: readonly number[] = []): LogFiles {
   return {
-    segments: idsOf(names, SEGMENT_NAME),
-    hints: idsOf(names, HINT_NAME),
+    segments: idsOf(names, SEGMENT_NAME).filter((id) => !obsolete.includes(id)),
+    hints: idsOf(names, HINT_NAME).filter((id) => !obsolete.includes(id)),
     unfinished: names.filter((name) => UNFINISHED_NAME.test(name)),
   };
 }

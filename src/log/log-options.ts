@@ -15,6 +15,8 @@ export interface LogOptions extends LogIdentity {
   readonly segmentBytes: number;
   /** Whether segments are written past the page cache, if the disk supports it. */
   readonly isDirect: boolean;
+  /** The ids of segment files that are no part of the log (storage/obsolete-segments.ts). */
+  readonly obsolete?: readonly number[];
 }
 
 /** Where a log counts how long its writes and syncs take. */

@@ -139,6 +139,11 @@ export class Log {
     return logIndex(this.#lastIndex);
   }
 
+  /** The oldest segment and the last written entry. */
+  get extent(): { readonly firstSegment: number; readonly lastIndex: number } {
+    return { firstSegment: at(this.#segments, 0).id, lastIndex: this.#entries.lastIndex };
+  }
+
   get lastTerm(): Term {
     return term(this.#lastTerm);
   }
@@ -332,6 +337,10 @@ export class Log {
   release(unneeded: LogIndex, dispensable = unneeded, retainedBytes = Number.POSITIVE_INFINITY): void {
     this.#check();
     this.#upkeep.release(unneeded, dispensable, retainedBytes);
+  }
+
+  hasSegment(segmentId: number): boolean {
+    return this.#segments.some(({ id }) => id === segmentId);
   }
 
   /** Ends writing to this segment: if it is the active one, the log continues in the next. Throws DISKFULL, IO. */

@@ -310,6 +310,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
   return {
     shard: identity.shard,
     directory: `${settings.data}/${shardDirectory(shard)}`,
+    birthShardCount: node.shardCount,
     hasPeers: hasPeers && shard !== LOCAL_SHARD,
     isReadOnly: settings.isReadOnly === true,
     log: { ...identity, segmentBytes: settings.segmentBytes, isDirect: settings.logIo === "direct" },

@@ -10,6 +10,8 @@ import { currentGeneration, dataDirectory, generationNumbers } from "../storage/
 import { storageFiles } from "../storage/manifest.ts";
 import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
 import { CUT_MARK_EXPIRY } from "../storage/table/retention.ts";
+import { lastCloseOf } from "../storage/close-record.ts";
+import { uncertaintyOf } from "./completeness.ts";
 import { type Doubt, Doubts, isTracked, markOf } from "./doubts.ts";
 import { Gaps } from "./gaps.ts";
 import { OldLog } from "./old-log.ts";
@@ -37,6 +39,8 @@ export interface GatheredShard {
   readonly gaps: Gaps;
   /** Whether anything in it is lost or doubtful. */
   readonly isDamaged: boolean;
+  /** Why any of its keys may be missing or outdated, although all are kept; null if the files rule that out. */
+  readonly uncertainty: string | null;
   /** Why the writes after `stamp` are lost; null if the log was applied to its end. */
   readonly loss: string | null;
   /** The keys of those writes, as far as they are legible. It reads the old log, and can be iterated once. */
@@ -64,12 +68,21 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const { maxStamp, lostPasts } = copyTables(old, choice, gaps, quarantine, work);
   using shard = new WorkShard(work, REPLAY_MEMTABLE_BYTES);
   const doubts = new Doubts(shard, gaps);
+  const close = lastCloseOf(old);
+  const uncertainty = uncertaintyOf(old, choice, log, close);
+  // A missing table may have held parts of collections and ledgers.
+  if (uncertainty !== null) doubts.any = true;
   const replay = new Replay(doubts, quarantine);
   const flushedIndex = choice.isExact ? choice.flushed!.index : null;
   let loss = replay.run(log.commands(flushedIndex), () => old.report.step(0)) ?? log.loss;
-  if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0))
+  if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0, close.record?.lastIndex ?? 0))
     loss ??= `the end of the log in ${old.directory} is gone`;
   if (old.disk.exists(`${root.directory}/${LOG_LOSS_FILE}`)) loss ??= "the node had already lost a part of this log";
+  if (loss === null && close.record === null)
+    old.report.addUnknown(
+      "note",
+      `${root.directory} has no record of a clean close, so nothing proves where its log ended`,
+    );
   const buckets = shard.bucketIds().filter((id) => isUserBucket(id) && shard.keysOf(id).some(() => true));
   const system = systemOf(doubts);
   shard.flush();
@@ -78,6 +91,7 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   const losses = {
     gaps,
     isDamaged,
+    uncertainty,
     loss,
     omitted: loss === null ? [] : keysWrittenAfter(stamp, log.legibleCommands(flushedIndex)),
     lostPasts: lostPasts.union(replay.doubtfulPasts),

@@ -32,6 +32,8 @@ import type { SalvageFinding } from "./salvage-types.ts";
 import { LedgerRewrite, removeIncompleteCollections } from "./structures.ts";
 import type { SystemRecords } from "./system-records.ts";
 import { copyOpenTransactions, TORN, tornAfter } from "./transactions.ts";
+import { closedTables } from "../storage/close-record.ts";
+import { Manifest } from "../storage/manifest.ts";
 import { NewTables, ORIGIN, type ShardHome, WorkShard } from "./work-shard.ts";
 import { ShardIndexes } from "../modules/search/shard/shard-indexes.ts";
 
@@ -58,23 +60,27 @@ export class NewShard {
 
   /** `records` has the catalog if this is shard 0. */
   write(home: ShardHome, records: SystemRecords): void {
+    const { disk } = home.env;
+    const { directory, log, birthShardCount = 0 } = home.options;
+    const hardState = HardStateFile.open(disk, directory, log);
+    using _open = { [Symbol.dispose]: () => hardState.close() };
+    hardState.save(ORIGIN.term, NO_NODE);
     this.#writeTables(home, records);
     this.#buildIndexes(home);
-    const { disk } = home.env;
-    const { directory, log } = home.options;
     beginLogBehind(disk, directory, log, 1, ORIGIN.index, ORIGIN.term);
+    const tables = closedTables(disk, directory, [...Manifest.open(disk, directory, log).records.keys()]);
+    const extent = { firstSegment: 1, flushedIndex: ORIGIN.index, lastIndex: ORIGIN.index };
+    hardState.saveClose({ ...tables, ...extent, dataGeneration: 0, birthShardCount });
   }
 
   #writeTables(home: ShardHome, records: SystemRecords): void {
     const own = this.#own;
-    const hardState = HardStateFile.open(home.env.disk, home.options.directory, home.options.log);
-    using _open = { [Symbol.dispose]: () => hardState.close() };
-    hardState.save(ORIGIN.term, NO_NODE);
     using shard = new WorkShard(own.work);
     using tables = new NewTables(home);
     const doubts = new Doubts(shard, own.gaps);
     const now = shard.tick(own.maxStamp);
     if (doubts.any) removeIncompleteCollections(doubts);
+    this.#reportUncertainty();
     this.#reportShard();
     for (const id of this.#bucketsHere()) this.#reportBucket(id, doubts);
     for (const { bucket, key, doubt } of doubts.marked()) this.#say(bucket, { ...DOUBTS[doubt], key: showKey(key) });
@@ -104,6 +110,19 @@ export class NewShard {
         : number !== undefined && liesIn(catalog.placeOf(name, entry), number);
       return isHere ? [id] : [];
     });
+  }
+
+  /** The buckets do not count as touched, so they keep all that was read. */
+  #reportUncertainty(): void {
+    const { uncertainty } = this.#own;
+    const { report } = this.#from;
+    if (uncertainty === null) return;
+    report.addUnknown("catalog", `${uncertainty}, so keys and definitions of this shard may be missing or outdated`);
+    const what = "keys in this range may be missing, and those that are kept may be outdated or may have been deleted";
+    for (const id of this.#bucketsHere()) {
+      const bucket = this.#buckets.live.get(id)!.name;
+      report.add({ kind: "range", shard: this.#number, bucket, from: null, to: null, what });
+    }
   }
 
   #reportShard(): void {

@@ -17,7 +17,7 @@ import { caught, EnvelopeError } from "../core/errors.ts";
 import { LOCAL_DIRECTORY, nodeId, shardDirectory, shardId } from "../core/ids.ts";
 import { isJson } from "../core/text/exact-json.ts";
 import type { Disk } from "../env/disk.ts";
-import { hardStatePaths } from "../log/hard-state-file.ts";
+import { hardStatePaths, readHardState } from "../log/hard-state-file.ts";
 import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
 import type { LogIdentity } from "../log/log-options.ts";
 import { replaceFile } from "../log/replace-file.ts";
@@ -45,6 +45,8 @@ export class OldNode {
   readonly identity: NodeIdentity | null;
   readonly shardCount: number;
   readonly hasLocal: boolean;
+  /** The number of first shards according to the records of a clean close; 0 if there is none. */
+  readonly #birthCount: number;
   readonly #report: Report;
 
   /** The directory has at least one shard. Throws NEWER_FORMAT. */
@@ -55,7 +57,9 @@ export class OldNode {
     const identity = readable(() => readIdentity(disk, `${directory}/${IDENTITY_FILE}`), report.noteDamage);
     const numbers = disk.list(directory).flatMap((name) => /^shard-(\d+)$/.exec(name)?.[1] ?? []);
     this.identity = identity;
-    this.shardCount = identity?.openedShardCount ?? identity?.shardCount ?? 1 + Math.max(...numbers.map(Number));
+    this.#birthCount = Math.max(...numbers.map((number) => this.#birthCountIn(Number(number))));
+    const foundCount = Math.max(this.#birthCount, 1 + Math.max(...numbers.map(Number)));
+    this.shardCount = identity?.openedShardCount ?? identity?.shardCount ?? foundCount;
     this.hasLocal = identity?.lackingBuckets !== undefined || disk.exists(`${directory}/${LOCAL_DIRECTORY}`);
   }
 
@@ -70,6 +74,13 @@ export class OldNode {
       return hardStateIdentity(bytes);
     }
     return null;
+  }
+
+  #birthCountIn(shard: number): number {
+    const name = shardDirectory(shard);
+    const owner = this.ownerOf(name, shard);
+    const state = owner && caught(() => readHardState(this.disk, `${this.directory}/${name}`, owner).state);
+    return state instanceof EnvelopeError ? 0 : (state?.closed?.birthShardCount ?? 0);
   }
 
   /** The size of the files with keys and values. */
@@ -101,6 +112,8 @@ export class OldNode {
     const logged = decodeRing(stored.doubt === "computed" ? null : stored.value);
     const ring = (own?.epoch ?? 0) > (logged?.epoch ?? 0) ? own : logged;
     if (ring === null) return null;
+    if (this.identity === null && !this.hasLocal)
+      this.#report.addUnknown("catalog", `without node.meta, nothing tells whether ${LOCAL_DIRECTORY} is missing`);
     const hosts = [{ id: nodeId(id), rack: "" }];
     const layout = { number: ring.layout.number + 1, hosts, formerHosts: [], holders: [nodeId(id)] };
     return { ...ring, epoch: ring.epoch + 1, layout: { ...layout, phase: "settled" } };
@@ -125,10 +138,12 @@ export class OldNode {
     if (identity === null) {
       const what = "without node.meta, the placement of the numbered databases is inferred from their keys";
       this.#report.add({ kind: "note", what });
+      if ((added ? loggedCountOf(added) : this.#birthCount) !== shards.length)
+        this.#report.addUnknown("catalog", "without node.meta, nothing tells whether the last shards are missing");
     }
     if (!isAlone) {
       const what = `this was one member of a cluster, so it may lack the last writes; the new database is the single node ${name}`;
-      this.#report.add({ kind: "note", what });
+      this.#report.addUnknown("note", what);
     }
     return {
       clusterId: (isAlone ? oldId : undefined) ?? clusterIdOf(defaults.cluster, [name]),

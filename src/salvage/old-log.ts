@@ -40,7 +40,7 @@ export class OldLog {
   readonly #old: OldShard;
   readonly #pieces: Piece[] = [];
   /** The entry after which the log begins, if it follows a snapshot. */
-  #origin = 0;
+  origin = 0;
 
   constructor(old: OldShard) {
     this.#old = old;
@@ -62,7 +62,7 @@ export class OldLog {
   }
 
   get lastIndex(): number {
-    return this.#pieces.at(-1)?.last ?? this.#origin;
+    return this.#pieces.at(-1)?.last ?? this.origin;
   }
 
   /**
@@ -121,7 +121,7 @@ export class OldLog {
     const hasGroups = (seed: number): boolean => walkSegment(file, segment, seed).some(({ kind }) => kind === "group");
     const seed = header === null ? possibleSeeds(block).find(hasGroups) : segmentChecksum(block);
     if (seed === undefined) return;
-    this.#origin = Math.max(this.#origin, segment.originIndex);
+    this.origin = Math.max(this.origin, segment.originIndex);
     for (const part of walkSegment(file, segment, seed)) {
       if (part.kind === "group") this.#add(file.path, part.group.entries);
       else if (isSuspect(part, segment)) this.#searchDamaged(file, part);

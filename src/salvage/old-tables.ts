@@ -8,7 +8,7 @@ import { assert } from "../core/assert.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import type { FileNumber } from "../core/ids.ts";
 import { MAX_STAMP } from "../core/stamp.ts";
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { DiskFile } from "../env/disk.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import { MergeCursor } from "../storage/cursors/merge-cursor.ts";
 import { decodeEdit, type FlushedPosition, FrameKind, ManifestVersion } from "../storage/manifest-format.ts";
@@ -16,7 +16,7 @@ import { Manifest, storageFiles } from "../storage/manifest.ts";
 import { BlockVersion } from "../storage/table/block-cursor.ts";
 import { BlockPlace } from "../storage/table/block-format.ts";
 import { tableName } from "../storage/table/table-format.ts";
-import type { TreeIdentity } from "../storage/tree-options.ts";
+import type { ShardFiles } from "../storage/close-record.ts";
 import { findValueFile } from "../storage/values/value-file-names.ts";
 import { valueInFile } from "../storage/values/value-file.ts";
 import { ValuePointer } from "../storage/values/value-pointer-format.ts";
@@ -27,10 +27,7 @@ import { OldTable, readable } from "./old-table.ts";
 import type { Report } from "./report.ts";
 
 /** The directory with the data of a damaged shard. */
-export interface OldShard {
-  readonly disk: Disk;
-  readonly directory: string;
-  readonly identity: TreeIdentity;
+export interface OldShard extends ShardFiles {
   readonly report: Report;
 }
 

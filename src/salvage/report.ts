@@ -13,6 +13,8 @@ export class Report {
   keyCount = 0;
   /** Tables are read twice, so this is twice their size. */
   totalBytes = 1;
+  /** What the files cannot tell. */
+  readonly unknowns: string[] = [];
   readonly #file: DiskFile;
   readonly #onProgress: SalvageOptions["onProgress"];
   readonly #counts: Partial<Record<SalvageKind, number>> = {};
@@ -30,6 +32,11 @@ export class Report {
     this.#counts[finding.kind] = (this.#counts[finding.kind] ?? 0) + 1;
     this.#pending += `${visibleJson(JSON.stringify(finding))}\n`;
     if (this.#pending.length >= PENDING_CHARACTERS_MAX) this.#write();
+  }
+
+  addUnknown(kind: "note" | "catalog", what: string): void {
+    this.unknowns.push(what);
+    this.add({ kind, what });
   }
 
   /** Names a damaged file. Other lines say what the damage has cost. */

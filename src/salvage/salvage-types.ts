@@ -13,7 +13,8 @@ export interface SalvageOptions {
 
 /**
  * - `lost`: the value of a key is gone.
- * - `range`: keys from `from` up to, and without, `to` may be missing. A null bound is the end of the bucket.
+ * - `range`: keys from `from` up to, and without, `to` may be missing. A null bound is the end of the bucket. If a
+ *   whole table may be missing, the keys that are kept may also be outdated.
  * - `doubtful`: a key may be older than its last write, may have been deleted, or was computed from such a key.
  * - `collection`: a collection lacks pages, and is left out.
  * - `transaction`: a transaction over shards may be incomplete.

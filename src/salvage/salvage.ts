@@ -54,8 +54,16 @@ class UnmappedDisk extends RealDisk {
   }
 }
 
-/** The package's `salvage`, which embedded.ts describes. After an error, the new directory is empty again. */
-export function salvage(oldPath: string, newPath: string, options: SalvageOptions = {}): SalvageSummary {
+/**
+ * The package's `salvage`, which embedded.ts describes. After an error, the new directory is empty again. What the
+ * files cannot tell is added to `unknowns`.
+ */
+export function salvage(
+  oldPath: string,
+  newPath: string,
+  options: SalvageOptions = {},
+  unknowns: string[] = [],
+): SalvageSummary {
   const disk = new UnmappedDisk();
   const paths = checkedPaths(disk, oldPath, newPath, options);
   const masterKey = options.encryptionKey === undefined ? undefined : parseKey(options.encryptionKey, "encryptionKey");
@@ -75,6 +83,7 @@ export function salvage(oldPath: string, newPath: string, options: SalvageOption
   const report = new Report(file, options.onProgress);
   const old = new OldNode(oldDisk, paths.from, report);
   summary = rebuild(old, paths.to, newDisk, { report, keepDoubtful: options.keepDoubtful === true });
+  unknowns.push(...report.unknowns);
   return summary;
 }
 

@@ -35,7 +35,8 @@ export function salvageUsers(first: GatheredShard, login: OldLogin, report: Repo
   }
   const { census } = content;
   const isCensusLost = recordIn(first, utf8(ACCESS_CENSUS_KEY)).doubt !== null;
-  const mayHaveUsers = login.wasServed && (isCensusLost || (first.loss !== null && !login.isRecorded));
+  const mayHaveUsers =
+    login.wasServed && (isCensusLost || ((first.loss ?? first.uncertainty) !== null && !login.isRecorded));
   const hadUsers = login.requiredFrom > 0 || content.users.size > 0 || mayHaveUsers;
   const isWhole =
     census === null

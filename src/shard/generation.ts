@@ -5,11 +5,12 @@
  */
 import { noteWork } from "../core/bytes/allocation.ts";
 import { at } from "../core/assert.ts";
-import type { EnvelopeError } from "../core/errors.ts";
+import { caught, type EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { entryIndex, longValueBytes } from "../record/entry-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
+import { closedTables } from "../storage/close-record.ts";
 import { dataDirectory } from "../storage/shard-directories.ts";
 import type { KeyRange } from "../storage/table/key-ranges.ts";
 import type { FileClearing } from "./maintenance/file-clearing.ts";
@@ -225,6 +226,22 @@ export class Generation {
     this.#releaseLog();
     if (hasTime()) this.parts.log.endInShortSegment();
     while (hasTime() && this.stepLog(false));
+  }
+
+  /** Saves which files the shard leaves. No start needs that record, so a failure does not fail the stop. */
+  recordClose(): void {
+    const { env, options } = this.#host;
+    const { hardState, log, tree, generation } = this.parts;
+    const tables = tree.liveTables.map(({ record }) => record.number);
+    caught(() =>
+      hardState.saveClose({
+        ...closedTables(env.disk, dataDirectory(options.directory, generation), tables),
+        ...log.extent,
+        dataGeneration: generation,
+        flushedIndex: tree.flushed.index,
+        birthShardCount: options.birthShardCount ?? 0,
+      }),
+    );
   }
 
   close(): void {

@@ -5,6 +5,8 @@
  * Shard thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
+import type { Disk } from "../env/disk.ts";
+import { hintPath, segmentPath } from "../log/log-files.ts";
 import { Log } from "../log/log.ts";
 import type { LogLoss } from "../log/recovery/log-loss.ts";
 import type { LogOptions } from "../log/log-options.ts";
@@ -12,6 +14,8 @@ import { beginLogBehind } from "../log/recovery/log-origin.ts";
 import { provenEnd, setLogAside } from "../log/recovery/damaged-log.ts";
 import { decodeConfiguration } from "../record/configuration-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
+import { lastCloseOf } from "../storage/close-record.ts";
+import { obsoleteSegments } from "../storage/obsolete-segments.ts";
 import type { UnstartedTree } from "../storage/tree.ts";
 import type { ShardEnvironment } from "./shard-options.ts";
 
@@ -24,10 +28,18 @@ export function openLog(
   directory: string,
   { flushed, claims }: UnstartedTree,
 ): Log {
-  const open = (mayCut: boolean): Log => {
-    const log = Log.open(disk, directory, options, claims, mayCut);
+  const shard = { disk, directory, identity: options };
+  const close = lastCloseOf(shard);
+  if (close.mixture !== null) throw new EnvelopeError("CORRUPTION", close.mixture);
+  const open = (mayCut: boolean, obsolete: readonly number[] = []): Log => {
+    const log = Log.open(disk, directory, { ...options, obsolete }, claims, mayCut);
     try {
       checkContinuity(log, flushed, directory);
+      removeSegments(
+        disk,
+        directory,
+        obsolete.filter((id) => !log.hasSegment(id)),
+      );
     } catch (cause) {
       log.close();
       throw cause;
@@ -35,7 +47,7 @@ export function openLog(
     return log;
   };
   try {
-    return open(false);
+    return open(false, obsoleteSegments(shard, close));
   } catch (cause) {
     if (!hasPeers || isOnlyVoter(flushed) || !isLoss(cause, loss)) throw cause;
     logger.error("the log is damaged; the shard goes on without a part of it, and waits for the others", {
@@ -53,6 +65,13 @@ export function openLog(
   const firstId = flushed.index === 0 ? 1 : lastId + 1;
   beginLogBehind(disk, directory, options, firstId, flushed.index, flushed.term);
   return open(false);
+}
+
+/** The removal is durable before the tree starts, because that erases the other traces of an older copy. */
+function removeSegments(disk: Disk, directory: string, ids: readonly number[]): void {
+  for (const id of ids)
+    for (const path of [hintPath(directory, id), segmentPath(directory, id)]) if (disk.exists(path)) disk.remove(path);
+  if (ids.length > 0) disk.syncDirectory(directory);
 }
 
 /** Whether the error means lost entries: damage, or missing files after some were set aside. */

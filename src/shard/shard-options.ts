@@ -13,6 +13,8 @@ export interface ShardOptions {
   readonly shard: ShardId;
   /** The shard's directory; created if it does not exist. */
   readonly directory: string;
+  /** The number of shards with which the database was created. A salvage needs it if `node.meta` is lost. */
+  readonly birthShardCount?: number;
   /** Whether other members may have what this one loses. */
   readonly hasPeers: boolean;
   /** New tables stay in memory, so nothing is compacted. */

@@ -387,6 +387,7 @@ export class Shard {
     const isReplaced = this.#exchange.prepared !== null;
     this.#exchange.close();
     if (!isReplaced) this.#data.tidy(this.#tidyUntilMs);
+    if (!isReplaced) this.#data.recordClose();
     this.#data.close();
     this.#data.parts.hardState.close();
     this.#isStopped = true;

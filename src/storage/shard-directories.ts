@@ -38,6 +38,12 @@ export function dataDirectory(root: string, generation: number): string {
   return generation === 0 ? root : `${root}/generation-${String(generation).padStart(8, "0")}`;
 }
 
+/** The shard's directory, given that of one of its generations. */
+export function rootOf(directory: string): string {
+  const slash = directory.lastIndexOf("/");
+  return GENERATION.test(directory.slice(slash + 1)) ? directory.slice(0, slash) : directory;
+}
+
 /** The existing generations except 0, ascending. */
 export function generationNumbers(disk: Disk, root: string): number[] {
   return numbersOf(disk, root, GENERATION);

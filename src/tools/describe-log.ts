@@ -134,8 +134,13 @@ export function describeHint(file: DiskFile, visit: PartVisitor, withEntries: bo
 }
 
 export function describeHardState(bytes: Uint8Array, path: string, visit: PartVisitor): void {
-  const state = decoded(decodeHardState(bytes, null, path));
-  visit({ kind: "hardState", depth: 0, offset: 0, fields: { ...ownerFields(hardStateIdentity(bytes)), ...state } });
+  const { closed, ...state } = decoded(decodeHardState(bytes, null, path));
+  visit({
+    kind: "hardState",
+    depth: 0,
+    offset: 0,
+    fields: { ...ownerFields(hardStateIdentity(bytes)), ...state, ...closed },
+  });
 }
 
 /** Keys are table keys, which begin with the bucket in four bytes. */

@@ -22,6 +22,8 @@ import { SegmentEntries } from "../log/segments/segment-entries.ts";
 import { SegmentReader } from "../log/segments/segment-reader.ts";
 import type { ScannedGroup } from "../log/segments/segment-scan.ts";
 import { type SegmentPart, walkSegment } from "../log/segments/segment-walk.ts";
+import { lastCloseOf } from "../storage/close-record.ts";
+import { obsoleteSegments } from "../storage/obsolete-segments.ts";
 import type { Check } from "./check.ts";
 
 /** A segment with a valid header. */
@@ -51,7 +53,13 @@ export function verifyLog(
   directory: string,
   identity: LogIdentity,
 ): Pick<LogEntries, "firstIndex" | "lastIndex"> | null {
-  const files = sortLogFiles(check.disk.list(directory));
+  const shard = { disk: check.disk, directory, identity };
+  const close = lastCloseOf(shard);
+  if (close.mixture !== null) check.damage(directory, close.mixture);
+  const obsolete = obsoleteSegments(shard, close);
+  for (const id of obsolete)
+    check.note(segmentPath(directory, id), "left from an older copy; the next start removes it");
+  const files = sortLogFiles(check.disk.list(directory), obsolete);
   const earlierDamage = check.counts.damage;
   const isDamaged = (): boolean => check.counts.damage > earlierDamage;
   const candidates = readHeaders(check, directory, files.segments, identity);
@@ -78,6 +86,8 @@ export function verifyLog(
     if (files.hints.includes(segment.id)) verifyHint(check, hintPath(directory, segment.id), segment, log, reader);
   }
   reader.release(null);
+  if (close.record !== null && log.lastIndex < close.record.lastIndex)
+    check.damage(directory, `the log ends at entry ${log.lastIndex}, but was closed at ${close.record.lastIndex}`);
   return log;
 }
 

@@ -76,7 +76,7 @@ export function recoverLog(
   claims: SegmentClaims,
   mayCut = false,
 ): RecoveredLog {
-  const files = sortLogFiles(disk.list(directory));
+  const files = sortLogFiles(disk.list(directory), options.obsolete);
   refuseMissing(disk, directory, files, options);
   const found = mayCut
     ? lookOnce(disk, directory, files, options, claims, [], true)

@@ -28,9 +28,10 @@ export function findValueFile(disk: Disk, directory: string, file: ValueFileId):
   const stem = stemOf(file);
   if (!isLogSegment(file)) return valueSegmentPath(directory, fileNumber(stem));
   const inLog = segmentPath(directory, stem);
-  if (disk.exists(inLog)) return inLog;
   const kept = keptSegmentPath(directory, stem);
+  // If both names exist, the one in the log is left from an older copy of the directory.
   if (disk.exists(kept)) return kept;
+  if (disk.exists(inLog)) return inLog;
   throw new EnvelopeError("MISSING_FILE", `${inLog} is missing, and tables point to values in it`);
 }
 
