@@ -241,6 +241,8 @@ const READS = [
     batchBytesMax: u32,
     visitsMax: u32,
   }),
+  // Feature.unusedPast. Result: integer, 1 if the bucket has a version of any kind or has had a stored change, else 0.
+  kind("written", 81, {}),
   // A leader sends this only to its own shard. Result: bytes, a CACHE_REPORT with at most `keysMax` evictable keys from
   // the key `from` on. The shard tallies the bucket from the first such read on, until one has `isLast`.
   kind("cache", 90, { onlyExpiring: flag, onlyNearest: flag, from: ownedBlob, keysMax: u32, isLast: flag }),

@@ -189,6 +189,8 @@ export interface Status {
   /** The number of shards that buckets can use. It rises when shards are added. */
   readonly shardCount: number;
   readonly birthShardCount: number;
+  /** Whether there are several shards although neither a setting nor a growth has asked for them. */
+  readonly hasShardsFromCores: boolean;
   /** The points of each shard on the ring that places keys. */
   readonly pointsPerShard: number;
   /** Whether any member has the port for Redis Cluster, whose clients need database 0 to be placed by slots. */

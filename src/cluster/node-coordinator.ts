@@ -180,7 +180,9 @@ function bucketsOf(
       checkAgreed(settings);
       if (isQuorum(given) && keeper === undefined) throw invalidArgument("this node was built without quorum buckets");
       if (isQuorum(given)) yield* keeper!.found();
-      const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : settings;
+      // A bucket that was asked to be spread never moves by itself, so that default is stored.
+      const asked = given.placement === "spread" && features.isAgreed(Feature.growth) && { placement: given.placement };
+      const stored = isQuorum(given) ? { replicas: DEFAULT_REPLICAS, ...settings } : { ...settings, ...asked };
       const discardsKeys = replacedId !== undefined;
       yield* change(name, buckets.create(name, stored, replacedId), { discardsKeys });
     },
@@ -226,6 +228,10 @@ function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
       return catalog.usableShardCount;
     },
     birthShardCount: node.identity.shardCount,
+    get hasShardsFromCores() {
+      const { hasSingleDatabases, shardCount } = node.identity;
+      return hasSingleDatabases && shardCount > 1 && shardCount === catalog.usableShardCount;
+    },
     pointsPerShard: node.tokens.pointsPerShard,
     get wantsSlots() {
       return health.wantsSlots;

@@ -32,7 +32,7 @@ test("a client grows the database, and a unique index follows the place of its b
     { width: 1 },
     { width: 3 },
   ]);
-  expect(await failure(unique("my users"))).toEndWith('BUCKET MOVE "my users" SHARD 0');
+  expect(await failure(unique("my users"))).toEndWith('buckets.move("my users", { shard: 0 })');
   await client.buckets.move("my users", { shard: 2 });
   await unique("my users");
   for (const name of ["narrow", "my users"]) {

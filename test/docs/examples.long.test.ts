@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts";
-import { TestCluster } from "../process/test-cluster.ts";
+import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
 import { PROGRAM } from "../program.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -138,5 +138,18 @@ test("the commands of the README print what it shows", async () => {
   for (const [, command, shown] of typed) {
     const { out } = await run(["sh", "-euc", `${SHELL_PRELUDE}envelopedb ${command}`], server.targets);
     expect(timeless(out)).toBe(timeless(shown));
+  }
+});
+
+test("the recipes print the same against a node with twelve cores", async () => {
+  const large = await TestCluster.start(TWELVE_CORES);
+  servers.push(large);
+  // The last recipe sets the clock of its own process.
+  for (const code of blocksOf(readFileSync(join(ROOT, "docs/guide/recipes.md"), "utf8"), "ts").slice(0, -1)) {
+    const remote = code.replace('open(":memory:")', "connect({ nodes: [process.env.ENVELOPEDB] })");
+    expect(remote).not.toBe(code);
+    writeFileSync(join(directory, "recipe.ts"), `import { connect } from "envelopedb";\n${remote}`);
+    const out = [...code.matchAll(PRINTED)].map(([, printed]) => `${printed}\n`).join("");
+    expect(await run([process.execPath, "recipe.ts"], large.targets)).toEqual({ out, errors: "" });
   }
 });

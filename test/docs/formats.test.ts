@@ -145,6 +145,7 @@ test("kinds of results and types of reads", () => {
       ...{ type: "move", bucket: 1, stamp: { high: 1, low: 1 }, since: null, isOfPages: false, from: NONE },
       ...{ to: { seed: 1, shard: 0, width: 1, hasSlots: false }, pointsPerShard: 1, batchBytesMax: 1, visitsMax: 1 },
     },
+    { type: "written", bucket: 1 },
   ];
   const types = reads.map((read) => [String(firstByte((into) => encodeRead(read, into))), read.type]);
   const documented = rowsIn(sectionOf(PEER, "Forwarding")).map(([number, name]) => [number, name.split(" ")[0]]);

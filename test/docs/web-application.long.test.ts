@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSyn
 import { join } from "node:path";
 import { freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { removeProjects, run, succeed, temporaryProject } from "../package/installed-project.ts";
+import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
 import { until } from "../until.ts";
 import { blocksIn, ROOT, textOf } from "./pages.ts";
 
@@ -125,4 +126,12 @@ test("the data stays through a reload, a bundle, a backup, a server and three no
   await kill(app.child);
   const restarted = start(typed("9003 bun main.ts", base), project);
   expect(await namesIn(restarted, cookie)).toEqual(["ann", "bob", "eve", "joe"]);
+});
+
+test("the example runs against a node with twelve cores", async () => {
+  const server = await TestCluster.start(TWELVE_CORES);
+  await using _ = { [Symbol.asyncDispose]: () => server.stop() };
+  const app = start([process.execPath, "main.ts"], newProject(), { ENVELOPEDB: server.targets });
+  expect(await namesIn(app, await signUp(app, "ann"))).toEqual(["ann"]);
+  await kill(app.child);
 });

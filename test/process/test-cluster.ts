@@ -81,6 +81,14 @@ export interface ClusterShape {
   readonly onEnded?: (node: number, end: { code: number; errors: string; wasAsked: boolean }) => void;
 }
 
+/** A single node that chooses its shards and threads as on a large machine. */
+export const TWELVE_CORES: ClusterShape = {
+  nodes: 1,
+  shards: 4,
+  choosesShards: true,
+  flags: ["--cores", "12", "--memory-bytes", "4GiB"],
+};
+
 /** How a process ended that was not to serve: its exit code and what it wrote. */
 export interface Ended {
   readonly code: number;

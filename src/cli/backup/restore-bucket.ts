@@ -51,8 +51,8 @@ export async function createAnew(links: Links, bucket: SavedBucket, checkPresent
 async function replace(links: Links, { name, profile }: SavedBucket, before: Identity): Promise<void> {
   const { link } = links;
   const fixed = settingsWhere(profile, (row, value) => !row.isChangeable && isSet(row, value));
-  // The server's default integrity must not apply.
-  const exact = { integrity: "none", ...fixed } as const;
+  // The server's default integrity must not apply, and a bucket that was asked to be spread remembers that.
+  const exact = { integrity: "none", ...(profile.placement && { placement: profile.placement }), ...fixed } as const;
   const isGone = async (): Promise<boolean> => (await identityOf(links, name)).seed !== before.seed;
   const isCreated = async (): Promise<boolean> =>
     (await identityOf(links, name)).seed > before.seed && (await kindOfPresent(link, name)) === kindName(profile);

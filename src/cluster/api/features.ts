@@ -123,6 +123,8 @@ export const Feature = {
   cache: CACHE_FEATURE,
   /** An increment gives an expiry to the counter that it creates. */
   expiringCounters: EXPIRING_COUNTERS_FEATURE,
+  /** A bucket with history or changes moves without consent if the read `written` finds nothing under its lock. */
+  unusedPast: 92,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

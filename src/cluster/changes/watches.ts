@@ -26,6 +26,9 @@ const CURSOR_BYTES = 64;
 const CHECK_MS = 1000;
 const CHECKS_PER_PROGRESS = 5;
 
+/** Asks a member whether it has a watch on the bucket with an id. */
+export const WATCHED_TOPIC = "isWatched";
+
 /** `heads` has a page of each shard of the bucket, which are consecutive. */
 type Begin = (heads: readonly FeedPage[], firstShard: number) => void;
 
@@ -48,6 +51,7 @@ export class Watches implements NoticeListener {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#streams = streams;
+    node.questions.serve(WATCHED_TOPIC, (id) => typeof id === "number" && this.#feeds.has(id));
   }
 
   start(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch {

@@ -13,6 +13,11 @@ export interface Growth {
   /** Moves one bucket. An equal move that is under way keeps its ticket. */
   move(bucket: string, target: MoveTarget, options: GrowthOptions): Waiting<number>;
   /**
+   * Moves a new, empty bucket into one shard, unless its creator has asked for `spread` or the move would lose
+   * anything. It waits for the move. Returns why the bucket stays spread, or null.
+   */
+  gatherNew(bucket: string): Waiting<string | null>;
+  /**
    * Cancels the move of a bucket, or with null the growth. Added shards and finished moves stay, and a move that is
    * switching ends by itself. Returns false if there was nothing to cancel.
    */

@@ -8,7 +8,8 @@ import type { BucketRef } from "../api/request.ts";
 /** Redis Cluster has only this database. */
 const SLOTS_BUCKET = "0";
 
-export const FORGET_PAST = "to accept that, repeat the command with --forget-past (FORGETPAST)";
+export const FORGET_PAST =
+  "to accept that, repeat the command with --forget-past (FORGETPAST), or the call with forgetPast";
 export const ARCHIVE_GAP = `the archive of the log would get a gap, and begin with a new backup; ${FORGET_PAST}`;
 
 /** Returns the sentence that refuses the move, or null. */

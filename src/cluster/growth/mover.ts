@@ -14,6 +14,7 @@ import { afterMove, withOutcome } from "./move-records.ts";
 import { changeInPlace, isWidened, liesAt, lostPast, moveRefusal, placeFor, widening } from "./move-rules.ts";
 import { Targets } from "./round-copy.ts";
 import { type MoveHost, RunningMove, SUPERSEDED } from "./running-move.ts";
+import { usedPast } from "./used-past.ts";
 
 /** The pause after an error that may pass. */
 const RETRY_MS = 50;
@@ -140,12 +141,14 @@ export class Mover {
   *#beginOrder(moves: Moves, { ticket, bucket: name, target, forgetPast }: Order): Waiting {
     const { node, dispatcher, records } = this.#host;
     const bucket = node.catalog.ref(name);
+    const isPastUnused = !forgetPast && lostPast(bucket) !== null && (yield* usedPast(this.#host, bucket)) === null;
     const { usableCount } = node.membership.shards;
     const isCopied = !liesAt(bucket, target, usableCount);
     const failure =
       bucket.id === 0
         ? "the bucket has been dropped"
-        : (moveRefusal(bucket, target, usableCount) ?? (isCopied && !forgetPast ? lostPast(bucket) : null));
+        : (moveRefusal(bucket, target, usableCount) ??
+          (isCopied && !forgetPast && !isPastUnused ? lostPast(bucket) : null));
     if (failure === null && isCopied) return yield* this.#begin(moves, ticket, bucket, target);
     const change = failure === null ? changeInPlace(bucket, target) : null;
     if (change !== null) yield* dispatcher.buckets.alter(name, change);

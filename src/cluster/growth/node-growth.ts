@@ -14,12 +14,14 @@ import type {
 import { shardsOf } from "../../core/token-table.ts";
 import { awaited, catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { decodePack } from "../../record/decode-pack.ts";
-import type { Result } from "../../record/result.ts";
+import { orThrow, type Result } from "../../record/result.ts";
+import { bucketKey, decodeBucketEntry, NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { Move, Moves } from "../../record/system/move-format.ts";
 import { stallMsOf } from "../api/cluster-settings.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
 import type { BucketRef } from "../api/request.ts";
+import { catalogValue } from "../catalog/system-access.ts";
 import type { KeyEstimates } from "../key-use/key-estimates.ts";
 import type { Moments } from "../moments/moments.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -30,10 +32,13 @@ import { MoveLock } from "./move-lock.ts";
 import { afterMove, MoveRecords, withOutcome } from "./move-records.ts";
 import { ARCHIVE_GAP, FORGET_PAST, isWidened, liesAt, lostPast, moveRefusal, widening } from "./move-rules.ts";
 import { Mover, type MoverState, toWiden } from "./mover.ts";
-import { progressOf } from "./running-move.ts";
+import { CHANGED, progressOf } from "./running-move.ts";
+import { usedPast } from "./used-past.ts";
 
 /** The record of moves must fit into the smallest memtable. */
 const ORDERS_MAX = 64;
+/** Each change of a bucket ends its move, and an application may create all its indexes at once. */
+const GATHER_TRIES = 16;
 const FIRST_POLL_MS = 10;
 const POLL_MS_MAX = 200;
 const CANCELLED = "it was cancelled";
@@ -147,6 +152,42 @@ export class NodeGrowth implements Growth {
     yield* this.#parts.status.keyEstimates.refresh();
     if (isCopied && !isOrdered)
       yield* this.#room.check([bucket], target.kind === "shard" ? 1 : membership.shards.usableCount);
+    return yield* this.#order(name, target, forgetPast);
+  }
+
+  *gatherNew(name: string): Waiting<string | null> {
+    const { dispatcher } = this.#parts;
+    const bucket = this.#node.catalog.ref(name);
+    const { seed, width } = bucket;
+    // All callers choose the same shard, so they share one move. Keys that were written since its order do not count.
+    const target = { kind: "shard", shard: seed % width } as const;
+    const checked = yield* catching(this.#whyNotGathered(bucket, target));
+    const { orders } = yield* this.#records.read();
+    const isOrdered = orders.some((order) => order.bucket === name && isSameTarget(order.target, target));
+    let obstacle = isOrdered ? null : checked;
+    for (let tries = 0; ; tries++) {
+      yield* dispatcher.buckets.lookUp(name);
+      if (bucket.shard !== null) return null;
+      if (obstacle instanceof EnvelopeError) throw obstacle;
+      if (bucket.seed !== seed || tries === GATHER_TRIES) return CHANGED.message;
+      if (obstacle !== null && obstacle !== CHANGED.message) return obstacle;
+      obstacle = yield* this.ended(yield* this.#order(name, target, false));
+    }
+  }
+
+  *#whyNotGathered(bucket: BucketRef, target: MoveTarget): Waiting<string | null> {
+    const { dispatcher } = this.#parts;
+    const { name, moveCount, width } = bucket;
+    const pages = (yield* this.#firstPages(bucket)).map(orThrow<Result>);
+    if (pages.some((page) => page.kind === "page" && (page.matchCount > 0 || page.next !== null))) return "it has keys";
+    const entry = decodeBucketEntry(name, yield* catalogValue(dispatcher, bucketKey(name)));
+    const isChosen = entry?.profile.placement === "spread" || moveCount > 0 || NUMBERED_BUCKETS.includes(name);
+    if (isChosen) return "that placement was chosen for it";
+    return moveRefusal(bucket, target, width) ?? (yield* usedPast({ node: this.#node, dispatcher }, bucket));
+  }
+
+  /** Logs an order unless an equal one is open, and returns its ticket. */
+  *#order(name: string, target: MoveTarget, forgetPast: boolean): Waiting<number> {
     const { orders } = yield* this.#records.change((moves) => {
       const other = moves.orders.find((order) => order.bucket === name);
       if (other !== undefined && isSameTarget(other.target, target)) return moves;
@@ -233,11 +274,14 @@ export class NodeGrowth implements Growth {
 
   /** It looks only at the beginning of each shard, and so may miss keys behind many deleted ones. */
   *#hasKeys(bucket: BucketRef): Waiting<boolean> {
+    return (yield* this.#firstPages(bucket)).some((page) => page.kind === "page" && page.matchCount > 0);
+  }
+
+  #firstPages(bucket: BucketRef): Waiting<readonly Result[]> {
     const read = { type: "page", bucket: bucket.id, after: null, pattern: null, mode: "keys", ...FIRST_KEYS } as const;
     const pageOf = (shard: number): Waiting<Result> =>
       awaited((done) => this.#parts.dispatcher.submitOwn(shard, { kind: "read", read }, done));
-    const pages = yield* runAll(shardsOf(bucket).map(pageOf));
-    return pages.some((page) => page.kind === "page" && page.matchCount > 0);
+    return runAll(shardsOf(bucket).map(pageOf));
   }
 
   #leftBucket(bucket: BucketRef, shardCount: number): LeftBucket {

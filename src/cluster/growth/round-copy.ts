@@ -41,7 +41,7 @@ const MARK_PAGES = 16;
 const UNEXPECTED = errorResult("PROTOCOL", "a shard has answered a step of a move in an unknown way");
 
 export interface CopyHost {
-  readonly node: RoutingParts & Pick<NodeParts, "environment" | "membership" | "health">;
+  readonly node: RoutingParts & Pick<NodeParts, "environment" | "membership" | "health" | "questions">;
   readonly dispatcher: Dispatcher;
   /** The most versions that the read of one page visits. */
   visitsMax(): number;

@@ -31,6 +31,7 @@ import type { MoveLock } from "./move-lock.ts";
 import { afterMove, type MoveRecords, pinsOf } from "./move-records.ts";
 import { ARCHIVE_GAP } from "./move-rules.ts";
 import { type CopyHost, RoundCopy, type Targets } from "./round-copy.ts";
+import { usedPast } from "./used-past.ts";
 
 /** After a round of at most this time, the next one is tried under the lock. */
 const SHORT_ROUND_MS = 200;
@@ -48,7 +49,7 @@ const REPAIR_PAUSE_MS = 250;
 
 /** Another leader or a cancellation has changed the record. */
 export const SUPERSEDED = new EnvelopeError("UNAVAILABLE", "the move has been taken over or cancelled");
-const CHANGED = new EnvelopeError("CONFLICT", "the bucket was emptied, dropped or altered during its move");
+export const CHANGED = new EnvelopeError("CONFLICT", "the bucket was emptied, dropped or altered during its move");
 
 export interface MoveHost extends CopyHost {
   readonly moments: Moments;
@@ -153,7 +154,7 @@ export class RunningMove {
     const lastRound = function* (this: RunningMove): Waiting<boolean> {
       copy = yield* this.#nextRound();
       yield* this.#copyFor(copy, LOCKED_MS_MAX, true);
-      if (copy.isDone) yield* this.#checkArchive();
+      if (copy.isDone) yield* this.#checkPast();
       return copy.isDone;
     };
     yield* this.#proceed();
@@ -171,11 +172,13 @@ export class RunningMove {
   }
 
   /** An order without consent was accepted for an empty bucket, or before the archive began. */
-  *#checkArchive(): Waiting {
+  *#checkPast(): Waiting {
     const { node, records } = this.#host;
     const order = node.catalog.moves.orders.find(({ ticket }) => ticket === this.#move.ticket);
-    if (order?.forgetPast === false && !this.#keepsArchive && (yield* records.isArchived()))
-      throw invalidArgument(ARCHIVE_GAP);
+    if (order?.forgetPast !== false) return;
+    if (!this.#keepsArchive && (yield* records.isArchived())) throw invalidArgument(ARCHIVE_GAP);
+    const lost = yield* usedPast(this.#host, node.catalog.ref(order.bucket));
+    if (lost !== null) throw invalidArgument(lost);
   }
 
   /** If rounds do not shrink, a part of the copying is done under the lock, which slows the bucket's writers. */

@@ -18,6 +18,7 @@
  * Values longer than the limit in the shard's log are refused here too. Main thread only.
  */
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
+import { showBytes, showCount } from "../../core/text/quantities.ts";
 import type { Clock } from "../../env/clock.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import type { WriteRow } from "../../keys/command.ts";
@@ -159,7 +160,7 @@ export class BucketUsage {
       return TOO_LARGE;
     const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
     if (quota === null) return null;
-    if (type !== CommandType.put && quota.bytes > 0 && !this.#admitsGroupReads(command, quota)) return FULL;
+    if (type !== CommandType.put && quota.bytes > 0 && !this.#admitsGroupReads(command, quota)) return fullError(quota);
     if (!this.#growth.of(command).isAny) return null;
     const growth = this.#growth;
     const { lengths } = this.#usageOf(bucket);
@@ -197,7 +198,7 @@ export class BucketUsage {
     const halfway = (this.#partsMax(quota) + this.#parts(quota, usage.counted, NOTHING)) / 2;
     if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
       this.#count(bucket, usage);
-    if (isRefused) return FULL;
+    if (isRefused) return fullError(quota);
     if (usage.isCounted) usage.countDeadlineMs = null;
     addTo(usage.since, gross);
     addTo(usage.underway, gross);
@@ -299,6 +300,19 @@ export class BucketUsage {
     const walk = { type: "page", bucket, after, examineMax: PAGE_KEYS, bytesMax: PAGE_BYTES_MAX } as const;
     if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiterOf(take))) giveUp();
   }
+}
+
+function fullError(quota: BucketQuota): Result {
+  if (quota.width === 1) return FULL;
+  return errorResult("QUOTA_EXCEEDED", `the bucket has used up its quota ${fullShardText(quota, SLACK)}`);
+}
+
+/** Ends a sentence which says that a spread bucket is full. A shard may hold `partsMax` equal parts. */
+export function fullShardText({ bytes, keys, width }: BucketQuota, partsMax: number): string {
+  const partOf = (limit: number): number => Math.ceil((limit * partsMax) / width);
+  const parts = [bytes > 0 ? showBytes(partOf(bytes)) : [], keys > 0 ? showCount(partOf(keys), "key") : []].flat();
+  const remedy = "delete something, raise the limit, or move the bucket into one shard";
+  return `in one shard, and each of its ${width} shards may hold ${parts.join(" and ")}; ${remedy}`;
 }
 
 export function addTo(amount: Amount, { byteCount, keyCount }: Readonly<Amount>): void {

@@ -62,8 +62,11 @@ export class NodeIndexes implements Subsystem {
     return { index_builds_unfinished: unfinished, index_build_steps: this.#stepCount, index_reads: this.#readCount };
   }
 
-  /** Returns once every shard has the definitions. */
-  *change(bucket: BucketRef, change: IndexChange): Waiting {
+  /**
+   * Returns once every shard has the definitions. `prepare` runs only for a valid change. If it changes the bucket, the
+   * definitions are made again.
+   */
+  *change(bucket: BucketRef, change: IndexChange, prepare?: () => Waiting): Waiting {
     const { features } = this.#node;
     const { buckets } = this.#dispatcher;
     if (!features.isAgreed(Feature.indexes)) throw NOT_UPGRADED;
@@ -74,6 +77,7 @@ export class NodeIndexes implements Subsystem {
       if (indexes === bucket.indexes) return yield* buckets.settings.confirm(bucket);
       if (indexes.some(({ on }) => on === "hash") && !features.isAgreed(Feature.collections)) throw NOT_UPGRADED;
       if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) throw TOO_MANY;
+      if (prepare !== undefined) yield* prepare();
       const altering = buckets.alter(bucket.name, { indexes, ifId, ifRevision });
       const conflict = yield* catching(altering, "CONFLICT");
       if (conflict === undefined) return;

@@ -46,7 +46,10 @@ export function createBucket(actor: Actor, name: string, given: GivenSettings, r
     const contradiction = contradictionIn(settings);
     if (contradiction !== null) throw invalidArgument(contradiction);
     const others = settingsWhere(settings, (row) => !isLimit(row));
-    yield* buckets.create(name, others, replacedId);
+    // Each shard would get only a part of the limit, so the room for one key would depend on the machine.
+    const isSingle =
+      status.hasShardsFromCores && Boolean(settings.quotaBytes || settings.quotaKeys || settings.maxmemory);
+    yield* buckets.create(name, isSingle ? { placement: "single", ...others } : others, replacedId);
     const limits = settingsWhere(settings, (row, wanted) => {
       const present = Number(buckets.ref(name).settings[row.field]);
       return (

@@ -23,6 +23,7 @@ import {
 import type { Result } from "../../record/result.ts";
 import { MOVED_PAGE, type Row, writeRow } from "../../record/system/arrival-format.ts";
 import { isCollection, isVisible, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
+import { headOf } from "../changes/feed-store.ts";
 import { MOMENT_GONE } from "../past/past-reads.ts";
 import { passKey } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -49,6 +50,14 @@ export function answerMoveRead(store: VersionStore, read: ReadOf<"move">, nowMs:
   const walk = new RoundWalk(store, read);
   const next = isOfPages ? walk.pages() : walk.keys();
   return { kind: "bytes", bytes: encodeWhole(MOVED_PAGE, { batches: walk.batches.list(), next }) };
+}
+
+/** Whether the shard keeps any trace of a write to the bucket, even a tombstone. Throws CORRUPTION. */
+export function isWritten(store: VersionStore, bucket: number): boolean {
+  store.undecided.checkBucket(bucket);
+  using cursor = store.cursor();
+  cursor.seek(bucket, EMPTY_BYTES);
+  return (cursor.valid && cursor.bucket === bucket) || headOf(store, bucket) > 0;
 }
 
 /** Each walk returns the key at which the next page begins, or null at the end. */

@@ -27,7 +27,7 @@ import type { Recovered } from "../recovery.ts";
 import type { ReadState } from "../store/read-points.ts";
 import { findGarbage } from "./garbage-walk.ts";
 import { estimateKeys } from "./key-estimate.ts";
-import { answerMoveRead } from "./move-reads.ts";
+import { answerMoveRead, isWritten } from "./move-reads.ts";
 import { readPages } from "./page-reads.ts";
 import { beginSample, beginScan, type ScanWalk } from "./scan-walk.ts";
 import type { VersionStore } from "../store/version-store.ts";
@@ -81,6 +81,8 @@ export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRe
       return answerBackupRead(store, read, nowMs);
     case "move":
       return answerMoveRead(store, read, nowMs);
+    case "written":
+      return integerResult(Number(isWritten(store, read.bucket)));
     case "scan":
       return beginScan(store, read, nowMs);
     case "past":

@@ -152,3 +152,17 @@ test("a restore brings a cache back with its keys, their expiries and its settin
   await fill(to, 400, 400);
   await expectFull(to, "k799");
 });
+
+test("every member knows the size of a cache, and keeps the last one while its leader is down", () => {
+  const { cluster, keeper, leader } = cacheApartFromCatalog();
+  const sizeAt = (name: string) => {
+    let size: unknown;
+    cluster.must(name, function* ({ buckets, cacheSizes }) {
+      size = yield* cacheSizes.of(buckets.ref("c"));
+    });
+    return size;
+  };
+  for (const name of [keeper, leader]) expect(sizeAt(name)).toEqual({ keyCount: 30, byteCount: 110 });
+  cluster.nodes[leader].kill();
+  expect(sizeAt(keeper)).toEqual({ keyCount: 30, byteCount: 110 });
+});

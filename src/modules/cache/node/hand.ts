@@ -26,7 +26,7 @@ import { type BucketRef, type Waiter, waiterOf } from "../../../cluster/api/requ
 import { Write } from "../../../cluster/api/write.ts";
 import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import { NO_WAITER } from "../../../cluster/reads/read-batch.ts";
-import { addTo, type Amount } from "../../../cluster/writes/bucket-usage.ts";
+import { addTo, type Amount, fullShardText } from "../../../cluster/writes/bucket-usage.ts";
 import type { CacheLimit } from "../../../core/bucket-settings.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
@@ -59,11 +59,6 @@ const PAUSE_MS = 2;
  */
 const FLUSH_EVICTIONS_MIN = 4096;
 const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
-
-const PINNED = errorResult(
-  "QUOTA_EXCEEDED",
-  "the cache is full of keys without an expiry, which it does not evict; delete some, or raise its limit",
-);
 
 export interface HandHost {
   readonly clock: Clock;
@@ -150,7 +145,7 @@ export class Hand {
 
   /** Returns the error that refuses a write. If it returns null, the write has been counted. */
   admit(growth: Amount): Result | null {
-    if (this.#isBlocked(growth) && !this.#fits(growth)) return PINNED;
+    if (this.#isBlocked(growth) && !this.#fits(growth)) return pinnedError(this.#rules);
     if (this.#allowance > 0) this.#allowance = Math.max(0, this.#allowance - this.#level(growth));
     if (growth.byteCount >= this.#wanted.byteCount) this.#wanted = NOTHING;
     addTo(this.#since, growth);
@@ -394,6 +389,11 @@ class PageReader {
     this.hash = murmur3(key.bytes, key.start, key.end, bucket);
     return true;
   }
+}
+
+function pinnedError(rules: CacheRules): Result {
+  const rest = rules.width === 1 ? "; delete some, or raise its limit" : `, ${fullShardText(rules, 1)}`;
+  return errorResult("QUOTA_EXCEEDED", `the cache is full of keys without an expiry, which it does not evict${rest}`);
 }
 
 /** The use up to which keys are evicted. */

@@ -42,7 +42,7 @@ function answer(caller: Caller, request: FindRequest): Promise<BinaryReply> {
     shownAs: request,
     start: (actor, isAbandoned) => {
       const account = actor.coordinator.memory.open("passing");
-      return findRequest({ actor, bucket, account, isAbandoned }, request, optionsOf(request));
+      return findRequest({ actor, bucket, account, isAbandoned, isOverHttp: true }, request, optionsOf(request));
     },
   });
 }

@@ -2,6 +2,7 @@
 import { kindRefusal } from "../../../core/bucket-kinds.ts";
 import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
+import { lostPast } from "../../../cluster/growth/move-rules.ts";
 import { bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
@@ -20,11 +21,11 @@ import { isUnready } from "../../../indexing/index-reads.ts";
 import { indexNamed } from "../../../indexing/planner.ts";
 import { typeWarning } from "../../../indexing/type-sample.ts";
 import { Right } from "../../../record/system/access-format.ts";
-import { act, query, type Task } from "../../../server/admin/actor.ts";
+import { act, isOperator, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command/command-rights.ts";
 import { type Requester, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
-import { NodeIndexes } from "../node.ts";
+import { type IndexChange, NodeIndexes } from "../node.ts";
 
 export interface IndexStatus {
   readonly name: string;
@@ -69,10 +70,9 @@ export function createIndex(
     const failed = (yield* statuses(requester, bucket)).find(
       (one) => one.status.name === name && one.status.state === "failed",
     );
-    yield* requester.actor.coordinator.partOf(NodeIndexes).change(bucket, ({ indexes, settings }, number) => {
+    const add: IndexChange = ({ indexes, settings }, number) => {
       const refusal = definition.on === "hash" ? kindRefusal(settings, "collections", "an index on hashes") : null;
       if (refusal !== null) throw invalidArgument(`${refusal}; index JSON (ON JSON)`);
-      if (definition.isUnique) checkOneShard(bucket, features.isAgreed(Feature.growth));
       const same = indexes.find((index) => index.name === name);
       if (same === undefined || same.number === failed?.number)
         return [
@@ -85,7 +85,9 @@ export function createIndex(
         "CONFLICT",
         `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
       );
-    });
+    };
+    const prepare = definition.isUnique ? () => ensureOneShard(requester, bucket) : undefined;
+    yield* requester.actor.coordinator.partOf(NodeIndexes).change(bucket, add, prepare);
     const all = yield* statuses(requester, bucket);
     const index = indexNamed(bucket.indexes, name);
     return yield* withWarning(requester, bucket, index, all[bucket.indexes.indexOf(index)]!.status);
@@ -93,13 +95,28 @@ export function createIndex(
 }
 
 /** Members that cannot grow know the shard of a bucket only if its placement is `single`. */
-function checkOneShard({ name, shard, width, settings }: BucketRef, canGrow: boolean): void {
-  if (settings.placement === "single" || (canGrow && shard !== null)) return;
-  const word = /^[\w.:-]+$/.test(name) ? name : JSON.stringify(name);
-  const remedy = canGrow
-    ? `'${name}' is a plain bucket that is spread over ${width} shards; move it first with BUCKET MOVE ${word} SHARD 0`
-    : 'a plain bucket is spread over all; create the bucket with the placement "single", or upgrade every member';
-  throw invalidArgument(`a unique index needs a bucket in one shard, and ${remedy}`);
+function* ensureOneShard(requester: Requester, bucket: BucketRef): Waiting {
+  const { growth, status } = requester.actor.coordinator;
+  const { name, shard, width, settings } = bucket;
+  const need = "a unique index needs a bucket in one shard";
+  const create = 'create the bucket with the placement "single"';
+  if (settings.placement === "single") return;
+  if (!status.features.isAgreed(Feature.growth))
+    throw invalidArgument(`${need}, and a plain bucket is spread over all; ${create}, or upgrade every member`);
+  const reason = shard === null ? yield* growth.gatherNew(name) : null;
+  if (reason === null) return;
+  const problem = `'${name}' is a plain bucket that stays spread over ${width} shards (${reason})`;
+  throw invalidArgument(`${need}, and ${problem}; ${create}, or ${moveAdvice(requester, bucket)}`);
+}
+
+/** RESP has no command that creates a unique index. */
+function moveAdvice({ actor, isOverHttp }: Requester, bucket: BucketRef): string {
+  const who = isOperator(actor.principal) ? "move it" : "have a user with the right cluster move it";
+  const forgetsPast = lostPast(bucket) !== null;
+  const body = JSON.stringify({ to: "shard", shard: 0, ...(forgetsPast && { forgetPast: true }) });
+  return isOverHttp === true
+    ? `${who} with POST /v1/buckets/${encodeURIComponent(bucket.name)}/move ${body}, or MoveBucket in gRPC`
+    : `${who} with buckets.move(${JSON.stringify(bucket.name)}, { shard: 0 }${forgetsPast ? ", { forgetPast: true }" : ""})`;
 }
 
 /** The entries are removed in the background. Fails with NO_INDEX. */

@@ -25,6 +25,8 @@ const BEGUN = new WeakSet<Requester>();
 export interface Requester {
   /** Without it, a query on hashes finds only keys. */
   readonly hashFields?: HitFields;
+  /** Whether the advice in a refusal names the calls of REST and gRPC instead of those of the client. */
+  readonly isOverHttp?: boolean;
   readonly actor: Actor;
   readonly bucket: string;
   /** The account for the answers of the shards. */

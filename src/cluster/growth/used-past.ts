@@ -1,0 +1,27 @@
+/** Whether a move would lose anything of a bucket that keeps its history or its changes. Main thread only. */
+import { shardsOf } from "../../core/token-table.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
+import type { Result } from "../../record/result.ts";
+import { Feature } from "../api/features.ts";
+import { awaitedValue, type BucketRef } from "../api/request.ts";
+import { WATCHED_TOPIC } from "../changes/watches.ts";
+import { lostPast } from "./move-rules.ts";
+import type { CopyHost } from "./round-copy.ts";
+
+/**
+ * As `lostPast`, but also null if the bucket has no past yet, and no member has a watch on it. The answer about the
+ * past holds only as long as the bucket is locked.
+ */
+export function* usedPast(host: Pick<CopyHost, "node" | "dispatcher">, bucket: BucketRef): Waiting<string | null> {
+  const { node, dispatcher } = host;
+  const { id, seed, name, settings } = bucket;
+  const lost = lostPast(bucket);
+  // The history of an emptied bucket lies under its earlier ids.
+  if (lost === null || id !== seed || !node.features.isAgreed(Feature.unusedPast)) return lost;
+  const ask = (shard: number): Waiting<Result> =>
+    awaitedValue((done) => dispatcher.submitOwn(shard, { kind: "read", read: { type: "written", bucket: id } }, done));
+  const answers = yield* runAll(shardsOf(bucket).map(ask));
+  if (answers.some((answer) => answer.kind !== "integer" || answer.value !== 0n)) return lost;
+  const members = settings.changesMs === 0 ? [] : yield* node.questions.survey<boolean>(WATCHED_TOPIC, id);
+  return members.every(({ report }) => report === false) ? null : `a move could end watches of '${name}'`;
+}
