@@ -45,6 +45,15 @@ test.each([{}, { history: "1h", changes: "1h" }])("a new bucket with %j moves fo
   ).toBe("DUPLICATE");
 });
 
+test("writes that follow the request for the index do not prevent the move", async () => {
+  await using server = await serve({ shards: 3 });
+  const { database } = server;
+  await database.buckets.create("users");
+  const users = database.bucket("users");
+  const [outcome] = await Promise.all([addUnique(database), users.put("a", { mail: "x" })]);
+  expect([outcome, await users.get("a")]).toEqual(["ready", { mail: "x" }]);
+});
+
 const writeAndDelete = (bucket) => bucket.put("a", 1).then(() => bucket.delete("a"));
 const PASTS = [
   ["history", { history: "1h" }, writeAndDelete],
@@ -137,7 +146,7 @@ longTest("each member of a cluster may ask for the same move, and a watch on any
   for (const name of ["free", "watched"]) {
     for (const node of cluster.running) cluster.must(node.name, (one) => one.buckets.lookUp(name));
     for (const node of cluster.running)
-      runCatching(node.coordinator.growth.gatherNew(name), (why) => outcomes[name].push(why));
+      runCatching(node.coordinator.growth.gatherNew(name, false), (why) => outcomes[name].push(why));
     cluster.settle(5000);
   }
   expect(outcomes).toEqual({

@@ -155,13 +155,18 @@ export class NodeGrowth implements Growth {
     return yield* this.#order(name, target, forgetPast);
   }
 
-  *gatherNew(name: string): Waiting<string | null> {
+  *isEmpty(name: string): Waiting<boolean> {
+    const pages = (yield* this.#firstPages(this.#node.catalog.ref(name))).map(orThrow<Result>);
+    return pages.every((page) => page.kind === "page" && page.matchCount === 0 && page.next === null);
+  }
+
+  *gatherNew(name: string, wasEmpty: boolean): Waiting<string | null> {
     const { dispatcher } = this.#parts;
     const bucket = this.#node.catalog.ref(name);
     const { seed, width } = bucket;
     // All callers choose the same shard, so they share one move. Keys that were written since its order do not count.
     const target = { kind: "shard", shard: seed % width } as const;
-    const checked = yield* catching(this.#whyNotGathered(bucket, target));
+    const checked = yield* catching(this.#whyNotGathered(bucket, target, wasEmpty));
     const { orders } = yield* this.#records.read();
     const isOrdered = orders.some((order) => order.bucket === name && isSameTarget(order.target, target));
     let obstacle = isOrdered ? null : checked;
@@ -175,11 +180,10 @@ export class NodeGrowth implements Growth {
     }
   }
 
-  *#whyNotGathered(bucket: BucketRef, target: MoveTarget): Waiting<string | null> {
+  *#whyNotGathered(bucket: BucketRef, target: MoveTarget, wasEmpty: boolean): Waiting<string | null> {
     const { dispatcher } = this.#parts;
     const { name, moveCount, width } = bucket;
-    const pages = (yield* this.#firstPages(bucket)).map(orThrow<Result>);
-    if (pages.some((page) => page.kind === "page" && (page.matchCount > 0 || page.next !== null))) return "it has keys";
+    if (!wasEmpty && !(yield* this.isEmpty(name))) return "it has keys";
     const entry = decodeBucketEntry(name, yield* catalogValue(dispatcher, bucketKey(name)));
     const isChosen = entry?.profile.placement === "spread" || moveCount > 0 || NUMBERED_BUCKETS.includes(name);
     if (isChosen) return "that placement was chosen for it";

@@ -12,6 +12,7 @@ import {
   covers,
   hasWords,
   type IndexDefinition,
+  isRecord,
   parseDefinition,
   quoted,
   type ShownDefinition,
@@ -54,13 +55,17 @@ const HIDDEN_REASON = "the stored values break the rule of the unique index";
  * Answers when every shard has the definition; the build continues. An equal definition changes nothing, unless its
  * build has failed: then it begins again. With `mustBeNew`, any index of this name is a CONFLICT.
  */
-export function createIndex(
+export function* createIndex(
   requester: Requester,
   name: string,
   given: unknown,
   mustBeNew = false,
 ): Waiting<IndexStatus> {
-  return performing(requester, indexAct(requester, "index|create", name), function* (bucket) {
+  const task = indexAct(requester, "index|create", name);
+  // The writes that follow the request must not keep the bucket from moving, so this read precedes the audit record.
+  const mayMove = isRecord(given) && given["unique"] === true && task.permits(requester.actor.principal);
+  const wasEmpty = mayMove && (yield* isSpreadAndEmpty(requester));
+  return yield* performing(requester, task, function* (bucket) {
     const definition = parseDefinition(name, given);
     if (definition.fields.some(({ type }) => type === "searchable"))
       requireFeature(requester, Feature.searchable, "a field of the type searchable");
@@ -86,7 +91,7 @@ export function createIndex(
         `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
       );
     };
-    const prepare = definition.isUnique ? () => ensureOneShard(requester, bucket) : undefined;
+    const prepare = definition.isUnique ? () => ensureOneShard(requester, bucket, wasEmpty) : undefined;
     yield* requester.actor.coordinator.partOf(NodeIndexes).change(bucket, add, prepare);
     const all = yield* statuses(requester, bucket);
     const index = indexNamed(bucket.indexes, name);
@@ -94,8 +99,14 @@ export function createIndex(
   });
 }
 
+/** False also if this node cannot tell yet. The move then asks again. */
+function* isSpreadAndEmpty({ actor: { coordinator }, bucket }: Requester): Waiting<boolean> {
+  const { id, shard } = coordinator.buckets.ref(bucket);
+  return id !== 0 && shard === null && (yield* catching(coordinator.growth.isEmpty(bucket))) === true;
+}
+
 /** Members that cannot grow know the shard of a bucket only if its placement is `single`. */
-function* ensureOneShard(requester: Requester, bucket: BucketRef): Waiting {
+function* ensureOneShard(requester: Requester, bucket: BucketRef, wasEmpty: boolean): Waiting {
   const { growth, status } = requester.actor.coordinator;
   const { name, shard, width, settings } = bucket;
   const need = "a unique index needs a bucket in one shard";
@@ -103,7 +114,7 @@ function* ensureOneShard(requester: Requester, bucket: BucketRef): Waiting {
   if (settings.placement === "single") return;
   if (!status.features.isAgreed(Feature.growth))
     throw invalidArgument(`${need}, and a plain bucket is spread over all; ${create}, or upgrade every member`);
-  const reason = shard === null ? yield* growth.gatherNew(name) : null;
+  const reason = shard === null ? yield* growth.gatherNew(name, wasEmpty) : null;
   if (reason === null) return;
   const problem = `'${name}' is a plain bucket that stays spread over ${width} shards (${reason})`;
   throw invalidArgument(`${need}, and ${problem}; ${create}, or ${moveAdvice(requester, bucket)}`);
