@@ -80,6 +80,8 @@ func (b Bucket[K, V]) GetMany(ctx context.Context, keys ...K) ([]*V, error) {
 	}
 	ctx, cancel := b.db.limited(ctx)
 	defer cancel()
+	ctx, end := b.db.calls.whole(ctx)
+	defer end()
 	replies, errs := make([]*wire.Reply, len(ops)), make([]*Error, len(ops))
 	inParallel(grouped(ops, keysOfRequestMax, func(key []byte) string { return b.db.nodeFor(b.name, key) }), func(group []int) {
 		errs[group[0]] = b.readGroup(ctx, ops, group, replies)
@@ -203,6 +205,8 @@ func (b *Batch[K, V]) Send(ctx context.Context) ([]Result, error) {
 	if err := b.check(false); err != nil || len(b.ops) == 0 {
 		return nil, err.orNil()
 	}
+	ctx, end := b.bucket.db.calls.whole(ctx)
+	defer end()
 	results := make([]Result, len(b.ops))
 	var hasTimedOut atomic.Bool
 	inParallel(grouped(b.ops, len(b.ops), func(key []byte) string { return string(key) }), func(group []int) {

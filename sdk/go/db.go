@@ -100,6 +100,7 @@ type DB struct {
 	heads    sync.Map // It maps the name of a bucket to its *pinnedHead.
 	txSlots  chan struct{}
 	lastTx   atomic.Int64
+	calls    openCalls
 	closing  sync.Once
 }
 
@@ -120,6 +121,7 @@ func Connect(ctx context.Context, config Config) (*DB, error) {
 			return nil, invalid("Trust is not a trust file: %w", err)
 		}
 	}
+	db.calls.all = map[*openCall]struct{}{}
 	db.routes.places = map[string]place{}
 	db.sessions.turn, db.sessions.freed = make(chan struct{}, 1), make(chan struct{}, 1)
 	db.nodes.config, db.nodes.routes, db.nodes.changed = &db.config, &db.routes, make(chan struct{})
@@ -132,16 +134,6 @@ func Connect(ctx context.Context, config Config) (*DB, error) {
 		return nil, err
 	}
 	return db, nil
-}
-
-// Close ends all connections and goroutines of the client. Open calls fail, and a write among them that has been sent
-// has an unknown outcome. The error is always nil.
-func (db *DB) Close() error {
-	db.closing.Do(func() {
-		db.closeSessions()
-		db.nodes.close()
-	})
-	return nil
 }
 
 // Settings are the settings of a bucket under their names in the manual, such as {"changes": "1h"}.

@@ -91,8 +91,8 @@ func TestASilentNodeIsGivenUp(t *testing.T) {
 	check(t, outcome(err), "<nil>")
 }
 
-func TestOpenWritesStayWithinTheWindowAndEndWithTheirContextOrTheClient(t *testing.T) {
-	for _, want := range []string{"CANCELLED unknown", "SHUTTING_DOWN unknown"} {
+func TestOpenWritesStayWithinTheWindowAndEndWithTheirContextButNotWithClose(t *testing.T) {
+	for _, want := range []string{"CANCELLED unknown", "<nil>"} {
 		t.Run(want, func(t *testing.T) {
 			db, node := connectFake(t, Config{}, script{wire.Operation: inTurn(silent)})
 			ctx, cancel := context.WithCancel(t.Context())
@@ -112,11 +112,46 @@ func TestOpenWritesStayWithinTheWindowAndEndWithTheirContextOrTheClient(t *testi
 			if want == "CANCELLED unknown" {
 				cancel()
 			} else {
-				db.Close()
+				startClose(t, db)
+				for _, e := range node.all(wire.Operation) {
+					done(e)
+				}
 			}
 			callers.Wait()
 		})
 	}
+}
+
+func startClose(t *testing.T, db *DB) {
+	go db.Close()
+	eventually(t, "new calls are refused", func() bool { return errors.Is(db.EmptyBucket(t.Context(), "b"), ErrShuttingDown) })
+}
+
+func TestCloseWaitsForAllStepsOfBatchesAndTransactions(t *testing.T) {
+	db, node := connectFake(t, Config{}, script{wire.Operation: inTurn(silent, done)})
+	b, last := db.Bucket("b"), make(chan error, 1)
+	go func() {
+		results, _ := b.Batch().Put("k", 1).Put("k", 2).Send(t.Context())
+		last <- results[1].Err
+	}()
+	eventually(t, "the first step arrives", func() bool { return len(node.all(wire.Operation)) == 1 })
+	check(t, db.Transact(t.Context(), func(ctx context.Context, tx *Tx) error {
+		startClose(t, db)
+		_, nested := b.Put(ctx, "n", 1)
+		_, own := b.In(tx).Put(ctx, "t", 1)
+		return errors.Join(nested, own)
+	}), "<nil>")
+	done(node.all(wire.Operation)[0])
+	check(t, <-last, "<nil>")
+}
+
+func TestCloseDoesNotWaitForTheTransactionThatCallsIt(t *testing.T) {
+	db, _ := connectFake(t, Config{}, script{})
+	check(t, outcome(db.Transact(t.Context(), func(ctx context.Context, tx *Tx) error {
+		db.Close()
+		_, err := db.Bucket("b").In(tx).Put(ctx, "k", 1)
+		return err
+	})), "SHUTTING_DOWN safe")
 }
 
 func TestABatchSendsNoStepsAfterATimeout(t *testing.T) {

@@ -208,6 +208,12 @@ func (fields orderedFields) MarshalJSON() ([]byte, error) {
 // An index of the same name and definition is no error.
 func (b Bucket[K, V]) CreateIndex(ctx context.Context, name string, index Index[K]) error {
 	options := map[string]any{"fields": orderedFields(index.Fields), "unique": index.Unique}
+	// A build may take hours and continues without this client, so Close waits for only one timeout.
+	limited, cancel := b.db.limited(ctx)
+	defer cancel()
+	call := b.db.calls.begin(limited, false)
+	defer b.db.calls.end(call)
+	ctx = b.db.calls.within(ctx, call)
 	// An equal definition changes nothing, so the request may be repeated like a read.
 	reply, err := b.query(ctx, newRequest(wire.CreateIndex, reads, wire.Indexes, b.name, name), options, index.Prefix)
 	for pause := 2 * time.Millisecond; err == nil; pause = min(2*pause, indexPollMax) {

@@ -51,7 +51,20 @@ func remainingMs(ctx context.Context) int64 {
 	return min(max(time.Until(deadline).Milliseconds()+1, 1), 1<<31-1)
 }
 
+// perform executes a request of the program, for which Close waits.
 func (db *DB) perform(ctx context.Context, r *request) (*wire.Reply, *Error) {
+	ctx, cancel := db.limited(ctx)
+	defer cancel()
+	call := db.calls.begin(ctx, false)
+	if call == nil {
+		return nil, closed()
+	}
+	defer db.calls.end(call)
+	return db.execute(ctx, r)
+}
+
+// execute also serves the client's own requests and its streams, which Close neither refuses nor waits for.
+func (db *DB) execute(ctx context.Context, r *request) (*wire.Reply, *Error) {
 	ctx, cancel := db.limited(ctx)
 	defer cancel()
 	if r.effect != writes || db.routes.isQuorum(r.bucket) {

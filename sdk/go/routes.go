@@ -131,7 +131,7 @@ func (db *DB) nodeFor(bucket string, key []byte) string {
 
 // askPlace ignores a failure, because the call on the bucket reports it.
 func (db *DB) askPlace(bucket string) {
-	reply, err := db.perform(db.nodes.life, newRequest(wire.Describe, reads, wire.Buckets, bucket, false))
+	reply, err := db.execute(db.nodes.life, newRequest(wire.Describe, reads, wire.Buckets, bucket, false))
 	db.routes.mu.Lock()
 	defer db.routes.mu.Unlock()
 	if err != nil || len(reply.Buckets) == 0 {

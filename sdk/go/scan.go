@@ -42,7 +42,7 @@ func (s *stream) next(ctx context.Context) (*wire.Reply, *Error) {
 		sleep(ctx, backoff(0))
 	}
 	r := s.rest()
-	page, err := s.db.perform(ctx, r)
+	page, err := s.db.execute(ctx, r)
 	if err == nil {
 		s.request, s.consumed = r, 0
 	}

@@ -89,7 +89,7 @@ func (db *DB) acquire(ctx context.Context, once *wire.Once) (*session, *Error) {
 			}
 		}
 		openedAt := time.Now()
-		reply, err := db.perform(ctx, newRequest(wire.OpenSession, reads, wire.Session, sessionTTL.Milliseconds()))
+		reply, err := db.execute(ctx, newRequest(wire.OpenSession, reads, wire.Session, sessionTTL.Milliseconds()))
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (db *DB) closeSessions() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	for _, one := range idle {
-		db.perform(ctx, newRequest(wire.CloseSession, reads, wire.Done, one.number))
+		db.execute(ctx, newRequest(wire.CloseSession, reads, wire.Done, one.number))
 	}
 }
 

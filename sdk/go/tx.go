@@ -35,6 +35,12 @@ type Tx struct {
 func (db *DB) Transact(ctx context.Context, work func(ctx context.Context, tx *Tx) error) error {
 	ctx, cancel := db.limited(ctx)
 	defer cancel()
+	call := db.calls.begin(ctx, true)
+	if call == nil {
+		return closed()
+	}
+	defer db.calls.end(call)
+	ctx = db.calls.within(ctx, call)
 	if err := enter(ctx, db.txSlots); err != nil {
 		return err
 	}
@@ -155,7 +161,7 @@ func (tx *Tx) commit(ctx context.Context) (err *Error) {
 	if err.Code == ErrSessionGone {
 		return failure(ErrUnavailable, RetrySafe, "the session had ended before the commit")
 	}
-	settled, unsettled := tx.db.perform(ctx, newRequest(wire.Settle, reads, wire.Flag, &once))
+	settled, unsettled := tx.db.execute(ctx, newRequest(wire.Settle, reads, wire.Flag, &once))
 	switch {
 	case unsettled != nil:
 		return failure(ErrUnknownOutcome, RetryUnknown, "no node could tell the outcome of the commit: %s", unsettled.Message)

@@ -39,6 +39,8 @@ func (b Bucket[K, V]) GetVerified(ctx context.Context, key K) (value V, _ error)
 	}
 	ctx, cancel := b.db.limited(ctx)
 	defer cancel()
+	ctx, end := b.db.calls.whole(ctx)
+	defer end()
 	proven, err := b.proveAndPin(ctx, stored)
 	if err != nil {
 		return value, err

@@ -77,6 +77,45 @@ def test_closing_ends_a_watch_in_another_thread(db, bucket):
         bucket.put("k", 1)
 
 
+def test_closing_waits_for_whole_calls_and_refuses_new_ones(node, bucket):
+    async def main():
+        db = await envelopedb.aio.connect(node.address, **PATIENT)
+        own, gate = db.bucket(bucket.name), asyncio.Event()
+        batch = own.batch()
+        for _ in range(20):
+            batch.increment("n")
+
+        async def work(tx):
+            await gate.wait()
+            await tx.bucket(own).put("t", await own.increment("nested"))
+
+        calls = asyncio.gather(batch.commit(), db.transaction(work), own.put("p", 1), db.close())
+        await asyncio.sleep(0.01)
+        with pytest.raises(errors.ShuttingDownError):
+            await own.put("late", 1)
+        gate.set()
+        await calls
+
+    asyncio.run(main())
+    assert bucket.get_many(["n", "t", "p", "late"]) == [20, 1, 1, None]
+
+
+def test_a_transaction_that_closes_waits_for_other_threads_but_not_for_itself(db, bucket):
+    begun = threading.Event()
+
+    def slow(tx):
+        begun.set()
+        time.sleep(0.1)
+        return tx.bucket(bucket).increment("n")
+
+    with ThreadPoolExecutor(1) as pool:
+        other = pool.submit(db.transaction, slow)
+        assert begun.wait(60)
+        with pytest.raises(errors.ShuttingDownError):
+            db.transaction(lambda tx: (db.close(), tx.bucket(bucket).put("k", 1)))
+        assert other.result(60) == 1
+
+
 def test_a_silent_node_is_given_up_and_the_write_happens_once(node, db, bucket):
     bucket.increment("n")
     first = db._caller.nodes.pick(None)

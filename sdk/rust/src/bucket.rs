@@ -302,13 +302,16 @@ impl<C> Bucket<C> {
         C: Decode<T>,
     {
         let gets = keys.into_iter().map(|key| Operation::get(key, false)).collect::<Result<Vec<_>>>()?;
-        let mut values = Vec::with_capacity(gets.len());
-        while values.len() < gets.len() {
-            for outcome in self.target.wave(&gets[values.len()..]).await {
-                values.push(value_of::<C, T>(&gets[values.len()].key, outcome?)?);
+        let waves = async {
+            let mut values = Vec::with_capacity(gets.len());
+            while values.len() < gets.len() {
+                for outcome in self.target.wave(&gets[values.len()..]).await {
+                    values.push(value_of::<C, T>(&gets[values.len()].key, outcome?)?);
+                }
             }
-        }
-        Ok(values)
+            Ok(values)
+        };
+        self.target.db.clone().whole(waves).await
     }
 
     /// Like `get` in a ledger or a state bucket, but the value comes from a proof. The client needs
@@ -318,7 +321,8 @@ impl<C> Bucket<C> {
         C: Decode<T>,
     {
         let (key, Target { db, name, .. }) = (whole_key(key)?, &*self.target);
-        let stored = tokio::time::timeout(db.timeout, db.verifier.read(&db.caller, db.timeout, name, &key.0)).await;
+        let read = db.clone().whole(db.verifier.read(&db.caller, db.timeout, name, &key.0));
+        let stored = tokio::time::timeout(db.timeout, read).await;
         stored.map_err(|_| Error::too_late(false, None))??.map(|stored| decode::<C, T>(&key, stored)).transpose()
     }
 }

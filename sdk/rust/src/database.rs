@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use crate::proof::Verifier;
-use crate::transport::{Caller, Effect};
+use crate::transport::{Caller, Effect, Wait};
 use crate::wire::{Body, reply, request};
 use crate::{BucketInfo, Code, Head, Result, lock};
 
@@ -41,6 +41,11 @@ impl Database {
 
     pub(crate) fn deadline(&self) -> Instant {
         Instant::now() + self.timeout
+    }
+
+    /// Runs a call whose requests each have their own timeout. `close` waits for all of them.
+    pub(crate) async fn whole<F: Future>(self, steps: F) -> F::Output {
+        self.caller.calls.whole(Wait::Renewed(self.deadline()), steps).await
     }
 
     /// Returns a handle whose calls, transactions and buckets have another timeout.
@@ -95,7 +100,7 @@ impl Database {
         lock(&self.verifier.heads).remove(bucket);
     }
 
-    /// Closes the sessions and connections of all clones. Calls that are still running fail.
+    /// Refuses new calls of all clones, waits for the open ones within their timeouts, and closes the connections.
     pub async fn close(&self) {
         self.caller.close().await;
     }
@@ -132,7 +137,7 @@ impl IntoFuture for BucketSettings {
     fn into_future(self) -> Self::IntoFuture {
         let Self { db, name, creates, may_exist, settings } = self;
         let fields = body![creates, Body::of(settings.iter().map(|(name, value)| body![name, value]))];
-        Box::pin(async move {
+        Box::pin(db.clone().whole(async move {
             let exists = match db.administer(request::SET_BUCKET, &name, fields).await {
                 Err(error) if may_exist && error.code() == Code::BucketExists => error,
                 outcome => return outcome,
@@ -142,6 +147,6 @@ impl IntoFuture for BucketSettings {
             let Some(wanted) = wanted.filter(|wanted| wanted != "none") else { return Ok(()) };
             let fits = |info: &BucketInfo| info.name == name && info.settings.get("integrity") == Some(&wanted);
             if db.list_buckets().await?.iter().any(fits) { Ok(()) } else { Err(exists) }
-        })
+        }))
     }
 }

@@ -128,6 +128,10 @@ impl Error {
         Self::new(Code::Unavailable, Retry::Safe, message)
     }
 
+    pub(crate) fn closed() -> Self {
+        Self::new(Code::ShuttingDown, Retry::Never, "the database was closed")
+    }
+
     /// A reply that cannot be read says nothing about the fate of its request.
     pub(crate) fn protocol(message: impl Into<String>) -> Self {
         Self::new(Code::Protocol, Retry::Unknown, message)

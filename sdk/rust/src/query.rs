@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use crate::bucket::Target;
 use crate::error::Flaw;
 use crate::scan::{Stored, decoded, flattened};
-use crate::transport::Effect;
+use crate::transport::{Effect, Wait};
 use crate::wire::{Body, Fields, Reply, reply, request};
 use crate::{Bucket, Code, Decode, Entries, Entry, Error, Json, Key, Result, Retry, ToKey};
 
@@ -165,7 +165,9 @@ impl IntoFuture for CreateIndex {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.create())
+        // A build may take hours and continues without this client, so `close` waits for only one timeout.
+        let db = self.options.target.db.clone();
+        Box::pin(async move { db.caller.calls.whole(Wait::Until(db.deadline()), self.create()).await })
     }
 }
 

@@ -289,11 +289,25 @@ async fn a_lost_write_without_a_session_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn closing_keeps_a_session_with_an_open_write() {
+async fn closing_waits_for_whole_calls_but_not_for_the_transaction_that_closes() {
+    let (_node, db) = Node::with_client(|_, _| Act::Send(reply::INTEGER, body![7_u8])).await;
+    let bucket = db.bucket("b");
+    let batch = (0..20).fold(bucket.batch(), |batch, _| batch.push(bucket.increment("n", 1)));
+    let slow = db.transaction(|_| sleep(Duration::from_millis(50)).then(|()| bucket.increment("n", 1).into_future()));
+    let closing = db.transaction(|tx| db.close().then(move |()| tx.bucket("b").increment("n", 1).into_future()));
+    let (results, slow, closing) = tokio::join!(batch.into_future(), slow, closing);
+    assert!(results.unwrap().iter().all(Result::is_ok));
+    assert_eq!((slow.unwrap(), fate(closing).0), (7, Code::ShuttingDown));
+}
+
+#[tokio::test]
+async fn closing_refuses_new_calls_and_keeps_the_session_of_a_write_that_is_not_polled() {
     let (node, db) = Node::with_client(|_, _| Act::Hold).await;
-    let closing = node.sees(request::OPERATION, 1).then(|()| db.close());
-    let (outcome, ()) = tokio::join!(db.bucket("b").increment("n", 1).into_future(), closing);
-    assert_eq!(fate(outcome).1, Retry::Unknown);
+    let mut write = db.bucket("b").with_timeout(Duration::from_secs(2)).increment("n", 1).into_future();
+    futures_util::future::select(&mut write, Box::pin(node.sees(request::OPERATION, 1))).await;
+    let late = sleep(Duration::from_millis(10)).then(|()| db.bucket("b").increment("n", 1).into_future());
+    assert_eq!(fate(tokio::join!(db.close(), late).1), (Code::ShuttingDown, Retry::Never));
+    assert_eq!(fate(write.await).1, Retry::Unknown);
     assert!(node.requests(request::CLOSE_SESSION).is_empty());
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::transport::{Connection, Effect, Grant, Route, pause_of, remaining_ms};
+use crate::transport::{Connection, Effect, Grant, Route, Wait, pause_of, remaining_ms};
 use crate::wire::{Body, Operation, Reply, operation, reply, request};
 use crate::{Code, Database, Error, Result, Retry};
 
@@ -226,16 +226,21 @@ impl Database {
     {
         let (number, deadline) =
             (NUMBERS.fetch_add(1, Ordering::Relaxed), Instant::now() + self.timeout.min(TIMEOUT_MAX));
-        let mut runs = Runs { db: self, number, deadline, attempts: 0, outages: 0, open: None, last: None };
-        loop {
-            let transaction = runs.begin().await?;
-            let result = work(transaction.clone()).await;
-            match runs.finish(&transaction.0, result.is_ok()).await {
-                Ok(false) => {}
-                Ok(true) => return result,
-                // The error of the function may say more than the failure that has caused it.
-                Err(error) => return result.and(Err(error.into())),
+        let attempts = async move {
+            // The requests of a run go straight to its connection, so a closing client must refuse it here.
+            self.caller.calls.begin(Wait::Until(deadline))?;
+            let mut runs = Runs { db: self, number, deadline, attempts: 0, outages: 0, open: None, last: None };
+            loop {
+                let transaction = runs.begin().await?;
+                let result = work(transaction.clone()).await;
+                match runs.finish(&transaction.0, result.is_ok()).await {
+                    Ok(false) => {}
+                    Ok(true) => return result,
+                    // The error of the function may say more than the failure that has caused it.
+                    Err(error) => return result.and(Err(error.into())),
+                }
             }
-        }
+        };
+        self.caller.calls.whole(Wait::Until(deadline), attempts).await
     }
 }

@@ -260,6 +260,6 @@ impl IntoFuture for Batch {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.commit())
+        Box::pin(self.target.db.clone().whole(self.commit()))
     }
 }

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::connection::Subscription;
 use super::nodes::Nodes;
+use super::open_calls::{OpenCalls, Wait};
 use super::routes::{BucketInfo, Place, Route};
 use super::sessions::{Sessions, TTL};
 use super::{Connection, Dial, Grant, pause_of};
@@ -44,6 +45,7 @@ pub fn remaining_ms(deadline: Instant) -> Option<u64> {
 
 pub struct Caller {
     pub nodes: Arc<Nodes>,
+    pub calls: OpenCalls,
     is_exactly_once: bool,
     sessions: Arc<Sessions>,
     opening: tokio::sync::Mutex<()>,
@@ -59,8 +61,8 @@ impl Drop for Caller {
 
 impl Caller {
     pub fn new(dial: Dial, is_exactly_once: bool) -> Arc<Self> {
-        let (sessions, opening, places) = Default::default();
-        Arc::new(Self { nodes: Nodes::new(dial), is_exactly_once, sessions, opening, places })
+        let (calls, sessions, opening, places) = Default::default();
+        Arc::new(Self { nodes: Nodes::new(dial), calls, is_exactly_once, sessions, opening, places })
     }
 
     /// Performs a request that any node may answer.
@@ -70,6 +72,16 @@ impl Caller {
 
     /// Returns the reply, which is no error.
     pub async fn call(self: &Arc<Self>, request: Request<'_>, deadline: Instant) -> Result<Reply> {
+        let _open = self.calls.begin(Wait::Until(deadline))?;
+        self.execute(request, deadline).await
+    }
+
+    /// Performs a request of the client itself, which `close` neither refuses nor waits for.
+    async fn ask_own(self: &Arc<Self>, effect: Effect, kind: u8, fields: Body, deadline: Instant) -> Result<Reply> {
+        self.execute(Request { kind, effect, route: Route::ANY, fields }, deadline).await
+    }
+
+    async fn execute(self: &Arc<Self>, request: Request<'_>, deadline: Instant) -> Result<Reply> {
         let mut call = Call { caller: self, request, attempts: Attempts::default(), is_sent: false, doubt: None };
         let error = match timeout_at(deadline, call.run(deadline)).await {
             Ok(Ok(answer)) => return Ok(answer),
@@ -105,7 +117,7 @@ impl Caller {
                 }
                 if self.sessions.make_room() {
                     let (now, ttl) = (Instant::now(), body![milliseconds(TTL)]);
-                    let opened = self.ask(Effect::Read, request::OPEN_SESSION, ttl, deadline).await?;
+                    let opened = self.ask_own(Effect::Read, request::OPEN_SESSION, ttl, deadline).await?;
                     self.sessions.add(opened.expect(reply::SESSION)?.int()?, now);
                 } else {
                     timeout(OWN_TIMEOUT, self.sessions.released.notified()).await.ok();
@@ -133,7 +145,7 @@ impl Caller {
         let (caller, bucket) = (self.clone(), bucket.to_owned());
         // The error of this task is dropped, because the call on the bucket reports the same.
         tokio::spawn(async move {
-            let found = caller.ask(Effect::Read, request::DESCRIBE_BUCKET, body![bucket, false], now + OWN_TIMEOUT);
+            let found = caller.ask_own(Effect::Read, request::DESCRIBE_BUCKET, body![bucket, false], now + OWN_TIMEOUT);
             let infos = found.await?.expect(reply::BUCKETS)?.rows(BucketInfo::read)?;
             let place = infos.first().map(|info| Place { seed: info.seed, shard: info.shard });
             lock(&caller.places).insert(bucket, (place, now + PLACE_AGE_MAX));
@@ -158,9 +170,10 @@ impl Caller {
     }
 
     pub async fn close(self: &Arc<Self>) {
+        self.calls.drain().await;
         // The cluster ends a session by itself if this fails.
         let deadline = Instant::now() + OWN_TIMEOUT;
-        let close = |number: u64| self.ask(Effect::Admin, request::CLOSE_SESSION, body![number], deadline);
+        let close = |number: u64| self.ask_own(Effect::Admin, request::CLOSE_SESSION, body![number], deadline);
         join_all(self.sessions.take_idle().into_iter().map(close)).await;
         self.nodes.close();
     }

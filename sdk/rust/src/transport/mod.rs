@@ -3,6 +3,7 @@
 mod caller;
 mod connection;
 mod nodes;
+mod open_calls;
 mod routes;
 mod sessions;
 
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 pub use caller::{Caller, Effect, Pages, Request, remaining_ms};
 pub use connection::{Connection, Dial, Login};
+pub use open_calls::Wait;
 pub use routes::{Address, BucketInfo, Route};
 #[cfg(test)]
 pub use routes::{Topology, murmur3};

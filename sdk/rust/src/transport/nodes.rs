@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::routes::{Place, Route, Topology, murmur3};
 use super::{Address, Connection, Dial, pause_of};
-use crate::{Code, Error, Result, Retry, lock, process_id};
+use crate::{Error, Result, Retry, lock, process_id};
 
 const NODES_MAX: usize = 1024;
 /// A caller without a connection looks this often for a node whose pause has ended.
@@ -130,7 +130,7 @@ impl Nodes {
     fn check_failures(&self, since: Instant, is_hasty: bool) -> Result<()> {
         let state = lock(&self.state);
         if state.is_closed {
-            return Err(Error::new(Code::ShuttingDown, Retry::Never, "the database was closed"));
+            return Err(Error::closed());
         }
         let failures = state.nodes.iter().map(|node| node.failure.as_ref().filter(|(at, _)| *at >= since));
         let Some(failures) = failures.collect::<Option<Vec<_>>>() else { return Ok(()) };

@@ -138,18 +138,23 @@ class Bucket(Keys[T]):
     ) -> None:
         """Creates an index of these paths and types, and waits until it is built. An equal index is no error."""
         definition = arguments.query(prefix, fields=dict(fields), unique=unique)
-        indexes = await self._ask(wire.CREATE_INDEX, [arguments.name_of("an index", name), *definition], wire.INDEXES)
-        pause = 0.002
-        while wait:
-            index = next((one for one in indexes[0] if one[0] == name), None)
-            if index is None:
-                raise NoIndexError(f"the index {name!r} was dropped during its build")
-            if index[3] == _INDEX_READY:
-                return
-            if index[7] is not None:
-                raise (TooLargeError if " entries" in index[7] and "at most" in index[7] else DuplicateError)(index[7])
-            await runtime.sleep(pause := min(2 * pause, _INDEX_POLL_MAX))
-            indexes = await self._ask(wire.LIST_INDEXES, [], wire.INDEXES)
+        with self._caller.whole(self._terms.timeout):
+            indexes = await self._ask(
+                wire.CREATE_INDEX, [arguments.name_of("an index", name), *definition], wire.INDEXES
+            )
+            pause = 0.002
+            while wait:
+                index = next((one for one in indexes[0] if one[0] == name), None)
+                if index is None:
+                    raise NoIndexError(f"the index {name!r} was dropped during its build")
+                if index[3] == _INDEX_READY:
+                    return
+                if index[7] is not None:
+                    raise (TooLargeError if " entries" in index[7] and "at most" in index[7] else DuplicateError)(
+                        index[7]
+                    )
+                await runtime.sleep(pause := min(2 * pause, _INDEX_POLL_MAX))
+                indexes = await self._ask(wire.LIST_INDEXES, [], wire.INDEXES)
 
     async def drop_index(self, name: str) -> None:
         await self._ask(wire.DROP_INDEX, [arguments.name_of("an index", name)], wire.DONE, Effect.ADMIN)
@@ -211,14 +216,14 @@ class Bucket(Keys[T]):
             stored = await self._prove(raw, deadline)
         else:
             # Two heads of a ledger could extend the last one and still contradict each other, so reads take turns.
-            caller.notice_fork()
-            turn = caller.verifying.setdefault(self.name, runtime.Mutex())
-            if not await turn.acquire(deadline):
-                raise too_late(False)
-            try:
-                stored = await self._prove(raw, deadline)
-            finally:
-                turn.release()
+            with caller.whole(self._terms.timeout):
+                turn = caller.verifying.setdefault(self.name, runtime.Mutex())
+                if not await turn.acquire(deadline):
+                    raise too_late(False)
+                try:
+                    stored = await self._prove(raw, deadline)
+                finally:
+                    turn.release()
         return default if stored is None else self._decode(raw, stored)
 
     async def _prove(self, key: bytes, deadline: float) -> bytes | None:

@@ -12,6 +12,7 @@ from typing import Any
 
 from .. import _asyncio as runtime
 from .. import _wire as wire
+from .._open_calls import OpenCall, OpenCalls, closed_error
 from .._routes import Place
 from .._sessions import TTL, Grant, Session, Sessions
 from .._settings import Settings
@@ -28,7 +29,7 @@ _OF_COMMAND |= {"INVALID_ARGUMENT", "CROSS_SHARD", "APPEND_ONLY", "DUPLICATE"}
 # A bucket that was dropped and created again has another place.
 _PLACE_AGE_MAX, _PLACES_MAX, _ASK_TIMEOUT = 60.0, 4096, 1.0
 _WAVE_CALLS_MAX = 128
-_WINDOW_LOOK = 0.002
+_WINDOW_LOOK = _DRAIN_POLL = 0.002
 
 
 class Effect(enum.Enum):
@@ -73,9 +74,15 @@ class Caller:
 
     def _reset(self) -> None:
         self.sessions = Sessions()
+        self._open_calls = OpenCalls()
         self.verifying: dict[str, runtime.Mutex] = {}
         self._opening = runtime.Mutex()
         self._places: dict[str, tuple[Place | None, float]] = {}
+
+    def whole(self, timeout: float) -> OpenCall:
+        """Returns the block of a call. `close` waits for it, and lets it make further requests."""
+        self.notice_fork()
+        return OpenCall(self._open_calls, monotonic() + timeout)
 
     async def ask(self, effect: Effect, kind: int, fields: list[Any], answer: int, timeout: float) -> list[Any]:
         """Performs a request that any node may answer."""
@@ -83,6 +90,13 @@ class Caller:
 
     async def pipeline(self, calls: Iterable["Call"]) -> list[wire.Reply | EnvelopeError]:
         """Sends calls in waves, and returns their outcomes in order. Writes of one key are never in the same wave."""
+        if self._open_calls.refuses():
+            return [closed_error() for _ in calls]
+        # Each wave has its own timeout.
+        with self.whole(math.inf):
+            return await self._send_waves(calls)
+
+    async def _send_waves(self, calls: Iterable["Call"]) -> list[wire.Reply | EnvelopeError]:
         outcomes: list[wire.Reply | EnvelopeError] = []
         wave: list[Call] = []
         written: set[bytes | None] = set()
@@ -167,13 +181,18 @@ class Caller:
 
     async def close(self) -> None:
         self.notice_fork()
-        sessions = self.sessions.take_idle()
-        calls = [Call(self, Effect.ADMIN, wire.CLOSE_SESSION, [one.number], _ASK_TIMEOUT) for one in sessions]
         try:
+            # Tasks that were created before this call get their first turn.
+            await runtime.sleep(0)
+            self._open_calls.begin_closing()
+            while not self._open_calls.is_drained():
+                await runtime.sleep(_DRAIN_POLL)
+            sessions = self.sessions.take_idle()
+            calls = [Call(self, Effect.ADMIN, wire.CLOSE_SESSION, [one.number], _ASK_TIMEOUT) for one in sessions]
             for call in [call for call in calls if call.start()]:
                 # The cluster closes the session after its lifetime.
                 with contextlib.suppress(EnvelopeError):
-                    await call.finish()
+                    await call.reply()
         finally:
             self.nodes.close()
         await self.nodes.ended()
@@ -264,6 +283,11 @@ class Call(Attempts):
 
     async def finish(self) -> wire.Reply:
         """Returns the reply, which is no error."""
+        with self._caller.whole(self._timeout):
+            return await self.reply()
+
+    async def reply(self) -> wire.Reply:
+        """Like `finish`, for a step of a pipeline or of `close`."""
         try:
             while True:
                 connection = self._sent[0] if self._sent else await self._attempt()
@@ -286,7 +310,7 @@ class Call(Attempts):
 
     async def outcome(self) -> wire.Reply | EnvelopeError:
         try:
-            return await self.finish()
+            return await self.reply()
         except EnvelopeError as error:
             return error
 

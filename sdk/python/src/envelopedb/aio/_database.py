@@ -73,15 +73,16 @@ class Database:
 
     async def create_bucket(self, name: str, *, exist_ok: bool = False, **settings: str | int | timedelta) -> None:
         """Takes the settings of a bucket, such as `changes="1h"` or `quota_bytes="100MiB"`."""
-        try:
-            await self._administer(wire.SET_BUCKET, name, True, arguments.settings(settings))
-        except BucketExistsError:
-            if not exist_ok:
-                raise
-            # A program that asks for a ledger must not write into a plain bucket.
-            wanted = str(settings.get("integrity", "none")).lower()
-            if wanted not in ("none", (await self.list_buckets()).get(name, {}).get("integrity")):
-                raise
+        with self._caller.whole(self._terms.timeout):
+            try:
+                await self._administer(wire.SET_BUCKET, name, True, arguments.settings(settings))
+            except BucketExistsError:
+                if not exist_ok:
+                    raise
+                # A program that asks for a ledger must not write into a plain bucket.
+                wanted = str(settings.get("integrity", "none")).lower()
+                if wanted not in ("none", (await self.list_buckets()).get(name, {}).get("integrity")):
+                    raise
 
     async def alter_bucket(self, name: str, **settings: str | int | timedelta) -> None:
         await self._administer(wire.SET_BUCKET, name, False, arguments.settings(settings))
@@ -117,10 +118,12 @@ class Database:
         most = _transaction.TIMEOUT_MAX
         if timeout is not None:
             most = arguments.milliseconds("timeout", timeout, int(most * 1000)) / 1000
-        return await _transaction.run(self._caller, work, min(most, self._terms.timeout) if timeout is None else most)
+        limit = min(most, self._terms.timeout) if timeout is None else most
+        with self._caller.whole(limit):
+            return await _transaction.run(self._caller, work, limit)
 
     async def close(self) -> None:
-        """Closes the sessions and connections. Calls that are still running fail."""
+        """Refuses new calls, waits for the open ones within their timeouts, and closes the connections."""
         await self._caller.close()
 
     async def __aenter__(self) -> Self:

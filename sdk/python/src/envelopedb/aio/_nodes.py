@@ -8,9 +8,10 @@ from time import monotonic
 from typing import Any
 
 from .. import _asyncio as runtime
+from .._open_calls import closed_error
 from .._routes import Topology, token_of
 from .._settings import Settings, split_address
-from ..errors import EnvelopeError, ProtocolError, ShuttingDownError, UnavailableError, error_of
+from ..errors import EnvelopeError, ProtocolError, UnavailableError, error_of
 from ._connection import Connection
 
 _CLOSED = "the database was closed"
@@ -77,7 +78,7 @@ class Nodes:
         look, tried = _LOOK_MIN, {node: node.failures for node in self._nodes}
         while (connection := self.pick(None)) is None:
             if self.is_closed:
-                raise ShuttingDownError(_CLOSED, "never")
+                raise closed_error()
             failures = [node.failure for node, count in tried.items() if node.failure and node.failures != count]
             if len(failures) == len(tried) or (is_hasty and monotonic() >= deadline):
                 for failure in failures:
