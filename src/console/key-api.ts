@@ -57,6 +57,10 @@ export function keyPath({ bucket, name }: KeyPlace, part = ""): string {
   return `${bucketPath(bucket)}/keys/${encoded(name)}${part}?keyEncoding=base64url`;
 }
 
+export async function hasKeys(bucket: string, prefix: Uint8Array): Promise<boolean> {
+  return (await scanKeys(bucket, prefix, prefix, 1)).length > 0;
+}
+
 async function scanKeys(bucket: string, prefix: Uint8Array, start: Uint8Array, limit: number): Promise<ListedKey[]> {
   const query = new URLSearchParams({ keyEncoding: "base64url", keysOnly: "true", limit: String(limit) });
   if (prefix.length > 0) query.set("prefix", encoded(showKey(prefix)));

@@ -31,7 +31,7 @@ import type { PageRequest } from "./query-run.ts";
 import type { Grouping, Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
 import { type Marks, marksOf } from "./search-words.ts";
-import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, unionOf } from "./value-format.ts";
+import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";
 import { conjunctsOf, isSameField, parseWhere, withFoldedConditions } from "./where.ts";
 
 export const LIMIT_MAX = 10_000;
@@ -41,6 +41,7 @@ const RANGES_MAX = 10_000;
 export const NO_CURSOR = "after is not a cursor of this query, or its index has been dropped";
 /** A race begins with short steps, because one of its plans often needs very few visits. */
 export const RACE_VISITS_FIRST = 256;
+const PATHS_SHOWN_MAX = 4;
 const SIGNATURE_LENGTH = 8;
 /** Of a plan that finds at most one document for each of its ranges. */
 const SINGLE_SCORE = 100;
@@ -140,7 +141,8 @@ export function planQuery(
   const grouped = countBy === undefined ? null : fieldNamed(named, countBy);
   const order = orderOf(named, sorting, filter, isReverse);
   const shape = { filter, order, isReverse, prefixes, hashFields, grouped };
-  const mayScan = flagOf(options, "scan");
+  // Without conditions and an order, a walk over the keys reads only what it returns.
+  const mayScan = flagOf(options, "scan") || (order === null && conjunctsOf(filter).length === 0);
   const scored = plansWithFolded(covering, shape, mayScan);
   const mayRace = name === undefined && scored.some(({ walksWords }) => walksWords);
   // An index that only gives the order soon fills a page if the search has many matches.
@@ -242,7 +244,7 @@ export function usableIndexes(all: readonly IndexDefinition[], name: unknown): r
 /** Throws NO_INDEX. */
 export function indexNamed(indexes: readonly IndexDefinition[], name: unknown): IndexDefinition {
   const index = indexes.find((one) => one.name === name);
-  if (index === undefined) throw new EnvelopeError("NO_INDEX", `the bucket has no index ${quoted(String(name))}`);
+  if (index === undefined) throw new EnvelopeError("NO_INDEX", `there is no index ${quoted(String(name))}`);
   return index;
 }
 
@@ -431,9 +433,14 @@ function signatureOf({ walked, sorted, isReverse }: Plan): string {
 function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): EnvelopeError {
   const partial = indexes.find((index) => plansWithFolded([index], shape, false).length > 0);
   const restricted = conjunctsOf(shape.filter).flatMap((one) => (one.kind === "within" ? [one.field] : []));
-  const first = restricted[0] ?? shape.order?.field;
+  const wanted = fieldToIndex(shape);
+  const first = wanted?.field ?? restricted[0] ?? shape.order?.field;
   const other = indexes.flatMap(partsOf).find(({ fields }) => first !== undefined && isSameField(fields[0]!, first));
-  let why = "no index begins with a field that the query restricts to values or a range";
+  const paths = [...new Set(fieldsIn(shape.filter).map(({ path }) => pathText(path)))].slice(0, PATHS_SHOWN_MAX);
+  let why =
+    wanted === undefined
+      ? `no index serves the conditions on ${paths.join(", ") || "the values"}; restrict a field to values or a range of one type`
+      : `no index begins with ${pathText(wanted.field.path)}`;
   const special = indexes.find(({ fields }) =>
     fields.some(
       (one) =>
@@ -451,5 +458,34 @@ function noPlan(indexes: readonly IndexDefinition[], shape: QueryShape): Envelop
     why = `the index ${quoted(partial.name)} covers only some keys; give its prefix or name it`;
   else if (other !== undefined && conditionOn({ ...other.fields[0]!, type: "any" }, shape.filter) !== undefined)
     why = `the index ${quoted(other.index.name)} has ${pathText(first!.path)} as a ${other.fields[0]!.type}, and the query has another type`;
+  if (wanted !== undefined) why += `. ${indexAdvice(pathText(wanted.field.path), `"${wanted.type}"`)}`;
+  if (wanted !== undefined && paths.length === 0) why += ', or with "number" or "boolean" if the field has that type';
   return new EnvelopeError("NO_INDEX", `${why}. With the option scan the query reads all keys instead`);
+}
+
+/** The field of an index that would answer the query. An order does not tell the type of its field. */
+function fieldToIndex({ filter, order }: QueryShape): { readonly field: Field; readonly type: string } | undefined {
+  const conditions = conjunctsOf(filter);
+  if (conditions.length === 0 && order !== null) return { field: order.field, type: "string" };
+  for (const condition of conditions) {
+    if (condition.kind !== "within") continue;
+    const { field, intervals } = condition;
+    if (hasWords(field)) return { field, type: "searchable" };
+    for (const [type, tag] of Object.entries(TAGS))
+      if (intervals.every(({ low, high }) => low[0] === tag && high !== ABOVE_ALL)) return { field, type };
+  }
+  return undefined;
+}
+
+function fieldsIn(filter: Filter): Field[] {
+  if ("of" in filter) return [filter.of].flat().flatMap(fieldsIn);
+  return "field" in filter ? [filter.field] : [];
+}
+
+/** Shows the call that creates an index of one field. `type` is source text. */
+export function indexAdvice(path: string, type: string): string {
+  const field = path.replace(/^\$\./, "");
+  const name = ["by", ...(field.match(/\w+/g) ?? [])].join("_").slice(0, 64);
+  const property = /^[a-z]\w*$/i.test(field) ? field : JSON.stringify(field.slice(0, 1024));
+  return `Create an index, as with indexes.create("${name}", { fields: { ${property}: ${type} } })`;
 }

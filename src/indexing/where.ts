@@ -65,7 +65,9 @@ class WhereParser {
   }
 
   where(where: unknown, place: string, depth: number): Filter {
-    if (!isRecord(where)) throw invalidArgument(`${place} is an object, such as { country: "AT" }`);
+    // A Map or URLSearchParams has no fields, so it would match everything.
+    if (!isRecord(where) || Object.prototype.toString.call(where) !== "[object Object]")
+      throw invalidArgument(`${place} is an object, such as { country: "AT" }`);
     if (depth > DEPTH_MAX) throw tooLarge(place, `is nested deeper than ${DEPTH_MAX}`);
     const all: Filter[] = [];
     for (const name of Object.keys(where)) {

@@ -152,6 +152,16 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await expectUsable();
   });
 
+  test("the keys page opens on a bucket that has keys", async () => {
+    await ask("FLUSHDB");
+    await ask("USE", "tmp");
+    await ask("SET", "only", "1");
+    await using fresh = await newPage(browser);
+    await fresh.goto(`${origin}/console/#/keys`);
+    expect(await fresh.getByLabel("Bucket").inputValue()).toBe("tmp");
+    await ask("DEL", "only");
+  });
+
   test("keys are a tree, and are found by prefix", async () => {
     await ask("USE", "shop");
     await Promise.all(Array.from({ length: 52 }, (_, i) => ask("SET", `item:${100 + i}`, "x")));
@@ -450,6 +460,9 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
       await page.getByLabel("Where").fill(where);
       await click("Find", "form");
     };
+    await find("");
+    await sees("page 1 · no index was used");
+    await sees("found:0");
     await find('{"rank": {"gte": 2}}');
     await sees("page 1 · index byRank");
     await click("Next");

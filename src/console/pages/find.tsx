@@ -208,7 +208,7 @@ function Results({ bucket, query }: { readonly bucket: string; readonly query: Q
     ask<Found>("find", { ...query.order, limit: PAGE_ENTRIES, after: passed.at(-1) }),
   );
   const { cursor = null, index } = page.data ?? {};
-  const used = index === null ? "all keys were scanned" : `index ${index}`;
+  const used = index === null ? "no index was used" : `index ${index}`;
   return (
     <Card title="Results" aside={page.data && <Name text={`page ${passed.length + 1} · ${used}`} />}>
       {whenLoaded(page, ({ entries }) => (

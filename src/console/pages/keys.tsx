@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets, login } from "../api.ts";
-import { changeKey } from "../key-api.ts";
+import { changeKey, hasKeys } from "../key-api.ts";
 import { BucketChoice } from "../parts/bucket-choice.tsx";
 import { Button, DialogButton, Field, Search, textOf } from "../parts/forms.tsx";
 import { Empty, whenLoaded } from "../parts/layout.tsx";
@@ -14,21 +14,48 @@ import { KeyDetails } from "./key-details.tsx";
 import { KeyTree } from "./key-tree.tsx";
 
 const TYPING_MS = 150;
+/** The limits of the search for a bucket with keys. A shard without a leader must not delay the page. */
+const PROBED_BUCKETS_MAX = 64;
+const PROBE_MS_MAX = 2_000;
 const NO_VALUE = new Uint8Array(0);
 
 export function KeysPage(props: PageProps): VNode {
-  return whenLoaded(useLoaded("buckets", listBuckets), (buckets) => <Browser {...props} buckets={buckets} />);
+  const loaded = useLoaded("buckets", async () => {
+    const buckets = await listBuckets();
+    const names = buckets.map(({ name }) => name);
+    const late = new Promise<undefined>((resolve) => setTimeout(resolve, PROBE_MS_MAX));
+    const first = chosenBucket(props.query, names) ?? (await Promise.race([firstWithKeys(names), late]));
+    return { buckets, first: first ?? names[0] ?? "0" };
+  });
+  return whenLoaded(loaded, (found) => <Browser {...props} {...found} />);
+}
+
+async function firstWithKeys(names: readonly string[]): Promise<string | undefined> {
+  // Each refusal would be a line of the audit log.
+  const readable = names.filter((name) => login.grants.length === 0 || readGrants(name).length > 0);
+  for (const name of readable.slice(0, PROBED_BUCKETS_MAX))
+    if (await hasKeys(name, typedKey(firstReadablePrefix(name))).catch(() => false)) return name;
+  return undefined;
+}
+
+function readGrants(bucket: string): typeof login.grants {
+  return login.grants.filter((grant) => grant.rights.includes("read") && [bucket, "*"].includes(grant.bucket));
 }
 
 /** A user whose grants have prefixes may not list the whole bucket. */
 function firstReadablePrefix(bucket: string): string {
-  const grants = login.grants.filter((grant) => grant.rights.includes("read") && [bucket, "*"].includes(grant.bucket));
+  const grants = readGrants(bucket);
   return showKey(new TextEncoder().encode(grants.map(({ prefix = "" }) => prefix).sort()[0] ?? ""));
 }
 
-function Browser({ live, query, buckets }: PageProps & { readonly buckets: readonly Bucket[] }): VNode {
+function Browser({
+  live,
+  query,
+  buckets,
+  first,
+}: PageProps & { readonly first: string; readonly buckets: readonly Bucket[] }): VNode {
   const names = buckets.map(({ name }) => name);
-  const bucket = chosenBucket(query, names) ?? names[0] ?? "0";
+  const bucket = chosenBucket(query, names) ?? first;
   const { prefix = firstReadablePrefix(bucket) } = query;
   // A link from elsewhere may have characters that need escapes.
   const chosen = query.key && showKey(typedKey(query.key));

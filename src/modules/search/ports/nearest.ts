@@ -25,7 +25,7 @@ import {
 import { type IndexPart, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
 import { compareHits, type NearestRequest, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
-import { LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
+import { indexAdvice, LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
 import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
@@ -159,7 +159,7 @@ function planSearch(
   const options = optionsOf(given, "a search for the nearest", OPTIONS);
   const { where, keysOnly, prefix, index: name } = options;
   const asked = commonPrefixes(parsePrefixes(prefix), requester.actor.principal.readablePrefixes(requester.bucket));
-  const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options["field"], asked);
+  const { index, head, fields } = vectorPart(usableIndexes(indexes, name), options, asked);
   const { dimensions, efSearch } = fields[0]!.vector!;
   const vector = Buffer.from(parseVector(options["vector"], dimensions).buffer).toString("base64");
   const query = planQuery(
@@ -196,15 +196,20 @@ function planSearch(
 }
 
 /** Of several indexes with the field, the first that covers all asked keys is taken. */
-function vectorPart(indexes: readonly IndexDefinition[], name: unknown, asked: readonly string[]): IndexPart {
+function vectorPart(
+  indexes: readonly IndexDefinition[],
+  { field: name, vector }: Readonly<Record<string, unknown>>,
+  asked: readonly string[],
+): IndexPart {
   if (typeof name !== "string") throw invalidArgument("field is the name of a vector field of an index");
   const parts = indexes.flatMap(partsOf).filter(({ fields: [field] }) => {
     return field?.type === "vector" && (field.name === name || [name, `$.${name}`].includes(pathText(field.path)));
   });
   const covering = parts.find(({ index }) => asked.every((prefix) => covers(index.prefixes, prefix)));
   if (covering !== undefined || parts.length === 1) return covering ?? parts[0]!;
+  const type = `{ type: "vector", dimensions: ${Array.isArray(vector) || vector instanceof Float32Array ? vector.length : "…"} }`;
   throw parts.length === 0
-    ? new EnvelopeError("NO_INDEX", `no index has a vector field ${quoted(name)}`)
+    ? new EnvelopeError("NO_INDEX", `no index has a vector field ${quoted(name)}. ${indexAdvice(name, type)}`)
     : invalidArgument(`several indexes have the vector field ${quoted(name)}; give the option index or prefix`);
 }
 
