@@ -67,7 +67,7 @@ function isVacant(path: string): boolean {
 }
 
 function adviceFor({ code, message }: EnvelopeError): string | null {
-  if (code === "DIRECTORY_IN_USE") return "; if that program has a port (db.serve), use --target";
+  if (code === "DIRECTORY_IN_USE") return "; for this command, use --target with that port";
   return message.includes("node of a cluster") ? "; use --target with the running cluster" : null;
 }
 

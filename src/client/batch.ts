@@ -26,6 +26,7 @@ import { keyBytes, pieceBytes, sumLike, wireCondition, wireExpiry, wireIncrement
 import { checkOptions } from "./known-options.ts";
 import { errorFrom, judge } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
+import { jsonFields } from "./result-json.ts";
 
 type Put = Extract<KeyOperation, { readonly type: "put" }>;
 
@@ -178,11 +179,11 @@ export class WriteBatch<T> implements Batch<T> {
         return withVersion({ kind: "done" }, reply.version);
       case "flag":
         return { kind: "deleted", existed: reply.value };
-      case "integer":
-        return withVersion(
-          { kind: "number", value: sumLike(this.#steps[place]?.given as number | bigint, reply.value) },
-          reply.version,
-        );
+      case "integer": {
+        const value = sumLike(this.#steps[place]?.given as number | bigint, reply.value);
+        const result = withVersion({ kind: "number", value }, reply.version);
+        return typeof value === "bigint" ? jsonFields(result) : result;
+      }
       case "error":
         return { kind: "failed", error: errorFrom(reply) };
       default:

@@ -83,6 +83,7 @@ import { setPath } from "./schemas/set-path.ts";
 import { update } from "./update.ts";
 import { Values } from "./values.ts";
 import { BucketWatcher } from "./watcher.ts";
+import { jsonFields, jsonItems } from "./result-json.ts";
 
 type ValueReply = Extract<OperationReply, { type: "value" }>;
 
@@ -174,7 +175,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     const reply = await this.calls.read(operation, { ...options, read: "linearizable" }, "metadata", "absent");
     if (reply.type === "absent") return undefined;
     const { valueBytes, version, expiryMs } = reply;
-    return { valueBytes, version, expiresAt: dateOf(expiryMs) };
+    return jsonFields({ valueBytes, version, expiresAt: dateOf(expiryMs) });
   }
 
   async ttl(key: Key, options: ReadOptions = {}): Promise<number | null | undefined> {
@@ -366,7 +367,9 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     const list = checkedList(args, "args").map(argumentBytes);
     const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list } as const;
     // Only the server knows whether the command writes, so it is sent with a write's session.
-    return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
+    return jsonItems(
+      callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list")),
+    );
   }
 
   watch(target: WatchTarget, options: WatchOptions = {}): Watcher<T> {
@@ -424,6 +427,6 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   async #versioned({ value, version, expiryMs }: ValueReply, key: Key): Promise<Versioned<T>> {
-    return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
+    return jsonFields({ value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) });
   }
 }

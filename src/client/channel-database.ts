@@ -45,6 +45,7 @@ import { checkOptions, warnOnce } from "./known-options.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
 import { Transactions } from "./transaction/transactions.ts";
 import { Values } from "./values.ts";
+import { jsonMap } from "./result-json.ts";
 
 export class ChannelDatabase implements Database {
   static {
@@ -90,7 +91,7 @@ export class ChannelDatabase implements Database {
         isConnected,
       })),
       leaders: leaders.map((place) => members[place]?.name ?? null),
-      figures: new Map(status.figures),
+      figures: jsonMap(new Map(status.figures)),
     };
   }
 

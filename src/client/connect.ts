@@ -4,7 +4,7 @@ import { optionsOfUrl } from "./transport/connect-url.ts";
 import type { Database } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { checkedList } from "./keys.ts";
-import { checkOptions } from "./known-options.ts";
+import { checkOptions, mergedOptions } from "./known-options.ts";
 import { type ConnectOptions, settingsOf } from "./settings.ts";
 
 /**
@@ -16,11 +16,11 @@ export function connect(options: ConnectOptions): Promise<Database>;
 export function connect(url: string | URL, options?: Partial<ConnectOptions>): Promise<Database>;
 export async function connect(
   target: ConnectOptions | string | URL,
-  more: Partial<ConnectOptions> = {},
+  more?: Partial<ConnectOptions>,
 ): Promise<Database> {
   const isUrl = typeof target === "string" || target instanceof URL;
-  if (isUrl) checkOptions("connect", more);
-  const options = isUrl ? optionsOfUrl(String(target), more) : target;
+  if (isUrl && more !== undefined) checkOptions("connect", more);
+  const options = isUrl ? optionsOfUrl(String(target), more ?? {}) : mergedOptions(target, more);
   checkOptions("connect", options);
   if (options.tls !== undefined) checkOptions("tls", options.tls);
   for (const node of checkedList(options.nodes, "nodes")) {

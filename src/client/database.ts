@@ -66,9 +66,9 @@ export interface Condition<T> {
   readonly ifPresent?: true;
   /**
    * The version that the key must have, or null if the key must be absent. Undefined means no condition, so write
-   * `seen?.version ?? null`.
+   * `seen?.version ?? null`. A string is the decimal text that a version becomes in JSON.
    */
-  readonly ifVersion?: Version | null;
+  readonly ifVersion?: Version | string | null;
   readonly ifValue?: T;
 }
 
@@ -440,7 +440,7 @@ export interface Snapshot extends AsyncDisposable {
 export interface VersionsOptions extends CallOptions {
   readonly limit?: number;
   /** Returns only versions that are older than this one. */
-  readonly before?: Version;
+  readonly before?: Version | string;
 }
 
 export interface KeyVersion<T> {

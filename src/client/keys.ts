@@ -116,7 +116,7 @@ export function wireCondition<T>(
   if (count === 0) warnIfUndefined(condition);
   if (ifAbsent === true || ifVersion === null) return { kind: "absent" };
   if (ifPresent === true) return { kind: "present" };
-  if (ifVersion !== undefined) return { kind: "version", version: checkedVersion(ifVersion) };
+  if (ifVersion !== undefined) return { kind: "version", version: checkedVersion(ifVersion, "ifVersion") };
   return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
 
@@ -130,9 +130,11 @@ function integer(value: number | bigint): bigint {
   throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
 }
 
-function checkedVersion(version: Version): Version {
+/** Also takes the text that a version becomes in JSON. A number would have lost digits. */
+export function checkedVersion(given: Version | string, name: string): Version {
+  const version = typeof given === "string" && /^\d{1,20}$/.test(given) ? BigInt(given) : given;
   if (typeof version === "bigint" && BigInt.asUintN(64, version) === version) return version;
-  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
+  throw new InvalidArgumentError(`${name} is a version as \`getVersioned\` gives it: a bigint, or its decimal text`);
 }
 
 /** Checks that a list is an array. A string can be iterated too, but a caller never means its characters. */

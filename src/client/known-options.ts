@@ -164,6 +164,12 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   }
 }
 
+/** Adds the defined options of a second argument. That is no object if the function is a callback of `map`. */
+export function mergedOptions<Options>(first: Options, second: unknown): Options {
+  if (typeof second !== "object" || second === null) return first;
+  return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };
+}
+
 /** A program must never believe that a value was verified when it was not. */
 export function refuseVerify(options: { readonly verify?: unknown } | undefined): void {
   if (options?.verify) throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");

@@ -19,6 +19,7 @@ import { callOrigin, withFrames } from "./transport/caller-frames.ts";
 import { plainCall } from "./transport/retrying-caller.ts";
 import type { Values } from "./values.ts";
 import { withKeyType } from "../core/key-types.ts";
+import { jsonFields } from "./result-json.ts";
 
 const PAGE_ENTRIES = 100;
 /** `clear` begins a new scan after this many keys, because an open scan keeps the deleted values on disk. */
@@ -58,7 +59,7 @@ export function scanEntries<T>(
   let queuedCount = 0;
   const entryOf = (stored: ScanReplyEntry, value: T): KeyEntry => {
     const entry = valueEntry(values, stored, value);
-    return versions ? Object.assign(entry, { version: stored.version }) : entry;
+    return versions ? jsonFields(Object.assign(entry, { version: stored.version })) : entry;
   };
   const nextEntry = (): KeyEntry | Promise<KeyEntry> => {
     const stored = page[place++]!;

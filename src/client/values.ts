@@ -8,6 +8,7 @@ import { InvalidArgumentError, SchemaError } from "./errors.ts";
 import { copiedKey, decodeTuple, keyText, shownKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
+import { jsonItems } from "./result-json.ts";
 
 const ISSUES_SHOWN_MAX = 3;
 
@@ -58,7 +59,7 @@ export class Values<T> {
 
   /** The key of an entry. It is a tuple if the program has asked for that, and then `Database.bucket` types it so. */
   keyOf(key: Uint8Array): string {
-    return this.#hasTuples ? (decodeTuple(key) as unknown as string) : keyText(key);
+    return this.#hasTuples ? (jsonItems(decodeTuple(key)) as unknown as string) : keyText(key);
   }
 
   /** `key` is for errors. `isOwned`: `stored` is a copy made for this call, so the codec `bytes` need not copy it. */

@@ -12,6 +12,7 @@ import type { Values } from "./values.ts";
 import { WatchPages } from "./watch-pages.ts";
 import { withKeyType } from "../core/key-types.ts";
 import { decodedValue } from "./ranges.ts";
+import { jsonFields } from "./result-json.ts";
 
 export class BucketWatcher<T> implements Watcher<T> {
   readonly ready: Promise<string>;
@@ -79,7 +80,7 @@ export class BucketWatcher<T> implements Watcher<T> {
           this.token = change.token;
           // The node compares bytes, so it also sends ["a\0"] for the prefix ["a"].
           if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE) continue;
-          yield await this.#eventOf(change);
+          yield jsonFields(await this.#eventOf(change));
         }
         if (page.changes.length === 0) this.token = page.token;
       }

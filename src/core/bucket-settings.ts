@@ -354,7 +354,7 @@ export type ShownSettings<Key extends "field" | "name"> = {
 };
 /** The options of the client for the settings that are changeable, or for those that are not. */
 export type SettingOptions<IsChangeable extends boolean> = {
-  readonly [Of in Extract<Row, { isChangeable: IsChangeable }> as Of["name"]]?: Required<Of["type"]>["given"];
+  readonly [Of in Extract<Row, { isChangeable: IsChangeable }> as Of["name" | "field"]]?: Required<Of["type"]>["given"];
 };
 /** Unchecked settings from a client, by name. An undefined value counts as absent. */
 export type GivenSettings = Readonly<Record<string, unknown>>;

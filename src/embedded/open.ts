@@ -15,7 +15,7 @@ import { bytes, type Codec } from "../client/codec.ts";
 import type { BucketOptions } from "../client/database.ts";
 import type { Settings } from "../client/settings.ts";
 import { InvalidArgumentError } from "../client/errors.ts";
-import { checkOptions } from "../client/known-options.ts";
+import { checkOptions, mergedOptions } from "../client/known-options.ts";
 import { Values } from "../client/values.ts";
 import type { NodeSettings } from "../node/config.ts";
 import { assert } from "../core/assert.ts";
@@ -53,7 +53,8 @@ import { REQUEST_HANDLERS } from "../node/modules.ts";
 const OWN_BYTES: Codec<Uint8Array> = { ...bytes, decode: (stored) => stored };
 
 /** The package's `open`, which embedded.ts describes. */
-export async function open(options: DatabaseOptions): Promise<EmbeddedDatabase> {
+export async function open(first: DatabaseOptions | string, more?: object): Promise<EmbeddedDatabase> {
+  const options = typeof first === "string" ? { ...more, path: first } : mergedOptions(first, more);
   const release = holdProcess();
   try {
     const client = clientSettings(options);
@@ -99,14 +100,15 @@ function enter(directory: string, opening: Promise<OpenDatabase>): void {
   opening.then((database) => database.onClosed(leave), leave);
 }
 
-/** Adds advice to the error if this program itself has the directory open. */
+/** Adds advice to the error if the directory is in use. */
 function adopted(settings: NodeSettings, environment: Environment, masterKey: Uint8Array | undefined): Claim {
   try {
     return adoptDirectory(settings, environment, masterKey);
   } catch (cause) {
-    const isOwn = cause instanceof EnvelopeError && cause.code === "DIRECTORY_IN_USE" && isOpenHere(settings.data);
-    if (!isOwn) throw cause;
-    const advice = "this program has opened it: use that database, close it first, or open with `replace: true`";
+    if (!(cause instanceof EnvelopeError) || cause.code !== "DIRECTORY_IN_USE") throw cause;
+    const advice = isOpenHere(settings.data)
+      ? "this program has opened it: use that database, close it first, or open with `replace: true`"
+      : "to share the database, let one process call `db.serve`, and connect to its port from the others";
     throw new EnvelopeError(cause.code, `${cause.message}; ${advice}`);
   }
 }

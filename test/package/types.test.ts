@@ -136,6 +136,11 @@ const db: EmbeddedDatabase = await open(options);
 const served: ServedAddresses = await db.serve({ client: "127.0.0.1:0" });
 await db.bucket<number>("n").put(served.client, 1);
 await db.close();
+const derived: Parameters<typeof open>[0] = { path: "./data" };
+await open({ ...derived, path: derived.path }, { readOnly: true });
+await Promise.all(["./a", options].map((one) => open(one)));
+await Promise.all(["./a"].map(open));
+await db.buckets.alter("n", { defaultTtlMs: 1000, historyMs: 1000, changesMs: 0 });
 // @ts-expect-error a path is needed
 await open({ workers: 1 });
 `;

@@ -22,6 +22,7 @@ import type {
   WaitOptions,
 } from "./collection-types.ts";
 import { type Pop, type Queue, type Send, QueueTaker } from "./queue-taker.ts";
+import { jsonMap, jsonSet } from "../result-json.ts";
 
 const PAGE_MEMBERS = 256;
 const REPLIES = ["done", "absent", "integer", "value", "list"] as const;
@@ -149,7 +150,7 @@ export function hashOf<T>(calls: CollectionCalls<T>): Hash<T> {
     get: (field) => calls.read("hget", field).then(calls.decode),
     getMany: async (fields) =>
       checkedList(fields, "fields").length === 0 ? [] : calls.read("hmget", ...fields).then(calls.decodeAll),
-    getAll: async () => new Map(await calls.read("hgetall").then(calls.decodePairs)),
+    getAll: async () => jsonMap(new Map(await calls.read("hgetall").then(calls.decodePairs))),
     has: (field) => calls.read("hexists", field).then(Boolean),
     set: (field, value) => setMany([[field, value]]).then(Boolean),
     setMany,
@@ -188,7 +189,7 @@ export function setOf<T>(calls: CollectionCalls<T>): MemberSet {
     add: (...members) => calls.writeEach("sadd", members),
     delete: (...members) => calls.writeEach("srem", members),
     has: (member) => calls.read("sismember", member).then(Boolean),
-    members: async () => new Set(((await calls.read("smembers")) as Items).map(textOf)),
+    members: async () => jsonSet(new Set(((await calls.read("smembers")) as Items).map(textOf))),
     pop: async (...given: unknown[]) => optional(textOf)(await take({ name: "spop" }, given)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf)),
   };

@@ -11,6 +11,7 @@ import { plainCall } from "../transport/retrying-caller.ts";
 import type { Values } from "../values.ts";
 import type { FilterOptions, FindOptions, FoundPage, NearestOptions, Neighbour, Query } from "./find-types.ts";
 import { checkedObject, wireOptions } from "./query-json.ts";
+import { jsonCounts } from "../result-json.ts";
 
 /** A loop may be left early, so its pages begin small and then double. */
 const LOOP_ENTRIES_MIN = 128;
@@ -91,7 +92,7 @@ export class BucketQuery<T> implements Query<KeyEntry> {
       // Fractions with many digits may be the same number here.
       counts.set(value, (counts.get(value) ?? 0) + count);
     }
-    return counts;
+    return jsonCounts(counts);
   }
 
   async #page(): Promise<FoundPage<KeyEntry>> {

@@ -11,6 +11,7 @@ import { checkOptions } from "../known-options.ts";
 import { Values } from "../values.ts";
 import { pastBucket } from "./past-bucket.ts";
 import { PastCalls, timeOfVersion } from "./past-calls.ts";
+import { jsonFields } from "../result-json.ts";
 
 const LEASE_MS = 60_000;
 const RENEW_MS = 10_000;
@@ -39,7 +40,7 @@ export class HeldSnapshot implements Snapshot {
   static async take(caller: RetryingCaller, options: CallOptions, open: Set<Snapshot>): Promise<Snapshot> {
     checkOptions("call", options);
     const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
-    return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+    return jsonFields(new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open));
   }
 
   bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): PastBucket<T, K> {

@@ -5,12 +5,13 @@ import type { Call } from "../transport/retrying-caller.ts";
 import type { Difference, DifferenceOptions, Key, KeyVersion, PastTime, VersionsOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
-import { copiedKey, dateOf } from "../keys.ts";
+import { checkedVersion, copiedKey, dateOf } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "../read-many.ts";
 import type { Values } from "../values.ts";
-import { checkedVersion, PastCalls, pointOf, timeOfVersion } from "./past-calls.ts";
+import { PastCalls, pointOf, timeOfVersion } from "./past-calls.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import { jsonFields } from "../result-json.ts";
 
 export async function* keyVersions<T>(
   calls: KeyCalls,
@@ -22,7 +23,7 @@ export async function* keyVersions<T>(
   const key = copiedKey(given);
   let limit = options.limit ?? Number.MAX_SAFE_INTEGER;
   if (!Number.isSafeInteger(limit) || limit < 1) throw new InvalidArgumentError("limit is a whole number from 1");
-  let before = checkedVersion(options.before ?? 0n);
+  let before = checkedVersion(options.before ?? 0n, "before");
   const call: Call = {
     kind: "read",
     byteCount: key.length,
@@ -34,9 +35,8 @@ export async function* keyVersions<T>(
     for (const { version = 0n, change, value: stored, expiryMs, keyType } of entries) {
       const deleted = change === "deleted";
       const value = deleted || keyType !== undefined ? undefined : await values.decode(stored, key);
-      yield withKeyType(
-        { version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) },
-        keyType,
+      yield jsonFields(
+        withKeyType({ version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) }, keyType),
       );
       before = version;
     }

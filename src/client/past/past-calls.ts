@@ -5,6 +5,7 @@ import { type Call, type RetryingCaller, expected, plainCall, type ReplyOf } fro
 import type { CallOptions, CountOptions, PastTime, ScanOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
+import { checkedVersion } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
 import { scanPages, wireScan } from "../scan.ts";
@@ -76,17 +77,12 @@ export class PastCalls extends KeyCalls {
 }
 
 export function pointOf(time: PastTime): PastPoint {
-  if (typeof time === "bigint") return { kind: "version", value: checkedVersion(time) };
+  if (typeof time === "bigint") return { kind: "version", value: checkedVersion(time, "a bigint as a moment") };
   const ms = time instanceof Date ? time.getTime() : time;
   if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
     throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
   }
   return { kind: "time", value: BigInt(Math.floor(ms)) };
-}
-
-export function checkedVersion(version: bigint): bigint {
-  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version) return version;
-  throw new InvalidArgumentError("a version is a bigint of 64 bits without a sign");
 }
 
 /** The upper 48 bits of a version are milliseconds since 1970. */

@@ -1,0 +1,44 @@
+/** The arguments of `open` and `connect`, and the advice for a directory that is in use. */
+import { expect, onTestFinished, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect, open } from "../../src/embedded.ts";
+import { RealDisk } from "../../src/env/disk/real-disk.ts";
+
+function newPath(): string {
+  const path = mkdtempSync(join(tmpdir(), "edb-open-"));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+test("a second argument adds to the options of the first", async () => {
+  const path = newPath();
+  {
+    await using db = await [{ path, segmentBytes: 1 << 20 }].map(open)[0];
+    const { client } = await db.serve({ client: "127.0.0.1:0" });
+    expect(await connect({ nodes: [client] }, { user: "ann" }).then((far) => far.close(), String)).toContain(
+      "password",
+    );
+  }
+  for (const [first, second] of [
+    [false, true],
+    [true, undefined],
+  ]) {
+    await using db = await open({ path, readOnly: first }, { readOnly: second });
+    expect(
+      await db
+        .bucket("0")
+        .put("k", 1)
+        .catch(({ code }) => code),
+    ).toBe("FORBIDDEN");
+  }
+});
+
+test("the error for a directory that another holder has locked names serve", async () => {
+  const path = newPath();
+  const lock = new RealDisk().lock(path);
+  const error = await open(path).catch(String);
+  lock.release();
+  expect(error).toMatch(/^DirectoryInUseError.*db\.serve.*connect/);
+});
