@@ -8,11 +8,13 @@
  *   - Waiting accounts are served in turn, and each has at most a window of moving bytes.
  *   - A request of several reads has an account of its own, which shares the window of its connection.
  *   - An eighth of the pool is a reserve for accounts that hold little.
+ *   - A waiting account passes those that are much larger (size-reserve.ts).
  *   - If waiting would free no room, one account may overdraw the pool until its request is answered. So a request
  *     larger than the pool runs alone, and requests that each keep a part cannot block each other.
  *
  * docs/internals/memory-pool.md follows a read through it. Main thread only.
  */
+import { MEDIUM_BYTES_MAX, RESERVE_SHARE, SizeReserve } from "./size-reserve.ts";
 import { awaited, type Waiting } from "./waiting.ts";
 
 /** A result of this size needs no reservation, because it takes about as much memory as its request. */
@@ -21,7 +23,6 @@ const FREE_BYTES = 1024;
 const SMALL_BYTES = 64 * 1024;
 /** FREE_BYTES and SMALL_BYTES shrink with a pool below this size, which only the simulator has. */
 const FULL_SCALE_BYTES = 1024 * 1024;
-const RESERVE_SHARE = 1 / 8;
 /** The moving bytes of one account, beyond which its reads wait. */
 const WINDOW_BYTES_MAX = 16 * 1024 * 1024;
 const WINDOW_SHARE = 1 / 4;
@@ -120,6 +121,8 @@ export class MemoryAccount implements ReadAccount {
   /** Replies that cannot leave before an earlier one. */
   #queuedBytes = 0;
   #keptBytes = 0;
+  /** The most that it has held and waited for since it was last small. A long pipeline holds only a part at a time. */
+  #peakBytes = 0;
   #waiting: WaitingRead[] | null = null;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -283,6 +286,17 @@ export class MemoryAccount implements ReadAccount {
     return this.hasWindow || isFirst ? (this.#waiting?.[0]?.byteCount ?? 0) : 0;
   }
 
+  /** The size of its transfer: at least what its connection will hold when the waiting reads are served. */
+  get sizeBytes(): number {
+    const connection = this.#parent ?? this;
+    return Math.max(this.#peakBytes, connection.heldBytes + connection.#requestBytes + this.waitingBytes);
+  }
+
+  /** Whether it holds earlier results, after which any number may follow. A script keeps room for its reply. */
+  get isGrowing(): boolean {
+    return this.#outputBytes + this.#queuedBytes > this.#pool.smallBytes || this.#keptBytes > MEDIUM_BYTES_MAX;
+  }
+
   get isWaiting(): boolean {
     return this.#waiting !== null;
   }
@@ -323,6 +337,11 @@ export class MemoryAccount implements ReadAccount {
     this.#queuedBytes += queued;
     this.#keptBytes += kept;
     if (this.#parent !== null) this.#parent.#requestBytes += reserved + output + queued + kept;
+    const after = this.heldBytes;
+    const { bySize, smallBytes } = this.#pool;
+    bySize.count(this.#peakBytes, -before);
+    this.#peakBytes = Math.max(after > smallBytes ? this.#peakBytes : 0, after + this.waitingBytes);
+    bySize.count(this.#peakBytes, after);
     this.#pool.changed(this, before, reserved + output);
   }
 }
@@ -344,6 +363,8 @@ export class MemoryPool {
   onShortage: (dueMs: number) => void = () => undefined;
   freeBytes = 0;
   smallBytes = 0;
+  /** The held bytes, by the sizes of their transfers. */
+  readonly bySize = new SizeReserve();
   readonly #clock: PoolClock;
   #capacityBytes = 0;
   /** The capacity together with the bytes that are set aside. */
@@ -354,7 +375,7 @@ export class MemoryPool {
   #reserveUsedBytes = 0;
   /** The accounts with waiting reads, the next one first. */
   readonly #queue = new Set<MemoryAccount>();
-  /** An account waits for the pool, and not only for its own window. Others must not pass it. */
+  /** An account waits for the pool, and not only for its own window. Only much smaller ones pass it. */
   #isShort = false;
   #isReserveShort = false;
   #overdrawer: MemoryAccount | null = null;
@@ -391,10 +412,16 @@ export class MemoryPool {
     return this.heldBytes > this.#capacityBytes && this.isDraining;
   }
 
+  /** Whether a write with a reply of this size must wait. Like a read, it does not wait for much larger results. */
+  delaysReply(byteCount: number): boolean {
+    return this.isOverdrawn && !this.#passesLarger(byteCount, byteCount, false);
+  }
+
   resize(capacityBytes: number): void {
     const scale = Math.min(1, capacityBytes / FULL_SCALE_BYTES);
     this.#capacityBytes = Math.max(capacityBytes - this.#asideBytes, capacityBytes / 2);
     this.#wholeBytes = capacityBytes;
+    this.bySize.capacityBytes = this.#capacityBytes * RESERVE_SHARE;
     this.freeBytes = Math.ceil(FREE_BYTES * scale);
     this.smallBytes = Math.ceil(SMALL_BYTES * scale);
     if (this.#queue.size > 0) this.serveSoon();
@@ -473,6 +500,14 @@ export class MemoryPool {
     return isSmall && this.#reserveUsedBytes + byteCount <= this.#capacityBytes * RESERVE_SHARE;
   }
 
+  /** Transfers of the next level may fill the whole pool, so medium ones also get a reserve beyond its capacity. */
+  #passesLarger(sizeBytes: number, byteCount: number, isGrowing: boolean): boolean {
+    if (this.bySize.admits(sizeBytes, byteCount, isGrowing)) return true;
+    const reserveBytes = this.bySize.capacityBytes;
+    const isMedium = !isGrowing && sizeBytes <= Math.min(MEDIUM_BYTES_MAX, reserveBytes);
+    return isMedium && this.heldBytes + byteCount <= this.#capacityBytes + reserveBytes;
+  }
+
   #serve(): void {
     this.#isServeDue = false;
     this.#isShort = false;
@@ -501,6 +536,7 @@ export class MemoryPool {
       if (!this.#isShort) this.#servedMs = nowMs;
       return true;
     }
+    if (this.#passesLarger(account.sizeBytes, account.waitingBytes, account.isGrowing)) return true;
     if (this.#overdrawer === null && !this.#isShort && this.#isStill(nowMs)) this.#overdrawer = account;
     if (account.mayOverdraw && !account.isReading) {
       this.#servedMs = nowMs;

@@ -109,7 +109,8 @@ export class RespParser {
 
   /** After `needMore`: the bytes of the frame up to the end of the argument that is arriving. */
   get announcedBytes(): number {
-    return this.#expected > 0 && this.#bulkBytes > 0 && this.#refusal === null ? this.#cursor + this.#bulkBytes + 2 : 0;
+    if (this.#expected === 0 || this.#refusal !== null) return 0;
+    return this.#cursor + (this.#bulkBytes > 0 ? this.#bulkBytes + 2 : 0);
   }
 
   /** Frees memory that is kept for later requests. Call it between two requests. */

@@ -35,11 +35,11 @@ function setUp() {
   return { pool, after, pass, served, wait, peak: () => peakBytes };
 }
 
-test("a result counts until the socket has taken it, and later readers do not pass a waiting one", () => {
+test("a result counts until the socket has taken it, and later large readers do not pass a waiting one", () => {
   const { pool, pass, served, wait } = setUp();
   const first = wait("first", 5 * MIB);
-  wait("second", 5 * MIB);
-  wait("third", MIB / 2);
+  const second = wait("second", 5 * MIB);
+  wait("third", 1.25 * MIB);
   pass();
   expect([served, pool.waitingCount, pool.open("connection").take(MIB / 2)]).toEqual([["first"], 2, false]);
   first.end(5 * MIB, 5 * MIB);
@@ -47,8 +47,34 @@ test("a result counts until the socket has taken it, and later readers do not pa
   expect([served, pool.chargedBytes]).toEqual([["first"], 5 * MIB]);
   first.settle(0, 0);
   pass();
-  expect([served, pool.heldBytes]).toEqual([["first", "second", "third"], 5.5 * MIB]);
+  expect([served, pool.heldBytes]).toEqual([["first", "second"], 5 * MIB]);
+  second.release(5 * MIB);
+  pass();
+  expect(served).toEqual(["first", "second", "third"]);
 });
+
+test.each([
+  ["long values", 1, 5 * MIB],
+  ["values of the next level", 1, 600 * KIB],
+  ["pipelines", 128, 64 * KIB],
+])(
+  "a medium result does not wait for slow readers of %s, and many of them stay within a reserve",
+  (_, count, bytes) => {
+    const { pool, pass, served, wait } = setUp();
+    for (let i = 0; i < 60; i++) {
+      const account = pool.open("connection");
+      for (let read = 0; read < count; read++) account.wait(bytes, read, () => account.end(bytes, bytes));
+    }
+    pass(10_000);
+    const before = pool.heldBytes;
+    expect(pool.delaysReply(257 * KIB)).toBe(false);
+    for (let i = 0; i < 100; i++) wait("medium", 257 * KIB);
+    pass();
+    expect(served).not.toBeEmpty();
+    expect(pool.heldBytes).toBeLessThanOrEqual(Math.max(before, CAPACITY) + CAPACITY / 8);
+    expect(pool.delaysReply(257 * KIB)).toBe(true);
+  },
+);
 
 test("a request larger than the pool runs alone, and small ones use the reserve meanwhile", () => {
   const { pool, pass, served, wait } = setUp();

@@ -8,6 +8,7 @@ import { Random } from "../../src/core/random.ts";
 import { TestCluster } from "../process/test-cluster.ts";
 import { CountingClient } from "./counting-clients.ts";
 import { randomLoads } from "./random-loads.ts";
+import { type Pace, slowLink } from "./slow-link.ts";
 import { LONG, MANY, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
 
 const MIB = 1024 * 1024;
@@ -21,6 +22,8 @@ const NODE_COUNT = Number(process.env["EDB_MEMORY_NODES"] ?? 1);
 const FAULT = /BUSY|OVERLOADED|UNKNOWN|UNAVAILABLE|TRYAGAIN|DEADLINE|PROTOCOL|connection|socket/;
 /** No time limit ends a request on a slow machine. */
 const PATIENCE = ["--request-timeout-ms", "170000", "--script-time-ms", "170000", "--election-ms", "5000"];
+/** The clients of a load are direct, send their requests in parts, or have 32 Mbit/s each. */
+const PACES: readonly (Pace | null)[] = [null, { pieceBytes: 12_000, pauseMs: 1 }, { pieceBytes: 64_000, pauseMs: 16 }];
 const HAS_FIGURES = existsSync("/proc/self/status");
 
 let cluster: TestCluster;
@@ -58,8 +61,16 @@ for (let seed = FIRST; seed <= LAST; seed++) {
     };
     using _ = setInterval(sample, SAMPLE_MS);
     const faults = new Set<string>();
-    const clients = loads.flatMap(({ name, clientCount, run }) => {
-      const place = placeOf(random.below(NODE_COUNT));
+    using links = new DisposableStack();
+    const places = await Array.fromAsync(loads, async (_load, i) => {
+      const { client, http } = placeOf(random.below(NODE_COUNT));
+      const pace = PACES[(seed + i) % PACES.length];
+      const via = async (address: string) =>
+        pace === null ? address : links.use(await slowLink(address, pace)).address;
+      return { client: await via(client), http: await via(http) };
+    });
+    const clients = loads.flatMap(({ name, clientCount, run }, i) => {
+      const place = places[i];
       return Array.from({ length: clientCount }, async () => {
         const error = await run(place).catch((cause) => `the connection has failed: ${cause}`);
         if (error !== null && FAULT.test(error)) faults.add(`${name}: ${error.slice(0, 200)}`);

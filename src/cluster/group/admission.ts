@@ -140,12 +140,12 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */
   get answersLong(): boolean {
-    return this.#weighed !== null && this.#load.answersLong;
+    return this.#weighed !== null && this.#load.replyBytes > 0;
   }
 
   /** Whether that write waits because the pool has no room for its reply. */
   get awaitsMemory(): boolean {
-    return this.answersLong && this.#memory?.isOverdrawn === true;
+    return this.answersLong && this.#memory?.delaysReply(this.#load.replyBytes) === true;
   }
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */

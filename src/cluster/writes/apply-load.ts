@@ -73,9 +73,9 @@ export class ApplyLoad {
     return this.#addedBytes;
   }
 
-  /** Whether the command that was weighed last may have a long reply. */
-  get answersLong(): boolean {
-    return this.#weight.replyBytes > 0;
+  /** The bytes of long values in the reply of the command that was weighed last. */
+  get replyBytes(): number {
+    return this.#weight.replyBytes;
   }
 
   /** Whether the members that it pops fit. Pops have their own room, so that they cannot keep a long copy out. */

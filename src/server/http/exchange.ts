@@ -158,7 +158,7 @@ export class Exchange {
       bytes.set(chunk, start);
       this.bodyBytes = bytes.length;
       this.#bodyWatch.progress(chunk.length, 0);
-      room.arriving(bytes.length, announcedBytes, isStream ? chunk.length : 0);
+      room.arriving(bytes.length, announcedBytes || length, isStream ? chunk.length : 0);
     };
     this.#failBody = reject;
     this.#bodyWatch.progress(0, 0);

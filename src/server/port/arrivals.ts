@@ -8,12 +8,14 @@
  *   - A transaction or pipeline announces little of its length. So while room is scarce, a reservation covers a read.
  *   - A request frees its memory only when it is complete, so one connection may overdraw the room. A transaction is
  *     one request from MULTI to EXEC.
+ *   - A waiting request passes those that are much larger: it *borrows* from a reserve (core/size-reserve.ts).
  *   - A slow client loses its reservation while others wait.
  *   - One read brings up to READ_BYTES, so thousands of connections could overrun the room with their first reads.
  *     When that begins, the port is *crowded*: sockets are only peeked at, and those with many bytes wait unread.
  *
  * underway.ts limits the requests that have been taken from here. Main thread only.
  */
+import { RESERVE_SHARE, SizeReserve } from "../../core/size-reserve.ts";
 import type { Clock } from "../../env/clock.ts";
 
 /** So many bytes of a connection never wait for room. */
@@ -32,6 +34,8 @@ const CROWDED_SHARE = 1 / 2;
 const CROWDED_MS = 1000;
 /** In a crowd, so many connections with short requests are still read at once. */
 const TRUSTED_MAX = 32;
+/** A request borrows a second time only while the borrowed bytes are below this share of their limit. */
+const GROWING_SHARE = 3 / 4;
 const WATCH_MS = 50;
 /** The pause between two rounds of peeks, which is at least five times their duration. */
 const PEEK_MS_MIN = 2;
@@ -70,9 +74,20 @@ export class Arrival {
   /** The start of its state, or its last progress, on the monotonic clock. */
   sinceMs = 0;
   isHeld = false;
+  /** While it is admitted through the reserve: the size of its request at that time, and its bytes in the reserve. */
+  loan: { readonly sizeBytes: number; readonly byteCount: number } | null = null;
+  /** The part of `heldBytes` that has arrived during loans. It stays when a request turns out to be long. */
+  borrowedBytes = 0;
+  /** The sender's `completedCount` at its last loan for a request that had begun. */
+  borrowedAtCount = -1;
 
   constructor(sender: Sender) {
     this.sender = sender;
+  }
+
+  /** The length of its present request, as far as that is known. Its buffer may be larger. */
+  get sizeBytes(): number {
+    return this.sender.announcedBytes || this.heldBytes;
   }
 
   /** Whether the node, and not the client, keeps the present request incomplete. */
@@ -98,6 +113,10 @@ export class Arrivals {
   /** The waiting ones that hold a part of their request. */
   readonly #begun = new Set<Arrival>();
   #overdrawer: Arrival | null = null;
+  /** The present loans. The governor does not scale it, because small requests must go on. */
+  readonly #reserve = new SizeReserve();
+  /** The sum over all accounts. No loan begins while it exceeds `#bytesMax`. */
+  #borrowedBytes = 0;
   /** When the head of the queue was last served, and when the queue was last seen with an entry. */
   #servedMs = 0;
   #waitedMs = 0;
@@ -117,6 +136,7 @@ export class Arrivals {
   resize(capacityBytes: number, share: number): void {
     this.#capacityBytes = capacityBytes;
     this.#bytesMax = capacityBytes * share;
+    this.#reserve.capacityBytes = capacityBytes * RESERVE_SHARE;
     this.#serveSoon();
   }
 
@@ -130,7 +150,7 @@ export class Arrivals {
   /** The sender is not limited any more. */
   close(arrival: Arrival): void {
     if (!this.#all.delete(arrival)) return;
-    arrival.heldBytes = 0;
+    this.#setHeld(arrival, 0, 0);
     this.#enter(arrival, "ended");
   }
 
@@ -140,12 +160,19 @@ export class Arrivals {
     const heldBytes = sender.arrivingBytes;
     if (state === "ended" || (heldBytes + arrival.heldBytes === 0 && state === "free" && !this.#isCrowded)) return;
     const { inputState } = sender;
-    arrival.heldBytes = inputState === "exempt" ? 0 : heldBytes;
+    this.#setHeld(arrival, inputState === "exempt" ? 0 : heldBytes, receivedBytes);
     arrival.progressBytes += receivedBytes;
     if (inputState === "exempt") this.#enter(arrival, "free");
     else if (!this.#keepsPlace(arrival, receivedBytes)) this.#place(arrival, receivedBytes);
     this.#charge(arrival);
     if (receivedBytes > SHORT_BYTES && !this.#isCrowded) this.#checkCrowd();
+  }
+
+  #setHeld(arrival: Arrival, heldBytes: number, receivedBytes: number): void {
+    const borrowedBytes = Math.min(heldBytes, arrival.borrowedBytes + (arrival.loan === null ? 0 : receivedBytes));
+    this.#borrowedBytes += borrowedBytes - arrival.borrowedBytes;
+    arrival.borrowedBytes = borrowedBytes;
+    arrival.heldBytes = heldBytes;
   }
 
   #keepsPlace(arrival: Arrival, receivedBytes: number): boolean {
@@ -156,6 +183,7 @@ export class Arrivals {
     if (state !== "admitted") return receivedBytes === 0 && state === "trusted" && heldBytes <= SHORT_BYTES;
     if (!isSame) return false;
     if (arrival === this.#overdrawer || sender.inputState !== "reading") return true;
+    if (arrival.loan !== null) return arrival.sizeBytes <= arrival.loan.sizeBytes;
     return Math.max(heldBytes, sender.announcedBytes) <= arrival.wantedBytes;
   }
 
@@ -185,7 +213,10 @@ export class Arrivals {
     return this.bytes - chargedBytes + wantedBytes <= this.#bytesMax;
   }
 
-  #enter(arrival: Arrival, state: Arrival["state"]): void {
+  #enter(arrival: Arrival, state: Arrival["state"], loan: Arrival["loan"] = null): void {
+    if (arrival.loan !== null) this.#reserve.count(arrival.loan.sizeBytes, -arrival.loan.byteCount);
+    if (loan !== null) this.#reserve.count(loan.sizeBytes, loan.byteCount);
+    arrival.loan = loan;
     if (arrival.state === "waiting") this.#begun.delete(arrival);
     if (arrival.state !== state) this.#in[arrival.state]?.delete(arrival);
     this.#in[state]?.add(arrival);
@@ -215,13 +246,15 @@ export class Arrivals {
     if (this.#isServeDue || this.#waiting.size === 0) return;
     this.#isServeDue = true;
     this.#clock.soon(() => {
-      this.#serve();
+      const nowMs = this.#clock.monotonicMs();
+      this.#serve(nowMs);
+      this.#lend(nowMs, false);
+      this.#lend(nowMs, true);
       this.#isServeDue = false;
     });
   }
 
-  #serve(): void {
-    const nowMs = this.#clock.monotonicMs();
+  #serve(nowMs: number): void {
     for (const head of this.#waiting) {
       while (head.state === "waiting" && !this.#fits(head)) {
         if (this.#overdrawer !== null) return;
@@ -235,11 +268,25 @@ export class Arrivals {
     }
   }
 
+  /** Admits waiting requests through the reserve: either those that have borrowed before, or the others. */
+  #lend(nowMs: number, isGrowing: boolean): void {
+    if (this.#borrowedBytes > this.#bytesMax * (isGrowing ? GROWING_SHARE : 1)) return;
+    for (const arrival of this.#waiting) {
+      if (!this.#reserve.admits(0, READ_BYTES, false)) return;
+      if (isGrowing !== (arrival.borrowedAtCount === arrival.completedCount)) continue;
+      const { sizeBytes } = arrival;
+      const byteCount = Math.max(sizeBytes, READ_BYTES);
+      if (!this.#reserve.admits(sizeBytes, byteCount, isGrowing)) continue;
+      if (this.#admit(arrival, nowMs, { sizeBytes, byteCount }) && sizeBytes > 0)
+        arrival.borrowedAtCount = arrival.completedCount;
+    }
+  }
+
   /** A client that has sent nothing during its wait gets no reservation, and asks again with its next bytes. */
-  #admit(arrival: Arrival, nowMs: number): boolean {
+  #admit(arrival: Arrival, nowMs: number, loan: Arrival["loan"] = null): boolean {
     const isSilent = nowMs - arrival.sinceMs >= SLOW_MS && arrival.sender.peek(1) === 0;
     if (isSilent) this.#dismiss(arrival);
-    else this.#enter(arrival, "admitted");
+    else this.#enter(arrival, "admitted", loan);
     return !isSilent;
   }
 
@@ -272,7 +319,7 @@ export class Arrivals {
       if (arrival.progressBytes >= PROGRESS_BYTES_MIN || inputState === "delayed") {
         arrival.progressBytes = 0;
         arrival.sinceMs = nowMs;
-      } else if (nowMs - arrival.sinceMs < slowMs) continue;
+      } else if (nowMs - arrival.sinceMs < (arrival.loan === null ? slowMs : SLOW_MS)) continue;
       // After a long turn of the node, the bytes may wait in the socket.
       else if (inputState !== "reading" || (arrival.sender.peek(SHORT_BYTES) ?? 0) < SHORT_BYTES)
         this.#dismiss(arrival);

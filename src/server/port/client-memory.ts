@@ -86,6 +86,12 @@ export class ClientMemory {
     this.#shared.settle(this.#shared.outputBytes + byteCount, 0);
   }
 
+  /** The same for one value, which counts as a transfer of its own size. */
+  addSharedValue(valueBytes: number, byteCount: number): void {
+    this.pool.bySize.count(valueBytes, byteCount);
+    this.addShared(byteCount);
+  }
+
   forget(holder: MemoryHolder): void {
     this.#requestBytes -= holder.countedBytes;
     holder.countedBytes = 0;

@@ -144,7 +144,7 @@ test("a read of a collection in tables waits for memory only if its own last rep
   const load = newLoad();
   const answersLong = (key: string, replyBytes: number): boolean => {
     readCollection(load, 60, key, replyBytes);
-    return load.answersLong;
+    return load.replyBytes > 0;
   };
   expect([answersLong("long", 2 * MIB), answersLong("absent", 0), answersLong("long", 2 * MIB)]).toEqual([
     false,

@@ -178,7 +178,7 @@ test.each([
 });
 
 test("a write with a long reply waits for an overdrawn pool, unless a peer has forwarded it", () => {
-  const { leading, router, heavy, turn } = begin({ memory: { isOverdrawn: true } });
+  const { leading, router, heavy, turn } = begin({ memory: { delaysReply: () => true } });
   heavy(router.newOrdering(), "long", 1);
   for (let i = 0; i < 2; i++) turn();
   const take = new Write().set(CommandType.getDelete, whole(utf8("long")), whole(EMPTY_BYTES));

@@ -41,7 +41,7 @@ export class LongValue {
   constructor(name: string, bytes: Uint8Array, memory: ClientMemory) {
     this.name = name;
     this.countedBytes = 2 * bytes.length;
-    memory.addShared(this.countedBytes);
+    memory.addSharedValue(bytes.length, this.countedBytes);
     this.bytes = new Uint8Array(bytes);
     OF_STAND_IN.set(this.standIn, this);
   }
@@ -63,13 +63,13 @@ export class LongValue {
     const moreBytes = encoded.length - (this.#encoded.size === 0 ? this.bytes.length : 0);
     this.#encoded.set(form, encoded);
     this.countedBytes += moreBytes;
-    memory.addShared(moreBytes);
+    memory.addSharedValue(this.bytes.length, moreBytes);
     return encoded;
   }
 
   /** A suspended route may still have the stand-in, which must not keep the bytes alive. */
   free(memory: ClientMemory): void {
-    memory.addShared(-this.countedBytes);
+    memory.addSharedValue(this.bytes.length, -this.countedBytes);
     this.bytes = EMPTY_BYTES;
     this.#encoded.clear();
   }
