@@ -17,6 +17,7 @@ const MSET_BYTES = 821_000;
 const CLIENT = "#####";
 const MULTI_COUNT = 10_000;
 const FIELD_COUNT = 40_000;
+const BACKLOG_COUNT = 10_000;
 const MOVED_COUNT = 32;
 const WRITES_DURING_MOVE = 8;
 const MIB = 1024 * 1024;
@@ -175,6 +176,29 @@ async function move(port: number): Promise<Client> {
   };
 }
 
+/** Each client polls two empty streams as a group of its own. Then the second gets 10 MB, and all read without COUNT. */
+async function groups(port: number): Promise<Client> {
+  await converse(port, ...create("groups"));
+  const value = "v".repeat(1000);
+  const ids = times(BACKLOG_COUNT, (i) => `${i + 1}-0`);
+  const additions = exchangeOf(...ids.map((id) => [["XADD", "log", id, "f", value], bulk(id)] as const));
+  const entries = ids.map((id) => `*2\r\n${bulk(id)}*2\r\n${bulk("f")}${bulk(value)}`);
+  const replies = Buffer.from(`*1\r\n*2\r\n${bulk("log")}*${ids.length}\r\n${entries.join("")}`);
+  const polls: Promise<void>[] = [];
+  let filled: Promise<void> | undefined;
+  let groupCount = 0;
+  return async () => {
+    const group = `group:${groupCount++}`;
+    const creations = ["idle", "log"].map((key) => ask(["XGROUP", "CREATE", key, group, "0", "MKSTREAM"]));
+    const poll = ask(`XREADGROUP GROUP ${group} c STREAMS idle log > >`.split(" "), "*-1\r\n");
+    polls.push(converse(port, use("groups"), ...creations, ...(filled === undefined ? [poll] : [])));
+    await polls.at(-1);
+    filled ??= Promise.all(polls).then(() => converse(port, use("groups"), additions));
+    await filled;
+    await converse(port, use("groups"), { requests: poll.requests, replies });
+  };
+}
+
 /** The loads that also run together. */
 export const COMBINED_LOADS: Readonly<Record<string, Load>> = {
   zset: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: sortedSet },
@@ -189,6 +213,7 @@ export const LOADS: Readonly<Record<string, Load>> = {
   ...COMBINED_LOADS,
   ...RECEIVER_LOADS,
   jobs: { clientCount: 1, planMib: 512, nodeCount: 1, prepare: removeJobs },
+  groups: { clientCount: 30, planMib: 512, nodeCount: 1, prepare: groups },
   multi: { clientCount: 40, planMib: 512, nodeCount: 1, congests: true, prepare: multi },
   crowd: { clientCount: 5_000, planMib: 512, nodeCount: 1, congests: true, prepare: crowd },
   put: { clientCount: 40, planMib: 512, nodeCount: 1, congests: true, prepare: put },

@@ -32,6 +32,7 @@ const TRANSIT_COPIES = 3;
 const STILL_SHARE = 1 / 4;
 /** Reads of unknown size get an offer only while the pool is this empty, so that offers never make others wait. */
 const OFFERS_SHARE = 1 / 2;
+const FAR_OVERDRAWN_FACTOR = 2;
 const BEGIN_BYTES_MAX = 1024 * 1024;
 /** The margin of an offer over the size of recent results. */
 const OFFER_FACTOR = 1.25;
@@ -410,6 +411,11 @@ export class MemoryPool {
    */
   get isOverdrawn(): boolean {
     return this.heldBytes > this.#capacityBytes && this.isDraining;
+  }
+
+  /** Whether writes must wait whose long replies are only a guess. Slow readers of values do not cause that. */
+  get isFarOverdrawn(): boolean {
+    return this.heldBytes > FAR_OVERDRAWN_FACTOR * this.#capacityBytes && this.isDraining;
   }
 
   /** Whether a write with a reply of this size must wait. Like a read, it does not wait for much larger results. */

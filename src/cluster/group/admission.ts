@@ -140,12 +140,15 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Whether the last write that `isTooHeavy` was asked about may have a long reply. */
   get answersLong(): boolean {
-    return this.#weighed !== null && this.#load.replyBytes > 0;
+    return this.#weighed !== null && (this.#load.replyBytes > 0 || this.#load.popsMany);
   }
 
   /** Whether that write waits because the pool has no room for its reply. */
   get awaitsMemory(): boolean {
-    return this.answersLong && this.#memory?.delaysReply(this.#load.replyBytes) === true;
+    if (!this.answersLong) return false;
+    const { replyBytes, popsMany } = this.#load;
+    if (popsMany && this.#memory?.isFarOverdrawn === true) return true;
+    return replyBytes > 0 && this.#memory?.delaysReply(replyBytes) === true;
   }
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */

@@ -30,7 +30,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly isReadOnly?: boolean | undefined;
   readonly usage: UsageLimits;
   readonly features: Pick<Features, "isAgreed">;
-  readonly memory?: Pick<MemoryPool, "delaysReply">;
+  readonly memory?: Pick<MemoryPool, "delaysReply" | "isFarOverdrawn">;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
   readonly catalog?: Pick<Catalog, "isSameBucket">;
 };

@@ -78,6 +78,11 @@ export class ApplyLoad {
     return this.#weight.replyBytes;
   }
 
+  /** Whether it may pop many members. */
+  get popsMany(): boolean {
+    return this.#weight.poppedBytes > 0;
+  }
+
   /** Whether the members that it pops fit. Pops have their own room, so that they cannot keep a long copy out. */
   get hasRoomForPops(): boolean {
     return this.#poppedBytes + this.#weight.poppedBytes <= LOAD_BYTES_MAX;
@@ -103,6 +108,7 @@ export class ApplyLoad {
   /** The command that was weighed last has been added to the entry at this index. */
   added(index: number): void {
     const { poppedBytes } = this.#weight;
+    this.#weight.learn();
     if (this.#addedBytes + poppedBytes === 0) return;
     const entry = this.#entryAt(index);
     entry.poppedBytes += poppedBytes;
@@ -111,7 +117,6 @@ export class ApplyLoad {
     this.#byteCount += this.#addedBytes;
     this.#addedBytes = 0;
     for (const [hash, byteCount] of this.#weight.written) entry.written.set(hash, byteCount);
-    this.#weight.learn();
   }
 
   /**

@@ -43,13 +43,8 @@ export function consumerIn(type: number, value: ByteRange): string | null {
   return call === null ? null : call.row.consumer!(call.args).join(" ");
 }
 
-/** The count of members that a call asks for, if its client chooses that number; else 0. */
-export function askedCountOf({ type, value }: Command): number {
-  const call = rowOf(type, value)?.askedCount === undefined ? null : decodeCall(value);
-  return call === null ? 0 : call.row.askedCount!(call.args);
-}
-
-function rowOf(type: number, value: ByteRange): CollectionCommand | undefined {
+/** Undefined unless the command is a call on collections. */
+export function rowOf(type: number, value: ByteRange): CollectionCommand | undefined {
   const isCall =
     type === CommandType.growCollection ||
     type === CommandType.changeCollection ||

@@ -1,6 +1,6 @@
 /**
  * Estimates the bytes of long values that are copied when a command is applied. A command of a few bytes may change,
- * copy or answer values of many MiB. The members that it pops are estimated separately.
+ * copy or answer values of many MiB. pop-weight.ts estimates the members that it pops.
  *
  * Lengths are looked up in the memtables. They are also remembered, because the values go to tables later. A value
  * counts as short if it has left the memtables and was not written since this node began to lead. A collection that is
@@ -14,9 +14,10 @@ import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { callNumber } from "../../record/collections/call-format.ts";
-import { collectionBytes, entryCount } from "../../record/collections/head-format.ts";
-import { isCollection, VersionKind } from "../../record/version.ts";
-import { askedCountOf, storesResult } from "./collection-growth.ts";
+import { collectionBytes } from "../../record/collections/head-format.ts";
+import { isCollection } from "../../record/version.ts";
+import { storesResult } from "./collection-growth.ts";
+import { PopWeight } from "./pop-weight.ts";
 
 /** Copying shorter values takes no longer than the rest of a command. */
 export const LONG_BYTES_MIN = 64 * 1024;
@@ -30,10 +31,6 @@ const COMBINING_WEIGHT = 4;
 const COLD_BYTES_MAX = 9 * 1024 * 1024;
 /** The expected reply of a cold read rises at once, and falls to this share with each shorter reply. */
 const COLD_DECAY = 7 / 8;
-/** A member in a reply takes about this much besides its bytes, as objects of the shard and of the main thread. */
-const MEMBER_BYTES = 256;
-/** So the objects of a reply with short members take this many times its bytes. */
-const REPLY_OBJECTS_WEIGHT = 16;
 
 export class CopyWeight {
   /** Long versions that the command writes: their bytes, by the hash of the key. */
@@ -42,18 +39,15 @@ export class CopyWeight {
   readBytes = 0;
   /** The part of those bytes that may be in its reply. */
   replyBytes = 0;
-  /** The memory of the members that it pops. The shard keeps all results of a turn until it has reported them. */
-  poppedBytes = 0;
   readonly #memtables: Pick<MemtableSet, "find">;
+  readonly #pops: PopWeight;
   readonly #known = new Map<number, number>();
-  /** The size of the last reply, by `#callsHash` or `#popHash`. */
+  /** The size of the last reply, by `#callsHash`. */
   readonly #replies = new Map<number, number>();
   /** The expected reply of a cold read, by the number of its command. */
   readonly #coldReplies = new Map<number, number>();
   /** Identifies the command's reads of large or cold collections; 0 if it has none. */
   #callsHash = 0;
-  /** Identifies its last pop whose size is a guess; 0 if it has none. */
-  #popHash = 0;
   /** The numbers of the commands of its cold reads. */
   #coldCalls: number[] = [];
   #collectionBytes = 0;
@@ -64,15 +58,20 @@ export class CopyWeight {
 
   constructor(memtables: Pick<MemtableSet, "find">) {
     this.#memtables = memtables;
+    this.#pops = new PopWeight(memtables);
+  }
+
+  /** The memory of the members that it pops. The shard keeps all results of a turn until it has reported them. */
+  get poppedBytes(): number {
+    return this.#pops.byteCount;
   }
 
   of(command: Command): this {
     if (this.written.size > 0) this.written.clear();
     this.readBytes = 0;
     this.replyBytes = 0;
-    this.poppedBytes = 0;
+    this.#pops.begin();
     this.#callsHash = 0;
-    this.#popHash = 0;
     if (this.#coldCalls.length > 0) this.#coldCalls = [];
     this.#collectionBytes = 0;
     this.#coldBytes = 0;
@@ -86,14 +85,20 @@ export class CopyWeight {
 
   /** The function that takes the size of the last weighed command's reply; null if nothing is learned from that. */
   replyLearner(): ((byteCount: number) => void) | null {
-    const callsHash = this.#callsHash || this.#popHash;
+    const callsHash = this.#callsHash;
     const coldCalls = this.#coldCalls;
-    return callsHash === 0 ? null : (byteCount) => this.#learnReply(callsHash, coldCalls, byteCount);
+    const learnPops = this.#pops.replyLearner();
+    if (callsHash === 0) return learnPops;
+    return (byteCount) => {
+      learnPops?.(byteCount);
+      this.#learnReply(callsHash, coldCalls, byteCount);
+    };
   }
 
-  /** Remembers the lengths of the values that the last weighed command writes. */
+  /** Remembers what the last weighed command writes. */
   learn(): void {
-    for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
+    this.#pops.learn();
+    if (this.written.size > 0) for (const [hash, byteCount] of this.written) this.#remember(hash, byteCount);
   }
 
   /** The first reply shows whether these commands take a small part of their collections, as most do. */
@@ -121,13 +126,12 @@ export class CopyWeight {
 
   #add(command: Command): void {
     const { type, modifiers, key, value } = command;
+    this.#pops.add(this.#bucket, command);
     const row = writeRow(type);
     if (row === undefined) return;
     const { copied, growth } = row;
     const givenBytes = value.end - value.start;
     if (row.answersValue(modifiers)) this.#answers(key);
-    const askedCount = askedCountOf(command);
-    if (askedCount > 1) this.#pops(command, askedCount);
     if (type === CommandType.copy || storesResult(command)) this.#readsCollections(command);
     if (typeof copied === "number") return;
     if (copied === "given") return this.#writes(key, givenBytes);
@@ -152,27 +156,6 @@ export class CopyWeight {
         found !== null && isCollection(found.kind) ? collectionBytes(found.valueBytes, found.valueStart) : 0;
       if (byteCount >= LONG_BYTES_MIN) this.readBytes += Math.min(COMBINING_WEIGHT * byteCount, COLLECTION_BYTES_MAX);
     }
-  }
-
-  /**
-   * Only a head in the memtables tells how much a pop can get, and not that of a stream, whose entries stay when they
-   * are delivered. Any other key may be absent, in the tables, or filled by the entries under way.
-   */
-  #pops({ key, value }: Command, askedCount: number): void {
-    const hash = this.#hashOf(key);
-    const found = this.#memtables.find(this.#bucket, key.bytes, key.start, key.end, hash);
-    let byteCount = askedCount * MEMBER_BYTES;
-    if (found !== null && isCollection(found.kind)) {
-      const count = Math.max(1, entryCount(found.valueBytes, found.valueStart));
-      const memberBytes = Math.ceil(collectionBytes(found.valueBytes, found.valueStart) / count);
-      byteCount = Math.min(askedCount, count) * (MEMBER_BYTES + memberBytes);
-    }
-    if (byteCount < LONG_BYTES_MIN) return;
-    if (found === null || !isCollection(found.kind) || found.kind === VersionKind.stream) {
-      this.#popHash = (hash + callNumber(value)) | 0 || 1;
-      byteCount = Math.min(byteCount, REPLY_OBJECTS_WEIGHT * (this.#replies.get(this.#popHash) ?? byteCount));
-    }
-    if (byteCount >= LONG_BYTES_MIN) this.poppedBytes = Math.min(this.poppedBytes + byteCount, COLD_BYTES_MAX);
   }
 
   #answers(key: ByteRange): void {

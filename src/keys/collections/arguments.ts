@@ -43,9 +43,9 @@ export function countAfterKey(args: Args): number {
 }
 
 /** The same for the option COUNT. A key of that name may be mistaken for the option, which an estimate can bear. */
-export function countOption(args: Args): number {
+export function countOption(args: Args, otherwise = 1): number {
   const at = args.findLastIndex((_, i) => wordAt(args, i) === "count");
-  return at < 0 ? 1 : (integerIn(args[at + 1]) ?? 1);
+  return at < 0 ? otherwise : (integerIn(args[at + 1]) ?? 1);
 }
 
 /** The text before the first zero byte, where Redis handles an argument as a C string. */

@@ -47,6 +47,8 @@ export interface CollectionCommand {
   readonly growth?: "arguments" | "scored" | "moves" | "unknown";
   /** For a write that answers as many members as its client asks for: that number. The leader weighs it. */
   readonly askedCount?: (args: Args) => number;
+  /** Afterwards a group may get entries that were there before, so the leader expects long replies again. */
+  readonly rewinds?: true;
   /** The names of the group and the consumer, for a command that delivers the entries of a stream. */
   readonly consumer?: (args: Args) => Args;
   /** Whether the reply shows contents of the key, for a write whose `keySpecs` do not say `access`. */

@@ -153,10 +153,10 @@ test("a read of a collection in tables waits for memory only if its own last rep
   ]);
 });
 
-function callOf(line: string) {
+function callOf(line: string, type: CommandType = CommandType.changeCollection) {
   const args = line.split(" ");
   const value = whole(encodeArgs(COLLECTION_ROWS.get(args[0]).number, args));
-  return { type: CommandType.changeCollection, modifiers: 0, bucket: 1, key: whole(utf8("key")), value, expiryMs: 0 };
+  return { type, modifiers: 0, bucket: 1, key: whole(utf8("key")), value, expiryMs: 0 };
 }
 
 /** Its memtables have the head of a collection under every key. */
@@ -173,7 +173,9 @@ test.each([
 ])("%s weighs by its count at first", (line) => {
   const weight = new CopyWeight({ find: () => null });
   const mibOf = (count: string): number => weight.of(callOf(line.replace(/\bN\b/, count))).poppedBytes / MIB;
-  expect(["1", "100", "-5", "x", "1000000", "4096"].map(mibOf)).toEqual([0, 0, 0, 0, 9, 1]);
+  expect(["1", "100", "x", "1000000", "4096"].map(mibOf)).toEqual([0, 0, 0, 9, 1]);
+  // XREADGROUP takes a count below 1 for no limit.
+  expect(mibOf("-5")).toBe(line.startsWith("xreadgroup") ? 9 : 0);
   expect([weight.readBytes, weight.replyBytes]).toEqual([0, 0]);
 });
 
@@ -193,6 +195,50 @@ test.each([
     return poppedBytes / MIB;
   };
   expect([8, 8, MIB / 4, 8, 8].map(poll)).toEqual([9, 0, 0, 4, 0]);
+});
+
+/** Proposes a command, answers it, and returns its weight in MiB. */
+function proposed(weight: CopyWeight, command, replyBytes = 8): number {
+  const { poppedBytes } = weight.of(command);
+  weight.learn();
+  weight.replyLearner()?.(replyBytes);
+  return Math.round(poppedBytes / MIB);
+}
+
+test.each([
+  ["xreadgroup GROUP g c STREAMS key >", 2],
+  ["xreadgroup GROUP g c COUNT 0 STREAMS a b key > > 0", 6],
+  ["xreadgroup GROUP count 1 STREAMS key >", 2],
+  ["xautoclaim key g c 0 0", 2],
+  [`xclaim key g c 0${" 1-1".repeat(50)}`, 1],
+])("a delivery weighs by all its streams, also without COUNT (%#)", (line, mib) => {
+  expect(proposed(weightWith(VersionKind.stream, 100, 2 * MIB), callOf(line))).toBe(mib);
+});
+
+test("after an empty poll, each group weighs by what its streams have got since", () => {
+  const weight = new CopyWeight({ find: () => null });
+  const pollAll = (): number[] =>
+    ["g", "h"].map((group) => proposed(weight, callOf(`xreadgroup GROUP ${group} c STREAMS other key > >`)));
+  expect([...pollAll(), ...pollAll()]).toEqual([9, 9, 0, 0]);
+  const addition = callOf(`xadd key * field ${"v".repeat(3 * MIB)}`, CommandType.growCollection);
+  for (const [command, mib] of [
+    [addition, 3],
+    [{ ...addition, type: CommandType.patch }, 3],
+    [{ ...addition, key: whole(utf8("unread")) }, 0],
+    [{ ...addition, type: CommandType.finishPart }, 3],
+    [callOf("xgroup|setid setid key g 0"), 9],
+  ]) {
+    proposed(weight, command);
+    expect([...pollAll(), ...pollAll()]).toEqual([mib, mib, 0, 0]);
+  }
+});
+
+test("a read of pending entries weighs by what was delivered since the last one", () => {
+  const weight = new CopyWeight({ find: () => null });
+  const again = callOf("xreadgroup GROUP g c STREAMS key 0");
+  proposed(weight, again);
+  proposed(weight, callOf("xreadgroup GROUP g c STREAMS key >"), 5 * MIB);
+  expect([proposed(weight, again), proposed(weight, again)]).toEqual([5, 0]);
 });
 
 test("pops under way do not count after the node has stopped leading", () => {

@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import type { Ordering } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
+import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { encodeIndexes, indexesKey, NO_INDEXES, withDefinitions } from "../../../src/indexing/upkeep-format.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
@@ -185,4 +187,15 @@ test("a write with a long reply waits for an overdrawn pool, unless a peer has f
   take.bucket = router.bucket("0").id;
   const { admission } = leading.group;
   expect([admission.isTooHeavy(take), admission.isTooHeavy(take, "forwarded")]).toEqual([true, false]);
+});
+
+test("a poll whose long reply is a guess waits only for a pool that is far overdrawn", () => {
+  const memory = { delaysReply: () => true, isFarOverdrawn: false };
+  const { leading, router } = begin({ memory });
+  const call = encodeArgs(COLLECTION_ROWS.get("xreadgroup").number, "xreadgroup GROUP g c STREAMS key >".split(" "));
+  const poll = new Write().set(CommandType.changeCollection, whole(utf8("key")), whole(call));
+  poll.bucket = router.bucket("0").id;
+  expect(leading.group.admission.isTooHeavy(poll)).toBe(false);
+  memory.isFarOverdrawn = true;
+  expect(leading.group.admission.isTooHeavy(poll)).toBe(true);
 });

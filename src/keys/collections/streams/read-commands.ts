@@ -1,7 +1,7 @@
 /** XREAD and XREADGROUP. They check BLOCK but never wait; the RESP layer adds the waiting. */
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import { ID_MAX, idInKey, type StreamId } from "../../../record/collections/stream-format.ts";
-import { countOption, integerOf, SYNTAX, wordAt } from "../arguments.ts";
+import { integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal, unlessRefused } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { groupOf, seeConsumer } from "./group-commands.ts";
@@ -19,7 +19,7 @@ export const STREAM_READ_COMMANDS: readonly CollectionCommand[] = [
   { number: 128, syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS} [NOACK] STREAMS <key> ... <id> ...`, arity: -7,
     summary: "Delivers entries to a consumer of a group, or waits for some",
     flags: "write blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(M)", keySpecs: "RO access",
-    keys: streamKeys, consumer: readerIn, askedCount: countOption, run: readStreams },
+    keys: streamKeys, consumer: readerIn, askedCount: (args) => streamReadIn(args)?.count ?? 0, run: readStreams },
 ];
 
 export interface StreamRead {
