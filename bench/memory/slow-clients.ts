@@ -2,7 +2,7 @@
  * How long requests of up to 256 KiB take beside clients that transfer 8 MiB each at 4 Mbit/s, on a node that is planned
  * for 512 MiB. Afterwards the links become fast, and all transfers must end. The exit code is 1 if a bound is missed.
  *
- *   bun bench/memory/slow-clients.ts [TRANSFER…] [--clients 6] [--seconds 5] [--from CHECKOUT]
+ *   bun bench/memory/slow-clients.ts [TRANSFER…] [--clients 6] [--seconds 8] [--from CHECKOUT]
  */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -20,6 +20,8 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const PLAN_MIB = 512;
 const ANSWER_MS_MAX = 1000;
+/** Loopback takes the first 4 MiB of a reply at once, so clients that begin together would measure the processor. */
+const START_MS = 50;
 const LONG = Buffer.alloc(8 * MIB, "a long value ");
 /** Replies over HTTP share equal values, so these clients read different ones. */
 const LONG_KEY_COUNT = 12;
@@ -64,7 +66,7 @@ const text = { type: "string" } as const;
 const options = { clients: text, seconds: text, from: text };
 const { values, positionals } = parseArgs({ allowPositionals: true, options });
 const clientCount = Number(values.clients ?? 6);
-const seconds = Number(values.seconds ?? 5);
+const seconds = Number(values.seconds ?? 8);
 if (!(clientCount >= 1 && seconds > 0) || positionals.some((name) => !(name in TRANSFERS))) {
   console.error(`--clients and --seconds are positive numbers, and the transfers are ${Object.keys(TRANSFERS)}.`);
   process.exit(2);
@@ -87,10 +89,11 @@ async function measure(name: string): Promise<boolean> {
   const pace = { pieceBytes: 25_000, pauseMs: 50 };
   const slow = await placeWith(pace);
   const split = await placeWith({ pieceBytes: 12 * KIB, pauseMs: 2 });
-  const transfers = Array.from({ length: clientCount }, (_, i) => TRANSFERS[name]!(slow, i));
+  const transfers = Array.from({ length: clientCount }, (_, i) =>
+    Bun.sleep(i * START_MS).then(() => TRANSFERS[name]!(slow, i)),
+  );
   const outcomes: Outcome[] = [];
   let slowest = { ms: 0, neighbour: "" };
-  const timer = setTimeout(() => Object.assign(pace, { pieceBytes: MIB, pauseMs: 0 }), (seconds + 2) * 1000);
   for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs; ) {
     for (const [neighbour, request] of Object.entries(NEIGHBOURS)) {
       const beganMs = performance.now();
@@ -99,8 +102,8 @@ async function measure(name: string): Promise<boolean> {
       if (ms > slowest.ms) slowest = { ms, neighbour };
     }
   }
+  Object.assign(pace, { pieceBytes: MIB, pauseMs: 0 });
   const failures = [...outcomes, ...(await Promise.all(transfers))].filter(({ error }) => error !== null);
-  clearTimeout(timer);
   const peakMib = Math.ceil((await observer.take()).peakBytes[0]! / MIB);
   printRow(name, clientCount, slowest.neighbour, slowest.ms, peakMib, failures.length);
   if (failures.length > 0) console.error(`  ${failures[0]!.error}`);

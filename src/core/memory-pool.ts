@@ -510,8 +510,9 @@ export class MemoryPool {
   #passesLarger(sizeBytes: number, byteCount: number, isGrowing: boolean): boolean {
     if (this.bySize.admits(sizeBytes, byteCount, isGrowing)) return true;
     const reserveBytes = this.bySize.capacityBytes;
-    const isMedium = !isGrowing && sizeBytes <= Math.min(MEDIUM_BYTES_MAX, reserveBytes);
-    return isMedium && this.heldBytes + byteCount <= this.#capacityBytes + reserveBytes;
+    // A transaction or script asks for twice its results.
+    const isMedium = !isGrowing && sizeBytes <= Math.min(2 * MEDIUM_BYTES_MAX, reserveBytes);
+    return isMedium && this.heldBytes + TRANSIT_COPIES * byteCount <= this.#capacityBytes + reserveBytes;
   }
 
   #serve(): void {
