@@ -14,7 +14,7 @@ import { noteAllocated } from "../core/bytes/allocation.ts";
 import { plainCharacter } from "./search-words.ts";
 
 /** The characters below this are looked up only once. */
-const REMEMBERED_CODES = 0x3100;
+const REMEMBERED_CODES = 0xd800;
 /** No script below Devanagari has marks or letters that are composed here. */
 const COMPOSED_CODE_MIN = 0x700;
 const PLAIN_BUT_FOR_CASE = /^[-. 0-9A-Za-z]*$/;
@@ -38,7 +38,8 @@ const REMEMBERED = new Array<string | undefined>(REMEMBERED_CODES);
 
 /** `before` is the plain form of the preceding text. Without `readsSymbols`, symbols only separate words. */
 export function plainForm(text: string, before = "", readsSymbols = true): string {
-  if (before === "" && PLAIN_BUT_FOR_CASE.test(text)) return text.toLowerCase();
+  if (PLAIN_BUT_FOR_CASE.test(text) && (before === "" || PLAIN_BUT_FOR_CASE.test(before)))
+    return before + text.toLowerCase();
   let plain = before;
   let isSimple = before === "";
   for (let at = 0; at < text.length; at++) {

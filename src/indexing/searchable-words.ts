@@ -19,6 +19,11 @@ import { type Interval, intervalOf, pointOf, TAGS } from "./value-format.ts";
 const UNSPACED_LENGTH_MAX = 16;
 /** A long text is read in pieces. A word depends on only so many characters around its start. */
 const PIECE_LENGTH = 2048;
+/** The most pieces and words that are remembered in order to skip their repetitions. */
+const SEEN_PIECES_MAX = 512;
+const SEEN_WORDS_MAX = 1024;
+/** The garbage of skipped words, for each character. */
+const SKIPPED_GARBAGE_BYTES = 16;
 const LENGTH_BEFORE = 8;
 const LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
 
@@ -41,18 +46,35 @@ const ANUSVARA = "\u0902";
 
 type Kind = "gap" | "spaced" | "unspaced";
 
-/** All words as the values of strings (value-format.ts), some at a time. They may repeat. */
-export function* searchableWords(text: string): Generator<readonly string[]> {
+/** For each UTF-16 unit: 1 if UNSPACED has it, 2 if not, and 0 until it is looked up. */
+const UNSPACED_UNITS = new Uint8Array(0x10000);
+
+/**
+ * All words as the values of strings (value-format.ts), some at a time. They may repeat. With `skipsRepeats`, most
+ * repetitions are left out before they cost much: a long text with few distinct words has to be read to its end.
+ */
+export function* searchableWords(text: string, skipsRepeats = false): Generator<readonly string[]> {
+  const seenWords = skipsRepeats ? new Set<string>() : null;
+  // The state after a piece, by the state before it and its text.
+  const seenPieces = new Map<string, readonly [plain: string, from: number]>();
   let plain = "";
   let from = 0;
   for (let start = 0; start < text.length; ) {
     const end = start + PIECE_LENGTH + Number(isLowSurrogate(text.charCodeAt(start + PIECE_LENGTH)));
-    plain = plainForm(text.slice(start, end), plain);
+    const piece = text.slice(start, end);
+    start = end;
+    const name: string | null = skipsRepeats && end < text.length ? `${from},${plain.length},${plain}${piece}` : null;
+    noteAllocated(2 * (name?.length ?? 0));
+    if (name !== null && seenPieces.has(name)) {
+      [plain, from] = seenPieces.get(name)!;
+      continue;
+    }
+    plain = plainForm(piece, plain);
     const to = end >= text.length ? plain.length : Math.max(from, plain.length - LENGTH_AFTER);
-    yield wordsBetween(plain, from, to);
+    yield wordsBetween(plain, from, to, seenWords);
     from = Math.min(to, LENGTH_BEFORE);
     plain = plain.slice(to - from);
-    start = end;
+    if (name !== null && seenPieces.size < SEEN_PIECES_MAX) seenPieces.set(name, [plain, from]);
   }
 }
 
@@ -61,7 +83,7 @@ export function distinctSearchableWords(text: string, countMax: number): readonl
   const words = new Set<string>();
   // Most texts are short, and a generator would take as long as their words.
   const plain = text.length <= PIECE_LENGTH ? plainForm(text) : null;
-  for (const some of plain === null ? searchableWords(text) : [wordsBetween(plain, 0, plain.length)])
+  for (const some of plain === null ? searchableWords(text, true) : [wordsBetween(plain, 0, plain.length, null)])
     for (const word of some) if (words.add(word).size >= countMax) return [...words];
   return [...words];
 }
@@ -73,9 +95,10 @@ export function searchableTerms(search: string, countMax: number): readonly (rea
   return terms.length > 0 ? terms : termsIn(plainForm(search), countMax);
 }
 
-function wordsBetween(plain: string, from: number, to: number): string[] {
+function wordsBetween(plain: string, from: number, to: number, seen: Set<string> | null): string[] {
   const values: string[] = [];
   const isAscii = ASCII.test(plain);
+  if (seen !== null) noteAllocated(SKIPPED_GARBAGE_BYTES * (to - from));
   let before = kindAt(plain, from - 1);
   // Joined parts are read only once, because the word of each later part is a piece of the first one's.
   let joined = "";
@@ -91,6 +114,12 @@ function wordsBetween(plain: string, from: number, to: number): string[] {
       offset = 0;
     }
     const word = kind === "spaced" ? joined.slice(offset, offset + WORD_BYTES_MAX) : wordAt(plain, at, beginsPart);
+    if (seen !== null && kind === "unspaced" && beginsPart) {
+      // The later words of a part depend on nothing else, unless an invisible border follows.
+      const end = endOfPart(plain, at, plain.length);
+      if (end <= to && plain[end] !== "+" && repeats(seen, ` ${plain.slice(at, end)}`)) at = end - 1;
+    }
+    if (seen !== null && repeats(seen, word)) continue;
     noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
     if (isAscii) {
       values.push(`${TAGS.string}${word}\x00`);
@@ -100,6 +129,13 @@ function wordsBetween(plain: string, from: number, to: number): string[] {
     if (ARTICLE.test(word)) values.push(`${startOf(word.replace(ARTICLE, ""))}\x00`);
   }
   return values;
+}
+
+/** Remembers the text, and returns whether it was known. */
+function repeats(seen: Set<string>, text: string): boolean {
+  if (seen.has(text)) return true;
+  if (seen.size < SEEN_WORDS_MAX) seen.add(text);
+  return false;
 }
 
 /** A word that begins within a part crosses only invisible borders. The caller shortens one of a script with spaces. */
@@ -193,7 +229,9 @@ function beginsSyllable(plain: string, at: number): boolean {
 function kindAt(plain: string, at: number): Kind {
   const code = at >= 0 && at < plain.length ? plain.charCodeAt(at) : 0;
   if (code < 0xe00) return code < 0x30 ? "gap" : "spaced";
-  return isAt(UNSPACED, plain, isLowSurrogate(code) ? at - 1 : at) ? "unspaced" : "spaced";
+  const unit = isLowSurrogate(code) && at > 0 ? plain.charCodeAt(at - 1) : code;
+  UNSPACED_UNITS[unit] ||= isAt(UNSPACED, String.fromCharCode(unit), 0) ? 1 : 2;
+  return UNSPACED_UNITS[unit] === 1 ? "unspaced" : "spaced";
 }
 
 function isAt(pattern: RegExp, plain: string, at: number): boolean {

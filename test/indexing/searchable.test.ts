@@ -1,13 +1,14 @@
 /** The type `searchable` finds what people type, and the planner chooses its rules and counts its hits once. */
 import { expect, spyOn, test } from "bun:test";
 import fc from "fast-check";
+import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { open } from "../../src/embedded.ts";
 import { parseDefinition } from "../../src/indexing/definition.ts";
 import { matches } from "../../src/indexing/filter.ts";
 import { documentOf } from "../../src/indexing/json-document.ts";
 import { planQuery } from "../../src/indexing/planner.ts";
-import { searchableWords } from "../../src/indexing/searchable-words.ts";
+import { distinctSearchableWords, searchableWords } from "../../src/indexing/searchable-words.ts";
 import { parseWhere } from "../../src/indexing/where.ts";
 import { StoreRows } from "../../src/modules/search/shard/store-rows.ts";
 import { longTest, scaled } from "../scale.ts";
@@ -71,6 +72,26 @@ test("a long word with many hyphens is not read again for each of its parts", ()
   const words = [...searchableWords("a-".repeat(500))].flat();
   expect(matching.mock.calls.length).toBeLessThan(2 * 500);
   expect(words.map((word) => word.length - 2)).toEqual(Array.from({ length: 500 }, (_, n) => Math.min(128, 500 - n)));
+});
+
+test.each(["a-", "я-", "大", "ﷺ", "lorem ipsum, "])("the repetitions of %s cost little", (unit) => {
+  const text = unit.repeat(400_000 / unit.length);
+  const before = allocatedBytes();
+  expect(distinctSearchableWords(`${text} end`, 258).at(-1)).toContain("end");
+  expect(allocatedBytes() - before).toBeLessThan(16 * text.length);
+});
+
+test("skipping repetitions changes neither the words nor their order", () => {
+  const phrase = fc.string({ unit: fc.constantFrom(..."aB1é-. ,™\u200b図書の서울เกाال𠮷"), minLength: 1 });
+  const runs = fc.array(fc.tuple(phrase, fc.constantFrom(1, 3, 2048)), { maxLength: 4 });
+  const property = fc.property(runs, (all) => {
+    const text = all
+      .map(([one, count]) => one.repeat(count))
+      .join("")
+      .repeat(2);
+    expect(distinctSearchableWords(text, 100_000)).toEqual([...new Set([...searchableWords(text)].flat())]);
+  });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(100) });
 });
 
 test("a search that finds a text by the rules of words also finds it by those of searchable", () => {
