@@ -18,7 +18,7 @@ import { rowOf, storesResult } from "./collection-growth.ts";
 
 /** A lighter pop weighs nothing. */
 const WEIGHED_BYTES_MIN = 64 * 1024;
-/** Over half of the room for pops (apply-load.ts), so that the largest go one at a time, and lighter ones beside them. */
+/** Over half of the room for pops (apply-load.ts), so the largest go one at a time, and lighter ones beside them. */
 const WEIGHED_BYTES_MAX = 9 * 1024 * 1024;
 /** A member in a reply takes about this much besides its bytes, as objects of the shard and of the main thread. */
 const MEMBER_BYTES = 256;

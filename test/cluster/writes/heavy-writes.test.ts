@@ -3,8 +3,6 @@ import { expect, test } from "bun:test";
 import type { Ordering } from "../../../src/cluster/api/request.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
-import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
-import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { parseDefinition } from "../../../src/indexing/definition.ts";
 import { encodeIndexes, indexesKey, NO_INDEXES, withDefinitions } from "../../../src/indexing/upkeep-format.ts";
 import { COLLECTION_ROWS } from "../../../src/keys/collections/commands.ts";
