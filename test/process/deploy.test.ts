@@ -182,6 +182,26 @@ test("only roll.sh replaces pods, and it stops no ready pod while another one is
   ]);
 });
 
+test.each([
+  ["a pod of the new revision is down", "False,p1 False,p2", "False,p0", []],
+  ["a replaced pod has not come back", "False,p1 True,p2", "", []],
+  ["the new revision works", "False,p1 True,p2", "True,p0", ["p1"]],
+  ["all pods are down", "False,p0 False,p1 False,p2", "", ["p0", "p1"]],
+])("roll.sh does not spread a bad revision: %s", (_, outdated, updated, deleted) => {
+  const fakes = `
+    sleep() { exit; }
+    kubectl() {
+      case "$*" in
+        "get statefulset"*) echo "shop,2,2,new,3,2" ;;
+        *hash!=*) for one in ${outdated}; do echo "$one"; done ;;
+        *hash=*) echo "${updated}" ;;
+        *) echo "$3" >&2 ;;
+      esac
+    }`;
+  const { exitCode, stderr } = Bun.spawnSync(["sh", "-c", `${fakes}\n${textOf("deploy/kubernetes/roll.sh")}`]);
+  expect([exitCode, String(stderr).match(/\S+/g) ?? []]).toEqual([0, deleted]);
+});
+
 test("the pods are each other's peers, and their probes succeed", async () => {
   const { metadata, spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
   const [container] = spec.template.spec.containers;
