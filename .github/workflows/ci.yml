@@ -28,3 +28,21 @@ jobs:
     with:
       step: ${{ matrix.step }}
       bun: ${{ matrix.bun }}
+
+  other-systems:
+    name: quick, ${{ matrix.system }}
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      # These are the commands of the README. .ci/run would install tools for Linux.
+      - run: npx -y "bun@$(node -p 'require("./package.json").devDependencies.bun')" install --frozen-lockfile
+      - run: npx bun test

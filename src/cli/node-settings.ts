@@ -14,7 +14,7 @@ import { homePath, printWarning, type Warn } from "./surroundings.ts";
 const IDENTITY_FILE = "node.meta";
 
 export interface GivenSettings {
-  /** Settings from the command line, by name. */
+  /** Settings from the command line, by name. The members of a local cluster may also have `memoryShares`. */
   readonly flags: Readonly<Record<string, string | undefined>>;
   readonly configFile: string | null;
 }
@@ -29,7 +29,11 @@ export function settingsOf({ flags, configFile }: GivenSettings, warn: Warn = pr
   const stray = file === null ? null : settingBelowPeers(file);
   let settings: NodeSettings;
   try {
-    const machine = { cores: availableParallelism(), memoryLimit: memoryLimit() };
+    const machine = {
+      cores: availableParallelism(),
+      memoryLimit: memoryLimit(),
+      memoryShares: Number(flags["memoryShares"] ?? 1),
+    };
     settings = resolveSettings({ flags, environment: process.env, file, ...machine });
   } catch (cause) {
     if (stray === null || !(cause instanceof EnvelopeError)) throw cause;

@@ -25,6 +25,7 @@ import { type GivenSettings, hasDatabase, settingsOf } from "./node-settings.ts"
 import { STOP_MS_MAX, stopSignals, whenAborted } from "./stop-signals.ts";
 import { printWarning, warnOfVariables } from "./surroundings.ts";
 import { masterKeyOf } from "../node/directory-keys.ts";
+import { requireNodePlatform } from "../env/platform.ts";
 
 const STANDARD_OUTPUT = 1;
 
@@ -40,6 +41,7 @@ export interface NodeCommand extends GivenSettings {
 
 /** Runs until it is stopped. Returns the exit code. Throws the reason if the node cannot start. */
 export async function runNode(command: NodeCommand): Promise<number> {
+  requireNodePlatform();
   const { member, configFile } = command;
   const flags = member === null ? command.flags : memberFlags(member, command.flags);
   const warnings: string[] = [];

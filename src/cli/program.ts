@@ -44,6 +44,16 @@ const FIRST_PORT = 9_001;
 const NODES = 3;
 const PORT = wholeNumber(1, 65_535);
 
+/** The sections of `--help`, with the common tasks first. */
+const COMMAND_GROUPS = {
+  "Run and use a database:": ["node", "cluster", "cli", "explore"],
+  "Load and save data:": ["import", "export", "backup", "restore"],
+  "Monitor and tune:": ["doctor", "top", "config", "bench", "tune"],
+  "Security and proofs:": ["certs", "keygen", "rekey", "audit", "ledger", "trust"],
+  "Check and repair files:": ["verify", "salvage", "inspect"],
+  "Other commands:": ["precompile", "completion", "sim", "version"],
+};
+
 let exitCode = 0;
 const finish = (code: number): void => {
   exitCode = code;
@@ -64,6 +74,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   for (const add of [addInspect, addVerify, addSalvage, addTrust, addSim]) add(program);
   for (const add of [addPrecompile, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
+  groupCommands(program);
   try {
     checkSubcommand(program, args);
     // -v is common in other programs, and easily mistyped for -V.
@@ -72,6 +83,17 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   } catch (cause) {
     return failure(cause);
   }
+}
+
+/** Commander lists groups and commands in the order of `commands`. `help` joins the last group. */
+function groupCommands(program: Command): void {
+  const order = Object.values(COMMAND_GROUPS).flat();
+  (program.commands as Command[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
+  for (const [title, names] of Object.entries(COMMAND_GROUPS)) {
+    for (const command of program.commands) if (names.includes(command.name())) command.helpGroup(title);
+    program.commandsGroup(title);
+  }
+  program.helpCommand(true);
 }
 
 /** Commander suggests a subcommand only if its parent has no action, so a parent without one checks the word. */
@@ -120,6 +142,7 @@ function addNode(parent: Command): void {
     .option("--nodes <count>", `with a port: members of the cluster (default: ${NODES})`, wholeNumber(1, 99))
     .option("--base-port <port>", `with a port: that of the first member (default: ${FIRST_PORT})`, PORT)
     .addOption(new Option("--exit-with-parent").hideHelp())
+    .addOption(new Option("--memory-shares <count>").argParser(wholeNumber(1, 99)).hideHelp())
     .argument("[port]", "run the member with this client port of what `cluster` starts: 9001 is n1", PORT)
     .action(async (port: number | undefined, options: NodeFlags) => {
       const { precompiled } = await import("../env/precompiled.ts");

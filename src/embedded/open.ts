@@ -39,6 +39,7 @@ import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import type { Network } from "../env/network.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
 import { pinoLog, unfailingLog } from "../env/pino-log.ts";
+import { outdatedBun } from "../env/platform.ts";
 import { realEnvironment } from "../env/real-environment.ts";
 import { adoptDirectory, type Claim, type NodeCore, openCore } from "../node/node-core.ts";
 // Most databases have no workers. This code then loads together with the rest, and not after it.
@@ -64,6 +65,8 @@ export async function open(first: DatabaseOptions | string, more?: object): Prom
     // Another `open` that waited for the same directory may have opened it now.
     while (options.replace === true && isOpenHere(settings.data)) await closeOpenHere(settings.data);
     const log = options.log === undefined ? pinoLog(settings.logLevel, {}) : unfailingLog(options.log);
+    const outdated = outdatedBun();
+    if (outdated !== null) log.warn(outdated, {});
     const onDisk = realEnvironment(log);
     const disk = settings.isReadOnly === true ? overlayOf(onDisk.disk, settings.data) : onDisk.disk;
     const environment = { ...onDisk, disk: isInMemory ? new MemoryDisk() : disk };

@@ -9,12 +9,13 @@ import { cFunctions } from "./c-library.ts";
 const MADV_RANDOM = 1;
 const MADV_WILLNEED = 3;
 const MADV_DONTNEED = 4;
-/** An advised range must begin at a page. */
-const PAGE_BYTES = 4096;
 /** The kernel rounds a length up to its own pages, which have up to this size. */
 const PAGE_BYTES_MAX = 64 * 1024;
 
-const ADVICE = { madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 } } as const;
+const ADVICE = {
+  madvise: { args: [FFIType.ptr, FFIType.u64, FFIType.i32], returns: FFIType.i32 },
+  getpagesize: { args: [], returns: FFIType.i32 },
+} as const;
 
 let adviser: ReturnType<typeof cFunctions<typeof ADVICE>> | undefined;
 
@@ -25,7 +26,8 @@ export function adviseScattered(view: Uint8Array): void {
 
 /** The kernel should start to read this range. The view begins where its mapping begins. */
 export function adviseNeeded(view: Uint8Array, start: number, end: number): void {
-  const first = start - (start % PAGE_BYTES);
+  // An advised range must begin at a page.
+  const first = start - (start % (library()?.getpagesize() ?? PAGE_BYTES_MAX));
   advise(view, first, end - first, MADV_WILLNEED);
 }
 
@@ -39,6 +41,10 @@ export function adviseUnneeded(view: Uint8Array): void {
 
 /** Ignores the kernel's answer. */
 function advise(view: Uint8Array, start: number, byteCount: number, advice: number): void {
+  if (view.length > 0) library()?.madvise((ptr(view) + start) as never, byteCount, advice);
+}
+
+function library(): typeof adviser {
   if (adviser === undefined) adviser = cFunctions(ADVICE);
-  if (view.length > 0) adviser?.madvise((ptr(view) + start) as never, byteCount, advice);
+  return adviser;
 }

@@ -13,6 +13,8 @@ export function openDescriptorCount(): number | null {
 
 /** Resident memory without mapped files. */
 export function anonymousBytes(): number | null {
+  // On macOS this is the physical footprint. Elsewhere it includes the mapped tables, and so is no substitute.
+  if (process.platform === "darwin") return process.memoryUsage.rss();
   const kibibytes = /^RssAnon:\s*(\d+)/m.exec(
     nullOn("any", () => readFileSync("/proc/self/status", "latin1")) ?? "",
   )?.[1];

@@ -28,6 +28,8 @@ import { defaultShards, type MemoryPlan, planResources, type ResourceRequest } f
 
 const MIB = 1024 * 1024;
 
+/** The runtime alone would fill a smaller plan, so that requests would always be slowed. */
+const SHARED_PLAN_BYTES_MIN = 128 * MIB;
 /** Memtables that must hold the largest entry may take this part of memoryBytes. */
 const MEMTABLES_SHARE_MAX = 1 / 2;
 
@@ -71,6 +73,8 @@ interface Machine {
   readonly cores: number;
   /** Bytes that the system lets this process use, if it has a limit. */
   readonly memoryLimit?: number | null;
+  /** The number of nodes that share this limit. */
+  readonly memoryShares?: number;
 }
 
 export interface SettingSources extends Machine {
@@ -285,10 +289,14 @@ function resourceRequest(
   const threads = { cores: cores ?? machine.cores, workers, compactors };
   const wholeBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
   if (wholeBytes === null) return { ...threads, memory: null };
-  const memoryBytes = parsed.memoryBytes ?? planWithin(wholeBytes);
+  const memoryBytes = parsed.memoryBytes ?? shareOf(planWithin(wholeBytes), machine.memoryShares ?? 1);
   const follows = PLANNED.filter((key) => !origins.has(key));
   const ceiling = parsed.memoryBytes === undefined ? Object.fromEntries(follows.map((key) => [key, parsed[key]])) : {};
   return { ...threads, memory: { memoryBytes, wholeBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } };
+}
+
+function shareOf(plannedBytes: number, nodeCount: number): number {
+  return Math.min(plannedBytes, Math.max(SHARED_PLAN_BYTES_MIN, Math.floor(plannedBytes / nodeCount)));
 }
 
 function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<string, unknown>>): Found | null {

@@ -63,6 +63,8 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 async function syncDirectory(path: string): Promise<void> {
+  // Windows cannot sync a directory.
+  if (process.platform === "win32") return;
   await using directory = await open(path, "r");
   await directory.sync().catch((cause: NodeJS.ErrnoException) => {
     // Some network file systems cannot sync a directory.

@@ -98,7 +98,7 @@ function onLocation(command: Command, action: Action, finish: Finish): Command {
 
 function addRetention(command: Command): Command {
   return command
-    .option("--keep <count>", "keep so many of the newest backups, and remove others", wholeNumber(1, 1_000_000))
+    .option("--keep <count>", "keep this number of the newest backups, and remove others", wholeNumber(1, 1_000_000))
     .option(
       "--keep-for <time>",
       "keep the backups of this last time, for example 12h, 30d, 4w, 6mo or 1y, and remove others",

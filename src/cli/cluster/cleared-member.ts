@@ -57,7 +57,7 @@ export async function isLeftOut(node: RunningNode, others: readonly NodePlace[],
   const addresses = others.map(({ http }) => http);
   for (let count = 0; node.status().problem !== undefined && !stop.aborted; await Bun.sleep(POLL_MS)) {
     if (count === POLLS_LEFT_OUT) return true;
-    count = (await shardLeaders(addresses, null)).some(({ leader }) => leader !== null) ? count + 1 : 0;
+    count = (await shardLeaders(addresses, null)).leaders.some(({ leader }) => leader !== null) ? count + 1 : 0;
   }
   return false;
 }

@@ -11,6 +11,7 @@ import { flagName } from "../../node/config.ts";
 import { type GivenSettings, hasDatabase } from "../node-settings.ts";
 import { typedCommand } from "../own-command.ts";
 import { homePath } from "../surroundings.ts";
+import { memoryLimit } from "../../env/system-figures.ts";
 
 const HOST = "127.0.0.1";
 const PEER_OFFSET = 100;
@@ -66,10 +67,11 @@ export function nodeFlags(place: NodePlace, all: readonly NodePlace[]): string[]
   return Object.entries(placeSettings(place, all)).flatMap(([name, value]) => [flagName(name), value]);
 }
 
-/** The nodes share the machine's cores. */
+/** The nodes share the machine's cores and its memory limit. */
 function placeSettings(place: NodePlace, all: readonly NodePlace[]): Record<string, string> {
   const peers = all.map((other) => `${other.id}=${other.peer}`).join(",");
-  return { ...place, peers, cores: String(Math.max(1, Math.floor(availableParallelism() / all.length))) };
+  const cores = String(Math.max(1, Math.floor(availableParallelism() / all.length)));
+  return { ...place, peers, cores, ...(memoryLimit() !== null && { memoryShares: String(all.length) }) };
 }
 
 /**

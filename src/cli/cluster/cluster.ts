@@ -18,7 +18,7 @@ import {
   refuseInsideDatabase,
   requireFreePorts,
 } from "./cluster-layout.ts";
-import { type ShardLeader, shardLeaders } from "./cluster-status.ts";
+import { describeLeaders, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "../launcher.ts";
 import { ownProcess, typedCommand } from "../own-command.ts";
 import { STOP_MS_MAX, stopSignals, whenAborted } from "../stop-signals.ts";
@@ -28,6 +28,7 @@ import { RealDisk } from "../../env/disk/real-disk.ts";
 import { flagName } from "../../node/config.ts";
 import { findDataKey, type KeySettings, masterKeyOf } from "../../node/directory-keys.ts";
 import { homePath } from "../surroundings.ts";
+import { requireNodePlatform } from "../../env/platform.ts";
 
 const READY_MS_MAX = 120_000;
 const FIRST_LEADERS_MS = 10_000;
@@ -59,6 +60,7 @@ export interface ClusterOptions extends Partial<Record<"shards" | "workers" | "c
 
 /** Runs until a signal arrives or every node has died. Returns the exit code. A second signal kills the nodes. */
 export async function runCluster(options: ClusterOptions): Promise<number> {
+  requireNodePlatform();
   const places = layOutCluster(options.nodes, options.basePort, options.data, options.redisCluster);
   refuseInsideDatabase(places[0]!.data);
   await requireFreePorts(places);
@@ -218,11 +220,12 @@ async function watch(
   let known = "";
   for (;;) {
     const running = children.filter((child) => child.isRunning).map((child) => child.place.http);
-    const leaders = await shardLeaders(running, authority);
+    const found = await shardLeaders(running, authority);
+    const { leaders } = found;
     if (stop.aborted) return 0;
     const complete = leaders.length > 0 && leaders.every((shard) => shard.leader !== null);
     const isSettling = known === "" && performance.now() - startedAt < FIRST_LEADERS_MS;
-    const now = describeLeaders(leaders);
+    const now = describeLeaders(found);
     if (now !== known && (complete || !isSettling)) {
       process.stdout.write(`${now}\n`);
       known = now;
@@ -240,13 +243,6 @@ function reportDeath(child: NodeProcess, stop: AbortSignal): void {
   process.stderr.write(
     `${id} has died (${child.ending}). Start it again with:\n  ${typedCommand(`node ${child.flags.map(shellWord).join(" ")}`)}\n`,
   );
-}
-
-function describeLeaders(leaders: readonly ShardLeader[]): string {
-  const each = leaders.map(({ shard, leader, term }) => `shard ${shard} ${leader ?? "none"} (term ${term})`);
-  return each.length === 0
-    ? "leaders: no node answers (a cluster with users needs ENVELOPEDB_USER and ENVELOPEDB_PASSWORD)"
-    : `leaders: ${each.join(", ")}`;
 }
 
 function table(

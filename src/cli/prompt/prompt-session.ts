@@ -12,6 +12,7 @@ import { RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { showIndexWarning } from "./index-warning.ts";
 import { formatReply } from "./reply-text.ts";
+import { commandList } from "./command-list.ts";
 
 const BUCKET_COMMANDS: ReadonlySet<string> = new Set(["USE", "SELECT", "DROP"]);
 
@@ -86,13 +87,11 @@ export class PromptSession {
   /** The server's description and syntax of a command, or the names of all. */
   async help(command: string): Promise<Outcome> {
     const name = command.trim().toUpperCase();
-    if (name === "") return { output: `${this.#commandNames.join(" ")}\n\nhelp COMMAND explains one.`, failed: false };
+    if (name === "") return { output: visibleLines(await this.#commandList()), failed: false };
     const words = name.split(/\s+/);
     const [, docs] = await this.#ask("COMMAND", "DOCS", words[0]!);
     if (docs === undefined || !("items" in docs)) return { output: `there is no command ${name}`, failed: true };
-    const at = docs.items.findIndex((item) => replyText(item) === "summary");
-    const summary = docs.items[at + 1];
-    const title = `${words[0]}: ${summary === undefined ? "" : replyText(summary)}`;
+    const title = `${words[0]}: ${fieldOf(docs, "summary")}`;
     // An older server has no HELP, and gives no syntax.
     const syntax = (await this.#ask("HELP", ...words))
       .map(replyText)
@@ -127,6 +126,12 @@ export class PromptSession {
     this.#client.close();
   }
 
+  async #commandList(): Promise<string> {
+    const docs = await this.#ask("COMMAND", "DOCS");
+    const groups = new Map(docs.map((item, at) => [replyText(item)?.toUpperCase(), fieldOf(docs[at + 1], "group")]));
+    return commandList(this.#commandNames.map((name) => ({ name, group: groups.get(name) ?? "" })));
+  }
+
   async #ask(...args: string[]): Promise<readonly Reply[]> {
     const reply = await outcomeOf(this.#client.command(...args));
     return "items" in reply ? reply.items : [];
@@ -143,6 +148,13 @@ export class PromptSession {
     this.#client.chosenBy = word;
     if (!this.#bucketNames.includes(bucket)) this.#bucketNames = [...this.#bucketNames, bucket].sort();
   }
+}
+
+/** The text of a field in a map; empty if there is none. */
+function fieldOf(map: Reply | undefined, name: string): string {
+  const items = map !== undefined && "items" in map ? map.items : [];
+  const value = items.find((_, at) => at % 2 === 1 && replyText(items[at - 1]!) === name);
+  return (value && replyText(value)) ?? "";
 }
 
 /** The text of an entry, or of its first item. */

@@ -19,6 +19,7 @@ import { describeMachine } from "./machine.ts";
 import { writeVerdicts } from "./settings-file.ts";
 import { type Bench, type Mix, runTrial } from "./trial.ts";
 import { curveOf, judge, ROUNDS, type Tried, type Value, type Verdict } from "./verdict.ts";
+import { requireNodePlatform } from "../../env/platform.ts";
 
 const MIB = 1024 * 1024;
 /** A shorter trial measures mostly the compiler. */
@@ -243,6 +244,7 @@ function besideData(data: string): string {
 }
 
 function temporaryDirectory(parent: string): string {
+  requireNodePlatform();
   requireWritable(`${resolve(parent)}/`, "give another --directory");
   if (new RealDisk().freeBytes(parent) >= FREE_MIB_MIN * MIB) return mkdtempSync(join(parent, "envelopedb-tune-"));
   throw new EnvelopeError("CONFIG", `the trials need ${FREE_MIB_MIN} MiB free in ${parent}; give another --directory`);

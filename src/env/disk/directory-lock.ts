@@ -29,6 +29,7 @@ import { isOpenForWriting, LOCK_EXCLUSIVE, LOCK_SHARED, lockFile } from "./file-
 import { modeOfNewFile } from "./private-files.ts";
 import { nullOn } from "../system-error.ts";
 import { isRunning, ownThread, probeProcess, type SystemThread } from "../threads/system-thread.ts";
+import { requireDataDirectories } from "../platform.ts";
 
 const LOCK_FILE = "LOCK";
 const OWNER_FILE = "LOCK.owner";
@@ -53,6 +54,7 @@ interface Taker {
  * the last owner is gone.
  */
 export function lockDirectory(directory: string): DirectoryLock {
+  requireDataDirectories();
   const path = join(directory, LOCK_FILE);
   for (let attempt = 1; ; attempt++) {
     const fd = openSync(path, "a+", modeOfNewFile(directory));
@@ -72,6 +74,7 @@ export function lockDirectory(directory: string): DirectoryLock {
  * lock file, and then the directory itself is locked.
  */
 export function lockForReading(directory: string): DirectoryLock {
+  requireDataDirectories();
   requireNoHolder(directory);
   requireNoEarlierRelease(directory);
   const path = join(directory, LOCK_FILE);

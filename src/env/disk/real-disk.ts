@@ -39,6 +39,7 @@ import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { nullOn, reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
 import { blockBytesOf } from "../system-figures.ts";
+import { requireDataDirectories } from "../platform.ts";
 
 /** Writeback is started for whole units of this size. */
 const WRITEBACK_BYTES = 512 * 1024;
@@ -95,6 +96,7 @@ export class RealDisk implements Disk {
   }
 
   makeDirectory(directory: string): void {
+    requireDataDirectories();
     const path = resolve(directory);
     if (existsSync(path)) return;
     const parent = dirname(path);

@@ -141,6 +141,8 @@ const BEHIND_OTHERS = 10;
 
 /** Gives this thread a lower priority than threads that answer requests. Has no effect if the system refuses. */
 export function lowerPriority(): void {
+  // Other systems would lower the whole process.
+  if (process.platform !== "linux") return;
   try {
     setPriority(0, BEHIND_OTHERS);
   } catch {

@@ -15,6 +15,7 @@ import type { ConnectedClient } from "../command/command-client.ts";
 import { type ReplyValue, replyLater, status } from "../command/replies.ts";
 import { HARMLESS_NAME } from "../access/act-details.ts";
 import { rightHint } from "../command/command-rights.ts";
+import { FORBIDDEN_BUCKET } from "../command/texts.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {
@@ -77,7 +78,7 @@ export function errorText(error: EnvelopeError): string {
 export function selectionProblem(login: ConnectionLogin, bucket: string): EnvelopeError | null {
   if (login.principal.sees(bucket)) return null;
   login.refused("select", bucket, "command");
-  return forbidden("select");
+  return new EnvelopeError("FORBIDDEN", FORBIDDEN_BUCKET);
 }
 
 function forbidden(command: string): EnvelopeError {

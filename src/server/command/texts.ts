@@ -39,8 +39,12 @@ export function unknownCommand(request: RequestArguments): string {
   return `ERR unknown command '${cut(request, 0, ECHO_MAX)}', with args beginning with: ${shown}`;
 }
 
+export const FORBIDDEN_BUCKET = "this user has no permissions to access this bucket";
+
 /** `what`: whether the command, or a key or bucket of it, is not permitted. */
 export function noPermission(what: "command" | "key" | "channel", name: string): string {
+  // Every user may run these commands, so the refusal is about their bucket.
+  if (name === "use" || name === "select") return `NOPERM ${FORBIDDEN_BUCKET}`;
   return what === "command"
     ? `NOPERM this user has no permissions to run the '${name}' command${rightHint(name)}`
     : `NOPERM this user has no permissions to access one of the ${what}s used as arguments`;

@@ -44,6 +44,11 @@ export class Governor {
     this.#environment = environment;
     this.#plannedBytes = plannedBytes;
     this.#governed = governed;
+    if (governed.anonymousBytes() === null)
+      environment.log.warn(
+        "this system does not report the memory in use, so requests are not slowed near memoryBytes",
+        { plannedBytes },
+      );
     this.#lowMs = environment.clock.monotonicMs();
     this.#timer = environment.clock.after(LOOK_MS, this.#look);
   }

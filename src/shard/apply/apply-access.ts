@@ -37,9 +37,15 @@ const COUNT_MAX: Readonly<Record<AccessKind, number>> = {
   tokenKeys: 16,
   revocations: 100_000,
 };
+const PLURALS: Readonly<Record<AccessKind, string>> = {
+  users: "users",
+  roles: "roles",
+  tokenKeys: "keys for tokens",
+  revocations: "revoked tokens",
+};
 
-const NO_USER = errorResult("INVALID_ARGUMENT", "the first entry is a user: without one nobody could be let in");
-const STALE = errorResult("CONFLICT", "it has been changed meanwhile; look at it again");
+const NO_USER = errorResult("INVALID_ARGUMENT", "add a user before any role or token");
+const STALE = errorResult("CONFLICT", "the user, role or token has been changed meanwhile; try again");
 
 /** Enters or changes an entry. */
 export function applyChangeAccess(context: CommandContext): Result | null {
@@ -64,7 +70,7 @@ export function applyRemoveAccess(context: CommandContext): Result | null {
     if (known === null || census === null || !isNamed) return errorResult("CONFLICT", "there is no such entry");
     if (revisionOf(known).revision !== viewOf(command.value()).getUint32(0, true)) return STALE;
     if (kind === "users" && census.users === 1) {
-      return errorResult("INVALID_ARGUMENT", "the last user stays: without one nobody could be let in");
+      return errorResult("INVALID_ARGUMENT", "the last user cannot be removed, because no login would be possible");
     }
     if (!context.hasRoom(FIXED_BYTES, WRITES_MAX)) return null;
     context.setSystem(key, null);
@@ -83,9 +89,10 @@ function change(context: CommandContext, key: Uint8Array, kind: AccessKind, cens
   const version = census.version + 1;
   const bytes = encodeAccessRecord(kind, withRevision(record, version, before?.id ?? version));
   if (bytes.length > ACCESS_RECORD_BYTES_MAX)
-    return errorResult("TOO_LARGE", "so many grants do not fit into an entry");
+    return errorResult("TOO_LARGE", "this user or role has too many grants; divide them among several roles");
   const count = census[kind] + (before === null ? 1 : 0);
-  if (count > COUNT_MAX[kind]) return errorResult("OVERLOADED", `there are ${census[kind]} of them already`);
+  if (count > COUNT_MAX[kind])
+    return errorResult("OVERLOADED", `the database already has ${census[kind]} ${PLURALS[kind]}, which is the limit`);
   if (!context.hasRoom(FIXED_BYTES + bytes.length, WRITES_MAX)) return null;
   context.setSystem(key, bytes);
   setCensus(context, { ...census, version, [kind]: count });

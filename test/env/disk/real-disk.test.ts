@@ -1,6 +1,6 @@
 /** The guarantees of a real file system on which storage relies. */
 import { afterEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync, constants } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ErrorCode, EnvelopeError } from "../../../src/core/errors.ts";
@@ -240,7 +240,9 @@ test("direct reads bring any range into any memory, or the disk says why it has 
 });
 
 test("where a probe cannot be made, direct reads have an obstacle and nothing is left behind", () => {
-  expect(new RealDisk().directReadObstacle(join(temporary(), "none"))).toContain("O_DIRECT: ENOENT");
+  expect(new RealDisk().directReadObstacle(join(temporary(), "none"))).toContain(
+    constants.O_DIRECT ? "O_DIRECT: ENOENT" : "no O_DIRECT",
+  );
 });
 
 test("free blocks are counted in the size that the file system counts in, not in that of its best write", () => {

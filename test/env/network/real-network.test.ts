@@ -8,6 +8,7 @@ import { RealClock } from "../../../src/env/real-clock.ts";
 import { fixedCredentials } from "../../../src/env/credentials.ts";
 import { RealNetwork } from "../../../src/env/network/real-network.ts";
 import { TlsNetwork } from "../../../src/env/network/tls-network.ts";
+import { dialHost } from "../../../src/env/network/dial-host.ts";
 
 const TICKS_PER_SECOND = 100;
 /** More than the runtime's own queue holds. */
@@ -160,22 +161,25 @@ describe.each([
     close();
   });
 
-  test("after five minutes of silence the system asks whether the other side is still there", async () => {
-    const { client, server, serverEar, clientEar, close } = await connectedPair(network);
-    client.write(new Uint8Array([1]), 0, 1);
-    server.write(new Uint8Array([1]), 0, 1);
-    await Promise.all([
-      serverEar.until(() => serverEar.byteCount === 1),
-      clientEar.until(() => clientEar.byteCount === 1),
-    ]);
-    const addresses = [client.remoteAddress, server.remoteAddress];
-    for (const ends of [addresses, addresses.toReversed()]) {
-      while (keepaliveSeconds(...ends) === null) await Bun.sleep(5);
-      expect(keepaliveSeconds(...ends)).toBeWithin(280, 301);
-    }
-    client.terminate();
-    close();
-  });
+  test.if(existsSync("/proc/net/tcp"))(
+    "after five minutes of silence the system asks whether the other side is still there",
+    async () => {
+      const { client, server, serverEar, clientEar, close } = await connectedPair(network);
+      client.write(new Uint8Array([1]), 0, 1);
+      server.write(new Uint8Array([1]), 0, 1);
+      await Promise.all([
+        serverEar.until(() => serverEar.byteCount === 1),
+        clientEar.until(() => clientEar.byteCount === 1),
+      ]);
+      const addresses = [client.remoteAddress, server.remoteAddress];
+      for (const ends of [addresses, addresses.toReversed()]) {
+        while (keepaliveSeconds(...ends) === null) await Bun.sleep(5);
+        expect(keepaliveSeconds(...ends)).toBeWithin(280, 301);
+      }
+      client.terminate();
+      close();
+    },
+  );
 
   test("a paused connection hears nothing until it is resumed", async () => {
     const { client, server, serverEar, clientEar, close } = await connectedPair(network);
@@ -206,7 +210,7 @@ describe.each([
 test.each([
   ["without TLS", new RealNetwork(new RealClock())],
   ["with TLS", underTls],
-])("every dial asks the resolver, and tries each of its addresses, %s", async (_, network) => {
+])("every dial asks the resolver, %s", async (_, network) => {
   const listener = network.listen("127.0.0.1:0", () => new Ear());
   using lookUp = spyOn(Bun.dns, "lookup");
   const dial = (...ips: string[]): Promise<string> => {
@@ -221,12 +225,17 @@ test.each([
       network.dial(`localhost:${listener.port}`, opened, (reason) => resolve(reason.slice(0, 12)));
     });
   };
-  const outcomes = [
-    await dial("127.0.0.2"),
-    await dial("127.0.0.1"),
-    await dial("127.0.0.2", "127.0.0.1"),
-    await dial(),
-  ];
+  const outcomes = [await dial(), await dial("127.0.0.1"), await dial()];
   listener.close();
-  expect(outcomes).toEqual(["cannot reach", "connected", "connected", "cannot reach"]);
+  expect(outcomes).toEqual(["cannot reach", "connected", "cannot reach"]);
+});
+
+test("a dial tries each address that the name has now", async () => {
+  using lookUp = spyOn(Bun.dns, "lookup");
+  const dialIp = (ip, opened, failed) => (ip === "up" ? opened("connected") : failed(ip));
+  const dial = (...ips: string[]) => {
+    lookUp.mockResolvedValue(ips.map((address) => ({ address })));
+    return new Promise((resolve) => dialHost("name:1", new RealClock(), dialIp, resolve, resolve));
+  };
+  expect([await dial("down"), await dial("down", "up")]).toEqual(["down", "connected"]);
 });

@@ -95,9 +95,9 @@ test("of a bucket in which nothing is theirs nobody learns whether it is there",
     "USE mine",
     "GET a",
   );
-  const denied = (name: string): string => `-NOPERM this user has no permissions to run the '${name}' command\r\n`;
+  const denied = "-NOPERM this user has no permissions to access this bucket\r\n";
   expect(answer).toBe(
-    `+OK\r\n${denied("use")}${denied("use")}${denied("select")}-NOPERM this user has no permissions to access one of the keys used as arguments\r\n+OK\r\n$-1\r\n`,
+    `+OK\r\n${denied.repeat(3)}-NOPERM this user has no permissions to access one of the keys used as arguments\r\n+OK\r\n$-1\r\n`,
   );
   expect(await say(client, "LIST BUCKETS", "USE mine-new")).toBe(
     "*1\r\n$4\r\nmine\r\n-ERR no such bucket 'mine-new'\r\n",

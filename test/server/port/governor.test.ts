@@ -22,3 +22,13 @@ test("the intake shrinks above three quarters of the plan, never to nothing, and
   shareAt(700);
   expect(governor.isPlanTooSmall).toBe(false);
 });
+
+test("the governor warns if the system does not report the memory", () => {
+  const warnings = [];
+  const environment = {
+    clock: { monotonicMs: () => 0, after: () => null },
+    log: { warn: (text) => warnings.push(text) },
+  };
+  new Governor(environment, 1024, { anonymousBytes: () => null });
+  expect(warnings).toEqual([expect.stringContaining("does not report the memory")]);
+});
