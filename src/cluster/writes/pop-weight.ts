@@ -102,8 +102,9 @@ export class PopWeight {
   }
 
   #pops(bucket: number, call: Call | null): void {
-    const askedCount = call?.row.askedCount!(call.args) ?? 0;
-    if (call === null || askedCount <= 1) return;
+    if (call === null) return;
+    const askedCount = call.row.askedCount!(call.args);
+    if (askedCount <= 1) return;
     const keys = keyPositions(call.row, call.args).map((at) => call.args[at]!);
     // The weight of the members that the heads show, and that of as many members as the command asks for.
     let storedBytes = 0;
