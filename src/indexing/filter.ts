@@ -2,13 +2,13 @@
 import { unreachable } from "../core/assert.ts";
 import { type Field, hasWords } from "./definition.ts";
 import type { Document } from "./json-document.ts";
-import { cutValue, type Interval, isWithin } from "./value-format.ts";
+import { cutValue, type Interval, isWithin, unionOf } from "./value-format.ts";
 
 export type Filter =
   | { readonly kind: "all" | "any"; readonly of: readonly Filter[] }
   | { readonly kind: "not"; readonly of: Filter }
   | Within
-  /** One of the field's texts contains the needle, which is in the form of `wordsOf`. */
+  /** One of the field's texts contains the needle, which has their form: usually that of `wordsOf`. */
   | { readonly kind: "contains"; readonly field: Field; readonly needle: string };
 
 /** One of the field's values lies in one of the intervals. */
@@ -30,6 +30,10 @@ export interface OrderField {
 }
 
 export const EVERYTHING: Filter = { kind: "all", of: [] };
+
+export function within(field: Field, intervals: readonly Interval[]): Within {
+  return { kind: "within", field, intervals: unionOf(intervals) };
+}
 
 export function matches(filter: Filter, document: Document): boolean {
   switch (filter.kind) {

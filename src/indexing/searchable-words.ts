@@ -44,6 +44,21 @@ const NASAL = /ङ्(?=[क-घ])|ञ्(?=[च-झ])|ण्(?=[ट-ढ])|न�
 const ASCII = /^[ -~]*$/;
 const ANUSVARA = "\u0902";
 
+/** Where letters and a number meet, a space is optional. A part with more runs than this is an id, and is not split. */
+const RUNS = /\d+|\D+/g;
+const RUNS_MAX = 4;
+/** The most spellings of a term that the next one continues. */
+const CONTINUED_MAX = 8;
+
+export interface Term {
+  /** The words of which a text must have one, unless it has the term with spaces. */
+  readonly words: readonly Interval[];
+  /** For a term such as `256gb`: its runs, and the words with which such a text begins and ends it. */
+  readonly spaced?:
+    | { readonly runs: readonly string[]; readonly first: readonly Interval[]; readonly last: readonly Interval[] }
+    | undefined;
+}
+
 type Kind = "gap" | "spaced" | "unspaced";
 
 /** For each UTF-16 unit: 1 if UNSPACED has it, 2 if not, and 0 until it is looked up. */
@@ -88,8 +103,8 @@ export function distinctSearchableWords(text: string, countMax: number): readonl
   return [...words];
 }
 
-/** For each of the first `countMax` distinct terms of a search, the words of which a text must have one. */
-export function searchableTerms(search: string, countMax: number): readonly (readonly Interval[])[] {
+/** The first `countMax` distinct terms of a search. */
+export function searchableTerms(search: string, countMax: number): readonly Term[] {
   // "Acme™" must find "Acme", so symbols count only in a search that has nothing else.
   const terms = termsIn(plainForm(search, "", false), countMax);
   return terms.length > 0 ? terms : termsIn(plainForm(search), countMax);
@@ -154,17 +169,23 @@ function wordAt(plain: string, start: number, beginsPart: boolean): string {
   }
 }
 
-/** `wi-fi` has the terms `wi`, and `fi` or `wifi`. So it finds "Wi Fi" as well as "WiFi". */
-function termsIn(plain: string, countMax: number): (readonly Interval[])[] {
-  const terms = new Map<string, readonly Interval[]>();
-  const add = (spellings: readonly string[], isWhole: boolean): void => {
+/**
+ * `wi-fi` has the terms `wi`, and `fi` or `wifi`. So it finds "Wi Fi" as well as "WiFi". In the same way, `512 gb` has
+ * the terms `512`, and `gb` or `512gb`.
+ */
+function termsIn(plain: string, countMax: number): Term[] {
+  const terms = new Map<string, Term>();
+  const add = (spellings: readonly string[], isWhole: boolean, spaced?: Term["spaced"]): void => {
     const starts = spellings.map(startOf);
     const intervals = starts.map((start) => (isWhole ? pointOf(`${start}\x00`) : intervalOf(start)));
-    terms.set(`${starts}${isWhole ? " " : ""}`, intervals);
+    terms.set(`${starts}${isWhole ? " " : ""}`, { words: intervals, spaced });
   };
   // The parts so far, from the start of the word and from its last visible joint.
   let joined = "";
   let visible = "";
+  // The spellings of the last part in a script with spaces, and its end.
+  let spellings: readonly string[] = [];
+  let lastEnd = 0;
   for (let at = 0; at < plain.length && terms.size < countMax; ) {
     const kind = kindAt(plain, at);
     const end = endOfPart(plain, at, plain.length);
@@ -176,11 +197,34 @@ function termsIn(plain: string, countMax: number): (readonly Interval[])[] {
       visible = isJoined && plain[at - 1] === "+" ? (visible + part).slice(0, WORD_BYTES_MAX) : part;
       // The number in 1号线 is complete, and must not find 10号线.
       const isWhole = kindAt(plain, end) === "unspaced" && /\d$/.test(part);
-      add(isJoined ? [part, visible, joined].flatMap(spellingsOf) : spellingsOf(part), isWhole);
+      const continues = isDigit(plain[lastEnd - 1]) !== isDigit(part[0]) && plain.slice(lastEnd, at).trim() === "";
+      const continued = continues ? spellings.slice(0, CONTINUED_MAX).map((start) => start + part) : [];
+      spellings = [
+        ...new Set(isJoined ? [part, visible, joined] : [part]),
+        ...continued.filter(({ length }) => length <= WORD_BYTES_MAX),
+      ];
+      lastEnd = end;
+      add(spellings.flatMap(spellingsOf), isWhole, isWhole ? undefined : spacedForm(part, spellings));
     }
     at = end;
   }
   return [...terms.values()];
+}
+
+function spacedForm(part: string, spellings: readonly string[]): Term["spaced"] {
+  const runs = part.match(RUNS)!;
+  if (runs.length === 1 || runs.length > RUNS_MAX) return undefined;
+  const ends = runs.slice(1).map((_, at) => runs.slice(at + 1).join(""));
+  const starts = ends.flatMap((end) => spellings.map((spelling) => spelling.slice(0, -end.length)));
+  return {
+    runs,
+    first: starts.map((start) => pointOf(`${startOf(start)}\x00`)),
+    last: ends.map((end) => intervalOf(startOf(end))),
+  };
+}
+
+function isDigit(character = ""): boolean {
+  return character >= "0" && character <= "9";
 }
 
 function piecesOf(part: string): string[] {

@@ -9,9 +9,10 @@
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { isRawNumber } from "../core/text/exact-json.ts";
 import { type Field, hasWords, isRecord, quoted } from "./definition.ts";
-import { EVERYTHING, type Filter, type Within } from "./filter.ts";
+import { EVERYTHING, type Filter, type Within, within } from "./filter.ts";
 import { distinctWords } from "./search-words.ts";
-import { searchableTerms } from "./searchable-words.ts";
+import { signConditions, termConditions } from "./searchable-conditions.ts";
+import { searchableTerms, type Term } from "./searchable-words.ts";
 import {
   ABOVE_ALL,
   endOf,
@@ -26,7 +27,6 @@ import {
   stringValue,
   TAGS,
   TRUE,
-  unionOf,
   wordsOf,
 } from "./value-format.ts";
 
@@ -150,12 +150,14 @@ class WhereParser {
     const isSearchable = this.#searchable.some((one) => isSameField(one, { path, type: "searchable" }));
     const field: Field = { path, type: isSearchable ? "searchable" : "words" };
     const search = this.#text(field, operand, place);
-    const terms = isSearchable
+    const terms: readonly Term[] = isSearchable
       ? searchableTerms(search, CONDITIONS_MAX + 1)
-      : distinctWords(search, CONDITIONS_MAX + 1).map((word) => [intervalOf(word.slice(0, -1))]);
+      : distinctWords(search, CONDITIONS_MAX + 1).map((word) => ({ words: [intervalOf(word.slice(0, -1))] }));
     for (let further = 1; further < terms.length; further++) this.#count(place);
-    if (terms.length <= 1) return within(field, terms[0] ?? []);
-    return allOf(terms.toSorted((a, b) => b[0]!.low.length - a[0]!.low.length).map((term) => within(field, term)));
+    if (terms.length === 0) return within(field, []);
+    const sorted = terms.toSorted((a, b) => b.words[0]!.low.length - a.words[0]!.low.length);
+    const conditions = sorted.flatMap((term) => termConditions(field, term, search));
+    return allOf(isSearchable ? [...signConditions(field, search), ...conditions] : conditions);
   }
 
   /** A star at the end stands for the rest of the last word. */
@@ -221,10 +223,6 @@ export function withFoldedConditions(filter: Filter, folded: readonly Field[]): 
     return isUsable ? [within(field, one.intervals.map(foldedPoint))] : [];
   });
   return added.length === 0 ? filter : allOf([filter, ...added]);
-}
-
-function within(field: Field, intervals: readonly Interval[]): Within {
-  return { kind: "within", field, intervals: unionOf(intervals) };
 }
 
 function overlapOf(one: Interval, other: Interval, place: string): Interval {

@@ -50,7 +50,34 @@ const CASES = [
   ["ΟΔΌΣ Ἀθῆναι", "οδος|οδός|αθηνα", "θηνα"],
 ];
 
-test.each(CASES)("%s", (text, found, missed) => {
+// biome-ignore format: a table
+const NUMBERS_AND_SIGNS = [
+  ["Memory card 256 GB", "256gb|256g|card256|card 256gb|２５６ｇｂ", "25gb|128gb|256mb|gb256|memorycard"],
+  ["Memory card 512GB, 3.5mm", "512 gb|512  g|card 512 GB|3.5 mm", "gb|51 gb|512 mb"],
+  ["Course BIO 204, 2.5 kg", "bio204|bio2|2.5kg", "bi204|course204|25kg"],
+  ["A table for 4, with 256 MB and 8 GB", "8gb", "a4|256gb"],
+  ["Tablet12 Pro, WiFi6", "tablet 12|tablet12pro|tablet 12pro|tablet 12 pro|wi-fi 6", "tablet 13|12"],
+  ["Tablet12Pro, RTX 4070 Ti", "tablet 12 pro|rtx4070ti|rtx 4070ti", "rtx4080ti"],
+  ["Größe 42, 内存16 GB, 64ГБ", "größe42|16gb|64 гб", "größe43"],
+  ["Senior C/C++17 developer", "c++|C++ dev|c++17|c|ｃ＋＋", "c#"],
+  ["C#-Entwickler, F♯, Notepad", "c#|f#|c# entw|notepad++", "c++"],
+  ["CPP, CSharp and F sharp", "c++|c#|f#", "f++"],
+  ["Cashier or cook, vitamin C", "c", "c++|c#|cook c#|cook/c++"],
+];
+
+test("an index finds models, sizes and signs, each text once", async () => {
+  await using db = await open({ path: ":memory:" });
+  const texts = db.bucket("0");
+  await texts.indexes.create("by", { fields: { text: "searchable" } });
+  const all = [...NUMBERS_AND_SIGNS.map(([text]) => text), "256 GB or 256GB", ["256", "GB", "C++"]];
+  await texts.putMany(all.map((text, n) => [`k${n}`, { text }]));
+  for (const search of NUMBERS_AND_SIGNS.flatMap(([, found]) => found.split("|"))) {
+    const count = await texts.find({ where: { text: { search } } }).count();
+    expect(count, search).toBe(all.filter((text) => isFound(text, search)).length);
+  }
+});
+
+test.each([...CASES, ...NUMBERS_AND_SIGNS])("%s", (text, found, missed) => {
   for (const [textForm, searchForm] of [
     ["NFC", "NFD"],
     ["NFD", "NFC"],
