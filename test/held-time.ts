@@ -30,3 +30,22 @@ export function holdTime(): { release(): void } & Disposable {
   onTestFinished(release);
   return { release, [Symbol.dispose]: release };
 }
+
+/** Lets time pass at once for every `RealClock` of this thread, until the test ends. Running timers keep their pace. */
+export function movableTime(): { pass(ms: number): void } {
+  let passedMs = 0;
+  for (const name of ["wallMs", "monotonicMs"] as const) {
+    const read = RealClock.prototype[name];
+    RealClock.prototype[name] = function (this: RealClock) {
+      return read.call(this) + passedMs;
+    };
+    onTestFinished(() => {
+      RealClock.prototype[name] = read;
+    });
+  }
+  return {
+    pass(ms) {
+      passedMs += ms;
+    },
+  };
+}

@@ -109,6 +109,13 @@ export const STATS = record({
   compactionBytes: u64,
   /** Bytes that compaction still has to rewrite, and the resulting delay for each MiB of writes. */
   debtBytes: u64,
+  /** The estimated bytes of tables and value files that no read of the present needs, and the held parts of them. */
+  deadBytes: u64,
+  snapshotHeldBytes: u64,
+  historyHeldBytes: u64,
+  quorumHeldBytes: u64,
+  /** Deleted and expired keys that scans have passed one by one. */
+  skippedKeys: u64,
   writeDelayMicros: u64,
   /** Number of times that the shard could not apply because no arena was free. */
   stallCount: u64,

@@ -23,8 +23,9 @@
  *    16–31  the buffer of arena n, at n modulo 16
  *       32  keys that the tries of the state buckets still have room for
  *       33  1: the shard may have pages of collections
+ *    34–35  i64: a time that the log should reach, because dead data could then go; 0: none
  *
- * Words 0 to 15, 32 and 33 are stored by Atomics, which have one total order in JavaScript's memory model. An
+ * Words 0 to 15 and 32 to 35 are stored by Atomics, which have one total order in JavaScript's memory model. An
  * atomic load costs a locked instruction, so some getters use a plain load and say why that is safe.
  * The shard publishes in this order, on which all of main's reads rely:
  *
@@ -57,17 +58,20 @@ const HIDDEN_UNDECIDED = 1;
 const HIDDEN_HALF_WRITTEN = 2;
 const STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
 const PAGES = STATE_ROOM + 1;
-const STATE_WORDS = PAGES + 1;
+const WANTED_TIME = PAGES + 1;
+const STATE_WORDS = WANTED_TIME + 2;
 const MIB = 1024 * 1024;
 
 export const STATE_BYTES = STATE_WORDS * 4;
 
 export class SharedState {
   readonly #words: Int32Array;
+  readonly #wantedTime: BigInt64Array;
 
   constructor(memory: SharedArrayBuffer) {
     assert(memory.byteLength === STATE_BYTES, "a shared state has its size");
     this.#words = new Int32Array(memory);
+    this.#wantedTime = new BigInt64Array(memory, 4 * WANTED_TIME, 1);
   }
 
   /**
@@ -117,6 +121,14 @@ export class SharedState {
 
   setStateRoom(keyCount: number): void {
     Atomics.store(this.#words, STATE_ROOM, keyCount);
+  }
+
+  get wantedTimeMs(): number {
+    return Number(Atomics.load(this.#wantedTime, 0));
+  }
+
+  wantTime(timeMs: number): void {
+    Atomics.store(this.#wantedTime, 0, BigInt(Math.floor(timeMs)));
   }
 
   get mayHavePages(): boolean {

@@ -30,6 +30,7 @@ import { NodeClients } from "./node-clients.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { Router } from "./router.ts";
 import type { Dispatcher } from "./routing/dispatcher.ts";
+import { markTime } from "./time-marks.ts";
 import { NodeWaits } from "./waits/node-waits.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
 import type { NodeModule, NodePart, RingBuckets, Signing } from "./node-module.ts";
@@ -265,8 +266,7 @@ function statusOf(node: NodeParts, { dispatcher, keyUse }: Router): Status {
       return features.isAgreed(Feature.twoPhaseCommit) ? yield* collectLocks(dispatcher) : [];
     },
     *maintain(what) {
-      const buckets = what === "compact" ? node.catalog.withShardSettings() : [];
-      yield* dispatcher.buckets.settings.advance(buckets);
+      if (what === "compact") yield* markTime(node, dispatcher);
       orThrow(errorAmong(yield* askGroups<Result>((group, answer) => group.maintain(what, answer))));
     },
   };

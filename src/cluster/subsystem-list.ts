@@ -7,6 +7,7 @@ import { StallWatch } from "./health/stall-watch.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { Subsystem } from "./subsystem.ts";
+import { wantedTimeMarks } from "./time-marks.ts";
 import { Upkeep } from "./upkeep.ts";
 
 export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): readonly Subsystem[] {
@@ -34,6 +35,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     coordinator.growth,
     coordinator.cacheSizes,
     new StallWatch(node, (member) => coordinator.inRing?.keeper.awaits(member) === true),
+    wantedTimeMarks(node),
     node.groups.heartbeats,
   ];
 }

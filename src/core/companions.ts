@@ -25,19 +25,17 @@ export interface CompanionKind {
   readonly idCount: number;
   /** Data belong to the bucket's content: backups read them. Derived versions begin anew in a restored bucket. */
   readonly isData: boolean;
-  /** Whether keys expire in their order, so that a table is obsolete when its last version has expired. */
-  readonly expiresInOrder: boolean;
 }
 
 export const COMPANIONS = {
   /** record/feed-format.ts */
-  feed: { name: "feed", firstId: 0x4000_0000, idCount: 0x4000_0000, isData: false, expiresInOrder: true },
+  feed: { name: "feed", firstId: 0x4000_0000, idCount: 0x4000_0000, isData: false },
   /** record/ledger/ledger-format.ts */
-  ledger: { name: "ledger", firstId: 0x8000_0000, idCount: 0x1000_0000, isData: true, expiresInOrder: false },
+  ledger: { name: "ledger", firstId: 0x8000_0000, idCount: 0x1000_0000, isData: true },
   /** indexing/entry-format.ts */
-  index: { name: "index", firstId: 0x9000_0000, idCount: 0x4000_0000, isData: false, expiresInOrder: false },
+  index: { name: "index", firstId: 0x9000_0000, idCount: 0x4000_0000, isData: false },
   /** record/collections/page-format.ts. Commands write them together with their heads. */
-  pages: { name: "pages", firstId: 0xd000_0000, idCount: 0x2000_0000, isData: true, expiresInOrder: false },
+  pages: { name: "pages", firstId: 0xd000_0000, idCount: 0x2000_0000, isData: true },
 } as const satisfies Record<string, CompanionKind>;
 
 const KINDS: readonly CompanionKind[] = Object.values(COMPANIONS);

@@ -77,3 +77,6 @@ export function logPosition(value: number): LogPosition {
   assert(Number.isSafeInteger(value) && value >= 0, "a log position is a safe integer");
   return value as LogPosition;
 }
+
+/** The bucket of the local shard that holds the hints of quorum buckets. */
+export const HINT_BUCKET = 17;

@@ -60,4 +60,9 @@ export interface EmbeddedDatabase extends Database {
    * calls continue meanwhile, and `close` waits for it.
    */
   backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
+  /**
+   * Rewrites all tables, as MERGE does. That frees the space of all deleted, expired and overwritten data that nothing
+   * holds. Other calls continue meanwhile, and `close` waits for it.
+   */
+  compact(): Promise<void>;
 }

@@ -29,7 +29,7 @@ import { EmbeddedChannel } from "./embedded-channel.ts";
 import { classified, failedError } from "./failures.ts";
 import { OpenWrites } from "./open-writes.ts";
 import type { DatabaseOptions, ServeOptions } from "./options.ts";
-import { overlayOf, READING_PROCESS } from "./read-only.ts";
+import { overlayOf, READ_ONLY_MESSAGE, READING_PROCESS } from "./read-only.ts";
 import { stopAtScriptEnd } from "./script-end.ts";
 import { clientSettings, IN_MEMORY, nodeSettings, servedSettings } from "./settings.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
@@ -156,7 +156,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   readonly #core: NodeCore;
   readonly #reader: DirectReader;
   readonly #writer: DirectWriter;
-  readonly #backups = new Set<Promise<BackupInfo>>();
+  readonly #jobs = new Set<Promise<unknown>>();
   readonly #cancelStopAtEnd: (() => void) | null;
   #ports: Promise<OpenPorts> | null = null;
   #closed: Promise<void> | null = null;
@@ -213,19 +213,37 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     }
   }
 
-  async backup(location: string, options: BackupOptions = {}): Promise<BackupInfo> {
+  backup(location: string, options: BackupOptions = {}): Promise<BackupInfo> {
+    return this.#asJob(async () => {
+      checkOptions("backup", options);
+      const { backUp } = await import("./backup.ts");
+      return await backUp(this.#core, this.#writer.host.caller, location, options);
+    });
+  }
+
+  compact(): Promise<void> {
+    return this.#asJob(async () => {
+      const core = this.#core;
+      if (core.settings.isReadOnly === true) throw new EnvelopeError("FORBIDDEN", READ_ONLY_MESSAGE);
+      const outcomes: unknown[] = [];
+      runCatching(core.node.coordinator.status.maintain("compact"), (outcome) => outcomes.push(outcome));
+      await core.until(() => outcomes.length > 0);
+      if (outcomes[0] instanceof EnvelopeError) throw outcomes[0];
+    });
+  }
+
+  /** Runs work without a timeout. It keeps the process alive, and `close` waits for it. */
+  async #asJob<Value>(work: () => Promise<Value>): Promise<Value> {
     if (this.#closed !== null) throw this.#writer.host.caller.closedError();
-    checkOptions("backup", options);
     const release = holdProcess();
-    const { caller } = this.#writer.host;
-    const running = import("./backup.ts").then(({ backUp }) => backUp(this.#core, caller, location, options));
-    this.#backups.add(running);
+    const running = work();
+    this.#jobs.add(running);
     try {
       return await running;
     } catch (cause) {
       throw classified(cause);
     } finally {
-      this.#backups.delete(running);
+      this.#jobs.delete(running);
       release();
     }
   }
@@ -245,7 +263,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     const release = holdProcess();
     this.#cancelStopAtEnd?.();
     try {
-      if (this.#backups.size > 0) await Promise.allSettled(this.#backups);
+      if (this.#jobs.size > 0) await Promise.allSettled(this.#jobs);
       const ports = await this.#ports?.catch(() => null);
       await ports?.close();
       await super.close();

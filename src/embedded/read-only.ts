@@ -11,7 +11,8 @@ import { isWrite } from "../server/binary/key-commands.ts";
 import { failure } from "../server/binary/replies.ts";
 import { mayWrite } from "../server/binary/rights.ts";
 
-const READ_ONLY = failure("FORBIDDEN", "the database is read-only, because it was opened with readOnly");
+export const READ_ONLY_MESSAGE = "the database is read-only, because it was opened with readOnly";
+const READ_ONLY = failure("FORBIDDEN", READ_ONLY_MESSAGE);
 
 export const READING_PROCESS: Guard = {
   ...OWN_PROCESS,

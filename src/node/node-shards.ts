@@ -327,6 +327,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
       level0Tables: settings.level0Tables,
       level0TablesMax: settings.level0Tables * UNREAD_RUNS_FACTOR,
       tableBytesMax: settings.tableBytes,
+      hasQuorumVersions: shard === LOCAL_SHARD,
       spareBytes: logSpareBytes(settings.segmentBytes),
       ...(settings.separateValueBytes > settings.valueBytesMax ? {} : { values: valueOptions(settings) }),
     },

@@ -1,8 +1,9 @@
-/** Advice of `doctor` and of the console about machines and stalled work. It changes no check's status. */
+/** Advice of `doctor` and of the console about machines, space and stalled work. It changes no status. */
 import type { GrowthProgress } from "../core/reports/growth-report.ts";
-import { type NodeFigures, planWithin, RECENT_MS, type ShardFigures } from "../core/reports/node-figures.ts";
+import { type NodeFigures, planWithin, RECENT_MS, type ShardFigures, storesOf } from "../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../core/text/quantities.ts";
 import { stallText } from "./growth-text.ts";
+import { sumOf } from "./latencies.ts";
 import { intervalOf } from "./overview.ts";
 import { type Figures, figuresOf } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
@@ -13,11 +14,31 @@ const LEADER_CHANGES_MIN = 5;
 /** Above this share of its limit, a node may soon be killed. */
 const NEAR_LIMIT_SHARE = 0.9;
 
+const HELD_BYTES_MIN = 8 * 1024 * 1024;
+const HELD_SHARE_MIN = 1 / 4;
+const HOLDS = [
+  [
+    "snapshotHeldBytes",
+    "a snapshot, a backup or the archived log",
+    "Close snapshots that you no longer need, and archive the log more often.",
+  ],
+  [
+    "historyHeldBytes",
+    "the history of a bucket",
+    "The space returns when the period of the history has passed. To free it sooner, shorten the period.",
+  ],
+  [
+    "quorumHeldBytes",
+    "the delay of quorum buckets",
+    "The space returns a day after a sweep has reached every owner. Start or remove members that are down.",
+  ],
+] as const;
+
 export const MEMBERS_ADVICE =
   "Start or remove the members that are not connected. Then check the disks and the logs of the shards' leaders and learners.";
 
 export interface Notice {
-  readonly topic: "elections" | "memory" | "processor" | "progress";
+  readonly topic: "elections" | "memory" | "processor" | "progress" | "space";
   /** Null if it concerns the whole cluster. */
   readonly node: string | null;
   readonly message: string;
@@ -31,7 +52,22 @@ export function noticesIn(earlier: Figures | null, figures: Figures): readonly N
     ...starved,
     ...shortMemory(figures),
     ...stalledMembers(figures),
+    ...heldSpace(figures),
   ];
+}
+
+function* heldSpace({ nodes }: Figures): Iterable<Notice> {
+  for (const { name, report } of nodes) {
+    const stores = report === null ? [] : storesOf(report);
+    const fileBytes = sumOf(stores, ({ storage }) => storage.tableBytes + storage.valueFileBytes);
+    for (const [figure, holder, advice] of HOLDS) {
+      // An older release does not report these figures.
+      const heldBytes = sumOf(stores, ({ storage }) => storage[figure] ?? 0);
+      if (heldBytes < Math.max(HELD_BYTES_MIN, HELD_SHARE_MIN * fileBytes)) continue;
+      const message = `About ${showBytes(heldBytes)} of the ${showBytes(fileBytes)} on ${name} are dead data that ${holder} holds.`;
+      yield { topic: "space", node: name, message, advice };
+    }
+  }
 }
 
 /** Every node watches the members, so the view of the node that was asked is enough. */

@@ -115,6 +115,12 @@ export function isLiveAt(nowMs: number, bytes: Uint8Array, start = 0): boolean {
   return bytes[start + KIND_OFFSET]! < Kind.tombstone && (expiryMs === 0 || expiryMs > nowMs);
 }
 
+/** The time from which on the version has no value: 0 for a tombstone. It is infinite for bytes of another kind. */
+export function endOfLifeIn(bytes: Uint8Array): number {
+  if (!isVersion(bytes)) return Number.POSITIVE_INFINITY;
+  return isLiveAt(0, bytes) ? expiryIn(bytes) || Number.POSITIVE_INFINITY : 0;
+}
+
 function timed(value: ByteRange, changed: Stamp, expiryMs: number): Uint8Array {
   const version = allocated(Kind.timedValue, value);
   writeStamp(version, TIMES_OFFSET, changed);

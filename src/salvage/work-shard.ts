@@ -145,6 +145,7 @@ export class WorkShard implements Disposable {
     loadSystem(this.context, this.applier, systemContent(this.store, this.nowMs));
     this.#maintenance = new Maintenance(this.context, state, env, options, {
       position: () => positionAt(this.stamp),
+      appliedStamp: () => this.store.lastStamp,
       wantsLogBack: () => false,
       arenaFlushed: () => undefined,
       damaged: () => false,

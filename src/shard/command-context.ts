@@ -15,7 +15,7 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../bridge/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
-import { CommandReader, CommandType, MODIFIER_BULK, MODIFIER_FIELD_EXPIRY } from "../record/command-format.ts";
+import { CommandReader, MODIFIER_BULK, MODIFIER_FIELD_EXPIRY } from "../record/command-format.ts";
 import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";
 import { decodePatch, isPatch, type Patch } from "../record/collections/patch-format.ts";
 import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
@@ -175,7 +175,6 @@ export class CommandContext implements KeyContext {
   }
 
   remove(): boolean {
-    this.store.hasEvicted ||= this.command.type === CommandType.evict;
     return this.store.write(this.#versionOfKey().setTombstone());
   }
 

@@ -7,6 +7,7 @@ import { noteWork } from "../core/bytes/allocation.ts";
 import { at } from "../core/assert.ts";
 import { caught, type EnvelopeError } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
+import { stampOf } from "../core/stamp.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { entryIndex, longValueBytes } from "../record/entry-format.ts";
 import type { FlushedPosition } from "../storage/manifest-format.ts";
@@ -68,13 +69,14 @@ export class Generation {
     const { env, options, reads, reply, written, failed } = host;
     this.parts = parts;
     this.#host = host;
-    this.figures = new PublishedFigures(parts, host.meters, env, options.shard);
     this.maintenance = new Maintenance(context, state, env, options, {
       position: () => this.securePosition(),
+      appliedStamp: () => stampOf(parts.applier),
       wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
       damaged: (cause) => quarantine.note(cause),
     });
+    this.figures = new PublishedFigures(parts, this.maintenance.reclaimer, host.meters, env, options.shard);
     this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.modules.digests.scrubbed }, env, {
       bytesPerSecond: options.scrubBytesPerSecond,
       intervalMs: options.scrubIntervalMs,
@@ -208,7 +210,8 @@ export class Generation {
 
   /** The content of these ranges has been replaced, and with it a damaged file. */
   noteRepaired(ranges: readonly KeyRange[]): void {
-    const { state, tree, applier } = this.parts;
+    const { state, store, tree, applier } = this.parts;
+    store.gaps.clear();
     applier.modules.digests.repaired(ranges);
     this.#host.repaired();
     this.#publishDamage();
@@ -218,14 +221,16 @@ export class Generation {
 
   /**
    * Before `close`, when the log is durable: leaves little to replay, and no long segment that the next start would
-   * have to read whole. Work that is unfinished at this time of the wall clock is dropped.
+   * have to read whole. Then it compacts. Work that is unfinished at this time of the wall clock is dropped.
    */
   tidy(untilMs: number): void {
-    const hasTime = (): boolean => this.#host.env.clock.wallMs() < untilMs;
+    const leftMs = (): number => untilMs - this.#host.env.clock.wallMs();
+    const hasTime = (): boolean => leftMs() > 0;
     if (hasTime()) this.maintenance.flushAll(hasTime);
     this.#releaseLog();
     if (hasTime()) this.parts.log.endInShortSegment();
     while (hasTime() && this.stepLog(false));
+    this.maintenance.compactOverdue(leftMs);
   }
 
   /** Saves which files the shard leaves. No start needs that record, so a failure does not fail the stop. */

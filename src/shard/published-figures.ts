@@ -1,19 +1,24 @@
 /** The figures of a shard: those in shared memory (bridge/shard-meters.ts), and its statistics. Shard thread. */
 import { PLACE, type ShardMeters } from "../bridge/shard-meters.ts";
+import type { TreeStats } from "../storage/tree-stats.ts";
+import type { DeadFigures, Reclaimer } from "./maintenance/reclaimer.ts";
 import type { Recovered } from "./recovery.ts";
 import type { ShardEnvironment } from "./shard-options.ts";
 import type { ShardStats } from "../bridge/shard-protocol.ts";
 
 export class PublishedFigures {
   readonly #parts: Recovered;
+  readonly #reclaimer: Reclaimer;
   readonly #meters: ShardMeters;
   readonly #env: ShardEnvironment;
   readonly #shard: number;
   /** The state of the tables whose figures are published. */
   #publishCount = -1;
+  #dead: DeadFigures | null = null;
 
-  constructor(parts: Recovered, meters: ShardMeters, env: ShardEnvironment, shard: number) {
+  constructor(parts: Recovered, reclaimer: Reclaimer, meters: ShardMeters, env: ShardEnvironment, shard: number) {
     this.#parts = parts;
+    this.#reclaimer = reclaimer;
     this.#meters = meters;
     this.#env = env;
     this.#shard = shard;
@@ -48,6 +53,13 @@ export class PublishedFigures {
     storage[PLACE.stateKeys] = stateKeys;
     storage[PLACE.statesRebuilding] = statesRebuilding;
     if (tree.publishCount !== this.#publishCount) this.#updateTables();
+    else if (this.#reclaimer.figures !== this.#dead) this.#updateDead(tree.stats());
+  }
+
+  #updateDead(stats: TreeStats): void {
+    this.#dead = this.#reclaimer.figures;
+    for (const [name, byteCount] of Object.entries(shownDead(this.#dead, stats)))
+      this.#meters.storage[PLACE[name as keyof DeadFigures]] = byteCount;
   }
 
   #updateTables(): void {
@@ -58,6 +70,7 @@ export class PublishedFigures {
     for (const name of OF_TABLES) storage[PLACE[name]] = stats[name];
     storage[PLACE.flushedIndex] = tree.flushed.index;
     storage[PLACE.debtBytes] = tree.debtBytes;
+    this.#updateDead(stats);
     levelTables.set(stats.tablesPerLevel);
     levelBytes.set(stats.bytesPerLevel);
     const levels = stats.tablesPerLevel.join("/");
@@ -79,8 +92,20 @@ const OF_TABLES = [
   "hotKeyBytes",
 ] as const;
 
+/** Adds the unused parts of value files. The estimate may be older than the last compaction, so the files limit it. */
+function shownDead(dead: DeadFigures, { tableBytes, valueFileBytes, valueBytesLive }: TreeStats): DeadFigures {
+  const shown = (byteCount: number): number =>
+    Math.round(Math.max(0, Math.min(byteCount, tableBytes + valueBytesLive)));
+  return {
+    deadBytes: shown(dead.deadBytes) + Math.max(0, valueFileBytes - valueBytesLive),
+    snapshotHeldBytes: shown(dead.snapshotHeldBytes),
+    historyHeldBytes: shown(dead.historyHeldBytes),
+    quorumHeldBytes: shown(dead.quorumHeldBytes),
+  };
+}
+
 /** The present statistics of a shard. */
-export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
+export function statsOf(parts: Recovered, appliedIndex: number, dead: DeadFigures): ShardStats {
   const { tree, log, store, state } = parts;
   const tables = tree.stats();
   const segments = log.stats();
@@ -106,6 +131,8 @@ export function statsOf(parts: Recovered, appliedIndex: number): ShardStats {
     flushBytes: tables.flushBytes,
     compactionBytes: tables.compactionBytes,
     debtBytes: tree.debtBytes,
+    ...shownDead(dead, tables),
+    skippedKeys: store.gaps.skippedCount,
     writeDelayMicros: state.writeDelayMicros,
     stallCount: state.stallCount,
     quarantinedTables: tree.damagedTables.length,

@@ -296,6 +296,7 @@ function replay(
       stampLow: applier.stampLow,
       configuration: applier.configuration,
     }),
+    appliedStamp: () => store.lastStamp,
     wantsLogBack: () => false,
     arenaFlushed: () => undefined,
     damaged: () => false,

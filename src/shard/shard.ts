@@ -262,7 +262,7 @@ export class Shard {
         return this.#reply({
           type: "stats",
           requestId: request.requestId,
-          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex),
+          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex, this.#data.maintenance.reclaimer.figures),
         });
       case "listen":
         this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);

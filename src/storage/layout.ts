@@ -77,6 +77,11 @@ export class Layout {
     return place;
   }
 
+  runOf(table: Table): Run {
+    const { level, run } = this.placeOf(table);
+    return at(this.levels, level).find((other) => this.placeOf(at(other, 0)).run === run)!;
+  }
+
   retain(): void {
     if (this.#references === 0) for (const table of this.tables) table.retain();
     this.#references += 1;
@@ -93,6 +98,11 @@ export function bytesOf(tables: readonly Table[]): number {
   let byteCount = 0;
   for (const table of tables) byteCount += table.record.fileBytes;
   return byteCount;
+}
+
+/** The bytes in value files to which a table points. */
+export function valueBytesOf({ record: { references = [] } }: Table): number {
+  return references.reduce((sum, { byteCount }) => sum + byteCount, 0);
 }
 
 /** Whether tables, sorted by their smallest key, do not overlap. */

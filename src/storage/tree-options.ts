@@ -35,6 +35,8 @@ export interface TreeOptions {
   readonly slowRemovalBytes?: number;
   /** Free bytes that new tables must leave for the log and the votes of all shards on a full disk. Absent: none. */
   readonly spareBytes?: number;
+  /** Whether the values are versions of quorum buckets. Only the estimate of held bytes looks into them. */
+  readonly hasQuorumVersions?: boolean;
   /** Absent: all values are in tables. */
   readonly values?: ValueOptions;
 }

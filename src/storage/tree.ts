@@ -18,11 +18,13 @@ import { type FoundVersion, type TwoWayCursor, type VersionCursor, VersionKind }
 import { ArrivingTables } from "./arriving-tables.ts";
 import type { BlockCache } from "./table/block-cache.ts";
 import { CollectionJob } from "./compaction/collection-job.ts";
-import type { Pick } from "./compaction/compaction-choice.ts";
+import type { Merge, Pick } from "./compaction/compaction-choice.ts";
 import { compactionJob } from "./compaction/compaction-job.ts";
 import { type Claim, claimOf, Claims } from "./compaction/compaction-claims.ts";
-import { inputsOf, isInPlace, pickAll, pickCompaction } from "./compaction/compaction-pick.ts";
+import { inputsOf, pickAll, pickCompaction, pickMerge, withinWork } from "./compaction/compaction-pick.ts";
 import { CompactionUrgency, LOOK_UPS_MIN, SCAN_LOOK_UPS } from "./compaction/compaction-urgency.ts";
+import { SMALL_TABLE_SHARE } from "./compaction/compaction-leveled.ts";
+import { TableSamples } from "./compaction/table-samples.ts";
 import { DirectFiles } from "./table/direct-files.ts";
 import { Garbage } from "./garbage.ts";
 import { bucketBytes, FencedRemains } from "./compaction/fenced-remains.ts";
@@ -74,19 +76,19 @@ interface OpenedFiles {
 
 export class Tree {
   readonly filterCounts: Readonly<FilterCounts>;
+  readonly samples: TableSamples;
   readonly #home: JobHome;
   readonly #manifest: Manifest;
   readonly #values: TreeValues;
   readonly #claims = new Claims();
   readonly #remains = new FencedRemains();
-  /** Tables that were rewritten because of their tombstones. Those that remain are still needed. */
-  readonly #rewritten = new Set<FileNumber>();
   readonly #reading: TableReading;
   readonly #garbage: Garbage;
   #tables: Map<FileNumber, Table>;
   #layout: Layout;
   #isFlushing = false;
   #isCollecting = false;
+  #merge: Merge | "running" | null = null;
   #publishCount = 0;
   #flushCount = 0;
   #compactionCount = 0;
@@ -110,6 +112,7 @@ export class Tree {
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
+    this.samples = new TableSamples(home, files, () => this.#layout);
     this.#tables = tables;
     this.#layout = new Layout(manifest.records.values(), tables);
     this.#layout.retain();
@@ -172,6 +175,20 @@ export class Tree {
 
   get identity(): TreeIdentity {
     return this.#home.identity;
+  }
+
+  /** The next step of a job may close its tables. */
+  get layout(): Layout {
+    return this.#layout;
+  }
+
+  /** Below this size, a table is worth joining with its neighbours. */
+  get smallBytes(): number {
+    return this.#home.options.tableBytesMax * SMALL_TABLE_SHARE;
+  }
+
+  get isCollecting(): boolean {
+    return this.#isCollecting;
   }
 
   get tableCount(): number {
@@ -416,24 +433,39 @@ export class Tree {
     });
   }
 
+  /** Makes a merge due, unless its tables change or are claimed before it can begin. One is offered at a time. */
+  offer(merge: Merge): void {
+    assert(this.#merge === null, "one merge at a time");
+    this.#merge = merge;
+    this.#mayBeDue = true;
+  }
+
+  /** Whether an offered merge waits or runs. */
+  get isMerging(): boolean {
+    return this.#merge !== null;
+  }
+
   /**
    * The most urgent compaction that is due and has no conflict with running ones, or null. The rule must contain the
-   * fences that were reported to the tree.
+   * fences that were reported to the tree. An offered merge comes first, unless that could slow down writers.
    */
-  nextCompaction(drop: DropRule): RewriteJob | null {
+  nextCompaction(drop: DropRule, workBytesMax = Number.POSITIVE_INFINITY): RewriteJob | null {
     if (!this.#mayBeDue) return null;
     this.#remains.look(this.#layout);
     this.#urgency.lookAtRoom(this.#layout, () => this.#home.disk.freeBytes(this.#home.directory));
-    const pick = pickCompaction(
-      {
-        layout: this.#layout,
-        options: this.#urgency.options,
-        claims: this.#claims,
-        impure: this.#remains.tables,
-        rewritten: this.#rewritten,
-      },
-      drop,
-    );
+    const state = {
+      layout: this.#layout,
+      options: this.#urgency.options,
+      claims: this.#claims,
+      impure: this.#remains.tables,
+    };
+    const pick = withinWork(state, pickCompaction(state, drop), workBytesMax);
+    const isUrgent = pick !== null && (pick.kind !== "rewrite" || this.excessRuns > 0);
+    if (this.#merge !== null && this.#merge !== "running" && !isUrgent) {
+      const merged = withinWork(state, pickMerge(state, this.#merge), workBytesMax);
+      this.#merge = merged === null ? null : "running";
+      if (merged !== null) return this.#beginCompaction(merged, drop, () => (this.#merge = null));
+    }
     this.#mayBeDue = pick !== null || !this.#remains.isComplete;
     return pick === null ? null : this.#beginCompaction(pick, drop);
   }
@@ -448,7 +480,7 @@ export class Tree {
     if (pick === null) return null;
     this.#isCollecting = true;
     const { level } = this.#layout.placeOf(pick.table);
-    const ports = this.#rewritePorts(claimOf([pick.table], level), true, () => {
+    const ports = this.#rewritePorts(claimOf([pick.table], level), () => {
       this.#isCollecting = false;
     });
     const { files, segmentBytes: bytesMax } = this.#values;
@@ -503,18 +535,13 @@ export class Tree {
     this.#manifest.close();
   }
 
-  #beginCompaction(pick: Pick, drop: DropRule): RewriteJob {
-    const inPlace = pick.kind === "rewrite" && isInPlace(this.#layout, pick);
+  #beginCompaction(pick: Pick, drop: DropRule, ended: () => void = () => undefined): RewriteJob {
     const claim = claimOf(inputsOf(pick), pick.kind === "remove" ? 0 : pick.output.level);
-    const ports = this.#rewritePorts(claim, inPlace, () => undefined);
-    return compactionJob(this.#home, this.#layout, pick, drop, ports);
+    return compactionJob(this.#home, this.#layout, pick, drop, this.#rewritePorts(claim, ended));
   }
 
-  /**
-   * The ports of a job with this claim. `inPlace`: it rewrites a table because of its tombstones, and need not do so
-   * again.
-   */
-  #rewritePorts(claim: Claim, inPlace: boolean, ended: () => void): JobPorts {
+  /** The ports of a job with this claim. */
+  #rewritePorts(claim: Claim, ended: () => void): JobPorts {
     this.#claims.add(claim);
     const fenceCount = this.#remains.fenceCount;
     return {
@@ -524,7 +551,6 @@ export class Tree {
         const written = change.added.filter(({ number }) => !before.has(number));
         if (written.length > 0) this.#remains.noteWritten(fenceCount);
         for (const { fileBytes } of written) this.#compactionBytes += fileBytes;
-        if (inPlace) for (const { number } of written) this.#rewritten.add(number);
         this.#compactionCount += 1;
       },
       mayBePublished: () => this.#manifest.hasFailed,
@@ -552,7 +578,6 @@ export class Tree {
     if (this.valueFiles.hasDamage) {
       for (const file of this.valueFiles.live) if (file.damage !== null) this.#withholdPointers(file);
     }
-    for (const number of change.removed) this.#rewritten.delete(number);
     this.#measure();
   }
 

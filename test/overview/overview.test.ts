@@ -163,6 +163,20 @@ function withWait(figures, ranMs: number, waitedMs: number) {
   return figures;
 }
 
+test.each(["snapshot", "history", "quorum"])(
+  "much space that is held (%s) gives a notice, and changes no check",
+  (holder) => {
+    const now = figuresAt(1000);
+    for (const { report } of now.nodes) for (const { storage } of report.shards) storage.tableBytes = 1e8;
+    const { storage } = now.nodes[1].report.shards[0];
+    storage[`${holder}HeldBytes`] = 2e7;
+    expect(noticesOf(now)).toEqual([]);
+    storage[`${holder}HeldBytes`] = 9e7;
+    expect(noticesOf(now)).toEqual([expect.stringMatching(new RegExp(`^space: .* on n2 .*${holder}`))]);
+    expect(diagnose(figuresAt(999), now).flatMap(({ findings }) => findings)).toEqual([]);
+  },
+);
+
 test("frequent elections give one notice, and change no check", () => {
   const now = figuresAt(1000);
   for (const { report } of now.nodes) for (const shard of report.shards) shard.recentLeaderChanges = 4;

@@ -30,6 +30,7 @@ import { SYNC } from "../../src/core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry-format.ts";
 import type { Result } from "../../src/record/result.ts";
 import type { Compactors } from "../../src/shard/maintenance/compactors.ts";
+import { Reclaimer } from "../../src/shard/maintenance/reclaimer.ts";
 import { BlockCache } from "../../src/storage/table/block-cache.ts";
 import { Shard } from "../../src/shard/shard.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
@@ -195,6 +196,13 @@ export function testOptions(directory: string, more: Partial<ShardOptions> = {})
     scrubIntervalMs: 0,
     ...more,
   };
+}
+
+/** Keeps shards from sampling their tables, for a test that counts the reads of other work. */
+export function withoutSamples(): Disposable {
+  const due = Object.getOwnPropertyDescriptor(Reclaimer.prototype, "dueAtMs")!;
+  Object.defineProperty(Reclaimer.prototype, "dueAtMs", { get: () => Number.POSITIVE_INFINITY });
+  return { [Symbol.dispose]: () => void Object.defineProperty(Reclaimer.prototype, "dueAtMs", due) };
 }
 
 export function temporaryDirectory(): string {
@@ -376,6 +384,15 @@ export class ShardHarness implements Disposable {
     const isDone = (): boolean => this.replies.some((reply) => reply.type === "done" && reply.requestId === requestId);
     for (let i = 0; i < 100_000 && !isDone(); i++) this.shard.backgroundStep();
     if (!isDone()) throw new Error(`${what} came to no end`);
+  }
+
+  /** Compacts everything, and returns before the replaced files are removed and the value files collected. */
+  compactTables(): void {
+    this.maintain("flush");
+    this.settle();
+    const { compactionCount } = this.stats();
+    this.send({ type: "compact", requestId: ++this.#requestId });
+    for (let i = 0; i < 100_000 && this.stats().compactionCount === compactionCount; i++) this.shard.backgroundStep();
   }
 
   /** Sends a request that is answered by its id, and gives the answer. Throws what the shard says it has failed of. */

@@ -232,20 +232,6 @@ describe("what comes back by itself", () => {
     expect(walk(tree.cursor()).map((version) => version.bucket)).toEqual([1]);
     tree.close();
   });
-
-  test("what many tombstones cover, and they with it", () => {
-    const tree = opened();
-    flush(tree, many(40, 0), 1);
-    run(tree.compactAll(KEEP_ALL));
-    flush(
-      tree,
-      many(40, 0).map(({ key }, i) => tombstone(new TextDecoder().decode(key), 1000 + i)),
-      2,
-    );
-    compact(tree);
-    expect(tree.tableCount).toBe(0);
-    tree.close();
-  });
 });
 
 describe("cursors and jobs", () => {

@@ -4,7 +4,7 @@
  * is idempotent. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
-import { awaited, catching, failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
+import { awaited, failingAs, runAll, runCatching, type Waiting } from "../../core/waiting.ts";
 import { encodeSetBucket, settingsKey } from "../../record/system/bucket-settings-format.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { errorResult, isError, OK, type Result } from "../../record/result.ts";
@@ -97,12 +97,6 @@ export class SettingsSpread {
     if (isError(result)) return result.code === "DISKFULL" ? result : UNCONFIRMED;
     if (bucket.id === id) this.#confirmedIds.set(bucket, id);
     return OK;
-  }
-
-  /** Writes to every shard before a compaction, because a history is cut by the time of the last flushed write. */
-  *advance(buckets: readonly BucketRef[]): Waiting {
-    const bucket = buckets.find(({ settings }) => settings.historyMs > 0);
-    if (bucket !== undefined) yield* catching(this.send(bucket));
   }
 
   send(bucket: BucketDescription): Waiting {

@@ -18,8 +18,8 @@ const UNCHANGED_MS = 24 * 3_600_000;
 interface Progress {
   from: KeyPlace;
   unknown: readonly NodeId[];
-  /** The end of the log and the time, when the last pass over the shard ended. */
-  index: number;
+  /** The activity of the group and the time, when the last pass over the shard ended. */
+  activity: number;
   endedMs: number;
 }
 
@@ -58,7 +58,12 @@ export class BackgroundPass {
       this.#shard = 0;
       return;
     }
-    const progress = this.#progress.getOrInsert(group.shard, { from: SHARD_START, unknown: [], index: 0, endedMs: 0 });
+    const progress = this.#progress.getOrInsert(group.shard, {
+      from: SHARD_START,
+      unknown: [],
+      activity: 0,
+      endedMs: 0,
+    });
     const page = yield* this.#walk.page(group.shard, progress.from, SHARD_END, progress.unknown);
     if (isError(page)) {
       this.#shard += 1;
@@ -67,16 +72,17 @@ export class BackgroundPass {
     for (const { byteCount, keyCount } of page.parts) this.#owedBytes += byteCount + keyCount * KEY_COST_BYTES;
     Object.assign(progress, { from: page.next, unknown: page.unknown });
     if (comparePlaces(page.next, SHARD_END) < 0) return;
-    const index = page.unknown.length === 0 ? group.commitIndex : 0;
-    Object.assign(progress, { from: SHARD_START, unknown: [], index, endedMs: time.monotonicMs() });
+    const activity = page.unknown.length === 0 ? group.activity : 0;
+    Object.assign(progress, { from: SHARD_START, unknown: [], activity, endedMs: time.monotonicMs() });
     this.shardCount += 1;
     this.#shard += 1;
   }
 
-  #needsPass({ shard, accepting, configuration: { voters }, commitIndex }: ShardGroup): boolean {
+  /** A time mark must start no pass, whose entries would carry the wrong time that the mark has avoided. */
+  #needsPass({ shard, accepting, configuration: { voters }, activity }: ShardGroup): boolean {
     const { health, time } = this.#node;
     if (!accepting || voters.filter((voter) => health.isConnected(voter)).length < 2) return false;
     const last = this.#progress.get(shard);
-    return last?.index !== commitIndex || time.monotonicMs() - last.endedMs >= UNCHANGED_MS;
+    return last === undefined || activity > last.activity || time.monotonicMs() - last.endedMs >= UNCHANGED_MS;
   }
 }

@@ -255,6 +255,11 @@ export abstract class GroupState {
     return this.core?.proposer.changeCount ?? 0;
   }
 
+  /** It rises with every committed entry, except with one that holds only a time mark of this leader. */
+  get activity(): number {
+    return this.commitIndex + this.changeCount - (this.core?.proposer.timeMarkCount ?? 0);
+  }
+
   /** See `PendingWrites.hold`. */
   holdResult(index: number, ordinal: number): (() => void) | null {
     return this.core?.proposer.holdResult(index, ordinal) ?? null;

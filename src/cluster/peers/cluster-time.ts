@@ -31,6 +31,8 @@ const READINGS_MAX = 5;
  * The interval at which the leader moves time by one millisecond towards its wall clock, at most 1 % faster or slower.
  */
 const NEARER_PAUSE_MS = 100;
+/** A wrong clock that is put right within this time costs an idle shard no data. */
+const WATCH_MS = 300_000;
 const LOG_PAUSE_MS = 60_000;
 
 export class ClusterTime implements Clock {
@@ -55,12 +57,17 @@ export class ClusterTime implements Clock {
   /** How often this node's wall clock was set since its start, and the last change. */
   stepCount = 0;
   lastStepMs = 0;
+  readonly #startedMs: number;
+  /** The sum of the steps since the wall clock last ran evenly for WATCH_MS, and when the last of them came. */
+  #doubtedMs = 0;
+  #steppedAtMs = 0;
 
   constructor(clock: Clock, log: Logger) {
     this.own = clock;
     this.monotonicMs = clock.monotonicMs.bind(clock);
     this.#log = log;
-    this.#baseMs = clock.wallMs() - clock.monotonicMs();
+    this.#startedMs = clock.monotonicMs();
+    this.#baseMs = clock.wallMs() - this.#startedMs;
   }
 
   get missesSuspension(): boolean {
@@ -81,6 +88,21 @@ export class ClusterTime implements Clock {
       this.#nearedMs = monotonicMs;
     }
     return wallMs + this.aheadMs;
+  }
+
+  /** Whether the node has run long enough for a clock that was wrong at its start to be put right. */
+  get isWatched(): boolean {
+    return this.own.monotonicMs() - this.#startedMs >= WATCH_MS;
+  }
+
+  /** A time that has very likely passed. It is not ahead of this node's wall clock, and leaves out recent jumps. */
+  steadyMs(): number {
+    const timeMs = this.wallMs();
+    return Math.floor(Math.min(timeMs, timeMs - this.aheadMs - Math.max(0, this.#recentStepsMs)));
+  }
+
+  get #recentStepsMs(): number {
+    return this.own.monotonicMs() - this.#steppedAtMs < WATCH_MS ? this.#doubtedMs : 0;
   }
 
   threadMs(): number {
@@ -168,6 +190,8 @@ export class ClusterTime implements Clock {
 
   #stepped(ms: number): void {
     this.#baseMs += ms;
+    this.#doubtedMs = this.#recentStepsMs + ms;
+    this.#steppedAtMs = this.own.monotonicMs();
     this.#lowerCount = 0;
     this.#lowerMs = Number.NEGATIVE_INFINITY;
     this.stepCount += 1;

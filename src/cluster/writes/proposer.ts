@@ -50,6 +50,8 @@ interface ProposalNotes {
 export class Proposer {
   /** The number of proposed commands, without those about pins, proofs and comparisons. */
   changeCount = 0;
+  /** The number of proposed time marks (time-marks.ts). */
+  timeMarkCount = 0;
   /** The clock is above every stamp in the log before the first write is accepted. */
   readonly clock = new HybridClock();
   readonly extensions: PendingExtensions;
@@ -139,7 +141,9 @@ export class Proposer {
     const durability = write.durability !== SYNC && this.#raft.isAlone ? write.durability : SYNC;
     const turnMs = this.#turnWallMs();
     const wallMs = turnMs === this.#readTurnMs ? this.#readMs : turnMs;
-    const ordinal = this.#batch.add(write, durability, wallMs, receipt);
+    const isTimeMark = write.type === CommandType.renewPins && write.expiryMs !== 0;
+    if (isTimeMark) this.timeMarkCount += 1;
+    const ordinal = this.#batch.add(write, durability, isTimeMark ? Math.min(wallMs, write.expiryMs) : wallMs, receipt);
     if (write.type !== CommandType.put && write.putCount === 0 && mayExtend(write.type, write.value)) {
       const value = this.#batch.tail(write.value.end - write.value.start);
       this.extensions.add(write, value, this.#raft.lastIndex + 1, stampMilliseconds(this.clock.high, this.clock.low));

@@ -180,6 +180,7 @@ function Levels({ levels, storage }: ShardFigures): VNode {
     Flushed: `${showBytes(storage.flushBytes)}, ${showCount(storage.flushCount, "time")}`,
     Compacted: `${showBytes(storage.compactionBytes)}, ${showCount(storage.compactionCount, "time")}`,
     "Compaction debt": showBytes(storage.debtBytes),
+    "Dead data, estimated": showBytes(storage.deadBytes ?? null),
     "Write delay": `${showMs(storage.writeDelayMicros / 1000)} per MiB`,
     "A read searches": `up to ${showCount(storage.runCount, "table")}`,
     "Bloom filters skip": showPercent(storage.bloomRejections / storage.bloomChecks),

@@ -17,6 +17,5 @@ export function applyDropPages(context: CommandContext): Result | null {
   if (pages === null || !pages.every(({ space }) => isPageSpace(space))) return INVALID;
   if (!context.hasRoom(value.length, pages.length)) return null;
   for (const { space, key } of pages) context.set(space, key, null, 0);
-  context.store.pages.droppedCount += pages.length;
   return OK;
 }

@@ -1,6 +1,7 @@
 /** Reads the keys and counts the ranges of a lock that has just been applied. Only the leader does. Shard thread. */
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import { MAX_STAMP } from "../../core/stamp.ts";
 import { describe } from "../../keys/collections/reading.ts";
 import { RESULT_VALUES_MAX, TOO_LARGE } from "../../keys/key-context.ts";
 import { type Lock, Wanted } from "../../record/system/commit-format.ts";
@@ -8,7 +9,7 @@ import type { LockedKey, LockedRange } from "../../record/system/commit-lists-fo
 import { errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { isCollection, isVisible } from "../../record/version.ts";
 import type { CommandContext } from "../command-context.ts";
-import { passKey } from "../store/key-range.ts";
+import { VersionWalk } from "../past/version-walk.ts";
 
 /** Keys that the ranges of one lock may hold, removed ones included. The shard does nothing else while it counts. */
 const RANGE_KEYS_MAX = 500_000;
@@ -52,18 +53,14 @@ function readKeys(context: CommandContext, keys: readonly LockedKey[]): readonly
 
 /** A count stops one above the expected number. */
 function countRanges({ store, nowMs }: CommandContext, ranges: readonly LockedRange[]): readonly Result[] {
-  using cursor = store.cursor();
   const counts: Result[] = [];
   let keysLeft = RANGE_KEYS_MAX;
   for (const { bucket, low, high, count: expected } of ranges) {
-    store.undecided.checkBucket(bucket);
+    using walk = new VersionWalk(store, { bucket, prefix: EMPTY_BYTES, low, high }, false, { stamp: MAX_STAMP, nowMs });
     let count = 0;
-    cursor.seek(bucket, low);
-    while (count <= expected && cursor.valid && cursor.bucket === bucket) {
-      if (high !== null && compareBytes(cursor.key, high) >= 0) break;
+    while (count <= expected && walk.nextKey()) {
       if (--keysLeft < 0) return [LONG_RANGES];
-      if (isVisible(cursor.kind, cursor.expiryMs, nowMs)) count += 1;
-      passKey(cursor, bucket, cursor.key.slice());
+      if (isVisible(walk.cursor.kind, walk.cursor.expiryMs, nowMs)) count += 1;
     }
     counts.push(integerResult(count));
   }

@@ -12,7 +12,7 @@
 import { noteStored } from "../../core/bytes/allocation.ts";
 import { isDiskFull } from "../../core/errors.ts";
 import type { LogPosition } from "../../core/ids.ts";
-import { stampMilliseconds } from "../../core/stamp.ts";
+import { isAbove, stampMilliseconds, stampOf } from "../../core/stamp.ts";
 import type { SharedState } from "../../bridge/shared-state.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
@@ -31,16 +31,14 @@ import { compactionRatio, flushRatio, Instalments, type Pressure, writeDelayMicr
 import { keepingRule } from "../store/keeping-rule.ts";
 import type { ShardEnvironment, ShardOptions } from "../shard-options.ts";
 import type { VersionStore } from "../store/version-store.ts";
-import { PAGE_BYTES } from "../../keys/collections/balance.ts";
+import { Reclaimer } from "./reclaimer.ts";
 
 const DISK_FULL_RETRY_MS = 1000;
 /** Steps of a flush that the writer waits for, before requests have their turn. */
 const STALLED_STEPS = 64;
 /** A memtable filled to this part is nearly full: long versions wait unless another one is free. */
 const FULL_SHARE = 0.75;
-/** Pages free their space only when their tombstones are in a table, so a memtable with many is flushed early. */
-const FREED_SHARE = 1 / 4;
-/** The same holds for a fence. Buckets with less than this in tables are not worth a flush. */
+/** A fence frees space only when it is in a table, so it is flushed early if its bucket has this much in tables. */
 const FENCED_BYTES_MIN = 1024 * 1024;
 const FREEING_AGE_MS = 1_000;
 /** Linking a node of a memtable takes about as long as flushing this many bytes. */
@@ -48,10 +46,12 @@ const LINK_BYTES = 16;
 /** Versions take up to this many times their bytes in the log, unless their commands also write entries or pages. */
 const USUAL_GROWTH_MAX = 4;
 /**
- * Tombstones are no debt, so under load their compactions would wait for idle time. With a cache they get so many bytes
- * of work for each written byte, which keeps its files near its quota. So do flushes, which hold the replaced tables.
+ * Dead bytes are no debt that slows writers, but they must go under load too. So a merge gets so many bytes of work for
+ * each written byte. So does a flush beside it, which holds the replaced tables.
  */
-const EVICTION_RATIO = 8;
+const MERGE_RATIO = 8;
+/** A stop begins only compactions that a slow machine finishes in time, at this much work in a millisecond. */
+const STOP_WORK_BYTES_PER_MS = 100 * 1024;
 /** How often a job that is carried out elsewhere is looked at. */
 const ELSEWHERE_POLL_MS = 2;
 /** A stop flushes a memtable with more than this, or with more log behind it. Less is not worth a table. */
@@ -80,9 +80,11 @@ interface Request {
   readonly isCompaction: boolean;
   /** The last arena that has to be in tables; null until the active one has been frozen for this request. */
   throughArena: number | null;
+  isCompacted: boolean;
 }
 
 export class Maintenance {
+  readonly reclaimer: Reclaimer;
   readonly #store: VersionStore;
   readonly #tree: Tree;
   readonly #state: SharedState;
@@ -152,6 +154,7 @@ export class Maintenance {
     this.#hasHotKeys = (limits.tree.values?.hotKeyBytes ?? 0) > 0;
     this.#isReadOnly = limits.isReadOnly === true;
     this.#events = events;
+    this.reclaimer = new Reclaimer({ store, fences, state, clock: env.clock, events, rule: () => this.dropRule() });
   }
 
   /** Whether a flush was stopped by a full disk and waits. */
@@ -169,6 +172,7 @@ export class Maintenance {
    * included.
    */
   noteWritten(shortBytes: number, longBytes: number, logPosition: LogPosition): void {
+    this.reclaimer.noteWritten(shortBytes + longBytes);
     this.#flushWork.written(shortBytes, longBytes);
     this.#compactionWork.written(shortBytes, longBytes + this.#takeDerivedBytes(shortBytes, longBytes));
     // Main must know it before it hears that these have been applied.
@@ -194,26 +198,25 @@ export class Maintenance {
     return Math.max(0, grownBytes - longBytes - USUAL_GROWTH_MAX * shortBytes);
   }
 
-  /** Milliseconds until a step has something to do that is not known now: age, or a full disk tried again. */
+  /** Milliseconds until a step has something to do that is not known now: age, dead bytes, or a full disk. */
   get dueInMs(): number {
     if (this.#flush?.isElsewhere === true || this.#compactions.isElsewhere) return ELSEWHERE_POLL_MS;
     const nowMs = this.#clock.monotonicMs();
     if (this.#retryAtMs > nowMs) return this.#retryAtMs - nowMs;
-    return Math.min(Math.max(0, this.#ageAtMs - nowMs), this.#compactions.dueInMs);
+    const dueAtMs = this.#isReadOnly ? this.#ageAtMs : Math.min(this.#ageAtMs, this.reclaimer.dueAtMs);
+    return Math.min(Math.max(0, dueAtMs - nowMs), this.#compactions.dueInMs);
   }
 
   /** When the active memtable is due by age: never while it is empty, or when age does not count. */
   get #ageAtMs(): number {
     if (this.#activeSinceMs === null || this.#ageMs === 0) return Number.POSITIVE_INFINITY;
-    const { pages, active } = this.#store;
-    const freesMuch =
-      pages.droppedCount * PAGE_BYTES > active.bytesMax * FREED_SHARE || this.#fenced.byteCount >= FENCED_BYTES_MIN;
+    const freesMuch = this.#fenced.byteCount >= FENCED_BYTES_MIN;
     return this.#activeSinceMs + (freesMuch ? Math.min(FREEING_AGE_MS, this.#ageMs) : this.#ageMs);
   }
 
   /** `done` is called when it has been carried out, or refused. */
   request(what: "flush" | "compact", done: (result: Result) => void): void {
-    this.#requests.push({ done, isCompaction: what === "compact", throughArena: null });
+    this.#requests.push({ done, isCompaction: what === "compact", throughArena: null, isCompacted: false });
   }
 
   /** Whether a memtable is being read on another thread. */
@@ -300,20 +303,56 @@ export class Maintenance {
     });
   }
 
+  /**
+   * After `flushAll`: runs the compactions that are overdue, because a program may never live long enough for them. A
+   * stop that has found any also looks for dead bytes.
+   */
+  compactOverdue(leftMs: () => number): void {
+    if (this.#isReadOnly || this.#frozen.length > 0) return;
+    this.#noteFences();
+    try {
+      if (!this.#runDueJobs(leftMs)) return;
+      this.reclaimer.beginAtStop();
+      while (leftMs() > 0 && this.reclaimer.step(this.#stepBytes, 0)) this.#runDueJobs(leftMs);
+    } catch (cause) {
+      if (!isDiskFull(cause) && !this.#events.damaged(cause)) throw cause;
+    }
+  }
+
+  /** False if none was due. */
+  #runDueJobs(leftMs: () => number): boolean {
+    const tree = this.#tree;
+    const { publishCount } = tree;
+    while (leftMs() > 0) {
+      const compaction = tree.mayBeDue ? tree.nextCompaction(this.dropRule(), leftMs() * STOP_WORK_BYTES_PER_MS) : null;
+      const job = compaction ?? tree.nextCollection(() => this.dropRule());
+      if (job === null) break;
+      try {
+        while (leftMs() > 0 && job.step(this.#stepBytes));
+      } finally {
+        job.abort();
+      }
+    }
+    return tree.publishCount > publishCount;
+  }
+
   /** One bounded step: of `stepBytes`, or more if the writes require it. True: there may be more to do. */
   step(stepBytes: number = this.#stepBytes): boolean {
     const isClearing = this.#tree.clearStep();
     if (this.isDiskFull) return isClearing;
     const isMore = this.#guarded(() => {
-      this.#freezeWhatIsDue();
-      const pacedFlush = this.#flushWork.next(this.#flushRatio);
+      const nowMs = this.#clock.monotonicMs();
+      this.#freezeWhatIsDue(nowMs);
+      const pacedFlush = this.#flushWork.next(this.#frozen.length === 0 ? 0 : this.#withMerge(this.#flushRatio));
       const flushing = this.#stepFlush(Math.max(stepBytes, pacedFlush));
       if (this.#answer((waiting) => !waiting.isCompaction && this.#isFlushed(waiting), OK)) return true;
       const isFree = flushing === "idle" || flushing === "waiting";
-      const paced = this.#compactionWork.next(this.#compactionRatio);
+      const paced = this.#compactionWork.next(this.#withMerge(this.#compactionRatio));
       noteStored(pacedFlush + paced);
       const compaction = isFree ? Math.max(stepBytes, paced) : paced;
-      return this.#stepCompaction(compaction) || !isFree;
+      if (this.#isReadOnly) return !isFree;
+      const isCompacting = this.#stepCompaction(compaction, isClearing);
+      return this.reclaimer.step(stepBytes, nowMs) || isCompacting || !isFree;
     });
     this.#publishPressure();
     return isMore || isClearing;
@@ -354,15 +393,22 @@ export class Maintenance {
     fenced.fenceCount = fences.size;
   }
 
-  #freezeWhatIsDue(): void {
+  #freezeWhatIsDue(nowMs: number): void {
     this.#weighFences();
     const isLong = this.#logPosition - this.#activeFrom > this.#replayBytesMax || this.#events.wantsLogBack();
-    if ((isLong && this.#frozen.length === 0) || this.#ageAtMs <= this.#clock.monotonicMs()) this.freeze();
+    const isWanted = isLong || (this.reclaimer.wantsFlush && this.#hasUnflushed);
+    if ((isWanted && this.#frozen.length === 0) || this.#ageAtMs <= nowMs) this.freeze();
     for (const request of this.#requests) {
       if (request.throughArena !== null) continue;
-      if (this.#store.active.entryCount > 0 && !this.freeze()) return;
+      if (this.#hasUnflushed && !this.freeze()) return;
       request.throughArena = this.#store.arenas.activeArena - 1;
     }
+  }
+
+  /** Even the flush of an empty memtable moves the time of the tables on. */
+  get #hasUnflushed(): boolean {
+    const position = this.#frozen.at(-1)?.position ?? this.#tree.flushed;
+    return this.#store.active.entryCount > 0 || isAbove(this.#events.appliedStamp(), stampOf(position));
   }
 
   get #pressure(): Pressure {
@@ -389,17 +435,16 @@ export class Maintenance {
     if (frozen === undefined) return 0;
     const { bytesMax, bytesUsed } = this.#store.active;
     const room = { leftBytes: bytesMax - bytesUsed, arenaBytes: bytesMax };
-    return this.#withEvictions(flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room));
+    return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
   }
 
   /** A collection frees at least as many bytes as it moves, so it keeps up if it moves as many as are written. */
   get #compactionRatio(): number {
-    const ratio = compactionRatio(this.#store.active.bytesMax, this.#pressure);
-    return this.#withEvictions(ratio + Number(this.#tree.isCollectionBehind));
+    return compactionRatio(this.#store.active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
   }
 
-  #withEvictions(ratio: number): number {
-    return this.#store.hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
+  #withMerge(ratio: number): number {
+    return this.#tree.isMerging ? Math.max(ratio, MERGE_RATIO) : ratio;
   }
 
   #noteStall(): void {
@@ -425,6 +470,7 @@ export class Maintenance {
     this.#isFlushStuck = false;
     this.#flush = null;
     this.#frozen.shift();
+    this.reclaimer.noteFlushed();
     this.#fences.flushed(frozen.fenceCount);
     if (frozen.arena === this.#store.arenas.activeArena) return "flushed";
     this.#store.memtables.retire(frozen.arena);
@@ -464,11 +510,14 @@ export class Maintenance {
     return request.throughArena !== null && this.#store.memtables.oldestArena > request.throughArena;
   }
 
-  #stepCompaction(budgetBytes: number): boolean {
-    if (this.#isReadOnly) return false;
+  /** A request to compact is answered when the files that it has replaced or left sparse are gone. */
+  #stepCompaction(budgetBytes: number, isClearing: boolean): boolean {
     if (this.#tree.hasDamage && this.#answer(({ isCompaction }) => isCompaction, QUARANTINED)) return true;
     this.#noteFences();
-    const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
+    const request = this.#requests.find(
+      (waiting) => waiting.isCompaction && !waiting.isCompacted && this.#isFlushed(waiting),
+    );
+    const wasCollecting = this.#tree.isCollecting;
     let progress: boolean | Result;
     try {
       progress = this.#compactions.step(budgetBytes, () => this.#ruleOfTables(), request !== undefined);
@@ -477,8 +526,11 @@ export class Maintenance {
       this.#compactions.abort();
       return true;
     }
-    if (typeof progress === "object") this.#answer((waiting) => waiting === request, progress);
-    return progress !== false;
+    const isFreed = !isClearing && !wasCollecting && !this.#tree.isCollecting;
+    const hasAnswered = isFreed && this.#answer(({ isCompacted }) => isCompacted, OK);
+    if (progress === OK && request !== undefined) request.isCompacted = true;
+    else if (typeof progress === "object") this.#answer((waiting) => waiting === request, progress);
+    return hasAnswered || progress !== false;
   }
 
   #noteFences(): void {

@@ -1,4 +1,5 @@
 /** A running flush, compaction or collection, executed in steps on the shard's thread or by a compactor. */
+import type { Stamp } from "../../core/stamp.ts";
 import type { Job } from "../../storage/compaction/job.ts";
 import type { FlushedPosition } from "../../storage/manifest-format.ts";
 
@@ -33,6 +34,8 @@ export function runHere(job: Job): RunningJob {
 export interface MaintenanceEvents {
   /** The present end of the active memtable. */
   position(): FlushedPosition;
+  /** The stamp of that position. Unlike `position`, it does not sync the log. */
+  appliedStamp(): Stamp;
   /** Whether the disk is nearly full and a flush of the active memtable would free space of the log. */
   wantsLogBack(): boolean;
   /** The arena is in tables, and nothing here reads it any more. */

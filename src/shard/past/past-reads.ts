@@ -133,7 +133,8 @@ function versionAt(store: VersionStore, bucket: number, key: Uint8Array, { stamp
 
 function scan(store: VersionStore, bucket: number, query: Query<"scan">): PastPage {
   const { prefix, lower, upper, stamp, since, isPinned, keysOnly } = query;
-  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse);
+  const visibleAt = since === null ? { stamp, nowMs: stampMs(stamp) } : null;
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse, visibleAt);
   const page = new FillingPage(query);
   let passed: Uint8Array | null = null;
   while (walk.nextKey()) {
@@ -177,7 +178,7 @@ function count(
   bucket: number,
   { prefix, lower, upper, stamp, isPinned }: Query<"count">,
 ): PastPage {
-  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false);
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false, { stamp, nowMs: stampMs(stamp) });
   let found = 0;
   while (walk.nextKey()) {
     if (walk.descendTo(stamp, isPinned) && isVisibleAt(walk.cursor, stamp)) found += 1;

@@ -7,6 +7,8 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
 import { isCutMark } from "../../storage/table/retention.ts";
+import { GapWalk } from "../store/key-gaps.ts";
+import type { ReadPoint } from "../store/read-points.ts";
 import { type KeyRange, NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { successorOf } from "../../core/key-bounds.ts";
@@ -21,13 +23,19 @@ export class VersionWalk implements Disposable {
   isOnKey = false;
   readonly #range: KeyRange;
   readonly #isReverse: boolean;
+  readonly #gaps: GapWalk | null;
   #hasBegun = false;
+  /** The far end of the gap that the current key lies in, if one is known. */
+  #gapEnd: Uint8Array | null = null;
 
-  constructor(store: VersionStore, range: KeyRange, isReverse: boolean) {
+  /** With `visibleAt`, the walk may leave out keys that are invisible at that moment. */
+  constructor(store: VersionStore, range: KeyRange, isReverse: boolean, visibleAt: ReadPoint | null = null) {
     store.undecided.checkBucket(range.bucket);
     this.#range = range;
     this.#isReverse = isReverse;
     this.cursor = store.cursor(range);
+    this.#gaps = visibleAt && new GapWalk(store, range.bucket, visibleAt);
+    this.#gaps?.begin(isReverse ? range.high : range.low, !isReverse);
   }
 
   /** Moves to the newest version of the next key; false at the end of the range. */
@@ -35,10 +43,10 @@ export class VersionWalk implements Disposable {
     const { cursor } = this;
     const { bucket, low, high } = this.#range;
     if (this.#isReverse) {
-      const before = this.#hasBegun ? this.key : high;
+      const before = this.#gapEnd ?? (this.#hasBegun ? this.key : high);
       cursor.seekBefore(before === null ? bucket + 1 : bucket, before ?? EMPTY_BYTES);
-    } else if (this.#hasBegun) this.#passKey();
-    else this.#seek(low);
+    } else if (this.#hasBegun && this.#gapEnd === null) this.#passKey();
+    else this.#seek(this.#gapEnd ?? low);
     this.#hasBegun = true;
     if (!cursor.valid || cursor.bucket !== bucket) return false;
     const { key } = cursor;
@@ -46,6 +54,7 @@ export class VersionWalk implements Disposable {
     this.key = key.slice();
     this.isOnKey = true;
     if (this.#isReverse) this.#seek(this.key);
+    this.#gapEnd = this.#gaps?.pass(this.key, this.#gaps.isDead(cursor)) ?? null;
     return true;
   }
 
@@ -66,6 +75,7 @@ export class VersionWalk implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#gaps?.end();
     this.cursor[Symbol.dispose]();
   }
 

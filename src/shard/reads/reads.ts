@@ -17,7 +17,6 @@ import { FOUND_RECEIPTS } from "../../record/receipt-format.ts";
 import { meanMs } from "../../record/key-count.ts";
 import { errorResult, integerResult, NIL, type PageResult, type Result, stampedResult } from "../../record/result.ts";
 import { isCollection, isVisible, typeName, type VersionCursor } from "../../record/version.ts";
-import type { TreeCursor } from "../../storage/tree-cursor.ts";
 import { readFeed } from "../changes/feed-store.ts";
 import { meteredPages, pageReader } from "../collection-versions.ts";
 import { answerBackupRead } from "./backup-reads.ts";
@@ -66,8 +65,7 @@ export function answerRead(parts: Recovered, read: Exclude<ReadRequest, ModuleRe
       return get(store, { ...read, isStamped: read.type === "stamped" }, nowMs, valueBytesMax);
     case "page": {
       store.undecided.checkBucket(read.bucket);
-      using cursor = store.cursor();
-      return page(cursor, read, nowMs);
+      return page(store, read, nowMs);
     }
     case "pages":
       return readPages(store, read, nowMs, valueBytesMax);
@@ -151,18 +149,21 @@ function foundString(store: VersionStore, { metadataOnly, query, isStamped }: Ge
 }
 
 /** Allocates nothing for a key that it only counts. */
-function page(cursor: TreeCursor, request: PageRequest, nowMs: number): PageResult {
+function page(store: VersionStore, request: PageRequest, nowMs: number): PageResult {
   const { bucket, after, examineMax, bytesMax, pattern, mode, only } = request;
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const keys: Uint8Array[] = [];
   const isListing = mode === "keys";
   let [matchCount, keyBytes, valueBytes, expiring, ttlSumMs] = [0, 0, 0, 0, 0];
   let last: Uint8Array | null = null;
+  using cursor = store.cursor();
   const found = cursor.newestKeys(bucket, prefix, firstBehind(after, prefix));
   for (let left = examineMax; found.valid && left > 0; left--) {
     if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax) break;
     if (isListing || left === 1) last = found.key.slice();
-    const isWanted = isVisible(found.kind, found.expiryMs, nowMs) && (!only || typeName(found.kind) === only);
+    const isLive = isVisible(found.kind, found.expiryMs, nowMs);
+    if (!isLive) store.gaps.noteSkipped(bucket, found);
+    const isWanted = isLive && (!only || typeName(found.kind) === only);
     if (isWanted && (pattern === null || globMatches(pattern, found.key))) {
       matchCount += 1;
       keyBytes += found.keyBytes;
@@ -203,9 +204,8 @@ function sample(store: VersionStore, bucket: number, random: Random, nowMs: numb
 }
 
 function sampledPage(store: VersionStore, bucket: number, after: Uint8Array | null, nowMs: number): PageResult {
-  using cursor = store.cursor();
   const request = { bucket, after, pattern: null, examineMax: SAMPLE_KEYS_MAX, bytesMax: SAMPLE_BYTES_MAX } as const;
-  return page(cursor, { type: "page", mode: "keys", ...request }, nowMs);
+  return page(store, { type: "page", mode: "keys", ...request }, nowMs);
 }
 
 function chosen(keys: readonly Uint8Array[], random: Random): Result | null {

@@ -13,8 +13,9 @@
  */
 import { assert } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { compareStamps, type Stamp } from "../../core/stamp.ts";
+import { compareStamps, isAbove, type Stamp } from "../../core/stamp.ts";
 import { isVisible, keyTypeOf, leapAtTimes, type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { GapWalk } from "../store/key-gaps.ts";
 import { type KeyRange, NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { ReadPoint } from "../store/read-points.ts";
 import type { StoreState, VersionStore } from "../store/version-store.ts";
@@ -41,6 +42,7 @@ export class ShardIterator implements Disposable {
   readonly #at: ReadPoint;
   readonly #ended: () => void;
   #cursor: TwoWayCursor & Disposable;
+  readonly #gaps: GapWalk;
   #state: StoreState;
   #isForward = true;
   #isDisposed = false;
@@ -67,6 +69,7 @@ export class ShardIterator implements Disposable {
     this.#range = range;
     this.#at = at;
     this.#ended = ended;
+    this.#gaps = new GapWalk(store, range.bucket, at);
     store.undecided.checkBucket(range.bucket);
     this.#cursor = store.cursor(range);
     this.#state = store.state();
@@ -105,7 +108,7 @@ export class ShardIterator implements Disposable {
     this.#refresh();
     this.#isForward = true;
     this.#cursor.seek(this.#range.bucket, this.#range.low);
-    this.#findVisibleForward();
+    this.#findVisibleForward(this.#range.low);
   }
 
   /** Moves to the last key of the range. */
@@ -115,7 +118,7 @@ export class ShardIterator implements Disposable {
     const { bucket, high } = this.#range;
     if (high === null) this.#cursor.seekBefore(bucket + 1, EMPTY_BYTES);
     else this.#cursor.seekBefore(bucket, high);
-    this.#findVisibleBack();
+    this.#findVisibleBack(high);
   }
 
   /** Moves to the first key of the range at or after the given one. */
@@ -149,11 +152,12 @@ export class ShardIterator implements Disposable {
     assert(this.isPaused, "only a paused move is resumed");
     const isNew = this.#refresh();
     if (this.#isForward) {
-      if (isNew) this.#cursor.seek(this.#range.bucket, successorOf(this.#key));
-      this.#findVisibleForward();
+      const from = successorOf(this.#key);
+      if (isNew) this.#cursor.seek(this.#range.bucket, from);
+      this.#findVisibleForward(from);
     } else {
       if (isNew) this.#cursor.seekBefore(this.#range.bucket, this.#key);
-      this.#findVisibleBack();
+      this.#findVisibleBack(this.#key.slice());
     }
   }
 
@@ -177,29 +181,34 @@ export class ShardIterator implements Disposable {
     return true;
   }
 
-  /** Moves from the first version of a key that has not been examined to the first visible key. */
-  #findVisibleForward(): void {
+  /**
+   * Moves from the first version of a key that has not been examined to the first visible key. `from` is the bound
+   * at which the walk begins, if that is known.
+   */
+  #findVisibleForward(from: Uint8Array | null = null): void {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, high } = this.#range;
     this.#value = null;
     this.valid = false;
     this.isPaused = false;
+    this.#gaps.begin(from, true);
     let passedCount = 0;
     while (cursor.valid && cursor.bucket === bucket && (high === null || compareBytes(cursor.key, high) < 0)) {
       this.#keepKey(cursor.key);
-      if (this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+      const hasLater = compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0;
+      if ((!hasLater || this.#toMoment(stamp)) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
         this.#takeVersion();
         this.valid = true;
-        return;
+        break;
       }
-      this.#passKey();
-      passedCount += 1;
-      if (passedCount >= this.#passedMax) {
-        this.isPaused = true;
-        return;
-      }
+      const gapEnd = this.#gaps.pass(this.#key, !hasLater);
+      if (gapEnd === null) this.#passKey();
+      else cursor.seek(bucket, gapEnd);
+      this.isPaused = ++passedCount >= this.#passedMax;
+      if (this.isPaused) break;
     }
+    this.#gaps.end();
   }
 
   /** Moves to the newest version of the current key that is not above the stamp; false if there is none. */
@@ -225,39 +234,41 @@ export class ShardIterator implements Disposable {
   }
 
   /** Moves from the oldest version of a key that has not been examined back to the last visible key. */
-  #findVisibleBack(): void {
+  #findVisibleBack(from: Uint8Array | null = null): void {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, low } = this.#range;
     this.valid = false;
     this.isPaused = false;
+    this.#gaps.begin(from, false);
     let passedCount = 0;
     while (cursor.valid && cursor.bucket === bucket && compareBytes(cursor.key, low) >= 0) {
       this.#keepKey(cursor.key);
       let isSeen = false;
+      let mayHaveLater = false;
       // Each further version is newer than the one before, so the last one not above the stamp is the result.
       for (let count = 0; this.#isOnKey(); cursor.previous()) {
         count += 1;
         if (count > NEIGHBOURS_MAX) {
           isSeen = this.#takeFromNewest();
+          mayHaveLater = isAbove(this.#store.lastStamp, stamp);
           break;
         }
-        if (compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0) continue;
+        mayHaveLater = compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0;
+        if (mayHaveLater) continue;
         isSeen = isVisible(cursor.kind, cursor.expiryMs, nowMs);
         if (!isSeen) continue;
         this.#takeVersion();
         this.#value = cursor.value;
       }
-      if (isSeen) {
-        this.valid = true;
-        return;
-      }
-      passedCount += 1;
-      if (passedCount >= this.#passedMax) {
-        this.isPaused = true;
-        return;
-      }
+      this.valid = isSeen;
+      if (isSeen) break;
+      const gapEnd = this.#gaps.pass(this.#key, !mayHaveLater);
+      if (gapEnd !== null) cursor.seekBefore(bucket, gapEnd);
+      this.isPaused = ++passedCount >= this.#passedMax;
+      if (this.isPaused) break;
     }
+    this.#gaps.end();
   }
 
   /**

@@ -1,17 +1,38 @@
 /** The rule of a flush or compaction: it keeps what read points, pins, receipts and histories need. Shard thread. */
-import { compareStamps, stampMilliseconds, stampMs } from "../../core/stamp.ts";
+import { compareStamps, type Stamp, stampMilliseconds, stampMs } from "../../core/stamp.ts";
 import type { FrozenRule } from "../../storage/compaction/job.ts";
+import type { Pins } from "./pins.ts";
 import type { VersionStore } from "./version-store.ts";
 
 /** `atMs` and `fences` are those of the flushed position that the job relies on. */
 export function keepingRule(store: VersionStore, atMs: number, fences: ReadonlySet<number>): FrozenRule {
-  const { readPoints, pins, receipts, settings, tree } = store;
+  const { pins, receipts, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
+  return ruleOf(store, atMs, fences, pins, receipts.keptStamps());
+}
+
+/** The rule that jobs will have once the tables have reached this time. It serves estimates only. */
+export function forecastRule(
+  store: VersionStore,
+  atMs: number,
+  fences: ReadonlySet<number>,
+  ofReceipts: readonly Stamp[],
+): FrozenRule {
+  return ruleOf(store, atMs, fences, store.pins.leftAt(atMs), ofReceipts);
+}
+
+function ruleOf(
+  { readPoints, settings }: VersionStore,
+  atMs: number,
+  fences: ReadonlySet<number>,
+  pins: Pins,
+  ofReceipts: readonly Stamp[],
+): FrozenRule {
   const local = readPoints.keptStamps();
   const { from } = pins;
-  const stamps = [...pins.stamps, ...receipts.keptStamps()];
+  const stamps = [...pins.stamps, ...ofReceipts];
   return {
-    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket))),
+    fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket) && !readPoints.holdsBucket(bucket))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
       readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),

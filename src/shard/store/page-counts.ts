@@ -7,8 +7,6 @@ import type { Tree } from "../../storage/tree.ts";
 export class PageCounts {
   /** False only if no version lies in a space of pages. The leader's collector then has nothing to look at. */
   mayExist = false;
-  /** The pages that the collector has deleted in the active memtable. */
-  droppedCount = 0;
   readonly #state: SharedState;
 
   constructor(state: SharedState, tree: Tree) {

@@ -135,6 +135,15 @@ export class Pins {
     }
   }
 
+  /** The pins whose leases last beyond this time. */
+  leftAt(ms: number): Pins {
+    if (ms < this.#firstEndMs) return this;
+    const left = new Pins(this.#clock, this.#limits, () => undefined);
+    for (const pin of this.#all()) if (pin.untilMs > ms) left.set(pin);
+    for (const [bucket, stamp] of this.#fenced) left.noteFence(bucket, stamp);
+    return left;
+  }
+
   /** Keys have come from another replica, which is only known to have had the durable pins. */
   keepOnlyDurable(): void {
     for (const pin of this.#all()) if (!isDurable(pin)) this.remove(pin);

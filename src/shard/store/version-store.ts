@@ -26,6 +26,7 @@ import type { Tree } from "../../storage/tree.ts";
 import { ChangingValue } from "../../keys/changing-value.ts";
 import type { FoundValue } from "../../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";
+import { KeyGaps } from "./key-gaps.ts";
 import { OpenVersions, type ShardVersion } from "./open-versions.ts";
 import { PageCounts } from "./page-counts.ts";
 import { Pins } from "./pins.ts";
@@ -72,6 +73,7 @@ export class VersionStore implements FoundValue {
   readonly pins: Pins;
   readonly receipts: Receipts;
   readonly pages: PageCounts;
+  readonly gaps = new KeyGaps();
   readonly settings = new AppliedSettings();
   /** Where the values of the memtables lie in the log; null when tables hold every value. */
   readonly places: ValuePlaces | null;
@@ -81,8 +83,6 @@ export class VersionStore implements FoundValue {
   readonly longBytes: number;
   /** Sees each write. Unlike an observer it may see one twice, and lets versions stay open. written-keys.ts sets it. */
   onWrite: ((version: ShardVersion) => void) | null = null;
-  /** Whether a key of a cache has been evicted since the start. */
-  hasEvicted = false;
   kind: VersionKind = VersionKind.tombstone;
   stampHigh = 0;
   stampLow = 0;
@@ -243,6 +243,7 @@ export class VersionStore implements FoundValue {
       return true;
     }
     this.onWrite?.(version);
+    if (this.gaps.count > 0) this.#splitGap(version);
     if (this.#open.count > 0) {
       if (version.pages === null && !this.hasRoom(version.byteCount, 1)) return false;
       this.#open.dropReplaced(version);
@@ -251,6 +252,10 @@ export class VersionStore implements FoundValue {
       (this.#observedBits & (1 << version.bucket)) === 0 ? undefined : this.#observersOf(version.bucket);
     if (observers !== undefined) return this.#writeObserved(version, observers);
     return (version.pages !== null && this.#keepOpen(version)) || this.#active.insert(version);
+  }
+
+  #splitGap({ kind, bucket, keyBytes, keyStart, keyEnd }: ShardVersion): void {
+    if (kind !== VersionKind.tombstone) this.gaps.split(bucket, keyBytes, keyStart, keyEnd);
   }
 
   #observersOf(bucket: number): readonly WriteObserver[] | undefined {
@@ -317,6 +322,7 @@ export class VersionStore implements FoundValue {
   }
 
   insertDeferred(version: ShardVersion): void {
+    if (this.gaps.count > 0) this.#splitGap(version);
     assert(this.#active.insert(version), "deferred versions have room");
   }
 
@@ -390,7 +396,7 @@ export class VersionStore implements FoundValue {
     if (!this.arenas.rotate()) return false;
     this.#rotatedStamp = laterStamp(this.#active.newestStamp, this.#rotatedStamp);
     this.places?.freeze(frozen);
-    this.pages.droppedCount = 0;
+    this.gaps.fade();
     this.#active = this.arenas.active;
     this.#keep();
     return true;

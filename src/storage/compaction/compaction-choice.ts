@@ -1,5 +1,4 @@
 /** Input and result of the choice of the next compaction. */
-import type { FileNumber } from "../../core/ids.ts";
 import type { Claims } from "./compaction-claims.ts";
 import type { Layout, TablePlace, Run } from "../layout.ts";
 import type { Table } from "../table/table.ts";
@@ -10,6 +9,15 @@ export type Pick =
   | { readonly kind: "move"; readonly tables: readonly Table[]; readonly output: TablePlace }
   | { readonly kind: "remove"; readonly tables: readonly Table[] };
 
+/**
+ * Tables that are worth merging for their dead bytes, into the run of `target`, which is one of them. They may come
+ * from any runs, because stamps and not places decide which version is newest.
+ */
+export interface Merge {
+  readonly tables: readonly Table[];
+  readonly target: Table;
+}
+
 /** The input of a pick. */
 export interface PickState {
   readonly layout: Layout;
@@ -17,6 +25,4 @@ export interface PickState {
   readonly claims: Claims;
   /** Tables that contain versions of fenced buckets. */
   readonly impure: ReadonlySet<Table>;
-  /** Tables that were already rewritten because of their tombstones. Those that remain are still needed. */
-  readonly rewritten: ReadonlySet<FileNumber>;
 }

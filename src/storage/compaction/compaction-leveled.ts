@@ -26,7 +26,7 @@ const PASSING_SHARE = 0.5;
  * A table smaller than this part of the largest is rewritten instead of moved. Otherwise levels would collect small
  * tables.
  */
-const MOVED_TABLE_FRACTION = 0.25;
+export const SMALL_TABLE_SHARE = 0.25;
 
 export interface LevelTargets {
   /** The level into which level 0 is compacted. */
@@ -75,16 +75,6 @@ export function pickLeveled(layout: Layout, options: TreeOptions, claims: Claims
     if (pick !== null) return pick;
   }
   return null;
-}
-
-/**
- * A table with many tombstones is compacted with the tables that these cover. Tables of level 0 are compacted together.
- */
-export function pickTombstonesLeveled(layout: Layout, options: TreeOptions, claims: Claims, table: Table): Pick | null {
-  const { level } = layout.placeOf(table);
-  const targets = levelTargets(layout.levelBytes, options.levelBytesBase);
-  if (level === 0) return pickLevel0(layout, options, claims, targets);
-  return level === LAST_LEVEL ? null : pickDown(layout, options, claims, [[table]], levelBelow(layout, level, targets));
 }
 
 /**
@@ -187,11 +177,8 @@ function freeRuns(layout: Layout, claims: Claims): Run[] {
   return at(layout.levels, 0).filter((run) => !claims.hasAny(run));
 }
 
-/**
- * Moving tombstones loses nothing: they were kept because an older version exists elsewhere, and a table with many of
- * them is due on every level.
- */
+/** Moving dead versions loses nothing, because dead-bytes.ts finds them on every level. */
 function isMovable(tables: readonly Table[], options: TreeOptions): boolean {
-  if (bytesOf(tables) < tables.length * options.tableBytesMax * MOVED_TABLE_FRACTION) return false;
+  if (bytesOf(tables) < tables.length * options.tableBytesMax * SMALL_TABLE_SHARE) return false;
   return isDisjoint(sortedByKey(tables));
 }

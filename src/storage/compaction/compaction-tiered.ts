@@ -37,11 +37,12 @@ export function pickTiered(layout: Layout, options: TreeOptions, claims: Claims)
   return merged.length < 2 ? null : mergeOf(merged, layout);
 }
 
-/** Merges a run that has a table with many tombstones with the next older run. */
-export function pickTombstonesTiered(layout: Layout, claims: Claims, table: Table): Pick | null {
-  const place = layout.runs.findIndex((run) => run.includes(table));
-  const pair = layout.runs.slice(place, place + 2);
-  return pair.length < 2 || pair.some((run) => claims.hasAny(run)) ? null : mergeOf(pair, layout);
+/** Merges as many of the newest runs of level 0 as are similar and fit. It serves both styles. */
+export function pickNewest(layout: Layout, claims: Claims, fits: (tables: readonly Table[]) => boolean): Pick | null {
+  const runs = newestFree(layout, claims).slice(0, at(layout.levels, 0).length);
+  let end = runs.length === 0 ? 0 : similarEnd(runs.map(bytesOf), 0);
+  while (end > 1 && !fits(runs.slice(0, end).flat())) end--;
+  return end < 2 ? null : mergeOf(runs.slice(0, end), layout);
 }
 
 /** Bytes that the next merge would rewrite. */

@@ -6,7 +6,7 @@
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { tableKeyBucket } from "../table/block-format.ts";
-import type { Layout, Run } from "../layout.ts";
+import { type Layout, type Run, valueBytesOf } from "../layout.ts";
 import { RunCursor } from "../cursors/run-cursor.ts";
 import type { Table } from "../table/table.ts";
 
@@ -68,9 +68,8 @@ export function bucketBytes({ runs }: Layout, bucket: number): number {
     for (let i = firstReaching(run, bucket); i < run.length; i++) {
       const table = run[i]!;
       if (bucketAt(table.footer.smallest) > bucket) break;
-      const { fileBytes, references = [] } = table.record;
       const share = (blocksBefore(table, bucket + 1) - blocksBefore(table, bucket)) / Math.max(1, table.blockCount);
-      byteCount += share * references.reduce((sum, reference) => sum + reference.byteCount, fileBytes);
+      byteCount += share * (table.record.fileBytes + valueBytesOf(table));
     }
   }
   return byteCount;

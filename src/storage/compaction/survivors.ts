@@ -23,6 +23,7 @@ import { CUT_MARK_EXPIRY, isCutMark, isAtReadPoint, isReadBefore } from "../tabl
 import { RunningKey } from "../table/running-key.ts";
 
 export type Fate = "drop" | "keep" | "bury" | "cut";
+export type JudgedVersion = Pick<VersionCursor, "bucket" | "key" | "stampHigh" | "stampLow" | "kind" | "expiryMs">;
 
 /**
  * Limits of the history of one key, also for the archive. Its versions share a block, which is built and read as a
@@ -56,7 +57,7 @@ export class Survivors {
   }
 
   /** Decides about the current version. "bury" and "cut": keep it as a tombstone with the same stamp. */
-  fateOf(version: VersionCursor): Fate {
+  fateOf(version: JudgedVersion): Fate {
     const bucket = version.bucket;
     if (bucket !== this.#bucket) this.#enter(bucket);
     if (this.#isFenced) return "drop";
@@ -94,7 +95,7 @@ export class Survivors {
       this.#historyStart === null ? expireBeforeMs : Math.min(expireBeforeMs, stampMs(this.#historyStart));
   }
 
-  #fateOfReplaced(version: VersionCursor): Fate {
+  #fateOfReplaced(version: JudgedVersion): Fate {
     const newer = { high: this.#stampHigh, low: this.#stampLow };
     const { readPoints, from } = this.#rule.retention;
     const isRead = isAtReadPoint(readPoints, { high: version.stampHigh, low: version.stampLow }, newer);
@@ -115,7 +116,7 @@ export class Survivors {
 }
 
 /** Sessions, feeds and the records of commits are rewritten all the time, and the archive reads none of them. */
-function hasPast({ bucket, key }: VersionCursor): boolean {
+function hasPast({ bucket, key }: JudgedVersion): boolean {
   return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket) || isPageSpace(bucket);
 }
 

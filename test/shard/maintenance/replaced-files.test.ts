@@ -7,7 +7,7 @@ import { put, ShardHarness, testOptions } from "../shard-harness.ts";
 /** Every file is large. */
 function slowlyRemoved(): ShardHarness {
   const { tree } = testOptions("");
-  return new ShardHarness({ options: { tree: { ...tree, slowRemovalBytes: 1 } } });
+  return new ShardHarness({ options: { tree: { ...tree, level0Tables: 8, slowRemovalBytes: 1 } } });
 }
 
 function tablesOf(shard: ShardHarness): string[] {
@@ -22,7 +22,7 @@ function write(shard: ShardHarness, round: number): void {
 test("they leave one by one", () => {
   using shard = slowlyRemoved();
   for (let round = 0; round < 4; round++) write(shard, round);
-  shard.maintain("compact");
+  shard.compactTables();
   const counts = new Set([tablesOf(shard).length]);
   for (let i = 0; i < 100; i++) {
     shard.shard.backgroundStep();
@@ -33,10 +33,17 @@ test("they leave one by one", () => {
   expect(shard.get("key9")).toBe("3/39");
 });
 
-test("those that are left go when the shard stops", () => {
+test("a request to compact is answered when they are gone", () => {
   using shard = slowlyRemoved();
   for (let round = 0; round < 4; round++) write(shard, round);
   shard.maintain("compact");
+  expect(tablesOf(shard)).toHaveLength(1);
+});
+
+test("those that are left go when the shard stops", () => {
+  using shard = slowlyRemoved();
+  for (let round = 0; round < 4; round++) write(shard, round);
+  shard.compactTables();
   expect(tablesOf(shard).length).toBeGreaterThan(1);
   shard.stop();
   expect(tablesOf(shard)).toHaveLength(1);

@@ -6,7 +6,7 @@ import type { DiskFile, OpenMode } from "../../../src/env/disk.ts";
 import type { Result } from "../../../src/record/result.ts";
 import type { ShardOptions } from "../../../src/shard/shard-options.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import { BUCKET, KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
+import { BUCKET, KIB, put, ShardHarness, SILENT, testOptions, withoutSamples } from "../shard-harness.ts";
 
 const DIRECTORY = "/shard-test";
 
@@ -89,6 +89,7 @@ test("a block that cannot be read is answered with an error, and its table is qu
 });
 
 test("the scrubber reads past the page cache, too, in few reads, and finds damage", () => {
+  using _ = withoutSamples();
   const disk = new WatchedDisk();
   // A lone member would also read the damaged table block by block.
   using harness = openShard(disk, { hasPeers: true, scrubBytesPerSecond: 100_000, scrubIntervalMs: 3_600_000 });

@@ -11,7 +11,7 @@ import type { Result } from "../../../src/record/result.ts";
 import type { ShardOptions } from "../../../src/shard/shard-options.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { readTableFile } from "../../../src/storage/table/table-file.ts";
-import { BUCKET, command, i64, KIB, put, ShardHarness, u32 } from "../shard-harness.ts";
+import { BUCKET, command, i64, KIB, put, ShardHarness, u32, withoutSamples } from "../shard-harness.ts";
 import { longTest } from "../../scale.ts";
 
 const DIRECTORY = "/shard-test";
@@ -131,6 +131,7 @@ test("a read that fails once is no damage; one that fails twice is", () => {
 });
 
 test("pace: no more bytes than allowed are read in a second, and none while the shard is busy", () => {
+  using _ = withoutSamples();
   const disk = newDisk();
   using harness = openShard(disk, { scrubBytesPerSecond: 8 * KIB, scrubIntervalMs: 3_600_000 });
   fillTables(harness);

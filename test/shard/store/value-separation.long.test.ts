@@ -173,7 +173,8 @@ test("files that are mostly garbage are collected while writes go on, and what i
   // Five of six values go; writes fall between the steps of the collection.
   for (let i = 0; i < 120; i++) if (i % 6 !== 0) harness.run(command(CommandType.delete, `k${i}`));
   // Until a compaction has seen the deletions, the values they hide count as alive.
-  harness.maintain("compact");
+  harness.send({ type: "compact", requestId: 0 });
+  harness.shard.turn();
   let writes = 0;
   for (; harness.shard.backgroundStep(); writes++) harness.run(put(`w${writes}`, "small"));
   expect(writes).toBeGreaterThan(10);

@@ -1,8 +1,13 @@
 import { describe, expect, test } from "bun:test";
-import type { FileNumber } from "../../../src/core/ids.ts";
 import { Claims } from "../../../src/storage/compaction/compaction-claims.ts";
 import { levelTargets } from "../../../src/storage/compaction/compaction-leveled.ts";
-import { compactionDebt, inputsOf, pickCompaction } from "../../../src/storage/compaction/compaction-pick.ts";
+import {
+  compactionDebt,
+  inputsOf,
+  pickCompaction,
+  pickMerge,
+  withinWork,
+} from "../../../src/storage/compaction/compaction-pick.ts";
 import type { DropRule } from "../../../src/storage/compaction/job.ts";
 import { rangeOf } from "../../../src/storage/compaction/older-ranges.ts";
 import type { TreeOptions } from "../../../src/storage/tree-options.ts";
@@ -177,8 +182,6 @@ describe("size-tiered compaction", () => {
 });
 
 describe("what is due by itself", () => {
-  const rich = { tombstones: 60, minStamp: 50, maxStamp: 60 };
-
   test("tables of fenced buckets are removed first", () => {
     const gone: PlainTable = { number: 9, level: 6, from: "a", to: "z", bytes: 100, bucket: 7 };
     expect(pick([gone, ...flushed(4)], { ...KEEP_ALL, fenced: (bucket) => bucket === 7 })).toBe("remove 9");
@@ -192,53 +195,41 @@ describe("what is due by itself", () => {
     const impure = new Set([tableNumbered(layout, 1)]);
     expect(summary(pickCompaction(stateOf(layout, { impure }), KEEP_ALL))).toBe("rewrite 1 to 0/8");
   });
+});
 
-  test("a table rich in tombstones goes down to what they cover", () => {
-    const below: PlainTable = { number: 1, level: 6, from: "a", to: "m", bytes: 30_000 };
-    expect(pick([below, { number: 2, level: 5, from: "c", to: "d", bytes: 900, ...rich }])).toBe(
-      "rewrite 2 + 1 to 6/0",
-    );
-    const fresh: PlainTable = { number: 2, level: 0, run: 2, from: "c", to: "d", bytes: 900, ...rich };
-    expect(pick([{ ...below, bytes: 900 }, fresh])).toBe("rewrite 2 + 1 to 6/0");
+describe("a merge for dead bytes", () => {
+  const layout = layoutOf([
+    { number: 1, level: 6, from: "a", to: "c", bytes: 900 },
+    { number: 2, level: 6, from: "d", to: "f", bytes: 900 },
+    { number: 3, level: 6, from: "x", to: "z", bytes: 900 },
+    { number: 4, level: 0, run: 4, from: "b", to: "e", bytes: 90 },
+  ]);
+  const [low, , , high] = [1, 2, 3, 4].map((number) => tableNumbered(layout, number));
+
+  test("takes in the tables of its target's run that lie between its keys", () => {
+    expect(summary(pickMerge(stateOf(layout), { tables: [low, high], target: low }))).toBe("rewrite 1 2 + 4 to 6/0");
+    expect(summary(pickMerge(stateOf(layout), { tables: [low, high], target: high }))).toBe("rewrite 1 + 4 to 0/4");
   });
 
-  test("but not if it would have to rewrite far more than they can cover", () => {
-    const below: PlainTable[] = Array.from({ length: 9 }, (_, i) => ({
-      number: 10 + i,
-      level: 6,
-      from: `b${i}`,
-      to: `b${i}z`,
-      bytes: 4000,
-    }));
-    expect(pick([...below, { number: 2, level: 5, from: "a", to: "c", bytes: 900, ...rich }])).toBe("nothing");
+  test("gives way to a job that reads one of them, or writes between them", () => {
+    const between = tableNumbered(layout, 2);
+    for (const inputs of [[between], []]) {
+      const claims = new Claims();
+      claims.add({ inputs: new Set(inputs), outputLevel: inputs.length > 0 ? 0 : 6, range: rangeOf([between]) });
+      expect(pickMerge(stateOf(layout, { claims }), { tables: [low, high], target: low })).toBeNull();
+    }
   });
+});
 
-  test("where nothing older is left it is rewritten once, and not again", () => {
-    const layout = layoutOf([
-      { number: 1, level: 6, from: "a", to: "m", bytes: 900, ...rich },
-      { number: 2, level: 0, run: 2, from: "a", to: "m", bytes: 900, minStamp: 70, maxStamp: 80 },
-    ]);
-    expect(summary(pickCompaction(stateOf(layout), KEEP_ALL))).toBe("rewrite 1 to 6/0");
-    const rewritten = new Set([1 as FileNumber]);
-    expect(summary(pickCompaction(stateOf(layout, { rewritten }), KEEP_ALL))).toBe("nothing");
+test("a compaction that is too large for a stop gives way to a merge of the newest runs", () => {
+  const options = { ...SMALL, levelBytesBase: 256 * MIB };
+  const state = stateOf(layoutOf([{ number: 1, level: 6, from: "a", to: "z", bytes: 9 * MIB }, ...flushed(3)]), {
+    options,
   });
-
-  test("on the last level it waits while something above may be older", () => {
-    expect(
-      pick([
-        { number: 1, level: 6, from: "a", to: "m", bytes: 900, ...rich },
-        { number: 2, level: 0, run: 2, from: "a", to: "m", bytes: 900, minStamp: 40, maxStamp: 80 },
-      ]),
-    ).toBe("nothing");
-  });
-
-  test("a tiered run rich in tombstones is merged with the next older one", () => {
-    const tables: PlainTable[] = [
-      { number: 1, level: 6, from: "a", to: "m", bytes: 900 },
-      { number: 2, level: 0, run: 2, from: "a", to: "m", bytes: 90, ...rich },
-    ];
-    expect(pick(tables, KEEP_ALL, TIERED)).toBe("rewrite 2 + 1 to 6/0");
-  });
+  const within = (workBytes: number) => summary(withinWork(state, pickCompaction(state, KEEP_ALL), workBytes));
+  expect(within(10 * MIB)).toBe("rewrite 102 + 101 + 100 + 1 to 6/0");
+  expect(within(MIB)).toBe("rewrite 102 + 101 + 100 to 0/100");
+  expect(within(1000)).toBe("nothing");
 });
 
 describe("several at once", () => {

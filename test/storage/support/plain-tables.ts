@@ -20,7 +20,6 @@ export interface PlainTable {
   readonly lastBucket?: number;
   readonly minStamp?: number;
   readonly maxStamp?: number;
-  readonly tombstones?: number;
 }
 
 const ENTRIES = 100;
@@ -38,7 +37,7 @@ export function layoutOf(tables: readonly PlainTable[]): Layout {
       minStamp: { high: 0, low: table.minStamp ?? 1 },
       maxStamp: { high: 0, low: table.maxStamp ?? 1 },
       entryCount: ENTRIES,
-      tombstoneCount: table.tombstones ?? 0,
+      tombstoneCount: 0,
     };
     records.push(record);
     // Picks look at no more of a table than this.
@@ -48,7 +47,7 @@ export function layoutOf(tables: readonly PlainTable[]): Layout {
 }
 
 export function stateOf(layout: Layout, more: Partial<PickState> = {}): PickState {
-  return { layout, options: SMALL, claims: new Claims(), impure: new Set(), rewritten: new Set(), ...more };
+  return { layout, options: SMALL, claims: new Claims(), impure: new Set(), ...more };
 }
 
 export function tableNumbered(layout: Layout, number: number): Table {

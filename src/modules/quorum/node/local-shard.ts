@@ -10,6 +10,7 @@ import type { ScanRequest } from "../../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { slabCopy } from "../../../core/bytes/slab-bytes.ts";
 import { SYNC } from "../../../core/durability.ts";
+import { HINT_BUCKET } from "../../../core/ids.ts";
 import { type ReadAccount, UNCHARGED } from "../../../core/memory-pool.ts";
 import { awaited, runAll, type Waiting } from "../../../core/waiting.ts";
 import type { Clock } from "../../../env/clock.ts";
@@ -22,7 +23,7 @@ import type { ShardGroup } from "../../../cluster/group/shard-group.ts";
 import type { ReplicaReadOptions } from "../../../cluster/reads/read-batch.ts";
 
 /** Buckets of the local shard that only this node uses. The catalog gives out no id from 17 to 63. */
-export const LocalBucket = { hints: 17, purgeMarks: 18 } as const;
+export const LocalBucket = { hints: HINT_BUCKET, purgeMarks: 18 } as const;
 
 /** Omitted fields mean all keys with their values, in ascending order. */
 export type LocalScan = Partial<Omit<ScanRequest, "type" | "asOf">> &

@@ -1,0 +1,260 @@
+/**
+ * Looks for dead bytes, and starts the work that frees them. A *pass* judges the sample of every table in bounded steps
+ * (storage/compaction/dead-bytes.ts). Jobs know only what has been flushed, so the bytes may need up to three steps:
+ *
+ *   dead as of               needs
+ *   the flushed position     a merge, which the pass gives to the tree
+ *   the applied log          a flush before that
+ *   the wall clock           an entry with a later stamp before that, which the leader proposes (cluster/time-marks.ts)
+ *
+ * Passes follow writes, new tables and skipping reads. A shard without these looks again only while time can free
+ * something. Shard thread.
+ */
+import type { SharedState } from "../../bridge/shared-state.ts";
+import { murmur3 } from "../../core/bytes/murmur3.ts";
+import { Random } from "../../core/random.ts";
+import { stampMs } from "../../core/stamp.ts";
+import type { Clock } from "../../env/clock.ts";
+import { VersionKind } from "../../record/version.ts";
+import { fateOf, type Outlook, planMerge, DeadTally } from "../../storage/compaction/dead-bytes.ts";
+import { type DropRule, dropRule, type FrozenRule } from "../../storage/compaction/job.ts";
+import type { Probe, Steps, VersionHead } from "../../storage/compaction/table-samples.ts";
+import type { Table } from "../../storage/table/table.ts";
+import type { Fences } from "../store/fences.ts";
+import { forecastRule } from "../store/keeping-rule.ts";
+import type { VersionStore } from "../store/version-store.ts";
+import type { MaintenanceEvents } from "./running-job.ts";
+
+/** Reading a block or judging a table counts as this much of a step, which has at most so many of them. */
+const UNIT_BYTES = 32 * 1024;
+const UNITS_MAX = 8;
+/** The rest after a pass grows with its units, so that passes take about a hundredth of the thread. */
+const REST = { msMin: 1000, msPerUnit: 5, msMax: 20_000 };
+/** Holds end without notice, and a clock may be set. An idle shard looks so often for the one and for the other. */
+const HELD_POLL_MS = 30_000;
+const EXPIRY_POLL_MS = 300_000;
+/** A shard is calm after this long without a flush. Ordinary compactions will then not come soon. */
+const CALM_MS = 60_000;
+/** Otherwise, merges of overwritten versions may add this part to the bytes that clients have written. */
+const OVERWRITTEN_SHARE = 1 / 20;
+/** An early flush must free so many times its memtable and so many bytes more, and this part of a busy shard. */
+const EARLY_FLUSH = { factor: 2, bytesMin: 64 * 1024, busyShare: 1 / 8 };
+/** Skipping a key costs as much as rewriting so many bytes. LevelDB's `allowed_seeks` has the same argument. */
+const SKIP_BYTES = 64;
+/** The cost of a flush apart from its memtable. It keeps a busy queue from causing many tiny tables. */
+const FLUSH_BYTES = 8 * 1024 * 1024;
+const STOP_TABLES_MAX = 32;
+
+/** Estimates for tables and the values to which they point. The dead bytes include the held ones. */
+const NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, quorumHeldBytes: 0 };
+export type DeadFigures = Readonly<typeof NO_DEAD_BYTES>;
+
+interface ReclaimerParts {
+  readonly store: VersionStore;
+  readonly fences: Fences;
+  readonly state: SharedState;
+  readonly clock: Clock;
+  readonly events: Pick<MaintenanceEvents, "appliedStamp">;
+  /** The rule of a job that begins now. */
+  rule(): DropRule;
+}
+
+export class Reclaimer {
+  figures: DeadFigures = NO_DEAD_BYTES;
+  readonly #parts: ReclaimerParts;
+  #pass: Steps | null = null;
+  #unitCount = 0;
+  /** The bytes that have been applied since the last step. */
+  #writtenBytes = 0;
+  /** The layout with which the last pass began; −1 if entries have been applied since. */
+  #seenPublishCount = -1;
+  #restUntilMs: number;
+  #pollAtMs = Number.POSITIVE_INFINITY;
+  #allowedBytes = 0;
+  /** Whether the shard was calm before its last flush. */
+  #wasCalm = false;
+  /** What is known since the last flush. */
+  #unflushed: { readonly sinceMs: number; skippedBytes: number; wantsFlush: boolean };
+
+  constructor(parts: ReclaimerParts) {
+    const nowMs = parts.clock.monotonicMs();
+    this.#parts = parts;
+    this.#restUntilMs = nowMs + REST.msMin;
+    this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
+    parts.state.wantTime(0);
+  }
+
+  get wantsFlush(): boolean {
+    return this.#unflushed.wantsFlush;
+  }
+
+  /** When the next pass begins, on the monotonic clock. The end of a merge continues the present one. */
+  get dueAtMs(): number {
+    if (this.#pass !== null) return Number.POSITIVE_INFINITY;
+    const { tree, gaps } = this.#parts.store;
+    const hasChanged = tree.publishCount !== this.#seenPublishCount && tree.tableCount + this.figures.deadBytes > 0;
+    return Math.max(this.#restUntilMs, hasChanged || gaps.hasSkipped ? 0 : this.#pollAtMs);
+  }
+
+  noteWritten(byteCount: number): void {
+    this.#writtenBytes += byteCount;
+    this.#allowedBytes += byteCount * OVERWRITTEN_SHARE;
+    this.#seenPublishCount = -1;
+  }
+
+  noteFlushed(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#wasCalm = nowMs - this.#unflushed.sinceMs >= CALM_MS;
+    this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
+  }
+
+  /** Begins a pass over a few tables at once. Each stop takes others, so that short runs reach all of them. */
+  beginAtStop(): void {
+    const { liveTables, flushed } = this.#parts.store.tree;
+    const first = new Random(flushed.sequence).below(Math.max(1, liveTables.length));
+    this.#pass = this.#run([...liveTables.slice(first), ...liveTables.slice(0, first)].slice(0, STOP_TABLES_MAX));
+  }
+
+  /** True if there is more to do now. */
+  step(stepBytes: number, nowMs: number): boolean {
+    const { tree } = this.#parts.store;
+    const unitCount = Math.min(UNITS_MAX, (stepBytes + this.#writtenBytes) / UNIT_BYTES);
+    this.#writtenBytes = 0;
+    if (this.dueAtMs <= nowMs) this.#pass = this.#run(tree.layout.runs.toReversed().flat());
+    if (this.#pass === null || tree.isMerging) return false;
+    for (let unit = 0; unit < unitCount && this.#pass !== null && !tree.isMerging; unit++) {
+      this.#unitCount += 1;
+      if (this.#pass.next().done === true) this.#pass = null;
+    }
+    return true;
+  }
+
+  *#run(tables: readonly Table[]): Steps {
+    const { store, clock } = this.#parts;
+    const { tree } = store;
+    const unflushed = this.#unflushed;
+    const isCalm = clock.monotonicMs() - unflushed.sinceMs >= CALM_MS;
+    this.#seenPublishCount = tree.publishCount;
+    this.#unitCount = 0;
+    yield* this.#chargeSkipped();
+    const survey = new Survey(this.#parts);
+    for (const table of tables) {
+      const probes = yield* tree.samples.of(table);
+      if (!table.obsolete && survey.isRipe(table, probes)) yield* this.#merge(table, survey, isCalm);
+      if (!table.obsolete) survey.add(table, probes);
+      yield;
+    }
+    const { factor, bytesMin, busyShare } = EARLY_FLUSH;
+    const { bytesUsed } = store.active;
+    const gainMin = Math.max(factor * bytesUsed + bytesMin, isCalm ? 0 : survey.totalBytes * busyShare);
+    unflushed.wantsFlush = survey.flushGain >= gainMin || unflushed.skippedBytes >= bytesUsed + FLUSH_BYTES;
+    this.#conclude(survey, !unflushed.wantsFlush && survey.timeGain >= gainMin, isCalm);
+  }
+
+  *#chargeSkipped(): Steps {
+    const { gaps, memtables, tree } = this.#parts.store;
+    for (const { bucket, key, keyCount } of gaps.takeSkipped()) {
+      const isUnflushed = memtables.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) !== null;
+      if (isUnflushed) this.#unflushed.skippedBytes += keyCount * SKIP_BYTES;
+      else tree.samples.noteSkipped(bucket, key, keyCount * SKIP_BYTES);
+      yield;
+    }
+  }
+
+  *#merge(table: Table, survey: Survey, isCalm: boolean): Steps {
+    const { tree } = this.#parts.store;
+    const { layout, samples, smallBytes } = tree;
+    const allowedBytes = isCalm || this.#wasCalm ? Number.POSITIVE_INFINITY : this.#allowedBytes;
+    const merge = yield* planMerge(table, { layout, samples, rule: survey.rule, smallBytes, allowedBytes });
+    if (merge === null) return;
+    tree.offer(merge);
+    yield;
+    if (table.obsolete) this.#allowedBytes = Math.max(0, this.#allowedBytes - merge.spentBytes);
+    else survey.hasMissedMerge = true;
+  }
+
+  #conclude(survey: Survey, wantsTime: boolean, isCalm: boolean): void {
+    const { clock, state } = this.#parts;
+    const { figures, appliedMs, nowMs } = survey;
+    // An open wish stays as it is. On a node whose clock is ahead, a new one would always lie in the cluster's future.
+    const openMs = state.wantedTimeMs > appliedMs ? state.wantedTimeMs : Number.POSITIVE_INFINITY;
+    state.wantTime(wantsTime ? Math.min(openMs, nowMs) : 0);
+    this.figures = figures;
+    const isHeld = figures.snapshotHeldBytes + figures.historyHeldBytes > 0;
+    const isPending = wantsTime || isHeld || survey.hasMissedMerge || (!isCalm && figures.deadBytes > 0);
+    const expiresInMs = survey.nextExpiryMs - nowMs;
+    const idleMs = Number.isFinite(expiresInMs) ? Math.min(expiresInMs, EXPIRY_POLL_MS) : expiresInMs;
+    const endMs = clock.monotonicMs();
+    this.#pollAtMs = endMs + (isPending ? Math.min(idleMs, HELD_POLL_MS) : idleMs);
+    this.#restUntilMs = endMs + Math.min(REST.msMax, Math.max(REST.msMin, this.#unitCount * REST.msPerUnit));
+  }
+}
+
+/** The rules of one pass, and its sums over the tables that it has left in place. */
+class Survey {
+  readonly figures = { ...NO_DEAD_BYTES };
+  readonly rule: DropRule;
+  readonly appliedMs: number;
+  readonly nowMs: number;
+  totalBytes = 0;
+  /** The further dead bytes that ripe tables would have after a flush, and after a new entry and a flush. */
+  flushGain = 0;
+  timeGain = 0;
+  nextExpiryMs = Number.POSITIVE_INFINITY;
+  hasMissedMerge = false;
+  readonly #outlooks: Readonly<Record<"applied" | "now" | "withoutSnapshots" | "withoutHolds", Outlook>>;
+
+  constructor({ store, fences, clock, events, rule }: ReclaimerParts) {
+    this.rule = rule();
+    this.appliedMs = stampMs(events.appliedStamp());
+    this.nowMs = Math.max(this.appliedMs, clock.wallMs());
+    // An overwrite takes about as much space as it frees, so only a tombstone is worth an early flush.
+    const unflushed = ({ bucket, key, keyHash }: Probe): VersionHead | null => {
+      const found = store.memtables.find(bucket, key, 0, key.length, keyHash);
+      return found?.kind === VersionKind.tombstone ? found : null;
+    };
+    const outlook = (frozen: FrozenRule): Outlook => ({ rule: dropRule(frozen), unflushed });
+    const allFences = fences.first(fences.size);
+    // Receipts grow old only by further entries, so the bytes that they hold are a reason to ask for one.
+    const now = forecastRule(store, this.nowMs, allFences, []);
+    const unheld = { fences: allFences, expireBeforeMs: this.nowMs, retention: { readPoints: [], from: null } };
+    this.#outlooks = {
+      applied: outlook(forecastRule(store, this.appliedMs, allFences, store.receipts.keptStamps())),
+      now: outlook(now),
+      withoutSnapshots: outlook({ ...unheld, retention: { ...now.retention, ...unheld.retention } }),
+      withoutHolds: outlook(unheld),
+    };
+  }
+
+  isRipe(table: Table, probes: readonly Probe[]): boolean {
+    return new DeadTally().add(table, probes, { rule: this.rule }).isWorthIt(true);
+  }
+
+  add(table: Table, probes: readonly Probe[]): void {
+    const { figures, nowMs } = this;
+    const { applied, now, withoutSnapshots, withoutHolds } = this.#outlooks;
+    for (const probe of probes) {
+      for (const ms of [probe.expiryMs, probe.quorumEndMs])
+        if (ms > nowMs && ms < this.nextExpiryMs) this.nextExpiryMs = ms;
+      if (probe.quorumEndMs > nowMs || fateOf(probe, withoutHolds) !== "keep") continue;
+      figures.quorumHeldBytes += probe.byteCount;
+      figures.deadBytes += probe.byteCount;
+    }
+    const tally = (outlook: Outlook): DeadTally => new DeadTally().add(table, probes, outlook);
+    const { liveBytes, deadBytes, skippedBytes } = tally(withoutHolds);
+    this.totalBytes += liveBytes + deadBytes;
+    if (deadBytes + skippedBytes === 0) return;
+    const present = tally(now);
+    const pastHistoryBytes = tally(withoutSnapshots).deadBytes;
+    figures.deadBytes += deadBytes;
+    figures.historyHeldBytes += deadBytes - pastHistoryBytes;
+    figures.snapshotHeldBytes += pastHistoryBytes - present.deadBytes;
+    const flushedGain = gainOf(tally({ rule: this.rule }));
+    this.flushGain += Math.max(0, gainOf(tally(applied)) - flushedGain);
+    this.timeGain += Math.max(0, gainOf(present) - flushedGain);
+  }
+}
+
+function gainOf(tally: DeadTally): number {
+  return tally.isWorthIt(true) ? tally.deadBytes + tally.skippedBytes : 0;
+}
