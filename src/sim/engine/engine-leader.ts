@@ -114,7 +114,12 @@ export class EngineLeader {
       expiresInMs === null
         ? draft(CommandType.append, bucket, key, "more")
         : draft(CommandType.put, bucket, key, "expiring", { expiryMs: this.#host.wallMs + expiresInMs });
-    this.#appendDrafts(this.#log.length + 1, [[command]]);
+    this.appendAll([command]);
+  }
+
+  /** Appends one entry with these commands. */
+  appendAll(commands: readonly CommandDraft[]): void {
+    this.#appendDrafts(this.#log.length + 1, [commands]);
   }
 
   /** A new leader replaces some uncommitted entries by others. */

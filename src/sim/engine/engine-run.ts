@@ -1,4 +1,5 @@
 /** Runs and campaigns of a simulated engine. */
+import { runAgeing } from "./engine-ageing.ts";
 import { runBitrot } from "./engine-bitrot.ts";
 import type { EngineProfile } from "./engine-profiles.ts";
 import { EngineSim } from "./engine-sim.ts";
@@ -42,7 +43,10 @@ export function runEngineSim(seed: number, profile: EngineProfile, listener: Tra
   takeSteps(sim, profile, random.between(range.min, range.max));
   const isDamaged = profile === "bitrot" || (profile === "mixed" && random.chance(BITROT_IN_MIXED));
   if (isDamaged) runBitrot(sim);
-  else endInOrder(sim);
+  else {
+    endInOrder(sim);
+    runAgeing(sim);
+  }
   return reportOf(seed, sim);
 }
 

@@ -266,7 +266,7 @@ export class EngineSim {
       host.run((shard) => shard.turn());
       host.pass(round < 20 ? 25 : 300);
       this.returnArenas();
-      this.#runBackground();
+      this.runBackground();
       this.revive();
       if (this.#isAtRest()) break;
     }
@@ -288,7 +288,7 @@ export class EngineSim {
     return host.isUp && witness.log.isAcknowledged && isApplied && host.isWritable && witness.unanswered(true) === 0;
   }
 
-  #runBackground(): void {
+  runBackground(): void {
     let isMore = true;
     for (let i = 0; isMore && this.host.isUp; i++) {
       isMore = false;

@@ -190,6 +190,11 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
     seedCount: 300,
     profile: "faults",
   },
+  "dead bytes stay where no ordinary compaction comes": {
+    changes: [{ file: "src/shard/maintenance/reclaimer.ts", text: "tree.offer(merge);", replacement: "" }],
+    seedCount: 20,
+    profile: "crash",
+  },
   "segments are released that no table covers yet": {
     changes: [
       {
