@@ -200,6 +200,7 @@ function addPrompt(parent: Command): void {
 
 const BENCH_PROGRAMS = {
   compare: "library, server and cluster beside other databases",
+  ageing: "disk space and cost after much data has passed through",
   engine: "one shard's engine beside other storage engines, without a server",
   micro: "memtable, ring, tables, parser and codecs alone",
 };

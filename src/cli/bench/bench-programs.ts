@@ -1,6 +1,6 @@
 /**
- * `bench compare`, `engine` and `micro`: separate programs under `bench/`. They belong to the source repository but not
- * to the package, so they are found by their paths and never imported.
+ * The subcommands of `bench` are separate programs under `bench/`. They belong to the source repository but not to the
+ * package, so they are found by their paths and never imported.
  */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
