@@ -34,9 +34,11 @@ export async function update<T>(
   LAST_UPDATES.set(caller, lastUpdates);
   const name = `${bucket.name}/${key.join()}`;
   const earlier = lastUpdates.get(name);
-  const ended = Promise.withResolvers<void>();
-  lastUpdates.set(name, ended.promise);
-  caller.openCalls.onAbandoned(ended.resolve);
+  // Node 20 lacks Promise.withResolvers.
+  let end = (): void => undefined;
+  const ended = new Promise<void>((resolve) => (end = resolve));
+  lastUpdates.set(name, ended);
+  caller.openCalls.onAbandoned(end);
   try {
     if (earlier !== undefined) await deadline.race(earlier);
     if (deadline.over !== null) throw deadlineError(deadline, false, null);
@@ -55,7 +57,7 @@ export async function update<T>(
     }
   } finally {
     deadline.release();
-    ended.resolve();
-    if (lastUpdates.get(name) === ended.promise) lastUpdates.delete(name);
+    end();
+    if (lastUpdates.get(name) === ended) lastUpdates.delete(name);
   }
 }

@@ -18,7 +18,7 @@ const sum = await Promise.all(Array.from({ length: 200 }, () => db.bucket("b").i
 const keys = [];
 for await (const { key } of bucket.scan({ keysOnly: true })) keys.push(key);
 const found = await bucket.get("k");
-await db.close();
+await Promise.all([bucket.update("u", () => "x"), db.close()]);
 console.log(JSON.stringify({ found, refused: refused instanceof ConflictError && refused.name, max: Math.max(...sum), keys }));
 `;
 
