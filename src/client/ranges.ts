@@ -144,7 +144,10 @@ export async function scanPage<T>(pages: Pages, values: Values<T>, given: PageOp
     for (const entry of page) {
       if (entries.length === limit) return { entries, cursor: cursorOf(entries.at(-1)!.keyBytes, isReverse) };
       if (options.keysOnly === true) entries.push(keyEntry(values, entry));
-      else entries.push(valueEntry(values, entry, await decodedValue(values, entry)));
+      else {
+        const value = decodedValue(values, entry);
+        entries.push(valueEntry(values, entry, value instanceof Promise ? await value : value));
+      }
     }
   }
   return { entries, cursor: null };
