@@ -124,5 +124,6 @@ const print = printTable(
 );
 const shape = flags.program === undefined ? {} : { program: flags.program };
 const runs = names.map((name) => measure(name, startNodes(shape)));
-if (names.includes("cache") && Bun.which("kvrocks") !== null) runs.push(measure("cache", startKvrocks(true)));
+// Kvrocks would sync each command of the one connection, and could not keep the rate.
+if (names.includes("cache") && Bun.which("kvrocks") !== null) runs.push(measure("cache", startKvrocks(false)));
 await Promise.all(runs);
