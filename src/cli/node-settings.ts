@@ -29,11 +29,8 @@ export function settingsOf({ flags, configFile }: GivenSettings, warn: Warn = pr
   const stray = file === null ? null : settingBelowPeers(file);
   let settings: NodeSettings;
   try {
-    const machine = {
-      cores: availableParallelism(),
-      memoryLimit: memoryLimit(),
-      memoryShares: Number(flags["memoryShares"] ?? 1),
-    };
+    const memoryShares = Number(flags["memoryShares"] ?? 1);
+    const machine = { cores: availableParallelism(), memoryLimit: memoryLimit(), memoryShares };
     settings = resolveSettings({ flags, environment: process.env, file, ...machine });
   } catch (cause) {
     if (stray === null || !(cause instanceof EnvelopeError)) throw cause;

@@ -164,7 +164,7 @@ export function checkOptions(of: keyof typeof OPTIONS, options: object): void {
   }
 }
 
-/** Adds the defined options of a second argument. That is no object if the function is a callback of `map`. */
+/** Adds the defined options of a second argument. It ignores the index that a call like `list.map(open)` passes. */
 export function mergedOptions<Options>(first: Options, second: unknown): Options {
   if (typeof second !== "object" || second === null) return first;
   return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };

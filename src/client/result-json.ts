@@ -49,6 +49,7 @@ function fieldsAsJson(this: object): object {
   return Object.fromEntries(Object.entries(this).map(([name, value]) => [name, textIfBigint(value)]));
 }
 
+/** A program may have given all bigints its own JSON form. */
 function textIfBigint(value: unknown): unknown {
-  return typeof value === "bigint" ? String(value) : value;
+  return typeof value === "bigint" && !("toJSON" in BigInt.prototype) ? String(value) : value;
 }

@@ -91,7 +91,7 @@ export class NodeCoordinator implements Coordinator {
     this.members = membersOf(node, this.inRing);
     this.waits = new NodeWaits(node, this);
     this.status = statusOf(node, this.#router);
-    this.changes = new NodeChanges(node, dispatcher);
+    this.changes = new NodeChanges(node, dispatcher, (ticket) => this.growth.ended(ticket));
     this.growth = new NodeGrowth(node, this);
     this.cacheSizes = new CacheSizes(node);
   }

@@ -8,7 +8,7 @@ export type Filter =
   | { readonly kind: "all" | "any"; readonly of: readonly Filter[] }
   | { readonly kind: "not"; readonly of: Filter }
   | Within
-  /** One of the field's texts contains the needle, which has their form: usually that of `wordsOf`. */
+  /** One of the field's texts contains the needle. For the type `text`, both are in the form of `wordsOf`. */
   | { readonly kind: "contains"; readonly field: Field; readonly needle: string };
 
 /** One of the field's values lies in one of the intervals. */

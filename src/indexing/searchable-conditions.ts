@@ -15,14 +15,14 @@ const FULL_WIDTH_OFFSET = 0xfee0;
 const PLUSES = { inWord: ["pp", "xx", "plusplus"], inText: ["++", " ++", "＋＋", " plus plus"] };
 const SHARP = { inWord: ["sharp"], inText: ["#", " #", "＃", "♯", " sharp"] };
 
-/** An index walks the first condition. */
+/** The conditions for one term. The most selective one comes first, because an index walks it. */
 export function termConditions(field: Field, { words, spaced }: Term, search: string): Filter[] {
   const joined = within(field, words);
   if (spaced === undefined) return [joined];
   const { runs, first, last } = spaced;
   const ends = runs[0]!.length >= runs.at(-1)!.length ? [first, last] : [last, first];
   const candidates = ends.map((intervals) => within(field, [...words, ...intervals]));
-  // A phrase ignores only case. If the term was folded further, its ends may therefore be anywhere in the text.
+  // A condition on the text ignores case but not accents. So for a term with accents, the words alone decide.
   if (!search.toLowerCase().includes(runs.join(""))) return candidates;
   let needles = [runs[0]!];
   for (const run of runs.slice(1)) needles = needles.flatMap((start) => [start + run, `${start} ${run}`]);

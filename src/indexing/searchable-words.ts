@@ -53,7 +53,7 @@ const CONTINUED_MAX = 8;
 export interface Term {
   /** The words of which a text must have one, unless it has the term with spaces. */
   readonly words: readonly Interval[];
-  /** For a term such as `256gb`: its runs, and the words with which such a text begins and ends it. */
+  /** For a term such as `256gb`: its runs of digits and letters, and the first and last word of "256 GB". */
   readonly spaced?:
     | { readonly runs: readonly string[]; readonly first: readonly Interval[]; readonly last: readonly Interval[] }
     | undefined;

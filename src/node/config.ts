@@ -289,14 +289,11 @@ function resourceRequest(
   const threads = { cores: cores ?? machine.cores, workers, compactors };
   const wholeBytes = parsed.memoryBytes ?? machine.memoryLimit ?? null;
   if (wholeBytes === null) return { ...threads, memory: null };
-  const memoryBytes = parsed.memoryBytes ?? shareOf(planWithin(wholeBytes), machine.memoryShares ?? 1);
+  const shareBytes = Math.max(SHARED_PLAN_BYTES_MIN, Math.floor(planWithin(wholeBytes) / (machine.memoryShares ?? 1)));
+  const memoryBytes = parsed.memoryBytes ?? Math.min(planWithin(wholeBytes), shareBytes);
   const follows = PLANNED.filter((key) => !origins.has(key));
   const ceiling = parsed.memoryBytes === undefined ? Object.fromEntries(follows.map((key) => [key, parsed[key]])) : {};
   return { ...threads, memory: { memoryBytes, wholeBytes, memtableArenas, tableIo, replayBytes, follows, ceiling } };
-}
-
-function shareOf(plannedBytes: number, nodeCount: number): number {
-  return Math.min(plannedBytes, Math.max(SHARED_PLAN_BYTES_MIN, Math.floor(plannedBytes / nodeCount)));
 }
 
 function pick(key: SettingName, sources: SettingSources, file: Readonly<Record<string, unknown>>): Found | null {

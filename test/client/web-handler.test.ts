@@ -53,6 +53,17 @@ test("maps, sets and other bigints survive JSON", async () => {
   expect(Object.keys((await sent(status)).figures)).toEqual([...status.figures.keys()]);
 });
 
+test("a program's own JSON form of bigints still applies to results", async () => {
+  await using db = await open(":memory:");
+  await db.bucket("0").put("k", 1);
+  const seen = await db.bucket("0").getVersioned("k");
+  using _restore = { [Symbol.dispose]: () => delete BigInt.prototype.toJSON };
+  BigInt.prototype.toJSON = function () {
+    return { big: String(this) };
+  };
+  expect(JSON.stringify(seen)).toBe(JSON.stringify({ ...seen }));
+});
+
 test("a query without conditions lists the values in key order", async () => {
   await using own = await open(":memory:", { shards: 2 });
   await using far = await connect({ nodes: [(await own.serve({ client: "127.0.0.1:0" })).client] });

@@ -1,7 +1,9 @@
 /** A bucket whose creator has named no placement works in several shards as it does in one. */
 import { expect, mock, spyOn, test } from "bun:test";
 import { connect } from "../../src/client.ts";
+import { Attempt } from "../../src/cluster/commit/attempt.ts";
 import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
+import { invalidArgument } from "../../src/core/errors.ts";
 import { runCatching } from "../../src/core/waiting.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { SimulatedCluster } from "../cluster/simulated-cluster.ts";
@@ -81,6 +83,35 @@ longTestEach(PASTS)("a move for an index ends if the bucket gets %s meanwhile", 
   await database.buckets.create("users", settings);
   expect(await addUniqueAround(database, () => use(database.bucket("users")))).toContain(reason);
   expect(await widthOf(database)).toBe(3);
+});
+
+longTestEach([
+  ["succeeds", 1],
+  ["fails", 3],
+])("a watch that begins just before the switch misses no change if the move %s", async (ending, width) => {
+  await using server = await serve({ shards: 3 });
+  const { database } = server;
+  await database.buckets.create("users", { changes: "1h" });
+  const users = database.bucket("users");
+  const { decide } = Attempt.prototype;
+  let proceed: () => void;
+  using _ = spyOn(Attempt.prototype, "decide").mockImplementationOnce(function* (...args) {
+    yield (resume) => (proceed = resume);
+    if (ending === "fails") throw invalidArgument("the move has failed");
+    return yield* decide.apply(this, args);
+  });
+  const outcome = addUnique(database);
+  await until(() => proceed !== undefined);
+  const watcher = users.watch("k");
+  const event = watcher.next().catch(({ code }) => code);
+  // This read of all shards follows those of the watch.
+  await users.count();
+  const written = users.put("k", 1);
+  proceed();
+  await Promise.all([outcome, written]);
+  expect([await event, await widthOf(database)]).toMatchObject([{ value: { key: "k", value: 1 } }, width]);
+  await users.put("k", 2);
+  expect((await watcher.next()).value.value).toBe(2);
 });
 
 test("the advice fits the port, and a refused definition moves nothing", async () => {

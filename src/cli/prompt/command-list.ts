@@ -25,19 +25,17 @@ const TASKS = Object.entries({
   [OTHER]: "",
 }).map(([title, words]) => ({ title, words: words.split(" ") }));
 
-export interface ListedCommand {
-  /** In upper case. */
-  readonly name: string;
-  readonly group: string;
-}
-
-export function commandList(commands: readonly ListedCommand[]): string {
-  const titleOf = (word: string): string | undefined => TASKS.find(({ words }) => words.includes(word))?.title;
-  const byTitle = Map.groupBy(commands, ({ name, group }) => titleOf(name.split(".")[0]!) ?? titleOf(group) ?? OTHER);
+/** `names` are in upper case. `groups` comes from COMMAND DOCS, whose names are in lower case. */
+export function commandList(names: readonly string[], groups: ReadonlyMap<string, string>): string {
+  const titleOf = (word = ""): string | undefined => TASKS.find(({ words }) => words.includes(word))?.title;
+  const byTitle = Map.groupBy(
+    names,
+    (name) => titleOf(name.split(".")[0]) ?? titleOf(groups.get(name.toLowerCase())) ?? OTHER,
+  );
   const lines: string[] = [];
   for (const { title } of TASKS.filter((task) => byTitle.has(task.title))) {
     lines.push(`${title}:`, " ");
-    for (const { name } of byTitle.get(title)!) {
+    for (const name of byTitle.get(title)!) {
       if (lines.at(-1)!.length + name.length >= COLUMNS_MAX) lines.push(" ");
       lines[lines.length - 1] += ` ${name}`;
     }

@@ -128,8 +128,8 @@ export class PromptSession {
 
   async #commandList(): Promise<string> {
     const docs = await this.#ask("COMMAND", "DOCS");
-    const groups = new Map(docs.map((item, at) => [replyText(item)?.toUpperCase(), fieldOf(docs[at + 1], "group")]));
-    return commandList(this.#commandNames.map((name) => ({ name, group: groups.get(name) ?? "" })));
+    const groups = docs.map((item, at) => [replyText(item) ?? "", fieldOf(docs[at + 1], "group")] as const);
+    return commandList(this.#commandNames, new Map(groups));
   }
 
   async #ask(...args: string[]): Promise<readonly Reply[]> {

@@ -10,11 +10,7 @@ export function addTerminalViews(parent: Command, finish: (exitCode: number) => 
     .description("a live view of a cluster: nodes, shards, buckets and their hottest keys")
     .option("--interval <seconds>", "time between two updates", realNumber(0.1, 20), 1)
     .option("--bucket <name>", "show the hottest keys of this bucket")
-    .option(
-      "--count <updates>",
-      "print this number of updates and exit (default without a terminal: 1)",
-      wholeNumber(1, 1e9),
-    )
+    .option("--count <updates>", "exit after this many updates (default without a terminal: 1)", wholeNumber(1, 1e9))
     .option("--json", "print each update as one line of JSON", false)
     .action(async (flags: TargetFlags & TopOptions) => {
       const { runTop } = await import("./top.ts");

@@ -143,7 +143,7 @@ export type FieldType<Value> = Value extends string | Date
 export interface IndexOptions<T> extends CallOptions {
   /** The fields in the order of the index. A query restricts the first, or sorts by it. */
   readonly fields: { readonly [Path in FieldPath<T>]?: FieldType<ValueAt<T, Path>> };
-  /** Refuses a write whose fields equal those of another key. The bucket needs the placement "single". */
+  /** Refuses a write whose fields equal those of another key. The bucket must be new and empty, or in one shard. */
   readonly unique?: boolean;
   /** Covers only the keys that begin with this prefix. */
   readonly prefix?: Key;

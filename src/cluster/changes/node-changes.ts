@@ -22,7 +22,7 @@ import { CHANGES_FRAME, type ChangesFrame, type Publication } from "./changes-fr
 import { ExpirySweep } from "./expiry-sweep.ts";
 import { NoticeSource } from "./notice-source.ts";
 import { type NoticeListener, NoticeStreams } from "./notice-streams.ts";
-import { Watches } from "./watches.ts";
+import { type MoveEnded, Watches } from "./watches.ts";
 import type { RunningWatch, WatchQuery, WatchSink } from "./watching.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import type { Frames, Subsystem, Tick } from "../subsystem.ts";
@@ -46,7 +46,7 @@ export class NodeChanges implements Changes, Subsystem {
   readonly #watches: Watches;
   readonly #reader = new ByteReader("PROTOCOL", "a message about changes");
 
-  constructor(node: NodeParts, dispatcher: Dispatcher) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, moveEnded: MoveEnded) {
     const { lanes, random } = node;
     this.#node = node;
     this.#dispatcher = dispatcher;
@@ -59,7 +59,7 @@ export class NodeChanges implements Changes, Subsystem {
       leaderOf: (shard) => lanes[shard]!.leader,
       send: (to, shard, frame) => this.#send(to, shard, frame),
     });
-    this.#watches = new Watches(node, dispatcher, this.#streams);
+    this.#watches = new Watches(node, dispatcher, this.#streams, moveEnded);
     node.questions.serve("subscribers", (argument) => {
       const [isSharded, ...channels] = Array.isArray(argument) ? argument : [];
       return this.subscribersOf(isSharded === true, channels.map(String));

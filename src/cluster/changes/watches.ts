@@ -4,7 +4,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import { shardsOf } from "../../core/token-table.ts";
-import { gather } from "../../core/waiting.ts";
+import { gather, runCatching, type Waiting } from "../../core/waiting.ts";
 import type { FeedPage } from "../../record/feed-format.ts";
 import { NoticeKind, NoticeReader } from "../../record/notice-format.ts";
 import type { Result } from "../../record/result.ts";
@@ -26,11 +26,14 @@ const CURSOR_BYTES = 64;
 const CHECK_MS = 1000;
 const CHECKS_PER_PROGRESS = 5;
 
-/** Asks a member whether it has a watch on the bucket with an id. */
+/** Asks a member whether it has a watch on a bucket. The argument is `[id]`, or `[id, ticket]` just before a switch. */
 export const WATCHED_TOPIC = "isWatched";
 
 /** `heads` has a page of each shard of the bucket, which are consecutive. */
 type Begin = (heads: readonly FeedPage[], firstShard: number) => void;
+
+/** Waits for the move with a ticket. Returns why it has failed, or null. */
+export type MoveEnded = (ticket: number) => Waiting<string | null>;
 
 export class Watches implements NoticeListener {
   readonly #node: NodeParts;
@@ -46,12 +49,18 @@ export class Watches implements NoticeListener {
   #checkCount = 0;
   /** Watches have begun or ended since the leaders got the filters. */
   #areFiltersOld = false;
+  /** The move that relies on this node's answer that a bucket has no watch. New watches of the bucket wait for it. */
+  #move: { readonly id: number; ended(): Waiting<string | null> } | null = null;
 
-  constructor(node: NodeParts, dispatcher: Dispatcher, streams: NoticeStreams) {
+  constructor(node: NodeParts, dispatcher: Dispatcher, streams: NoticeStreams, moveEnded: MoveEnded) {
     this.#node = node;
     this.#dispatcher = dispatcher;
     this.#streams = streams;
-    node.questions.serve(WATCHED_TOPIC, (id) => typeof id === "number" && this.#feeds.has(id));
+    node.questions.serve(WATCHED_TOPIC, (argument) => {
+      const [id = 0, ticket] = Array.isArray(argument) ? argument.map(Number) : [];
+      if (ticket !== undefined) this.#move = { id, ended: () => moveEnded(ticket) };
+      return this.#feeds.has(id);
+    });
   }
 
   start(bucket: BucketRef, query: WatchQuery, sink: WatchSink): RunningWatch {
@@ -140,9 +149,19 @@ export class Watches implements NoticeListener {
       this.#dispatcher.submit({ kind: "read", read }, shards[place]!, origin);
     };
     gather(shards.length, readHead, (heads) => {
+      const move = this.#move;
       if (heads.some((head) => head.bucket !== heads[0]!.bucket))
         watch.fail("UNAVAILABLE", "the bucket is being emptied");
-      else begin(heads, shards[0]!);
+      else if (move?.id !== heads[0]!.bucket) begin(heads, shards[0]!);
+      else
+        runCatching(move.ended(), (failure) => {
+          if (failure !== null && this.#move === move) this.#move = null;
+          if (watch.isStopped) return;
+          if (failure !== null) return begin(heads, shards[0]!);
+          // The moved bucket had no changes, so the watch gets all those of the new feed.
+          const atStart = (page: FeedPage): FeedPage => ({ ...page, head: 0 });
+          this.#readHeads(bucket, watch, (moved, shard) => begin(moved.map(atStart), shard));
+        });
     });
   }
 

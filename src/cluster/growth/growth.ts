@@ -12,12 +12,12 @@ export interface Growth {
   grow(shardCount: number, options: GrowthOptions): Waiting<number>;
   /** Moves one bucket. An equal move that is under way keeps its ticket. */
   move(bucket: string, target: MoveTarget, options: GrowthOptions): Waiting<number>;
-  /** Whether the bucket has no keys, as far as a short read shows. It is sent at once, ahead of later writes. */
-  isEmpty(bucket: string): Waiting<boolean>;
+  /** Whether a short read shows that a spread bucket has no keys. The read is sent at once, ahead of later writes. */
+  isSpreadAndEmpty(bucket: string): Waiting<boolean>;
   /**
    * Moves a new, empty bucket into one shard, unless its creator has asked for `spread` or the move would lose
    * anything. It waits for the move. Returns why the bucket stays spread, or null. `wasEmpty` is an earlier answer of
-   * `isEmpty`; keys that were written since then move too.
+   * `isSpreadAndEmpty`; keys that were written since then move too.
    */
   gatherNew(bucket: string, wasEmpty: boolean): Waiting<string | null>;
   /**

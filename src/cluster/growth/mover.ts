@@ -141,14 +141,13 @@ export class Mover {
   *#beginOrder(moves: Moves, { ticket, bucket: name, target, forgetPast }: Order): Waiting {
     const { node, dispatcher, records } = this.#host;
     const bucket = node.catalog.ref(name);
-    const isPastUnused = !forgetPast && lostPast(bucket) !== null && (yield* usedPast(this.#host, bucket)) === null;
+    const lost = forgetPast ? null : yield* usedPast(this.#host, bucket);
     const { usableCount } = node.membership.shards;
     const isCopied = !liesAt(bucket, target, usableCount);
     const failure =
       bucket.id === 0
         ? "the bucket has been dropped"
-        : (moveRefusal(bucket, target, usableCount) ??
-          (isCopied && !forgetPast && !isPastUnused ? lostPast(bucket) : null));
+        : (moveRefusal(bucket, target, usableCount) ?? (isCopied ? lost : null));
     if (failure === null && isCopied) return yield* this.#begin(moves, ticket, bucket, target);
     const change = failure === null ? changeInPlace(bucket, target) : null;
     if (change !== null) yield* dispatcher.buckets.alter(name, change);

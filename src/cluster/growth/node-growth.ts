@@ -155,8 +155,10 @@ export class NodeGrowth implements Growth {
     return yield* this.#order(name, target, forgetPast);
   }
 
-  *isEmpty(name: string): Waiting<boolean> {
-    const pages = (yield* this.#firstPages(this.#node.catalog.ref(name))).map(orThrow<Result>);
+  *isSpreadAndEmpty(name: string): Waiting<boolean> {
+    const bucket = this.#node.catalog.ref(name);
+    if (bucket.id === 0 || bucket.shard !== null) return false;
+    const pages = (yield* this.#firstPages(bucket)).map(orThrow<Result>);
     return pages.every((page) => page.kind === "page" && page.matchCount === 0 && page.next === null);
   }
 
@@ -164,7 +166,7 @@ export class NodeGrowth implements Growth {
     const { dispatcher } = this.#parts;
     const bucket = this.#node.catalog.ref(name);
     const { seed, width } = bucket;
-    // All callers choose the same shard, so they share one move. Keys that were written since its order do not count.
+    // All callers choose the same shard, so they share one move. Once it is ordered, new keys are no obstacle.
     const target = { kind: "shard", shard: seed % width } as const;
     const checked = yield* catching(this.#whyNotGathered(bucket, target, wasEmpty));
     const { orders } = yield* this.#records.read();
@@ -183,10 +185,10 @@ export class NodeGrowth implements Growth {
   *#whyNotGathered(bucket: BucketRef, target: MoveTarget, wasEmpty: boolean): Waiting<string | null> {
     const { dispatcher } = this.#parts;
     const { name, moveCount, width } = bucket;
-    if (!wasEmpty && !(yield* this.isEmpty(name))) return "it has keys";
+    if (!wasEmpty && !(yield* this.isSpreadAndEmpty(name))) return "it has keys";
     const entry = decodeBucketEntry(name, yield* catalogValue(dispatcher, bucketKey(name)));
-    const isChosen = entry?.profile.placement === "spread" || moveCount > 0 || NUMBERED_BUCKETS.includes(name);
-    if (isChosen) return "that placement was chosen for it";
+    if (NUMBERED_BUCKETS.includes(name)) return "the databases 0 to 15 never move by themselves";
+    if (entry?.profile.placement === "spread" || moveCount > 0) return "that placement was chosen for it";
     return moveRefusal(bucket, target, width) ?? (yield* usedPast({ node: this.#node, dispatcher }, bucket));
   }
 

@@ -177,7 +177,7 @@ export class RunningMove {
     const order = node.catalog.moves.orders.find(({ ticket }) => ticket === this.#move.ticket);
     if (order?.forgetPast !== false) return;
     if (!this.#keepsArchive && (yield* records.isArchived())) throw invalidArgument(ARCHIVE_GAP);
-    const lost = yield* usedPast(this.#host, node.catalog.ref(order.bucket));
+    const lost = yield* usedPast(this.#host, node.catalog.ref(order.bucket), order.ticket);
     if (lost !== null) throw invalidArgument(lost);
   }
 

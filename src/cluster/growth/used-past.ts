@@ -9,11 +9,14 @@ import { lostPast } from "./move-rules.ts";
 import type { CopyHost } from "./round-copy.ts";
 
 /**
- * As `lostPast`, but also null if the bucket has no past yet, and no member has a watch on it. The answer about the
- * past holds only as long as the bucket is locked.
+ * As `lostPast`, but also null if the bucket has no past yet, and no member has a watch on it. The answer stays true
+ * only for a move that holds the bucket's lock and gives its `ticket`: new writes and watches then wait for it.
  */
-export function* usedPast(host: Pick<CopyHost, "node" | "dispatcher">, bucket: BucketRef): Waiting<string | null> {
-  const { node, dispatcher } = host;
+export function* usedPast(
+  { node, dispatcher }: Pick<CopyHost, "node" | "dispatcher">,
+  bucket: BucketRef,
+  ticket?: number,
+): Waiting<string | null> {
   const { id, seed, name, settings } = bucket;
   const lost = lostPast(bucket);
   // The history of an emptied bucket lies under its earlier ids.
@@ -22,6 +25,7 @@ export function* usedPast(host: Pick<CopyHost, "node" | "dispatcher">, bucket: B
     awaitedValue((done) => dispatcher.submitOwn(shard, { kind: "read", read: { type: "written", bucket: id } }, done));
   const answers = yield* runAll(shardsOf(bucket).map(ask));
   if (answers.some((answer) => answer.kind !== "integer" || answer.value !== 0n)) return lost;
-  const members = settings.changesMs === 0 ? [] : yield* node.questions.survey<boolean>(WATCHED_TOPIC, id);
+  const question = ticket === undefined ? [id] : [id, ticket];
+  const members = settings.changesMs === 0 ? [] : yield* node.questions.survey<boolean>(WATCHED_TOPIC, question);
   return members.every(({ report }) => report === false) ? null : `a move could end watches of '${name}'`;
 }

@@ -65,7 +65,7 @@ export class Transfers {
     for (const one of awaited) {
       if (one.lane.leader === one.to) one.done(OK);
       else if (nowMs < one.deadlineMs) this.#awaited.push(one);
-      else one.done(errorResult("UNAVAILABLE", "it has not taken over in time; it is safe to retry"));
+      else one.done(errorResult("UNAVAILABLE", "the new leader has not taken over in time; it is safe to retry"));
     }
   }
 }

@@ -48,12 +48,7 @@ function firstReadablePrefix(bucket: string): string {
   return showKey(new TextEncoder().encode(grants.map(({ prefix = "" }) => prefix).sort()[0] ?? ""));
 }
 
-function Browser({
-  live,
-  query,
-  buckets,
-  first,
-}: PageProps & { readonly first: string; readonly buckets: readonly Bucket[] }): VNode {
+function Browser({ live, query, buckets, first }: PageProps & { first: string; buckets: readonly Bucket[] }): VNode {
   const names = buckets.map(({ name }) => name);
   const bucket = chosenBucket(query, names) ?? first;
   const { prefix = firstReadablePrefix(bucket) } = query;

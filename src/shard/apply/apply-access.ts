@@ -45,6 +45,7 @@ const PLURALS: Readonly<Record<AccessKind, string>> = {
 };
 
 const NO_USER = errorResult("INVALID_ARGUMENT", "add a user before any role or token");
+const ABSENT = errorResult("CONFLICT", "there is no such user, role or token");
 const STALE = errorResult("CONFLICT", "the user, role or token has been changed meanwhile; try again");
 
 /** Enters or changes an entry. */
@@ -67,7 +68,7 @@ export function applyRemoveAccess(context: CommandContext): Result | null {
     const known = context.systemValue(key);
     const census = censusOf(context);
     const isNamed = command.valueEnd - command.valueStart === 4;
-    if (known === null || census === null || !isNamed) return errorResult("CONFLICT", "there is no such entry");
+    if (known === null || census === null || !isNamed) return ABSENT;
     if (revisionOf(known).revision !== viewOf(command.value()).getUint32(0, true)) return STALE;
     if (kind === "users" && census.users === 1) {
       return errorResult("INVALID_ARGUMENT", "the last user cannot be removed, because no login would be possible");

@@ -97,6 +97,18 @@ test("keys of tokens are few, and what is no entry is refused", () => {
   expect(harness.run(...bad).map(said)).toEqual(bad.map(() => "INVALID_ARGUMENT"));
 });
 
+test("each refusal names its subject", () => {
+  using harness = new ShardHarness();
+  const refusal = (...commands: TestCommand[]): string => harness.run(...commands).at(-1).message;
+  expect(refusal(change("role/r", 0, ROLE))).toBe("add a user before any role or token");
+  expect(refusal(change("user/ann", 0), change("user/ann", 0))).toStartWith("the user, role or token has been changed");
+  expect(refusal(remove("user/ann", 1))).toStartWith("the last user cannot be removed");
+  const key = { secret: new Uint8Array(32), createdMs: 1, retiredMs: 0, revision: 0 };
+  const keys = Array.from({ length: 17 }, (_, at) => change(`token-key/k${at}`, 0, key));
+  expect(refusal(...keys)).toBe("the database already has 16 keys for tokens, which is the limit");
+  expect(refusal(remove("user/bob", 1))).toBe("there is no such user, role or token");
+});
+
 test("only shard 0 has users", () => {
   using harness = new ShardHarness({ options: { shard: shardId(1) } });
   expect(harness.run(found("user/ann")).map(said)).toEqual(["INVALID_ARGUMENT"]);

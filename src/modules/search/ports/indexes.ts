@@ -61,10 +61,11 @@ export function* createIndex(
   given: unknown,
   mustBeNew = false,
 ): Waiting<IndexStatus> {
+  const { growth } = requester.actor.coordinator;
   const task = indexAct(requester, "index|create", name);
   // The writes that follow the request must not keep the bucket from moving, so this read precedes the audit record.
   const mayMove = isRecord(given) && given["unique"] === true && task.permits(requester.actor.principal);
-  const wasEmpty = mayMove && (yield* isSpreadAndEmpty(requester));
+  const wasEmpty = mayMove && (yield* catching(growth.isSpreadAndEmpty(requester.bucket))) === true;
   return yield* performing(requester, task, function* (bucket) {
     const definition = parseDefinition(name, given);
     if (definition.fields.some(({ type }) => type === "searchable"))
@@ -99,12 +100,6 @@ export function* createIndex(
   });
 }
 
-/** False also if this node cannot tell yet. The move then asks again. */
-function* isSpreadAndEmpty({ actor: { coordinator }, bucket }: Requester): Waiting<boolean> {
-  const { id, shard } = coordinator.buckets.ref(bucket);
-  return id !== 0 && shard === null && (yield* catching(coordinator.growth.isEmpty(bucket))) === true;
-}
-
 /** Members that cannot grow know the shard of a bucket only if its placement is `single`. */
 function* ensureOneShard(requester: Requester, bucket: BucketRef, wasEmpty: boolean): Waiting {
   const { growth, status } = requester.actor.coordinator;
@@ -120,7 +115,7 @@ function* ensureOneShard(requester: Requester, bucket: BucketRef, wasEmpty: bool
   throw invalidArgument(`${need}, and ${problem}; ${create}, or ${moveAdvice(requester, bucket)}`);
 }
 
-/** RESP has no command that creates a unique index. */
+/** Names the call of the caller's port. RESP has no command that creates a unique index. */
 function moveAdvice({ actor, isOverHttp }: Requester, bucket: BucketRef): string {
   const who = isOperator(actor.principal) ? "move it" : "have a user with the right cluster move it";
   const forgetsPast = lostPast(bucket) !== null;
