@@ -29,9 +29,9 @@ export function uncertaintyOf(
     const other = records.values().find((table) => isAnother(old, table));
     return other === undefined ? null : `${directory}/${tableName(other.number)} is not the table in the manifest`;
   }
-  if (choice.ranks.size === 0 && log.firstIndex === 1) return null;
+  if (choice.places.size === 0 && log.firstIndex === 1) return null;
   if (record === null) return `without a sound manifest, nothing tells whether ${directory} has all its tables`;
-  if (tablesChecksum([...choice.ranks.keys()]) !== record.tablesChecksum)
+  if (tablesChecksum([...choice.places.keys()]) !== record.tablesChecksum)
     return `the tables in ${directory} are not those that it was closed with`;
   const isContinued = record.lastIndex === record.flushedIndex || log.firstIndex <= record.flushedIndex + 1;
   return isContinued ? null : `the log in ${directory} lacks the entries that follow its tables`;

@@ -13,17 +13,30 @@ export interface Span {
   readonly high: Uint8Array;
 }
 
+/** What a sound manifest tells about a table. The order of runs does not tell which has the newer version. */
+export interface OldPlace {
+  readonly number: number;
+  /** Names the level and the run. A run has all its versions of a key in one block. */
+  readonly run: string;
+  /** Whether a flush wrote the table. Its versions are then newer than those of all tables with lower numbers. */
+  readonly isFromFlush: boolean;
+}
+
+/** The newest readable version of a key. */
+export interface PlacedVersion {
+  readonly place: OldPlace | null;
+  readonly stamp: Stamp;
+}
+
 export interface Gap extends Span {
-  /** The position of the table's run in the order of a look-up. A run with a lower rank has the newer version. */
-  readonly rank: number;
+  /** The place of the table with the gap; null if it is unknown. */
+  readonly place: OldPlace | null;
   /** No lost version has a later stamp. */
   readonly maxStamp: Stamp;
   /** The header with the table's filter, if it is sound. A key that the filter denies was not in the gap. */
   readonly header: TableHeader | null;
 }
 
-/** The rank of a gap that may hide a newer version than any table has. */
-export const NEWEST_RANK = -1;
 /** The last bucket is that of sessions, whose keys begin with a smaller byte. */
 export const ALL_KEYS: Span = { low: EMPTY_BYTES, high: new Uint8Array(BUCKET_BYTES + 1).fill(0xff) };
 
@@ -47,16 +60,22 @@ export function isInSpan({ low, high }: Span, tableKey: Uint8Array): boolean {
   return compareBytes(low, tableKey) <= 0 && compareBytes(tableKey, high) < 0;
 }
 
+function isNewerThan({ place, stamp }: PlacedVersion, gap: Gap): boolean {
+  if (isAbove(stamp, gap.maxStamp)) return true;
+  if (place === null || gap.place === null) return false;
+  return place.run === gap.place.run || (place.isFromFlush && place.number > gap.place.number);
+}
+
 export class Gaps {
   readonly all: Gap[] = [];
 
   /** Whether a gap may hide a version of the key that is newer than `found`, or any version if nothing was found. */
-  mayHide(bucket: number, key: Uint8Array, found?: { readonly rank: number; readonly stamp: Stamp }): boolean {
+  mayHide(bucket: number, key: Uint8Array, found?: PlacedVersion): boolean {
     if (this.all.length === 0) return false;
     const tableKey = tableKeyOf(bucket, key);
     return this.all.some((gap) => {
       if (!isInSpan(gap, tableKey)) return false;
-      if (found !== undefined && (found.rank <= gap.rank || isAbove(found.stamp, gap.maxStamp))) return false;
+      if (found !== undefined && isNewerThan(found, gap)) return false;
       if (gap.header === null) return true;
       const { region, filterLines, filterProbes } = gap.header;
       return bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, murmur3(key, 0, key.length, bucket));

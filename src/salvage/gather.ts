@@ -136,8 +136,7 @@ function copyTables(
     tables.add(last);
     if (isLost) old.report.noteDamage(value);
     if (isLost && !isNewest) lostPasts.add(bucket);
-    const mayBeOlder = (): boolean =>
-      gaps.mayHide(bucket, key, { rank: versions.rank, stamp }) || quarantine.mayBeOutdated(versions);
+    const mayBeOlder = (): boolean => gaps.mayHide(bucket, key, versions.found) || quarantine.mayBeOutdated(versions);
     if (isNewest && isLost) tables.add(markOf(last, "lost"), MARKS_LEVEL);
     else if (isNewest && isTracked(bucket) && mayBeOlder()) tables.add(markOf(last, "older"), MARKS_LEVEL);
     maxStamp = laterStamp(maxStamp, stamp);

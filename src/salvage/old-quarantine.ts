@@ -21,7 +21,7 @@ import { mayHaveBucket, type TableContents } from "../storage/table/table-conten
 import { tableName } from "../storage/table/table-format.ts";
 import { ValuePointer, valueFileOfNumber, valueFileOfSegment } from "../storage/values/value-pointer-format.ts";
 import { decoded, withFile } from "../tools/check.ts";
-import { ALL_KEYS, type Gaps, isInSpan, keyAfter, NEWEST_RANK, overlapOf, type Span, spanOfBucket } from "./gaps.ts";
+import { ALL_KEYS, type Gaps, isInSpan, keyAfter, overlapOf, type Span, spanOfBucket } from "./gaps.ts";
 import { OldTable, readable } from "./old-table.ts";
 import type { OldShard } from "./old-tables.ts";
 
@@ -136,7 +136,7 @@ export class OldQuarantine {
   }
 
   #addGap(span: Span | null, maxStamp: Stamp): void {
-    if (span !== null) this.#gaps.all.push({ ...span, rank: NEWEST_RANK, maxStamp, header: null });
+    if (span !== null) this.#gaps.all.push({ ...span, place: null, maxStamp, header: null });
   }
 }
 

@@ -7,11 +7,17 @@ import { compareBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { assert } from "../core/assert.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import type { FileNumber } from "../core/ids.ts";
-import { MAX_STAMP } from "../core/stamp.ts";
+import { MAX_STAMP, stampOf } from "../core/stamp.ts";
 import type { DiskFile } from "../env/disk.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import { MergeCursor } from "../storage/cursors/merge-cursor.ts";
-import { decodeEdit, type FlushedPosition, FrameKind, ManifestVersion } from "../storage/manifest-format.ts";
+import {
+  decodeEdit,
+  type FlushedPosition,
+  FrameKind,
+  ManifestVersion,
+  type TableRecord,
+} from "../storage/manifest-format.ts";
 import { Manifest, storageFiles } from "../storage/manifest.ts";
 import { BlockVersion } from "../storage/table/block-cursor.ts";
 import { BlockPlace } from "../storage/table/block-format.ts";
@@ -22,7 +28,7 @@ import { valueInFile } from "../storage/values/value-file.ts";
 import { ValuePointer } from "../storage/values/value-pointer-format.ts";
 import { withFile } from "../tools/check.ts";
 import { walkManifest } from "../tools/manifest-walk.ts";
-import { ALL_KEYS, type Gaps, NEWEST_RANK, overlapOf, type Span } from "./gaps.ts";
+import { ALL_KEYS, type Gaps, type OldPlace, overlapOf, type PlacedVersion, type Span } from "./gaps.ts";
 import { OldTable, readable } from "./old-table.ts";
 import type { Report } from "./report.ts";
 
@@ -32,8 +38,8 @@ export interface OldShard extends ShardFiles {
 }
 
 export interface TableChoice {
-  /** The rank (gaps.ts) of each table; null if the manifest does not tell. */
-  readonly ranks: ReadonlyMap<FileNumber, number | null>;
+  /** The place of each table; null if the manifest does not tell. */
+  readonly places: ReadonlyMap<FileNumber, OldPlace | null>;
   /** The latest position that the manifest records. */
   readonly flushed: FlushedPosition | null;
   /** If not, the tables may reach beyond `flushed`. */
@@ -47,16 +53,28 @@ export function chooseTables(old: OldShard, logStart: number): TableChoice {
   const manifest = readable(() => Manifest.open(disk, directory, identity), report.noteDamage);
   if (manifest === null) return withoutManifest(old, present);
   const { records, flushed, droppedBytes } = manifest;
-  const runs = [...records.values()].sort((a, b) => a.level - b.level || b.run - a.run);
-  const places = [...new Set(runs.map(({ level, run }) => `${level}/${run}`))];
-  const ranks = new Map(runs.map(({ number, level, run }) => [number, places.indexOf(`${level}/${run}`)]));
   const unlisted = present.filter((number) => !records.has(number));
-  const isOutdated = logStart > flushed.index + 1 || runs.some(({ number }) => !present.includes(number));
-  if (unlisted.length === 0 || !isOutdated) return { ranks, flushed, isExact: true };
+  const isOutdated = logStart > flushed.index + 1 || records.keys().some((number) => !present.includes(number));
+  if (unlisted.length === 0 || !isOutdated) return { places: placesOf([...records.values()]), flushed, isExact: true };
   report.add({ kind: "note", what: `the manifest in ${directory} is cut short or old, so all tables are read` });
   // Without a torn end, a listed table that is missing may be lost, and not replaced by a compaction.
   const numbers = droppedBytes > 0 ? present : [...records.keys(), ...unlisted];
-  return { ranks: new Map(numbers.map((number) => [number, null])), flushed, isExact: false };
+  return { places: new Map(numbers.map((number) => [number, null])), flushed, isExact: false };
+}
+
+/**
+ * A flush names its run after its first table. A job that writes into the run later takes higher numbers, and replaces
+ * one of its tables. So the tables with consecutive numbers from that of the run on are those of the flush.
+ */
+function placesOf(records: readonly TableRecord[]): ReadonlyMap<FileNumber, OldPlace> {
+  const places = new Map<FileNumber, OldPlace>();
+  for (const { number, level, run } of records.toSorted((a, b) => a.number - b.number)) {
+    const name = `${level}/${run}`;
+    const previous = places.get((number - 1) as FileNumber);
+    const isFromFlush = level === 0 && (number === run || (previous?.run === name && previous.isFromFlush));
+    places.set(number, { number, run: name, isFromFlush });
+  }
+  return places;
 }
 
 /** The edits that can still be read exclude the tables which a crash has kept from being removed. */
@@ -73,12 +91,12 @@ function withoutManifest({ disk, directory }: OldShard, present: readonly FileNu
     for (const number of edit.removed) if (!edit.added.some((table) => table.number === number)) live.delete(number);
     flushed = edit.flushed ?? flushed;
   }
-  return { ranks: new Map(live.values().map((number) => [number, null])), flushed, isExact: false };
+  return { places: new Map(live.values().map((number) => [number, null])), flushed, isExact: false };
 }
 
-interface RankedTable extends Span {
+interface PlacedTable extends Span {
   readonly number: FileNumber;
-  readonly rank: number | null;
+  readonly place: OldPlace | null;
 }
 
 /** All sound versions in order. A gap is entered before the cursor reaches its keys. */
@@ -87,14 +105,14 @@ export class OldVersions extends MergeCursor<OldRun> implements Disposable {
   readonly #pointer = new ValuePointer();
   #valueFile: { readonly id: number; readonly file: DiskFile } | null = null;
 
-  constructor(old: OldShard, { ranks }: TableChoice, gaps: Gaps) {
-    super(runsOf(old, ranks, gaps).map((tables) => new OldRun(old, tables, gaps)));
+  constructor(old: OldShard, { places }: TableChoice, gaps: Gaps) {
+    super(runsOf(old, places, gaps).map((tables) => new OldRun(old, tables, gaps)));
     this.#old = old;
     this.seek(0, EMPTY_BYTES);
   }
 
-  get rank(): number {
-    return this.top.rank;
+  get found(): PlacedVersion {
+    return { place: this.top.place, stamp: stampOf(this) };
   }
 
   /** The value, from its value file if it is there. Throws at damage. */
@@ -117,26 +135,25 @@ export class OldVersions extends MergeCursor<OldRun> implements Disposable {
 }
 
 /** Chains tables that do not overlap, so that few are open at a time. Enters the gaps of unreadable tables. */
-function runsOf({ disk, directory, identity, report }: OldShard, ranks: TableChoice["ranks"], gaps: Gaps) {
-  const tables: RankedTable[] = [];
-  const lostRanks: (number | null)[] = [];
-  for (const [number, rank] of ranks) {
+function runsOf({ disk, directory, identity, report }: OldShard, places: TableChoice["places"], gaps: Gaps) {
+  const tables: PlacedTable[] = [];
+  const lostPlaces: (OldPlace | null)[] = [];
+  for (const [number, place] of places) {
     const open = (file: DiskFile): OldTable => new OldTable(file, identity, number, report.noteDamage);
     const table = readable(() => withFile(disk, `${directory}/${tableName(number)}`, open), report.noteDamage);
-    if (table === null || (table.header === null && table.footer === null)) lostRanks.push(rank);
-    else tables.push({ ...table.span, number, rank });
+    if (table === null || (table.header === null && table.footer === null)) lostPlaces.push(place);
+    else tables.push({ ...table.span, number, place });
   }
   tables.sort((a, b) => compareBytes(a.low, b.low));
-  for (const rank of lostRanks) {
-    const others = tables.filter((table) => rank !== null && table.rank === rank && isBounded(table));
-    for (const span of spansBetween(others))
-      gaps.all.push({ ...span, rank: rank ?? NEWEST_RANK, maxStamp: MAX_STAMP, header: null });
+  for (const place of lostPlaces) {
+    const others = tables.filter((table) => place !== null && table.place?.run === place.run && isBounded(table));
+    for (const span of spansBetween(others)) gaps.all.push({ ...span, place, maxStamp: MAX_STAMP, header: null });
   }
-  const runs: RankedTable[][] = [];
+  const runs: PlacedTable[][] = [];
   for (const [at, table] of tables.entries()) {
     // A table whose end is lost does not reach into the next one of its run.
-    const isOpenEnded = table.high === ALL_KEYS.high && table.low !== ALL_KEYS.low && table.rank !== null;
-    const next = isOpenEnded ? tables.slice(at + 1).find(({ rank }) => rank === table.rank) : undefined;
+    const isOpenEnded = table.high === ALL_KEYS.high && table.low !== ALL_KEYS.low && table.place !== null;
+    const next = isOpenEnded ? tables.slice(at + 1).find(({ place }) => place?.run === table.place?.run) : undefined;
     const bounded = { ...table, high: next?.low ?? table.high };
     const run = runs.find((one) => compareBytes(one.at(-1)!.high, table.low) <= 0);
     if (run === undefined) runs.push([bounded]);
@@ -157,10 +174,10 @@ function spansBetween(tables: readonly Span[]): Span[] {
 
 /** Reads tables that do not overlap once, from the first key on. */
 class OldRun extends BlockVersion implements VersionCursor {
-  rank = 0;
+  place: OldPlace | null = null;
   readonly #blocks: Generator<BlockPlace, void>;
 
-  constructor(old: OldShard, tables: readonly RankedTable[], gaps: Gaps) {
+  constructor(old: OldShard, tables: readonly PlacedTable[], gaps: Gaps) {
     super();
     this.#blocks = this.#blocksOf(old, tables, gaps);
   }
@@ -191,13 +208,13 @@ class OldRun extends BlockVersion implements VersionCursor {
     if (place !== undefined) this.block.first(place);
   }
 
-  *#blocksOf({ disk, directory, identity, report }: OldShard, tables: readonly RankedTable[], gaps: Gaps) {
-    for (const { number, rank, ...span } of tables) {
+  *#blocksOf({ disk, directory, identity, report }: OldShard, tables: readonly PlacedTable[], gaps: Gaps) {
+    for (const { number, place, ...span } of tables) {
       const file = disk.open(`${directory}/${tableName(number)}`, "read");
       using _open = { [Symbol.dispose]: () => file.close() };
       const table = new OldTable(file, identity, number, () => undefined);
-      const facts = { rank: rank ?? NEWEST_RANK, maxStamp: table.footer?.maxStamp ?? MAX_STAMP, header: table.header };
-      this.rank = rank ?? 0;
+      const facts = { place, maxStamp: table.footer?.maxStamp ?? MAX_STAMP, header: table.header };
+      this.place = place;
       for (const part of table.parts(report.noteDamage)) {
         if (part instanceof BlockPlace) yield part;
         else gaps.all.push({ ...(overlapOf(part, span) ?? part), ...facts });

@@ -226,9 +226,13 @@ export class Generation {
   tidy(untilMs: number): void {
     const leftMs = (): number => untilMs - this.#host.env.clock.wallMs();
     const hasTime = (): boolean => leftMs() > 0;
-    if (hasTime()) this.maintenance.flushAll(hasTime);
+    const { log, tree, appliedIndex: replayedIndex } = this.parts;
+    const freesSegment = log.sealedSegments.some(
+      ({ entries }) => entries.lastIndex > tree.flushed.index && entries.lastIndex <= replayedIndex,
+    );
+    if (hasTime()) this.maintenance.flushAll(hasTime, freesSegment);
     this.#releaseLog();
-    if (hasTime()) this.parts.log.endInShortSegment();
+    if (hasTime()) log.endInShortSegment();
     while (hasTime() && this.stepLog(false));
     this.maintenance.compactOverdue(leftMs);
   }

@@ -5,7 +5,7 @@
  *   level 0       runs that overlap each other, newest first: one per flush, or a merge of such runs
  *   level 1 …     at most one run each
  *
- * One thread.
+ * Stamps decide which version of a key is newest. After a merge for dead bytes, it may lie in any run. One thread.
  */
 import { assert, at } from "../core/assert.ts";
 import { compareBytes } from "../core/bytes/bytes.ts";

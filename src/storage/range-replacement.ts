@@ -27,6 +27,8 @@ import type { Table } from "./table/table.ts";
 /** The ranges of a replacement, and the tables that it affects. */
 interface Replaced {
   readonly ranges: readonly KeyRange[];
+  /** Newer versions stay in every table, because they may hide versions in the tables that stay whole. */
+  readonly keptAfter: Stamp;
   readonly tables: readonly Table[];
   readonly arrived: readonly TableRecord[];
   readonly position: FlushedPosition;
@@ -45,6 +47,7 @@ export class RangeReplacement implements Job {
   readonly #home: JobHome;
   readonly #layout: Layout;
   readonly #ranges: readonly KeyRange[];
+  readonly #keptAfter: Stamp;
   readonly #concerned: readonly Table[];
   readonly #arrived: readonly TableRecord[];
   readonly #position: FlushedPosition;
@@ -64,20 +67,21 @@ export class RangeReplacement implements Job {
   constructor(
     home: JobHome,
     layout: Layout,
-    { ranges, tables, arrived, position }: Replaced,
+    { ranges, keptAfter, tables, arrived, position }: Replaced,
     rule: DropRule,
     ports: JobPorts,
   ) {
     this.#home = home;
     this.#layout = layout;
     this.#ranges = ranges;
+    this.#keptAfter = keptAfter;
     this.#concerned = tables;
     this.#arrived = arrived;
     this.#position = position;
     // A pointer into a quarantined file may be wrong, so its expiry is not trusted either.
     this.#rule = { ...rule, expireBeforeMs: 0 };
     this.#ports = ports;
-    this.#edges = this.#concerned.filter(({ footer }) => !coversRange(ranges, footer));
+    this.#edges = tables.filter(({ footer }) => !coversRange(ranges, footer) || isAbove(footer.maxStamp, keptAfter));
     layout.retain();
   }
 
@@ -121,7 +125,7 @@ export class RangeReplacement implements Job {
     const place = this.#layout.placeOf(table);
     const { footer, record } = table;
     return new RewriteJob(this.#home, {
-      source: new OutsideCursor(new RunCursor([table]), this.#ranges),
+      source: new OutsideCursor(new RunCursor([table]), this.#ranges, this.#keptAfter),
       inputs: [[record]],
       rule: this.#rule,
       older: olderRanges(this.#layout.runs, new Set([table]), footer.maxStamp, footer),

@@ -307,7 +307,7 @@ export class Tree {
     const claims = tables.map((table) => claimOf([table], this.#layout.placeOf(table).level));
     for (const claim of claims) this.#claims.add(claim);
     const sequence = this.#manifest.flushed.sequence + 1;
-    const replaced = { ranges, tables, arrived, position: { ...position, sequence } };
+    const replaced = { ranges, keptAfter, tables, arrived, position: { ...position, sequence } };
     return new RangeReplacement(this.#home, this.#layout, replaced, drop, {
       publish: (change) => this.#publish(change),
       mayBePublished: () => this.#manifest.hasFailed,

@@ -283,15 +283,18 @@ export class Maintenance {
     this.#activeFrom = this.#logPosition;
   }
 
-  /** Before a stop: flushes all memtables on this thread while there is time. Nothing may be applied afterwards. */
-  flushAll(hasTime: () => boolean): void {
+  /**
+   * Before a stop: flushes all memtables on this thread while there is time. Nothing may be applied afterwards. With
+   * `freesSegment` even an empty one is flushed, because many short runs would otherwise keep their whole log.
+   */
+  flushAll(hasTime: () => boolean, freesSegment: boolean): void {
     const { active, arenas } = this.#store;
     this.#compactors = null;
     this.#compactions.abort();
     if (this.isFlushingElsewhere) this.#abandonFlush();
     this.#store.writeOpen();
     const isLong = active.bytesUsed > STOP_MEMTABLE_BYTES || this.#logPosition - this.#activeFrom > STOP_LOG_BYTES;
-    if (isLong && active.entryCount > 0) {
+    if (freesSegment || (isLong && active.entryCount > 0)) {
       // Main returns no arena any more, so the active one is flushed without a successor.
       const arena = arenas.activeArena;
       const position = this.#events.position();

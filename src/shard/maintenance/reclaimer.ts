@@ -25,13 +25,14 @@ import { forecastRule } from "../store/keeping-rule.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import type { MaintenanceEvents } from "./running-job.ts";
 
-/** Reading a block or judging a table counts as this much of a step, which has at most so many of them. */
+/** A unit of work reads one block or judges one table. It counts as this many bytes of a step. */
 const UNIT_BYTES = 32 * 1024;
 const UNITS_MAX = 8;
 /** The rest after a pass grows with its units, so that passes take about a hundredth of the thread. */
 const REST = { msMin: 1000, msPerUnit: 5, msMax: 20_000 };
-/** Holds end without notice, and a clock may be set. An idle shard looks so often for the one and for the other. */
+/** Holds end without notice, so an idle shard with held bytes begins a pass at this interval. */
 const HELD_POLL_MS = 30_000;
+/** The longest wait for an expiry, because the wall clock may be set meanwhile. */
 const EXPIRY_POLL_MS = 300_000;
 /** A shard is calm after this long without a flush. Ordinary compactions will then not come soon. */
 const CALM_MS = 60_000;
@@ -70,6 +71,7 @@ export class Reclaimer {
   #seenPublishCount = -1;
   #restUntilMs: number;
   #pollAtMs = Number.POSITIVE_INFINITY;
+  /** The bytes that merges of overwritten versions may still write while the shard is not calm. */
   #allowedBytes = 0;
   /** Whether the shard was calm before its last flush. */
   #wasCalm = false;
@@ -176,7 +178,7 @@ export class Reclaimer {
   #conclude(survey: Survey, wantsTime: boolean, isCalm: boolean): void {
     const { clock, state } = this.#parts;
     const { figures, appliedMs, nowMs } = survey;
-    // An open wish stays as it is. On a node whose clock is ahead, a new one would always lie in the cluster's future.
+    // A wanted time is not raised before the log reaches it. With a clock that is ahead, it would stay in the future.
     const openMs = state.wantedTimeMs > appliedMs ? state.wantedTimeMs : Number.POSITIVE_INFINITY;
     state.wantTime(wantsTime ? Math.min(openMs, nowMs) : 0);
     this.figures = figures;

@@ -57,7 +57,7 @@ interface Repair {
   arriving: ArrivingTables | null;
   nextOrdinal: number;
   isComplete: boolean;
-  /** No member provides the ranges, so the tables that are newer than the damage keep their part of them. */
+  /** No member provides the ranges, so the versions in them that are newer than the damage stay. */
   keepsNewer: boolean;
   /** Request to answer when its piece has been written. */
   pieceRequest: number | null;

@@ -22,17 +22,18 @@ export function forecastRule(
 }
 
 function ruleOf(
-  { readPoints, settings }: VersionStore,
+  store: VersionStore,
   atMs: number,
   fences: ReadonlySet<number>,
   pins: Pins,
   ofReceipts: readonly Stamp[],
 ): FrozenRule {
+  const { readPoints, settings } = store;
   const local = readPoints.keptStamps();
   const { from } = pins;
   const stamps = [...pins.stamps, ...ofReceipts];
   return {
-    fences: new Set([...fences].filter((bucket) => !pins.holdsFenced(bucket) && !readPoints.holdsBucket(bucket))),
+    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket, pins))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
       readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),

@@ -16,7 +16,7 @@ import type { ReadPoint } from "./read-points.ts";
 const GAPS_MAX = 1024;
 /** The limit for the keys of all gaps together. */
 const GAP_BYTES_MAX = 1024 * 1024;
-/** So many new gaps stay apart from their neighbours, which open transactions could not use with a later read point. */
+/** So many new gaps are not joined yet, because open transactions could not use a gap with a later read point. */
 const YOUNG_MAX = 16;
 /** A walk looks for a gap at its first dead key, and then after every so many. */
 const KEYS_PER_LOOK = 4;
@@ -201,10 +201,12 @@ export class GapWalk {
     this.#at = at;
   }
 
-  /** The walk has sought this bound, or an unknown one. */
+  /** Begins a move at this bound; null if it is unknown. The last move may have thrown before its `end`. */
   begin(edge: Uint8Array | null, isForward: boolean): void {
     this.#edge = edge;
     this.#isForward = isForward;
+    this.#deadCount = 0;
+    this.#hasLeapt = false;
   }
 
   isDead(newest: VersionCursor): boolean {
@@ -241,8 +243,6 @@ export class GapWalk {
       const high = this.#isForward ? successorOf(this.key) : new Uint8Array(edge);
       gaps.add(this.#bucket, { stamp, nowMs: this.#at.nowMs, low, high, worth: this.#deadCount });
     }
-    this.#edge = null;
-    this.#deadCount = 0;
-    this.#hasLeapt = false;
+    this.begin(null, this.#isForward);
   }
 }

@@ -185,8 +185,8 @@ export class VersionStore implements FoundValue {
   }
 
   /** Whether the versions of a fenced bucket are still needed. */
-  holdsFenced(bucket: number): boolean {
-    return this.pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
+  holdsFenced(bucket: number, pins: Pins = this.pins): boolean {
+    return pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
   }
 
   /** Reports all later writes of the bucket to the observer. */

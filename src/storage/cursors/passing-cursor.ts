@@ -1,4 +1,5 @@
 /** Cursors that pass on the versions of a source, changed or filtered. One job, one thread. */
+import { isAbove, type Stamp, stampOf } from "../../core/stamp.ts";
 import type { VersionCursor, VersionKind } from "../../record/version.ts";
 import { BUCKET_BYTES, writeTableKey } from "../table/block-format.ts";
 import { isWithinAny, type KeyRange } from "../table/key-ranges.ts";
@@ -71,11 +72,13 @@ export class SkippingCursor extends PassingCursor {
   }
 }
 
-/** Iterates over a source without the keys in some ranges. */
+/** Iterates over a source without the versions in some ranges, except those that are newer than `keptAfter`. */
 export class OutsideCursor extends SkippingCursor {
-  constructor(source: VersionCursor, ranges: readonly KeyRange[]) {
+  constructor(source: VersionCursor, ranges: readonly KeyRange[], keptAfter: Stamp) {
     let tableKey = new Uint8Array(256);
-    super(source, ({ bucket, key }) => {
+    super(source, (version) => {
+      if (isAbove(stampOf(version), keptAfter)) return false;
+      const { bucket, key } = version;
       if (tableKey.length < key.length + BUCKET_BYTES) tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
       return isWithinAny(ranges, tableKey.subarray(0, writeTableKey(tableKey, bucket, key)));
     });

@@ -232,3 +232,16 @@ test.each(["the memtable", "tables"])("reads that keep skipping tombstones in %s
   shard.idle(3000);
   expect(skippedByCount()).toBe(0);
 });
+
+test.each([
+  ["one short value", put("k", "v")],
+  ["no key", command(CommandType.renewPins, "", { bucket: 0, value: u32(0) })],
+])("the log stays short over many runs that write %s", (_, written) => {
+  using shard = new AgeingShard({}, { log: { ...testOptions("").log, segmentBytes: 16 * KIB } });
+  for (let run = 0; run < 20; run++) {
+    shard.write(1, () => written);
+    shard.stop(shard.clock.nowMs + 2500);
+    shard.reopen();
+  }
+  expect(shard.stats().segmentCount).toBeLessThan(4);
+});

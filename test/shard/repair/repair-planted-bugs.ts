@@ -12,7 +12,7 @@ export const PLANTED_REPAIR_BUGS: Readonly<Record<string, PlantedRepairBug>> = {
     changes: [
       {
         file: "src/storage/range-replacement.ts",
-        text: "source: new OutsideCursor(new RunCursor([table]), this.#ranges),",
+        text: "source: new OutsideCursor(new RunCursor([table]), this.#ranges, this.#keptAfter),",
         replacement: "source: new RunCursor([table]),",
       },
     ],

@@ -2,11 +2,13 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
+import { ZERO_STAMP } from "../../../src/core/stamp.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { isVisible } from "../../../src/record/version.ts";
 import { VersionWalk } from "../../../src/shard/past/version-walk.ts";
 import { ShardIterator } from "../../../src/shard/reads/shard-iterator.ts";
+import { GapWalk, KeyGaps } from "../../../src/shard/store/key-gaps.ts";
 import { scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
@@ -114,3 +116,15 @@ test.each([false, true])(
     expect(store.gaps.count).toBeLessThan(30);
   },
 );
+
+test("a move that has failed among dead keys leaves no gap over visible ones", () => {
+  const gaps = new KeyGaps();
+  const at = { stamp: ZERO_STAMP, nowMs: 0 };
+  const walk = new GapWalk({ gaps, lastStamp: ZERO_STAMP }, BUCKET, at);
+  walk.begin(null, true);
+  for (let i = 10; i < 20; i++) walk.pass(utf8(keyOf(i)), true);
+  // The cursor has thrown. The next move begins at the start, and finds a visible key at once.
+  walk.begin(EMPTY_BYTES, true);
+  walk.end();
+  expect(gaps.endOf(BUCKET, utf8(keyOf(0)), at, true)).toBeNull();
+});
