@@ -26,7 +26,7 @@ const CURSOR_BYTES = 64;
 const CHECK_MS = 1000;
 const CHECKS_PER_PROGRESS = 5;
 
-/** Asks a member whether it has a watch on a bucket. The argument is `[id]`, or `[id, ticket]` just before a switch. */
+/** Asks a member whether it has a watch on a bucket. It gets the id, and the ticket of a switching move or 0. */
 export const WATCHED_TOPIC = "isWatched";
 
 /** `heads` has a page of each shard of the bucket, which are consecutive. */
@@ -57,8 +57,8 @@ export class Watches implements NoticeListener {
     this.#dispatcher = dispatcher;
     this.#streams = streams;
     node.questions.serve(WATCHED_TOPIC, (argument) => {
-      const [id = 0, ticket] = Array.isArray(argument) ? argument.map(Number) : [];
-      if (ticket !== undefined) this.#move = { id, ended: () => moveEnded(ticket) };
+      const [id = 0, ticket = 0] = Array.isArray(argument) ? argument.map(Number) : [];
+      if (ticket > 0) this.#move = { id, ended: () => moveEnded(ticket) };
       return this.#feeds.has(id);
     });
   }
