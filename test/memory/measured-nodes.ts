@@ -97,7 +97,10 @@ export class MeasuredNodes {
   async measure(node: number, send: Send, beginsFull: boolean): Promise<Measured> {
     const pool = this.#pools[node];
     const filler = pool.open("connection");
-    if (beginsFull) filler.settle(2 * pool.capacityBytes, 0);
+    const fillBytes = beginsFull ? 2 * pool.capacityBytes : 0;
+    filler.settle(fillBytes, 0);
+    // The filler stands for small transfers too, which no request passes.
+    pool.bySize.count(0, fillBytes);
     // The pool's sum of charges leaves out what a transaction keeps, so the most that it has granted counts too.
     let heldBytes = 0;
     using _ = spyOn(pool, "changed").mockImplementation((...change) => {
@@ -110,6 +113,7 @@ export class MeasuredNodes {
     let polls = 0;
     if (beginsFull) await until(() => isAnswered || pool.waitingCount > 0 || ++polls > POLLS_MAX, 1);
     const earlyBytes = beginsFull && !isAnswered ? allocatedBytes() - before.allocatedBytes : null;
+    pool.bySize.count(0, -fillBytes);
     filler.close();
     return {
       ...(await answer),
