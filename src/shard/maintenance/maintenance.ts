@@ -316,6 +316,7 @@ export class Maintenance {
     try {
       if (!this.#runDueJobs(leftMs)) return;
       this.reclaimer.beginAtStop();
+      // With the time 0, no further pass becomes due.
       while (leftMs() > 0 && this.reclaimer.step(this.#stepBytes, 0)) this.#runDueJobs(leftMs);
     } catch (cause) {
       if (!isDiskFull(cause) && !this.#events.damaged(cause)) throw cause;

@@ -29,7 +29,9 @@ import type { MaintenanceEvents } from "./running-job.ts";
 const UNIT_BYTES = 32 * 1024;
 const UNITS_MAX = 8;
 /** The rest after a pass grows with its units, so that passes take about a hundredth of the thread. */
-const REST = { msMin: 1000, msPerUnit: 5, msMax: 20_000 };
+const REST = { msPerUnit: 5, msMax: 20_000 };
+/** Passes are at least so far apart, unless there has been a flush. The first one waits as long after the start. */
+const INTERVAL_MS = 1000;
 /** Holds end without notice, so an idle shard with held bytes begins a pass at this interval. */
 const HELD_POLL_MS = 30_000;
 /** The longest wait for an expiry, because the wall clock may be set meanwhile. */
@@ -70,6 +72,7 @@ export class Reclaimer {
   /** The layout with which the last pass began; −1 if entries have been applied since. */
   #seenPublishCount = -1;
   #restUntilMs: number;
+  #intervalEndMs = 0;
   #pollAtMs = Number.POSITIVE_INFINITY;
   /** The bytes that merges of overwritten versions may still write while the shard is not calm. */
   #allowedBytes = 0;
@@ -81,7 +84,7 @@ export class Reclaimer {
   constructor(parts: ReclaimerParts) {
     const nowMs = parts.clock.monotonicMs();
     this.#parts = parts;
-    this.#restUntilMs = nowMs + REST.msMin;
+    this.#restUntilMs = nowMs + INTERVAL_MS;
     this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
     parts.state.wantTime(0);
   }
@@ -95,7 +98,7 @@ export class Reclaimer {
     if (this.#pass !== null) return Number.POSITIVE_INFINITY;
     const { tree, gaps } = this.#parts.store;
     const hasChanged = tree.publishCount !== this.#seenPublishCount && tree.tableCount + this.figures.deadBytes > 0;
-    return Math.max(this.#restUntilMs, hasChanged || gaps.hasSkipped ? 0 : this.#pollAtMs);
+    return Math.max(this.#restUntilMs, this.#intervalEndMs, hasChanged || gaps.hasSkipped ? 0 : this.#pollAtMs);
   }
 
   noteWritten(byteCount: number): void {
@@ -106,6 +109,7 @@ export class Reclaimer {
 
   noteFlushed(): void {
     const nowMs = this.#parts.clock.monotonicMs();
+    this.#intervalEndMs = 0;
     this.#wasCalm = nowMs - this.#unflushed.sinceMs >= CALM_MS;
     this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
   }
@@ -137,6 +141,7 @@ export class Reclaimer {
     const unflushed = this.#unflushed;
     const isCalm = clock.monotonicMs() - unflushed.sinceMs >= CALM_MS;
     this.#seenPublishCount = tree.publishCount;
+    this.#intervalEndMs = clock.monotonicMs() + INTERVAL_MS;
     this.#unitCount = 0;
     yield* this.#chargeSkipped();
     const survey = new Survey(this.#parts);
@@ -188,7 +193,7 @@ export class Reclaimer {
     const idleMs = Number.isFinite(expiresInMs) ? Math.min(expiresInMs, EXPIRY_POLL_MS) : expiresInMs;
     const endMs = clock.monotonicMs();
     this.#pollAtMs = endMs + (isPending ? Math.min(idleMs, HELD_POLL_MS) : idleMs);
-    this.#restUntilMs = endMs + Math.min(REST.msMax, Math.max(REST.msMin, this.#unitCount * REST.msPerUnit));
+    this.#restUntilMs = endMs + Math.min(REST.msMax, this.#unitCount * REST.msPerUnit);
   }
 }
 

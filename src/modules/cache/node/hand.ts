@@ -54,8 +54,8 @@ const WAIT_MS = { forCount: 250, forRoom: 1_000, besideLocks: 20 };
 const PAUSE_MS = 2;
 /**
  * Evicted keys stay in the memtable, where each lap passes them again, and their tombstones enlarge its table. So it is
- * flushed when a cache has evicted as many keys as it holds, and at least so many. Over half of that table is then
- * tombstones, so it is compacted at once. The old table, the new one and the output take about three times the quota.
+ * flushed when a cache has evicted as many keys as it holds, and at least so many. The old table is then mostly dead,
+ * and is merged with the new one. The two and the output take about three times the quota.
  */
 const FLUSH_EVICTIONS_MIN = 4096;
 const NOTHING: Readonly<Amount> = { byteCount: 0, keyCount: 0 };
