@@ -41,7 +41,11 @@ export function rekeyDirectory(disk: Disk, directory: string, request: RekeyRequ
   const { masterKeys, dataKey, onProgress } = request;
   const found = readKeyring(disk, directory, masterKeys);
   const masterKey = masterKeys.at(-1);
-  if (found === null && dataKey === "remove") return 0;
+  if (found === null && dataKey === "remove") {
+    // A killed run may have removed keys.meta without making that durable.
+    disk.syncDirectory(directory);
+    return 0;
+  }
   if (masterKey === undefined) throw new EnvelopeError("CONFIG", `give the key with which to encrypt ${directory}`);
   const old = found?.keys ?? [];
   const keys = found === null || (dataKey === "renew" && old.length === 1) ? [newDataKey(), ...old] : old;
