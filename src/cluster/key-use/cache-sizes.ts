@@ -20,6 +20,8 @@ const TOPIC = "cacheSize";
 const WAIT_MS = 500;
 /** The pause between two pages of a first count. */
 const PAUSE_MS = 2;
+/** A tally that no eviction needs ends when it has not been read for so long. */
+const UNREAD_MS_MAX = 120_000;
 
 type Part = readonly [shard: number, size: Amount];
 
@@ -30,7 +32,7 @@ interface Group {
 }
 
 interface Host {
-  readonly time: Pick<Clock, "after">;
+  readonly time: Pick<Clock, "after" | "monotonicMs">;
   readonly catalog: { ref(name: string): BucketRef };
   readonly questions: NodeQuestions;
   readonly lanes: readonly { readonly group: Group }[];
@@ -44,6 +46,8 @@ interface Measured {
   /** The groups in which this node has asked for a tally, and the run that reads them. */
   readonly tallied: Set<Group>;
   readonly ownParts: SharedRun<Part[][]>;
+  /** When this node last read a tally. */
+  readMs: number;
 }
 
 export class CacheSizes {
@@ -80,13 +84,15 @@ export class CacheSizes {
     return sum;
   }
 
-  /** A tally costs each write a look-up, so it ends with the bucket's limit, and with the leadership of this node. */
+  /** Ends the tallies that are no longer needed. Each costs every write a look-up, and grows until it is read. */
   tick(): void {
-    for (const [id, { bucket, tallied }] of this.#measured) {
+    for (const [id, { bucket, tallied, readMs }] of this.#measured) {
       const isOver = bucket.id !== id || fillLimitOf(bucket.settings) === null;
       if (isOver) this.#measured.delete(id);
+      const isUnread = this.#node.time.monotonicMs() - readMs > UNREAD_MS_MAX;
+      const isNeeded = !isOver && (!isUnread || cacheLimitOf(bucket.settings) !== null);
       for (const group of tallied) {
-        if (!isOver && group.admission !== null) continue;
+        if (isNeeded && group.admission !== null) continue;
         tallied.delete(group);
         group.readApplied({ ...readOf(bucket, id), isLast: true }, 0, { resolve: () => undefined });
       }
@@ -99,6 +105,7 @@ export class CacheSizes {
       sizes: new Map(),
       survey: new SharedRun(() => this.#survey(bucket.name, id)),
       tallied: new Set(),
+      readMs: 0,
       ownParts: new SharedRun(() => runAll(shardsOf(bucket).map((shard) => this.#read(id, shard)))),
     }));
   }
@@ -117,6 +124,7 @@ export class CacheSizes {
       const { admission } = group;
       const read = readOf(measured.bucket, id);
       measured.tallied.add(group);
+      measured.readMs = this.#node.time.monotonicMs();
       const result = yield* awaited<Result>((done) => admission.readLatest(read, waiterOf(done)) || done(NIL));
       if (result.kind !== "bytes") return [];
       const { isCounted, size } = decodeWhole(CACHE_REPORT, result.bytes)!;
