@@ -17,6 +17,8 @@ export interface LogOptions extends LogIdentity {
   readonly isDirect: boolean;
   /** The ids of segment files that are no part of the log (storage/obsolete-segments.ts). */
   readonly obsolete?: readonly number[];
+  /** The entry with which the log must end, because it was closed there (storage/close-record.ts). */
+  readonly closedIndex?: number | null;
 }
 
 /** Where a log counts how long its writes and syncs take. */

@@ -139,6 +139,11 @@ export class Log {
     return logIndex(this.#lastIndex);
   }
 
+  /** False after a failed write, because the next start may find that group complete. */
+  get hasKnownEnd(): boolean {
+    return this.#tornOffset === 0 && this.#failure === null;
+  }
+
   /** The oldest segment and the last written entry. */
   get extent(): { readonly firstSegment: number; readonly lastIndex: number } {
     return { firstSegment: at(this.#segments, 0).id, lastIndex: this.#entries.lastIndex };

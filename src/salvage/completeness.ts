@@ -3,7 +3,7 @@
  * trace in the others, so only the manifest or the record of a clean close can tell.
  */
 import { caught, EnvelopeError } from "../core/errors.ts";
-import { type LastClose, manifestNumbers, tablesChecksum } from "../storage/close-record.ts";
+import { type LastClose, tablesChecksum } from "../storage/close-record.ts";
 import type { TableRecord } from "../storage/manifest-format.ts";
 import { Manifest } from "../storage/manifest.ts";
 import { readTableFile } from "../storage/table/table-file.ts";
@@ -17,11 +17,11 @@ export function uncertaintyOf(
   old: OldShard,
   choice: TableChoice,
   log: OldLog,
-  { record, mixture }: LastClose,
+  { record, closedIndex, mixture }: LastClose,
 ): string | null {
   const { disk, directory, identity } = old;
   if (mixture !== null) return mixture;
-  if (record !== null && log.lastIndex > record.lastIndex && manifestNumbers(disk, directory).includes(record.manifest))
+  if (closedIndex !== null && log.lastIndex > closedIndex)
     return `${directory} mixes two copies: its log goes beyond the entry at which it was closed`;
   if (choice.isExact) {
     const { records, flushed } = Manifest.open(disk, directory, identity);

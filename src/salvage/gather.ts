@@ -78,7 +78,7 @@ export function gatherShard(root: OldShard, work: ShardHome): GatheredShard {
   if (log.lastIndex < Math.max(1, choice.flushed?.index ?? 0, close.record?.lastIndex ?? 0))
     loss ??= `the end of the log in ${old.directory} is gone`;
   if (old.disk.exists(`${root.directory}/${LOG_LOSS_FILE}`)) loss ??= "the node had already lost a part of this log";
-  if (loss === null && close.record === null)
+  if (loss === null && close.record?.lastIndex !== log.lastIndex)
     old.report.addUnknown(
       "note",
       `${root.directory} has no record of a clean close, so nothing proves where its log ended`,

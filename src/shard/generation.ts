@@ -241,6 +241,7 @@ export class Generation {
   recordClose(): void {
     const { env, options } = this.#host;
     const { hardState, log, tree, generation } = this.parts;
+    if (!log.hasKnownEnd) return;
     const tables = tree.liveTables.map(({ record }) => record.number);
     caught(() =>
       hardState.saveClose({

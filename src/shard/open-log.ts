@@ -31,8 +31,8 @@ export function openLog(
   const shard = { disk, directory, identity: options };
   const close = lastCloseOf(shard);
   if (close.mixture !== null) throw new EnvelopeError("CORRUPTION", close.mixture);
-  const open = (mayCut: boolean, obsolete: readonly number[] = []): Log => {
-    const log = Log.open(disk, directory, { ...options, obsolete }, claims, mayCut);
+  const open = (mayCut: boolean, obsolete: readonly number[] = [], closedIndex: number | null = null): Log => {
+    const log = Log.open(disk, directory, { ...options, obsolete, closedIndex }, claims, mayCut);
     try {
       checkContinuity(log, flushed, directory);
       removeSegments(
@@ -47,14 +47,15 @@ export function openLog(
     return log;
   };
   try {
-    return open(false, obsoleteSegments(shard, close));
+    return open(false, obsoleteSegments(shard, close), close.closedIndex);
   } catch (cause) {
     if (!hasPeers || isOnlyVoter(flushed) || !isLoss(cause, loss)) throw cause;
     logger.error("the log is damaged; the shard goes on without a part of it, and waits for the others", {
       shard: options.shard,
       why: cause.message,
     });
-    loss.note(provenEnd(disk, directory, options), cause.message);
+    const end = provenEnd(disk, directory, options);
+    loss.note(close.closedIndex === null || end?.index === close.closedIndex ? end : null, cause.message);
   }
   try {
     return open(true);

@@ -23,8 +23,10 @@ export interface ShardFiles {
 export interface LastClose {
   /** The term in the hard state; 0 if that cannot be read. */
   readonly term: number;
-  /** Null if the shard has no record, or has been started since. */
+  /** Null if the shard has no record, or if a manifest shows a later start. */
   readonly record: CloseRecord | null;
+  /** The last entry of the log. Null also if the record's manifest is gone, because a later one may be gone too. */
+  readonly closedIndex: number | null;
   /** Why the hard state and the tables belong to different copies; null if nothing shows that. */
   readonly mixture: string | null;
 }
@@ -32,10 +34,12 @@ export interface LastClose {
 export function lastCloseOf({ disk, directory, identity }: ShardFiles): LastClose {
   const found = caught(() => readHardState(disk, rootOf(directory), identity).state);
   const { term = 0, closed = null } = (found instanceof EnvelopeError ? null : found) ?? {};
-  const none = { term, record: null, mixture: null };
+  const none = { term, record: null, closedIndex: null, mixture: null };
   if (closed === null || dataDirectory(rootOf(directory), closed.dataGeneration) !== directory) return none;
   const manifests = manifestNumbers(disk, directory);
-  if (manifests.every((number) => number <= closed.manifest)) return { ...none, record: closed };
+  const newestNumber = manifests.at(-1) ?? 0;
+  if (newestNumber === closed.manifest) return { ...none, record: closed, closedIndex: closed.lastIndex };
+  if (newestNumber < closed.manifest) return { ...none, record: closed };
   if (!manifests.includes(closed.manifest)) return none;
   // A start removes the old manifest, and the directory is synced before a new table is published.
   const newest = caught(() => Manifest.open(disk, directory, identity));

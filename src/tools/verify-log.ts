@@ -16,7 +16,7 @@ import { resolveChain, type SegmentEvidence, voidOffsets } from "../log/recovery
 import { LogEntries } from "../log/log-entries.ts";
 import { hintPath, segmentPath, sortLogFiles } from "../log/log-files.ts";
 import type { LogIdentity } from "../log/log-options.ts";
-import { addEntry, checkHeader, readHeaderBlock } from "../log/recovery/recovery.ts";
+import { addEntry, checkHeader, readHeaderBlock, wrongEndOf } from "../log/recovery/recovery.ts";
 import { Segment } from "../log/segments/segment.ts";
 import { SegmentEntries } from "../log/segments/segment-entries.ts";
 import { SegmentReader } from "../log/segments/segment-reader.ts";
@@ -86,8 +86,8 @@ export function verifyLog(
     if (files.hints.includes(segment.id)) verifyHint(check, hintPath(directory, segment.id), segment, log, reader);
   }
   reader.release(null);
-  if (close.record !== null && log.lastIndex < close.record.lastIndex)
-    check.damage(directory, `the log ends at entry ${log.lastIndex}, but was closed at ${close.record.lastIndex}`);
+  const wrongEnd = wrongEndOf(log.lastIndex, close.closedIndex);
+  if (wrongEnd !== null) check.damage(directory, wrongEnd);
   return log;
 }
 

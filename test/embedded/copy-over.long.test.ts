@@ -110,3 +110,19 @@ for (const hasRecord of [true, false]) {
     expect(await digestOf(from, false, "quorum")).toBe(await digestOf(live, false, "quorum"));
   });
 }
+
+test("a longer log under a diverged copy is refused before a file changes", async () => {
+  using paths = directories();
+  const { live, from } = paths;
+  await write(live, 0, { isFlushed: false });
+  copy(live, from);
+  for (const [path, count] of [
+    [live, 1],
+    [from, 40],
+  ] as const) {
+    await using database = await open({ path, ...OPTIONS });
+    for (let at = 0; at < count; at++) await database.bucket("0").put(`k${at}`, path);
+  }
+  copy(live, from);
+  await expectRefused(from);
+});

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { salvage } from "../../src/embedded.ts";
-import { serve } from "../cli/import/served-database.ts";
+import { open, salvage } from "../../src/embedded.ts";
+import { contents, serve } from "../cli/import/served-database.ts";
 import { directories, faultsIn, filesIn, findingsIn } from "./damage-case.ts";
 import { SMALL } from "./sample-database.ts";
 
@@ -77,4 +77,51 @@ test("a table from a diverged copy is reported", async () => {
   }
   cpSync(filesOf(live, ".sst").at(-1), filesOf(from, ".sst").at(-1));
   expect((await salvage(from, to)).isComplete).toBe(false);
+});
+
+test("a start refuses a log that is shorter than at its close, and keeps the proof", async () => {
+  using paths = directories();
+  const { from, to } = paths;
+  cpSync(join(samples.path, "closed"), from, { recursive: true });
+  HARMS["zeros over the end of the log"](from);
+  const names = filesOf(from, "");
+  const opened = open({ path: from, ...SMALL, logLevel: "silent" }).then((database) => database.close());
+  await expect(opened).rejects.toThrow("but was closed at");
+  expect(filesOf(from, "")).toEqual(names);
+  expect((await salvage(from, to)).findings).toContainKey("shard");
+});
+
+test("a backup and a restore give a salvaged bucket its name back", async () => {
+  using paths = directories();
+  const { live: backups, from, to } = paths;
+  {
+    await using database = await open({ path: from, ...SMALL, shards: 2 });
+    await database.buckets.create("orders");
+    await database.bucket("orders").putMany(KEYS.map((key) => [key, key]));
+  }
+  rmSync(join(from, "shard-0000"), { recursive: true });
+  await salvage(from, to);
+  await using server = await serve({ path: to, ...SMALL });
+  const kept = await contents(server.database, "salvaged-64");
+  expect(kept).not.toEqual([]);
+  expect(await server.cli("backup", backups)).toMatchObject({ code: 0 });
+  expect(await server.cli("restore", backups, "--bucket", "salvaged-64", "--as", "orders")).toMatchObject({ code: 0 });
+  await server.database.buckets.drop("salvaged-64");
+  expect(await contents(server.database, "orders")).toEqual(kept);
+});
+
+test("the record of an earlier close proves nothing about the end of the log", async () => {
+  using paths = directories();
+  const { from, to } = paths;
+  cpSync(join(samples.path, "closed"), from, { recursive: true });
+  // A follower keeps its hard state over a restart.
+  const states = filesOf(from, ".meta").map((path) => [path, readFileSync(path)]);
+  {
+    await using database = await open({ path: from, ...SMALL });
+    await database.bucket("0").putMany(KEYS.map((key) => [key, "later"]));
+  }
+  for (const [path, content] of states) writeFileSync(path, content);
+  HARMS["no manifest"](from);
+  const { report } = await salvage(from, to);
+  expect(findingsIn(report).some(({ what }) => what.includes("where its log ended"))).toBe(true);
 });

@@ -82,6 +82,8 @@ export function recoverLog(
     ? lookOnce(disk, directory, files, options, claims, [], true)
     : look(disk, directory, files, options, claims);
   const { survey, chain, plan, entries, segments, copiedEntries } = found;
+  const wrongEnd = wrongEndOf(entries.lastIndex, options.closedIndex ?? null);
+  if (wrongEnd !== null) throw new EnvelopeError("CORRUPTION", `in ${directory}, ${wrongEnd}`);
   const commitIndex = Math.min(entries.lastIndex, largestCommitIndex(survey.segments, chain));
   removeLeftovers(disk, directory, files, chain.cutIn === null ? plan.id : lastKeptHint(survey.segments, chain.cutIn));
   const active = writeNewSegment(disk, directory, plan, options);
@@ -97,6 +99,13 @@ export function recoverLog(
     nextGroup: plan.firstGroup + plan.copied.length,
     report: { ...counters, copiedBytes: summary.endOffset - SEGMENT_HEADER_BYTES, dropped: chain.dropped },
   };
+}
+
+/** Says why a log is not the one that was closed; null if it ends at the same entry, or if that entry is unknown. */
+export function wrongEndOf(lastIndex: number, closedIndex: number | null): string | null {
+  if (closedIndex === null || lastIndex === closedIndex) return null;
+  const cause = lastIndex < closedIndex ? "its end is lost" : "it mixes two copies";
+  return `the log ends at entry ${lastIndex}, but was closed at ${closedIndex}, so ${cause}`;
 }
 
 /** The content of the files, before any change. */

@@ -135,3 +135,32 @@ longTest("whenever the process dies while it cuts its log, the next start says t
     }
   }
 });
+
+test("a log that is shorter than at its close counts as lost, with an unknown end", () => {
+  using replica = written({}, null);
+  const { disk } = replica;
+  const earlier = segmentsOf(replica).map((path) => [path, disk.readWhole(path).slice()] as const);
+  replica.append([put("last", "v")], { term: 3 });
+  replica.shard.turn();
+  replica.stop();
+  for (const [path, content] of earlier) {
+    const file = disk.open(path, "write");
+    file.write(content, 0);
+    file.close();
+  }
+  replica.reopen();
+  expect(replica.boot).toMatchObject({ lastIndex: 80, hardTerm: 5, lostEnd: { lastIndex: 0, lastTerm: 0 } });
+});
+
+test("a shard starts again after it was closed with a write that found the disk full", () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    using replica = new Replica({ ...OPTIONS, hasPeers: false }, seed);
+    replica.append([put("first", "v")]);
+    replica.shard.turn();
+    replica.disk.planCall("write", 1, { kind: "tear", code: "DISKFULL" });
+    replica.append([put("torn", "v")]);
+    replica.stop();
+    replica.reopen();
+    expect(replica.get("first")).toBe("v");
+  }
+});
