@@ -125,7 +125,7 @@ test.each(["age", "fence"])("changes leave the disk by their %s", (cause) => {
   if (cause === "age") shard.stamps.pass(2 * KEPT_MS);
   apply(shard, cause === "age" ? put("k", "1") : command(CommandType.fence, "", { bucket: 0, value: u32(BUCKET) }));
   shard.maintain("flush");
-  // A shard looks for dead bytes at most once a second.
+  // A shard rests between two searches for dead bytes.
   shard.clock.nowMs += 1000;
   shard.shard.turn();
   shard.settle();
