@@ -92,3 +92,15 @@ longTest("sorted sets from before bulk trees open from tables and log, and can b
   }
   expect(await cli("verify", path)).toMatchObject({ code: 0 });
 });
+
+// It was closed with one table, in which 300 KB have expired since, and the key `kept` has not.
+test("a directory from before close records opens, and MERGE frees what has expired in it", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-de06d418.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path });
+  expect(await server.ask("INFO", "shards")).toMatch(/,table_bytes=\d{6},/);
+  expect(await server.ask("MERGE")).toBe("OK");
+  expect(await server.ask("INFO", "shards")).toMatch(/,table_bytes=\d{3,4},/);
+  expect(await contents(server.database, "0")).toEqual(["kept=1"]);
+});
