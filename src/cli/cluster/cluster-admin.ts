@@ -11,7 +11,7 @@ import { stalledMove, startOrRemove } from "../../overview/quorum-findings.ts";
 import { HOLDER_TEXTS, phaseText, type RingView, ringOf } from "../../overview/ring-view.ts";
 import type { Figures } from "../../overview/shard-rows.ts";
 import { type Reply, replyText, textsOf } from "../resp/reply.ts";
-import { RespClient } from "../resp/resp-client.ts";
+import { LOGIN_ADVICE, RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { textTable } from "../text-table.ts";
 
@@ -225,7 +225,8 @@ export function connectForAdmin(targets: readonly Target[]): Promise<RespClient>
 export async function answer(client: RespClient, command: readonly string[]): Promise<Reply> {
   const reply = await client.command(...command);
   if (reply.kind !== "error") return reply;
-  throw new EnvelopeError(CODES[reply.code] ?? (isErrorCode(reply.code) ? reply.code : "UNAVAILABLE"), reply.message);
+  const message = reply.code === "NOAUTH" ? `${reply.message} To log in, ${LOGIN_ADVICE}.` : reply.message;
+  throw new EnvelopeError(CODES[reply.code] ?? (isErrorCode(reply.code) ? reply.code : "UNAVAILABLE"), message);
 }
 
 /** Sends a command whose reply is one JSON document, and parses it. */

@@ -5,7 +5,7 @@
  */
 import { type Reply, textsOf } from "./reply.ts";
 import type { Argument } from "./request.ts";
-import { CLOSED, mayPass, RespClient } from "./resp-client.ts";
+import { CLOSED, mayPass, LOGIN_ADVICE, RespClient } from "./resp-client.ts";
 import { parseTarget, type Target } from "../../client/target.ts";
 import { isLoopback } from "../../core/address.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";
@@ -14,7 +14,6 @@ import type { Request, ServerConnection } from "./connection.ts";
 
 /** How long a change with an unknown outcome is given to show its effect. */
 const EFFECT_WAIT_MS = 5_000;
-const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
 const ROLES_ADVICE = "a backup needs the roles reader and cluster, a restore admin and cluster";
 const REFUSALS = new Map<string, readonly [ErrorCode, string]>([
   ["NOAUTH", ["UNAUTHENTICATED", LOGIN_ADVICE]],

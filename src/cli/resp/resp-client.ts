@@ -8,6 +8,7 @@ import type { Reply } from "./reply.ts";
 import type { Argument } from "./request.ts";
 import type { Target } from "../../client/target.ts";
 
+export const LOGIN_ADVICE = "set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD, or ENVELOPEDB_TOKEN";
 /** The first words of temporary errors, Redis's own included. After all but UNKNOWN the command was not executed. */
 export const PASSING: ReadonlySet<string> = new Set([
   ...["TRYAGAIN", "UNKNOWN", "BUSY", "RATELIMIT", "NOQUORUM"],
