@@ -409,7 +409,7 @@ type ShownSettings<Key extends "field" | "name"> = {
 type SettingOptions<IsChangeable extends boolean> = {
     readonly [Of in Extract<Row, {
         isChangeable: IsChangeable;
-    }> as Of["name"]]?: Required<Of["type"]>["given"];
+    }> as Of["name" | "field"]]?: Required<Of["type"]>["given"];
 };
 
 /**
@@ -568,7 +568,7 @@ interface FindOptions<T> extends FilterOptions<T> {
     readonly limit?: number | undefined;
     /** The `cursor` of the previous page. Null and the empty text mean the first page. */
     readonly after?: string | null | undefined;
-    /** Lets the query read all keys if no index fits. Otherwise it rejects with NO_INDEX. */
+    /** Lets the query read all keys if no index fits. Otherwise a condition or an order needs an index. */
     readonly scan?: boolean | undefined;
 }
 interface FoundPage<Found> extends Page<Found> {
@@ -621,7 +621,7 @@ interface IndexOptions<T> extends CallOptions {
     readonly fields: {
         readonly [Path in FieldPath<T>]?: FieldType<ValueAt<T, Path>>;
     };
-    /** Refuses a write whose fields equal those of another key. The bucket needs the placement "single". */
+    /** Refuses a write whose fields equal those of another key. The bucket must be new and empty, or in one shard. */
     readonly unique?: boolean;
     /** Covers only the keys that begin with this prefix. */
     readonly prefix?: Key;
@@ -951,9 +951,9 @@ interface Condition<T> {
     readonly ifPresent?: true;
     /**
      * The version that the key must have, or null if the key must be absent. Undefined means no condition, so write
-     * `seen?.version ?? null`.
+     * `seen?.version ?? null`. A string is the decimal text that a version becomes in JSON.
      */
-    readonly ifVersion?: Version | null;
+    readonly ifVersion?: Version | string | null;
     readonly ifValue?: T;
 }
 /** Milliseconds from now, or a date. Give at most one of the fields. */
@@ -1293,7 +1293,7 @@ interface Snapshot extends AsyncDisposable {
 interface VersionsOptions extends CallOptions {
     readonly limit?: number;
     /** Returns only versions that are older than this one. */
-    readonly before?: Version;
+    readonly before?: Version | string;
 }
 interface KeyVersion<T> {
     readonly version: Version;
@@ -1374,7 +1374,7 @@ interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth {
      * attempts.
      */
     transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options?: CallOptions): Promise<R>;
-    /** Closes the database. Open calls may finish within their timeouts, and later calls reject. */
+    /** Closes the database. Open calls finish all their steps within their timeouts, and later calls reject. */
     close(): Promise<void>;
 }
 /** The cluster as one node sees it. */

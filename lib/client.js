@@ -1411,6 +1411,11 @@ function checkOptions(of, options) {
       warnOfUnknown(of, name);
   }
 }
+function mergedOptions(first, second) {
+  if (typeof second !== "object" || second === null)
+    return first;
+  return { ...first, ...Object.fromEntries(Object.entries(second).filter(([, value]) => value !== undefined)) };
+}
 function refuseVerify(options) {
   if (options?.verify)
     throw new InvalidArgumentError("only get, getMany, root and prove take the option verify");
@@ -1636,7 +1641,7 @@ function wireCondition(condition, values) {
   if (ifPresent === true)
     return { kind: "present" };
   if (ifVersion !== undefined)
-    return { kind: "version", version: checkedVersion(ifVersion) };
+    return { kind: "version", version: checkedVersion(ifVersion, "ifVersion") };
   return condition.ifValue === undefined ? ALWAYS : { kind: "value", value: values.encodeUnchecked(condition.ifValue) };
 }
 function integer(value) {
@@ -1648,10 +1653,11 @@ function integer(value) {
     return whole;
   throw new InvalidArgumentError(`${whole} does not fit into 64 bits`);
 }
-function checkedVersion(version) {
+function checkedVersion(given, name) {
+  const version = typeof given === "string" && /^\d{1,20}$/.test(given) ? BigInt(given) : given;
   if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
     return version;
-  throw new InvalidArgumentError("ifVersion is a version as `getVersioned` gives it, a bigint");
+  throw new InvalidArgumentError(`${name} is a version as \`getVersioned\` gives it: a bigint, or its decimal text`);
 }
 function checkedList(list, what) {
   if (Array.isArray(list))
@@ -3887,14 +3893,14 @@ class CallLimiter {
     else if (this.#count === 0)
       this.#idle?.();
   }
-  drained() {
-    if (this.#isIdle)
-      return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#idle = resolve;
-    });
+  async drained() {
+    while (!this.isIdle) {
+      await new Promise((resolve) => {
+        this.#idle = resolve;
+      });
+    }
   }
-  get #isIdle() {
+  get isIdle() {
     return this.#count === 0 && this.#waiters.size === 0;
   }
   #hasRoomFor(byteCount) {
@@ -3924,7 +3930,7 @@ class CallLimiter {
       this.#resumingCount += 1;
       waiter.finish(true);
     }
-    if (this.#isIdle)
+    if (this.isIdle)
       this.#idle?.();
   }
 }
@@ -4309,6 +4315,108 @@ var init_nodes = __esm(() => {
   init_node_pool();
 });
 
+// src/client/transport/open-calls.ts
+import { AsyncLocalStorage } from "node:async_hooks";
+
+class OpenCalls {
+  #context = new AsyncLocalStorage;
+  #calls = new Set;
+  #timeoutMs;
+  #isClosing = false;
+  #onEmpty = null;
+  constructor(timeoutMs) {
+    this.#timeoutMs = timeoutMs;
+  }
+  get current() {
+    if (this.#calls.size === 0)
+      return;
+    const call = this.#context.getStore();
+    return call !== undefined && this.#calls.has(call) ? call : undefined;
+  }
+  get isIdle() {
+    return this.#calls.size === 0;
+  }
+  get refusesRequests() {
+    return this.#isClosing && this.current === undefined;
+  }
+  run(options, steps, scope = "request") {
+    return this.refusesRequests ? steps() : this.resume(options, steps, scope);
+  }
+  async resume(options, steps, scope = "request") {
+    const idleMsMax = options?.timeoutMs ?? this.#timeoutMs;
+    const drainMsMax = scope === "call" ? idleMsMax : Number.POSITIVE_INFINITY;
+    const call = { parent: this.current, drainMsMax, idleMsMax, idleMs: 0, requestCount: 0, onAbandoned: null };
+    this.#calls.add(call);
+    try {
+      return await this.#context.run(call, steps);
+    } finally {
+      this.#remove(call);
+    }
+  }
+  requesting(request) {
+    return this.current === undefined ? request : counted(this.#enclosing(), request);
+  }
+  onAbandoned(release) {
+    const call = this.current;
+    if (call !== undefined)
+      call.onAbandoned = release;
+  }
+  noteCloser() {
+    for (const call of this.#enclosing())
+      call.idleMsMax = Math.min(call.idleMsMax, CLOSER_IDLE_MS);
+  }
+  async drained() {
+    this.#isClosing = true;
+    if (this.#calls.size === 0)
+      return;
+    let checkCount = 0;
+    const timer = setInterval(() => this.#abandonOverdue(++checkCount * CHECK_MS), CHECK_MS);
+    await new Promise((resolve) => {
+      this.#onEmpty = resolve;
+    });
+    clearInterval(timer);
+  }
+  #enclosing() {
+    const calls = [];
+    for (let call = this.current;call !== undefined; call = call.parent)
+      calls.push(call);
+    return calls;
+  }
+  #abandonOverdue(drainMs) {
+    for (const call of this.#calls) {
+      if (call.requestCount === 0)
+        call.idleMs += CHECK_MS;
+      if (call.idleMs <= call.idleMsMax && drainMs <= call.drainMsMax)
+        continue;
+      call.onAbandoned?.();
+      this.#remove(call);
+    }
+  }
+  #remove(call) {
+    call.parent = undefined;
+    call.onAbandoned = null;
+    if (!this.#calls.delete(call) || this.#calls.size > 0)
+      return;
+    if (!("Bun" in globalThis))
+      this.#context.disable();
+    this.#onEmpty?.();
+  }
+}
+async function counted(calls, request) {
+  for (const call of calls) {
+    call.requestCount += 1;
+    call.idleMs = 0;
+  }
+  try {
+    return await request;
+  } finally {
+    for (const call of calls)
+      call.requestCount -= 1;
+  }
+}
+var CHECK_MS = 50, CLOSER_IDLE_MS = 300;
+var init_open_calls = () => {};
+
 // src/client/transport/call-deadline.ts
 function onAbort(signal, run) {
   const listeners = known.get(signal) ?? listenTo(signal);
@@ -4346,7 +4454,7 @@ class CallDeadline {
     this.signal = signal;
     this.timeoutMs = timeoutMs;
     this.#endsAt = performance.now() + timeoutMs;
-    this.#timer = setTimeout(() => this.#end("timeout"), timeoutMs);
+    this.#timer = setTimeout(() => this.#timeOut(), timeoutMs);
     this.#unlisten = signal === null ? NOTHING : onAbort(signal, () => this.#end("abort"));
     if (signal?.aborted === true)
       this.#end("abort");
@@ -4379,6 +4487,13 @@ class CallDeadline {
     clearTimeout(this.#timer);
     this.#unlisten();
   }
+  #timeOut() {
+    const lateMs = performance.now() - this.#endsAt;
+    if (lateMs < PAUSE_MS_MIN)
+      this.#end("timeout");
+    else
+      this.#timer = setTimeout(() => this.#end("timeout"), Math.min(lateMs, GRACE_MS_MAX));
+  }
   #end(why) {
     if (this.over !== null)
       return;
@@ -4388,7 +4503,7 @@ class CallDeadline {
     run?.();
   }
 }
-var known, NOTHING = () => {
+var known, PAUSE_MS_MIN = 100, GRACE_MS_MAX = 1000, NOTHING = () => {
   return;
 };
 var init_call_deadline = __esm(() => {
@@ -4753,13 +4868,15 @@ class RetryingCaller {
   nodes;
   sessions;
   admission;
+  openCalls;
   #retrying;
   #closing = new AbortController;
-  #isClosed = false;
+  #closed = null;
   constructor(settings, open, retrying) {
     this.#retrying = retrying;
     this.settings = settings;
     this.admission = new CallLimiter(settings);
+    this.openCalls = new OpenCalls(settings.timeoutMs);
     this.routes = new Routes((bucket) => this.#askPlace(bucket));
     this.nodes = new Nodes(settings, open, (topology) => this.routes.learn(topology));
     this.sessions = new Sessions({ open: () => this.#openSession(), close: (session) => this.#closeSession(session) }, settings.sessionTtlMs);
@@ -4775,7 +4892,10 @@ class RetryingCaller {
     throw found ?? new UnavailableError(`no node has greeted within ${timeoutMs} ms`);
   }
   get isClosed() {
-    return this.#isClosed;
+    return this.openCalls.refusesRequests;
+  }
+  get isClosing() {
+    return this.#closed !== null;
   }
   closedError() {
     return new ShuttingDownError(`the database was closed ${CLOSINGS[this.closedBy ?? "close"]}`);
@@ -4791,8 +4911,11 @@ class RetryingCaller {
     }
     return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
   }
-  async perform(call, options, types) {
-    if (this.#isClosed)
+  perform(call, options, types) {
+    return this.openCalls.requesting(this.#perform(call, options, types));
+  }
+  async#perform(call, options, types) {
+    if (this.isClosed)
       throw this.closedError();
     if (call.kind === "admin")
       this.heldPops.release();
@@ -4822,13 +4945,16 @@ class RetryingCaller {
       return request;
     return this.routes.isLocal(bucket, level, isWrite) ? { ...request, level: "quorum" } : request;
   }
-  async close() {
-    if (this.#isClosed)
-      return;
+  close(last) {
+    this.#closed ??= this.#close(last);
+    return this.#closed;
+  }
+  async#close(last) {
     this.heldPops.release();
-    this.#isClosed = true;
     this.#closing.abort();
+    await this.openCalls.drained();
     await this.admission.drained();
+    await last?.();
     await this.sessions.close();
     this.nodes.close(() => this.closedError());
   }
@@ -4968,6 +5094,7 @@ var init_retrying_caller = __esm(() => {
   init_errors2();
   init_held_pops();
   init_nodes();
+  init_open_calls();
   init_call_deadline();
   init_retry_policy();
   init_routes();
@@ -5061,6 +5188,50 @@ async function inParallel(items, run) {
 }
 var PARALLEL_MAX = 256;
 
+// src/client/result-json.ts
+function jsonFields(result) {
+  return withToJson(result, fieldsAsJson);
+}
+function jsonItems(result) {
+  if (!Array.isArray(result))
+    return result;
+  for (const item of result)
+    jsonItems(item);
+  return result.some((item) => typeof item === "bigint") ? withToJson(result, () => result.map(textIfBigint)) : result;
+}
+function jsonMap(map) {
+  return withToJson(map, () => fieldsAsJson.call(Object.fromEntries(map)));
+}
+function jsonSet(set) {
+  return withToJson(set, () => [...set]);
+}
+function jsonCounts(counts) {
+  return withToJson(counts, () => {
+    const sums = new Map;
+    for (const [group, count] of counts)
+      sums.set(String(group), (sums.get(String(group)) ?? 0) + count);
+    return Object.fromEntries(sums);
+  });
+}
+function withToJson(result, value) {
+  if (Array.isArray(result) || result.constructor === Object)
+    Object.defineProperty(result, INSPECT, { value: plainCopy });
+  return Object.defineProperty(result, "toJSON", { value, writable: true, configurable: true });
+}
+function plainCopy() {
+  return Array.isArray(this) ? [...this] : { ...this };
+}
+function fieldsAsJson() {
+  return Object.fromEntries(Object.entries(this).map(([name, value]) => [name, textIfBigint(value)]));
+}
+function textIfBigint(value) {
+  return typeof value === "bigint" && !("toJSON" in BigInt.prototype) ? String(value) : value;
+}
+var INSPECT;
+var init_result_json = __esm(() => {
+  INSPECT = Symbol.for("nodejs.util.inspect.custom");
+});
+
 // src/client/batch.ts
 class WriteBatch {
   #calls;
@@ -5105,7 +5276,9 @@ class WriteBatch {
   }
   async commit(given = {}) {
     checkOptions("commit", given);
-    const { atomic, ...options } = given;
+    return await this.#calls.whole(given, () => this.#commit(given));
+  }
+  async#commit({ atomic, ...options }) {
     if (this.#isCommitted)
       throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
@@ -5189,8 +5362,11 @@ class WriteBatch {
         return withVersion({ kind: "done" }, reply.version);
       case "flag":
         return { kind: "deleted", existed: reply.value };
-      case "integer":
-        return withVersion({ kind: "number", value: sumLike(this.#steps[place]?.given, reply.value) }, reply.version);
+      case "integer": {
+        const value = sumLike(this.#steps[place]?.given, reply.value);
+        const result = withVersion({ kind: "number", value }, reply.version);
+        return typeof value === "bigint" ? jsonFields(result) : result;
+      }
       case "error":
         return { kind: "failed", error: errorFrom(reply) };
       default:
@@ -5222,6 +5398,7 @@ var init_batch = __esm(() => {
   init_keys();
   init_known_options();
   init_retry_policy();
+  init_result_json();
 });
 
 // src/client/transport/caller-frames.ts
@@ -5354,7 +5531,7 @@ class Walk {
       return null;
     const deadline = this.#caller.deadline(this.#options);
     try {
-      const page = await this.#page(deadline);
+      const page = await this.#caller.openCalls.requesting(this.#page(deadline));
       this.#passed(page);
       return page;
     } finally {
@@ -5396,6 +5573,8 @@ class Walk {
     }
   }
   async#open(preferred, avoided, deadline) {
+    if (this.#caller.isClosed)
+      throw this.#caller.closedError();
     const { nodes, settings } = this.#caller;
     const queue = ScanQueue.of(nodes);
     for (;; ) {
@@ -5579,6 +5758,9 @@ class KeyCalls {
   }
   get isInTransaction() {
     return false;
+  }
+  whole(options, steps) {
+    return this.caller.openCalls.run(options, steps);
   }
   read(operation, options, ...types) {
     this.caller.heldPops.release(operation.key);
@@ -5817,7 +5999,7 @@ var init_queue_taker = __esm(() => {
           deadline.release();
         }
       }
-      if (caller.isClosed)
+      if (caller.isClosing)
         throw caller.closedError();
       throw new CancelledError("the wait was aborted; nothing was taken", "safe", signal.reason);
     }
@@ -5882,7 +6064,7 @@ function hashOf(calls) {
     size: () => calls.read("hlen").then(Number),
     get: (field) => calls.read("hget", field).then(calls.decode),
     getMany: async (fields) => checkedList(fields, "fields").length === 0 ? [] : calls.read("hmget", ...fields).then(calls.decodeAll),
-    getAll: async () => new Map(await calls.read("hgetall").then(calls.decodePairs)),
+    getAll: async () => jsonMap(new Map(await calls.read("hgetall").then(calls.decodePairs))),
     has: (field) => calls.read("hexists", field).then(Boolean),
     set: (field, value) => setMany([[field, value]]).then(Boolean),
     setMany,
@@ -5917,7 +6099,7 @@ function setOf(calls) {
     add: (...members) => calls.writeEach("sadd", members),
     delete: (...members) => calls.writeEach("srem", members),
     has: (member) => calls.read("sismember", member).then(Boolean),
-    members: async () => new Set((await calls.read("smembers")).map(textOf)),
+    members: async () => jsonSet(new Set((await calls.read("smembers")).map(textOf))),
     pop: async (...given) => optional2(textOf)(await take({ name: "spop" }, given)),
     [Symbol.asyncIterator]: () => calls.scan("sscan", (items) => items.map(textOf))
   };
@@ -5975,7 +6157,7 @@ function groupOf(calls, name) {
       return streamEntries(calls, streams?.[1] ?? null);
     },
     acknowledge: (...ids) => calls.writeEach("xack", ids, name),
-    async claim(consumer, idleMs, limit = 1) {
+    claim: (consumer, idleMs, limit = 1) => calls.whole(async () => {
       for (let cursor = "0-0";; ) {
         const [next, claimed] = await calls.write("xautoclaim", [
           name,
@@ -5989,7 +6171,7 @@ function groupOf(calls, name) {
         if (claimed.length > 0 || cursor === "0-0")
           return streamEntries(calls, claimed);
       }
-    }
+    })
   };
 }
 async function unread(send, name) {
@@ -6031,6 +6213,7 @@ var init_collections = __esm(() => {
   init_known_options();
   init_caller_frames();
   init_queue_taker();
+  init_result_json();
   REPLIES2 = ["done", "absent", "integer", "value", "list"];
   CollectionCalls = class CollectionCalls {
     static {
@@ -6068,9 +6251,16 @@ var init_collections = __esm(() => {
     }
     async writeValues(name, before, values, names) {
       const encoded = values.map((value) => this.#values.encode(value));
-      const all = this.#values.mayBeAsynchronous ? await Promise.all(encoded) : encoded;
-      const args = all.flatMap((value, i) => names ? [checkedText(names[i]), value] : [value]);
-      return await this.#write(name, [...before, ...args], this.#options);
+      const send = (all) => {
+        const args = all.flatMap((value, i) => names ? [checkedText(names[i]), value] : [value]);
+        return this.#write(name, [...before, ...args], this.#options);
+      };
+      if (encoded.every((value) => value instanceof Uint8Array))
+        return await send(encoded);
+      return await this.whole(async () => send(await Promise.all(encoded)));
+    }
+    whole(steps) {
+      return this.#calls.whole(this.#options, steps);
     }
     decode = async (stored, place = "") => {
       try {
@@ -6157,7 +6347,8 @@ class BucketIndexes {
     if (this.#codecName === "structured")
       throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
-    const index = await this.createFrom(checkedText(name), wireOptions(definition), given);
+    const build = () => this.createFrom(checkedText(name), wireOptions(definition), given);
+    const index = await this.#caller.openCalls.run(given, build, "call");
     const subject = `the index ${JSON.stringify(name)} of bucket ${this.#bucket}`;
     if (index.warning !== undefined)
       warnOnce(subject, `EnvelopeDB: in ${subject}, ${index.warning}`);
@@ -6276,7 +6467,7 @@ function scanEntries(pages, values, options) {
   let queuedCount = 0;
   const entryOf = (stored, value) => {
     const entry = valueEntry(values, stored, value);
-    return versions ? Object.assign(entry, { version: stored.version }) : entry;
+    return versions ? jsonFields(Object.assign(entry, { version: stored.version })) : entry;
   };
   const nextEntry = () => {
     const stored = page[place++];
@@ -6359,8 +6550,10 @@ async function scanPage(pages, values, given) {
         return { entries, cursor: cursorOf(entries.at(-1).keyBytes, isReverse) };
       if (options.keysOnly === true)
         entries.push(keyEntry(values, entry));
-      else
-        entries.push(valueEntry(values, entry, await decodedValue(values, entry)));
+      else {
+        const value = decodedValue(values, entry);
+        entries.push(valueEntry(values, entry, value instanceof Promise ? await value : value));
+      }
     }
   }
   return { entries, cursor: null };
@@ -6442,6 +6635,7 @@ var init_ranges = __esm(() => {
   init_caller_frames();
   init_retrying_caller();
   init_key_types();
+  init_result_json();
 });
 
 // src/client/find/queries.ts
@@ -6477,6 +6671,7 @@ var init_queries = __esm(() => {
   init_caller_frames();
   init_retrying_caller();
   init_query_json();
+  init_result_json();
   BucketQuery = class BucketQuery {
     [Symbol.toStringTag] = "Query";
     #calls;
@@ -6532,7 +6727,7 @@ var init_queries = __esm(() => {
         const value = /^-?\d+$/.test(json) && !Number.isSafeInteger(Number(json)) ? BigInt(json) : JSON.parse(json);
         counts.set(value, (counts.get(value) ?? 0) + count);
       }
-      return counts;
+      return jsonCounts(counts);
     }
     async#page() {
       const options = this.#checked();
@@ -6670,7 +6865,7 @@ class BucketLedger {
       }
     } catch (cause) {
       refuseAborted(options);
-      if (follow && hasBegun && caller.isClosed)
+      if (follow && hasBegun && caller.isClosing)
         return;
       throw cause instanceof EnvelopeError && cause.name === "EnvelopeError" ? errorOf(cause.code, cause.message) : cause;
     }
@@ -6962,7 +7157,10 @@ async function fetchDocument(calls, key, options, challenge) {
     throw new ProofError(`the ledger had ${challenge.since} records, but the node says: ${cause.message}`, { cause });
   }
 }
-async function fetchVerified(calls, key, options, takesNewOrigin = false) {
+function fetchVerified(calls, key, options, takesNewOrigin = false) {
+  return calls.whole(options, () => verifyInTurn(calls, key, options, takesNewOrigin));
+}
+async function verifyInTurn(calls, key, options, takesNewOrigin) {
   calls.requirePresent();
   const { caller, bucket } = calls;
   const { heads, advancing } = caller.settings.trust;
@@ -7060,17 +7258,12 @@ var init_proof_calls = __esm(() => {
 // src/client/past/past-calls.ts
 function pointOf(time) {
   if (typeof time === "bigint")
-    return { kind: "version", value: checkedVersion2(time) };
+    return { kind: "version", value: checkedVersion(time, "a bigint as a moment") };
   const ms = time instanceof Date ? time.getTime() : time;
   if (typeof ms !== "number" || !Number.isSafeInteger(Math.floor(ms)) || ms < 0) {
     throw new InvalidArgumentError("a moment is a Date or milliseconds since 1970, or a version");
   }
   return { kind: "time", value: BigInt(Math.floor(ms)) };
-}
-function checkedVersion2(version) {
-  if (typeof version === "bigint" && BigInt.asUintN(64, version) === version)
-    return version;
-  throw new InvalidArgumentError("a version is a bigint of 64 bits without a sign");
 }
 function timeOfVersion(version) {
   return new Date(Number(version >> 16n));
@@ -7080,6 +7273,7 @@ var init_past_calls = __esm(() => {
   init_retrying_caller();
   init_errors2();
   init_key_calls();
+  init_keys();
   init_known_options();
   init_retry_policy();
   init_scan();
@@ -7133,7 +7327,7 @@ async function* keyVersions(calls, values, given, options) {
   let limit = options.limit ?? Number.MAX_SAFE_INTEGER;
   if (!Number.isSafeInteger(limit) || limit < 1)
     throw new InvalidArgumentError("limit is a whole number from 1");
-  let before = checkedVersion2(options.before ?? 0n);
+  let before = checkedVersion(options.before ?? 0n, "before");
   const call = {
     kind: "read",
     byteCount: key.length,
@@ -7145,7 +7339,7 @@ async function* keyVersions(calls, values, given, options) {
     for (const { version = 0n, change, value: stored, expiryMs, keyType } of entries) {
       const deleted = change === "deleted";
       const value = deleted || keyType !== undefined ? undefined : await values.decode(stored, key);
-      yield withKeyType({ version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) }, keyType);
+      yield jsonFields(withKeyType({ version, time: timeOfVersion(version), deleted, value, expiresAt: dateOf(expiryMs) }, keyType));
       before = version;
     }
     limit = isLast || entries.length === 0 ? 0 : limit - entries.length;
@@ -7175,6 +7369,7 @@ var init_history = __esm(() => {
   init_read_many();
   init_past_calls();
   init_key_types();
+  init_result_json();
 });
 
 // src/client/past/past-bucket.ts
@@ -7191,7 +7386,7 @@ function pastBucket(reader, calls, values) {
     path: (key, path, options) => reader.path(key, path, options),
     call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: (options = {}) => scanEntries(pages, values, options),
-    scanPage: (options = {}) => scanPage(pages, values, options),
+    scanPage: (options = {}) => calls.whole(options, () => scanPage(pages, values, options)),
     count: (options) => calls.count(options)
   };
 }
@@ -7395,6 +7590,8 @@ async function update(bucket, caller, given, change, options) {
   checkOptions("update", options);
   if (typeof change !== "function")
     throw new InvalidArgumentError("update needs a function that gives the new value");
+  if (caller.isClosed)
+    throw caller.closedError();
   const key = copiedKey(given);
   const expiry = wireExpiry(options).kind === "none" ? { keepTtl: true } : {};
   const { signal, traceparent } = options;
@@ -7404,8 +7601,12 @@ async function update(bucket, caller, given, change, options) {
   LAST_UPDATES.set(caller, lastUpdates);
   const name = `${bucket.name}/${key.join()}`;
   const earlier = lastUpdates.get(name);
-  const ended = Promise.withResolvers();
-  lastUpdates.set(name, ended.promise);
+  let end = () => {
+    return;
+  };
+  const ended = new Promise((resolve) => end = resolve);
+  lastUpdates.set(name, ended);
+  caller.openCalls.onAbandoned(end);
   try {
     if (earlier !== undefined)
       await deadline.race(earlier);
@@ -7429,8 +7630,8 @@ async function update(bucket, caller, given, change, options) {
     }
   } finally {
     deadline.release();
-    ended.resolve();
-    if (lastUpdates.get(name) === ended.promise)
+    end();
+    if (lastUpdates.get(name) === ended)
       lastUpdates.delete(name);
   }
 }
@@ -7480,7 +7681,7 @@ class Values {
     return checkedBytes(this.#codec.encode(value));
   }
   keyOf(key) {
-    return this.#hasTuples ? decodeTuple(key) : keyText(key);
+    return this.#hasTuples ? jsonItems(decodeTuple(key)) : keyText(key);
   }
   decode(stored, key, isOwned = false) {
     try {
@@ -7541,6 +7742,7 @@ var init_values = __esm(() => {
   init_errors2();
   init_keys();
   init_known_options();
+  init_result_json();
   FIRST_MESSAGES = new WeakMap;
 });
 
@@ -7562,10 +7764,10 @@ class WatchPages {
     this.#since = request.since;
   }
   get isEnded() {
-    return this.#ended.signal.aborted || this.#caller.isClosed;
+    return this.#ended.signal.aborted || this.#caller.isClosing;
   }
   async begin() {
-    if (this.#caller.isClosed)
+    if (this.#caller.isClosing)
       throw this.#caller.closedError();
     const page = await this.#connect(null);
     if (page instanceof Error)
@@ -7688,6 +7890,7 @@ var init_watcher = __esm(() => {
   init_watch_pages();
   init_key_types();
   init_ranges();
+  init_result_json();
   BucketWatcher = class BucketWatcher {
     ready;
     token;
@@ -7749,7 +7952,7 @@ var init_watcher = __esm(() => {
             this.token = change.token;
             if (this.#tupleEnd !== null && change.key[this.#tupleEnd] === TUPLE_ESCAPE)
               continue;
-            yield await this.#eventOf(change);
+            yield jsonFields(await this.#eventOf(change));
           }
           if (page.changes.length === 0)
             this.token = page.token;
@@ -7808,6 +8011,7 @@ var init_bucket = __esm(() => {
   init_update();
   init_values();
   init_watcher();
+  init_result_json();
   TypedBucket = class TypedBucket extends QueriedBucket {
     static {
       addCallerFrames(TypedBucket.prototype, ["get", "put"]);
@@ -7850,9 +8054,9 @@ var init_bucket = __esm(() => {
       if (!wantsVerification(options))
         return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
       const values = [];
-      await inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+      await this.calls.whole(options, () => inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
         values[i] = await this.get(key, options);
-      });
+      }));
       return values;
     }
     getManyVersioned(keys, options = {}) {
@@ -7862,7 +8066,7 @@ var init_bucket = __esm(() => {
       checkOptions(of, options);
       const isVersioned = of === "key";
       const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
-      return readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode);
+      return this.calls.whole(options, () => readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode));
     }
     async has(key, options = {}) {
       checkOptions("read", options);
@@ -7876,7 +8080,7 @@ var init_bucket = __esm(() => {
       if (reply.type === "absent")
         return;
       const { valueBytes, version, expiryMs } = reply;
-      return { valueBytes, version, expiresAt: dateOf(expiryMs) };
+      return jsonFields({ valueBytes, version, expiresAt: dateOf(expiryMs) });
     }
     async ttl(key, options = {}) {
       checkOptions("read", options);
@@ -7898,10 +8102,10 @@ var init_bucket = __esm(() => {
       return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
     }
     scanPage(options = {}) {
-      return scanPage((range) => this.pages(range), this.values, options);
+      return this.calls.whole(options, () => scanPage((range) => this.pages(range), this.values, options));
     }
     count(options = {}) {
-      return countKeys(this.calls, (range) => this.pages(range), options);
+      return this.calls.whole(options, () => countKeys(this.calls, (range) => this.pages(range), options));
     }
     at(time) {
       const point = pointOf(time);
@@ -7934,8 +8138,8 @@ var init_bucket = __esm(() => {
       checkOptions("key", options);
       const call = { type: "call", key: keyBytes(key), name: "add" };
       const encoded = this.values.encode(value);
-      const stored = encoded instanceof Uint8Array ? encoded : await encoded;
-      const reply = await this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+      const send = (stored) => this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+      const reply = await (encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send)));
       return reply.type === "integer" ? Number(reply.value) : undefined;
     }
     async put(key, value, options = {}) {
@@ -7947,7 +8151,8 @@ var init_bucket = __esm(() => {
       }
     }
     update(key, change, options = {}) {
-      return update(this, this.calls.caller, key, change, options);
+      const { caller } = this.calls;
+      return caller.openCalls.run(options, () => update(this, caller, key, change, options), "call");
     }
     setPath(key, path, value, options = {}) {
       return setPath(this.calls, key, path, value, options);
@@ -7956,7 +8161,8 @@ var init_bucket = __esm(() => {
       return new BucketSchemas(this.calls, this.values);
     }
     migrate(change, options = {}) {
-      return migrate(new TypedBucket(this.calls, new Values({ codec: bytes })), this.values, change, options);
+      const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
+      return this.calls.whole(options, () => migrate(stored, this.values, change, options));
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
@@ -7964,7 +8170,7 @@ var init_bucket = __esm(() => {
     }
     async putMany(entries, options = {}) {
       checkOptions("putMany", options);
-      await inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options));
+      await this.calls.whole(options, () => inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)));
     }
     async delete(key, options = {}) {
       return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
@@ -7976,14 +8182,14 @@ var init_bucket = __esm(() => {
     async deleteMany(keys, options = {}) {
       checkOptions("key", options);
       let count = 0;
-      await inParallel(checkedList(keys, "keys"), async (key) => {
+      await this.calls.whole(options, () => inParallel(checkedList(keys, "keys"), async (key) => {
         if (await this.delete(key, options))
           count += 1;
-      });
+      }));
       return count;
     }
     async clear(options = {}) {
-      return await clearKeys((range) => this.pages(range), this, options);
+      return await this.calls.whole(options, () => clearKeys((range) => this.pages(range), this, options));
     }
     async append(key, piece, options = {}) {
       checkOptions("key", options);
@@ -8008,7 +8214,7 @@ var init_bucket = __esm(() => {
       checkOptions("key", options);
       const list = checkedList(args, "args").map(argumentBytes);
       const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
-      return callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list"));
+      return jsonItems(callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list")));
     }
     watch(target, options = {}) {
       return new BucketWatcher(this.calls, this.values, target, options);
@@ -8041,7 +8247,7 @@ var init_bucket = __esm(() => {
         return this.calls.send(operation, !returnOld, options, types);
       };
       const encoded = this.values.encode(value);
-      return encoded instanceof Uint8Array ? send(encoded) : encoded.then(send);
+      return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send));
     }
     #delete(key, options, returnOld) {
       checkOptions("delete", options);
@@ -8049,7 +8255,7 @@ var init_bucket = __esm(() => {
       return { type: "delete", key: keyBytes(key), condition, returnOld };
     }
     async#versioned({ value, version, expiryMs }, key) {
-      return { value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) };
+      return jsonFields({ value: await this.values.decode(value, key), version, expiresAt: dateOf(expiryMs) });
     }
   };
 });
@@ -8163,6 +8369,7 @@ var init_held_snapshot = __esm(() => {
   init_values();
   init_past_bucket();
   init_past_calls();
+  init_result_json();
   HeldSnapshot = class HeldSnapshot {
     version;
     time;
@@ -8183,7 +8390,7 @@ var init_held_snapshot = __esm(() => {
     static async take(caller, options, open) {
       checkOptions("call", options);
       const call = plainCall("read", { type: "takeSnapshot", leaseMs: LEASE_MS });
-      return new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open);
+      return jsonFields(new HeldSnapshot(caller, await caller.perform(call, options, ["snapshot"]), open));
     }
     bucket(name, options = {}) {
       const values = new Values(options);
@@ -8210,12 +8417,13 @@ var init_held_snapshot = __esm(() => {
     async#renew() {
       const { version, id } = this.#taken;
       const error = await this.#send({ type: "renewSnapshot", version, id, leaseMs: LEASE_MS }, RENEW_MS);
-      if (error?.code === "HISTORY_GONE" || this.#caller.isClosed)
+      if (error?.code === "HISTORY_GONE")
         await this.close();
     }
     async#send(request, timeoutMs) {
       try {
-        await this.#caller.perform(plainCall("read", request, this.#taken.node), { timeoutMs }, ["done"]);
+        const call = plainCall("read", request, this.#taken.node);
+        await this.#caller.openCalls.resume({ timeoutMs }, () => this.#caller.perform(call, { timeoutMs }, ["done"]));
         return null;
       } catch (cause) {
         if (cause instanceof EnvelopeError)
@@ -8233,10 +8441,12 @@ class TransactionAttempt {
   failure = null;
   hasWritten = false;
   #traceparent;
+  #openCalls;
   #last = Promise.resolve();
   #open = null;
   #isClosed = false;
-  constructor(channel, transaction, traceparent) {
+  constructor(channel, transaction, traceparent, openCalls) {
+    this.#openCalls = openCalls;
     this.#traceparent = traceparent;
     this.channel = channel;
     this.head = { deadlineMs: 0, transaction };
@@ -8261,6 +8471,10 @@ class TransactionAttempt {
     this.#isClosed = true;
     this.#open = null;
     await this.#last;
+  }
+  abort(failure) {
+    this.failure ??= failure;
+    this.send({ type: "rollback", ...this.head });
   }
   async send(request) {
     for (;; ) {
@@ -8304,7 +8518,7 @@ class TransactionAttempt {
   async#reply(request, type) {
     if (this.failure !== null)
       throw this.failure;
-    const outcome = await this.send(request);
+    const outcome = await this.#openCalls.requesting(this.send(request));
     if (outcome.kind === "lost")
       throw nodeLost(outcome.reason);
     if (outcome.reply.type === "error")
@@ -8483,8 +8697,6 @@ class Transactions {
   #caller;
   #admission;
   #lastNumber = 0;
-  #openCount = 0;
-  #closed = null;
   constructor(caller) {
     this.#caller = caller;
     this.#admission = new CallLimiter({ ...caller.settings, pendingMax: TRANSACTIONS_OF_CONNECTION_MAX });
@@ -8493,38 +8705,36 @@ class Transactions {
     checkOptions("call", options);
     if (typeof work !== "function")
       throw new InvalidArgumentError("a transaction is a function");
-    if (this.#closed !== null)
+    if (this.#caller.isClosed)
       throw this.#caller.closedError();
     const { timeoutMs = Math.min(this.#caller.settings.timeoutMs, TRANSACTION_MS_MAX) } = options;
     if (timeoutMs > TRANSACTION_MS_MAX)
       throw new InvalidArgumentError(`timeoutMs of a transaction is at most ${TRANSACTION_MS_MAX}`);
     const deadline = this.#caller.deadline({ ...options, timeoutMs });
     let isAdmitted = false;
-    this.#openCount += 1;
     try {
       isAdmitted = this.#admission.enters(0) || await this.#admission.waits(0, deadline);
       return await this.#repeat(work, deadline);
     } finally {
-      this.#openCount -= 1;
       deadline.release();
       if (isAdmitted)
         this.#admission.leave(0);
     }
   }
-  close() {
-    this.#closed ??= this.#openCount === 0 ? this.#caller.close() : this.#admission.drained().then(() => this.#caller.close());
-    return this.#closed;
-  }
   async#repeat(work, deadline) {
+    const { openCalls } = this.#caller;
     const number = ++this.#lastNumber;
     let channel = null;
     let last = null;
     let outages = 0;
     let runs = 0;
     while (deadline.over === null) {
+      if (this.#caller.isClosed)
+        throw this.#caller.closedError();
       if (channel === null || last === null || !CONTENTION.has(last.code))
         channel = await this.#caller.channel(null, channel, deadline);
-      const attempt = new TransactionAttempt(channel, number, deadline.traceparent);
+      const attempt = new TransactionAttempt(channel, number, deadline.traceparent, openCalls);
+      openCalls.onAbandoned(() => attempt.abort(this.#caller.closedError()));
       const ending = await this.#attempt(attempt, () => work(new AttemptView(this.#caller, attempt, ++runs)), deadline);
       if ("value" in ending && attempt.hasWritten)
         return ending.value;
@@ -8554,7 +8764,7 @@ class Transactions {
     if (ending === null)
       attempt.failure = tooLate(deadline, null);
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
-      attempt.failure = await commit(this.#caller, attempt, deadline);
+      attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
     return attempt.failure === null ? ending : { failure: attempt.failure };
   }
@@ -8649,6 +8859,7 @@ var init_channel_database = __esm(() => {
   init_held_snapshot();
   init_transactions();
   init_values();
+  init_result_json();
   ChannelDatabase = class ChannelDatabase {
     static {
       addCallerFrames(ChannelDatabase.prototype);
@@ -8672,7 +8883,7 @@ var init_channel_database = __esm(() => {
       return new TypedBucket(new KeyCalls(this.#caller, name, options), values);
     }
     snapshot(options = {}) {
-      return HeldSnapshot.take(this.#caller, options, this.#snapshots);
+      return this.#caller.openCalls.run(options, () => HeldSnapshot.take(this.#caller, options, this.#snapshots));
     }
     async status(options = {}) {
       const [status, known] = await Promise.all([
@@ -8688,7 +8899,7 @@ var init_channel_database = __esm(() => {
           isConnected
         })),
         leaders: leaders.map((place) => members[place]?.name ?? null),
-        figures: new Map(status.figures)
+        figures: jsonMap(new Map(status.figures))
       };
     }
     grow(shardCount, options = {}) {
@@ -8699,11 +8910,12 @@ var init_channel_database = __esm(() => {
       return fetchTrust(this.#caller, options);
     }
     transaction(work, options = {}) {
-      return this.#transactions.run(work, options);
+      return this.#caller.openCalls.run(options, () => this.#transactions.run(work, options));
     }
     async close() {
       this.#caller.closedBy ??= "close";
-      await Promise.all([...Array.from(this.#snapshots, (snapshot) => snapshot.close()), this.#transactions.close()]);
+      this.#caller.openCalls.noteCloser();
+      await this.#caller.close(() => Promise.all(Array.from(this.#snapshots, (snapshot) => snapshot.close())));
     }
     [Symbol.asyncDispose]() {
       this.#caller.closedBy ??= "using";
@@ -8723,6 +8935,9 @@ var init_channel_database = __esm(() => {
     }
     async create(name, given = {}) {
       checkOptions("buckets.create", given);
+      await this.#caller.openCalls.run(given, () => this.#create(name, given));
+    }
+    async#create(name, given) {
       const settings = settingsIn(given, BUCKET_SETTINGS);
       const needed = settingsWhere(settings, (row, value) => isSet(row, value) || isLimit(row));
       const isPlain = settings.integrity === "none" || settings.placement === "spread";
@@ -8873,11 +9088,11 @@ init_errors2();
 init_keys();
 init_known_options();
 init_settings();
-async function connect(target, more = {}) {
+async function connect(target, more) {
   const isUrl = typeof target === "string" || target instanceof URL;
-  if (isUrl)
+  if (isUrl && more !== undefined)
     checkOptions("connect", more);
-  const options = isUrl ? optionsOfUrl(String(target), more) : target;
+  const options = isUrl ? optionsOfUrl(String(target), more ?? {}) : mergedOptions(target, more);
   checkOptions("connect", options);
   if (options.tls !== undefined)
     checkOptions("tls", options.tls);

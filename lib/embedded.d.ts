@@ -294,6 +294,11 @@ interface EmbeddedDatabase extends Database {
      * calls continue meanwhile, and `close` waits for it.
      */
     backup(location: string, options?: BackupOptions): Promise<BackupInfo>;
+    /**
+     * Rewrites all tables, as MERGE does. That frees the space of all deleted, expired and overwritten data that nothing
+     * holds. Other calls continue meanwhile, and `close` waits for it.
+     */
+    compact(): Promise<void>;
 }
 
 /** The public types of `salvage`: its options, its summary, and the lines of its report. */
@@ -309,7 +314,8 @@ interface SalvageOptions {
 }
 /**
  * - `lost`: the value of a key is gone.
- * - `range`: keys from `from` up to, and without, `to` may be missing. A null bound is the end of the bucket.
+ * - `range`: keys from `from` up to, and without, `to` may be missing. A null bound is the end of the bucket. If a
+ *   whole table may be missing, the keys that are kept may also be outdated.
  * - `doubtful`: a key may be older than its last write, may have been deleted, or was computed from such a key.
  * - `collection`: a collection lacks pages, and is left out.
  * - `transaction`: a transaction over shards may be incomplete.
@@ -353,8 +359,9 @@ interface SalvageSummary {
  * open, with FOREIGN_DIRECTORY if it belongs to a node of a cluster, with CORRUPTION (and the file and offset) if it is
  * damaged, and with CONFIG for invalid settings or a missing or wrong key.
  */
-declare function open(path: string, options?: Omit<DatabaseOptions, "path">): Promise<EmbeddedDatabase>;
+declare function open(path: DatabaseOptions | string, options?: Omit<DatabaseOptions, "path">): Promise<EmbeddedDatabase>;
 declare function open(options: DatabaseOptions | string): Promise<EmbeddedDatabase>;
+declare function open(options: DatabaseOptions): Promise<EmbeddedDatabase>;
 /**
  * Writes a new database from whatever can still be read in a damaged one, which stays unchanged. The report names what
  * is lost or doubtful. The work blocks the calling thread. Rejects with DIRECTORY_IN_USE if the damaged database is

@@ -76,6 +76,8 @@ function fieldsIn(stat) {
 }
 var BEHIND_OTHERS = 10;
 function lowerPriority() {
+  if (process.platform !== "linux")
+    return;
   try {
     setPriority(0, BEHIND_OTHERS);
   } catch {}
@@ -659,6 +661,176 @@ function groupRightsIn(directory) {
 function hasChosenGroup({ mode, gid }) {
   return (mode & SETGID) !== 0 || gid !== process.getegid?.();
 }
+// package.json
+var package_default = {
+  name: "envelopedb",
+  version: "0.3.0",
+  description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
+  license: "MIT",
+  type: "module",
+  bin: {
+    envelopedb: "src/main.ts",
+    edb: "src/main.ts"
+  },
+  exports: {
+    ".": {
+      types: "./lib/embedded.d.ts",
+      bun: "./src/embedded.ts",
+      default: "./lib/needs-bun.js"
+    },
+    "./client": {
+      types: "./lib/client.d.ts",
+      bun: "./src/client.ts",
+      default: "./lib/client.js"
+    },
+    "./verify": {
+      types: "./lib/verify.d.ts",
+      bun: "./src/verify.ts",
+      default: "./lib/verify.js"
+    },
+    "./package.json": "./package.json"
+  },
+  files: [
+    "src",
+    "!src/console",
+    "workers",
+    "lib",
+    "packaging/generated",
+    "examples",
+    "docs"
+  ],
+  engines: {
+    bun: ">=1.4.4",
+    node: ">=20"
+  },
+  scripts: {
+    node: "bun src/main.ts node",
+    cluster: "bun src/main.ts cluster",
+    config: "bun src/main.ts config",
+    certs: "bun src/main.ts certs",
+    keygen: "bun src/main.ts keygen",
+    rekey: "bun src/main.ts rekey",
+    cli: "bun src/main.ts cli",
+    import: "bun src/main.ts import",
+    export: "bun src/main.ts export",
+    backup: "bun src/main.ts backup",
+    restore: "bun src/main.ts restore",
+    bench: "BUN_JSC_useFTLJIT=0 BUN_JSC_jitPolicyScale=0.3 bun src/main.ts bench",
+    tune: "bun src/main.ts tune",
+    top: "bun src/main.ts top",
+    explore: "bun src/main.ts explore",
+    doctor: "bun src/main.ts doctor",
+    inspect: "bun src/main.ts inspect",
+    verify: "bun src/main.ts verify",
+    salvage: "bun src/main.ts salvage",
+    audit: "bun src/main.ts audit",
+    ledger: "bun src/main.ts ledger",
+    trust: "bun src/main.ts trust",
+    precompile: "bun src/main.ts precompile",
+    completion: "bun src/main.ts completion",
+    sim: "BUN_JSC_useWasmFastMemory=0 bun src/main.ts sim",
+    soak: "bun test/soak/main.ts",
+    build: "bun packaging/build.ts program",
+    "build:lib": "bun packaging/build.ts lib",
+    "build:client": "bun packaging/build.ts client",
+    "build:kernel": "bun packaging/build.ts kernel",
+    "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
+    "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
+    "test:long": "bun run test:full test/bench/ .long.test",
+    "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
+    "test:planted": "bun run test:full --parallel planted-bugs",
+    "test:tour": "bun test ./test/docs/tour.ts",
+    "test:package": "bun run test:full test/package/",
+    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/salvage/campaign",
+    "test:sdk": "bun sdk/contract/main.ts",
+    "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
+    "test:job-queues": "bun test/foreign/job-queues/main.ts",
+    "test:sentinel-clients": "bun test/foreign/sentinel-clients/main.ts",
+    "test:cluster-clients": "bun test/foreign/cluster-clients/main.ts",
+    check: "bun check --no-script && bun check --no-script -p src/console",
+    format: "biome format --write .",
+    lint: "biome lint . && biome format ."
+  },
+  dependencies: {
+    "@aws-sdk/credential-provider-node": "3.973.2",
+    "@bufbuild/protobuf": "2.17.0",
+    "@connectrpc/connect": "2.3.2",
+    "@msgpack/msgpack": "3.1.3",
+    "@peculiar/x509": "2.2.0",
+    "@smithy/core": "^3.43.3",
+    "bloom-filters": "3.0.4",
+    commander: "14.0.3",
+    "crc-32": "1.2.2",
+    "csv-parse": "7.0.3",
+    "es-toolkit": "1.39.10",
+    "hdr-histogram-js": "3.0.1",
+    ink: "6.8.0",
+    jose: "6.2.17",
+    pino: "10.4.0",
+    "preact-for-console": "npm:preact@11.3.0",
+    react: "19.3.1",
+    "reflect-metadata": "0.2.2",
+    uplot: "1.6.32",
+    zod: "4.6.7"
+  },
+  devDependencies: {
+    "@biomejs/biome": "2.6.8",
+    "@bufbuild/protoc-gen-es": "2.17.0",
+    "@connectrpc/connect-node": "2.3.2",
+    "@grafana/schema": "13.2.3",
+    "@grpc/grpc-js": "1.14.7",
+    "@grpc/proto-loader": "0.8.1",
+    "@keyv/redis": "5.1.6",
+    "@redis/client": "6.3.1",
+    "@seriousme/openapi-schema-validator": "2.11.0",
+    "@sinclair/typebox": "0.34.52",
+    "@socket.io/redis-adapter": "8.3.0",
+    "@types/react": "19.3.4",
+    ajv: "8.20.0",
+    assemblyscript: "0.28.20",
+    "axe-core": "4.14.1",
+    bullmq: "6.9.0",
+    bun: "1.4.4",
+    "bun-types": "1.4.4",
+    "cache-manager": "7.2.9",
+    "connect-redis": "11.0.0",
+    "dockerfile-utils": "0.16.3",
+    "express-session": "1.19.0",
+    "fast-check": "4.10.2",
+    ioredis: "6.0.0",
+    "openapi-fetch": "0.17.0",
+    "openapi-typescript": "7.13.0",
+    "playwright-core": "1.66.1",
+    preact: "11.3.0",
+    "rate-limit-redis": "6.0.1",
+    "rate-limiter-flexible": "11.6.2",
+    redis: "6.3.1",
+    "redis-semaphore": "5.8.0",
+    redlock: "4.2.0",
+    rollup: "4.71.1",
+    "rollup-plugin-dts": "6.5.1",
+    s3rver: "3.7.1",
+    "socket.io": "4.8.4",
+    "socket.io-client": "4.8.4",
+    tinybench: "6.2.3",
+    "types-node-20": "npm:@types/node@20.19.43",
+    "types-node-24": "npm:@types/node@24.19.5",
+    typescript: "5.9.3",
+    "typescript-7": "npm:typescript@7.1.2"
+  },
+  overrides: {
+    "msgpackr-extract": "0.0.0"
+  }
+};
+
+// src/env/platform.ts
+var BUN_VERSION_MIN = package_default.engines.bun.replace(">=", "");
+function requireDataDirectories() {
+  if (process.platform !== "win32")
+    return;
+  const advice = 'run EnvelopeDB in WSL (the Windows Subsystem for Linux). The client and ":memory:" need no directory';
+  throw new EnvelopeError("CONFIG", `data directories do not work on Windows; ${advice}`);
+}
 
 // src/env/disk/directory-lock.ts
 var LOCK_FILE = "LOCK";
@@ -672,6 +844,7 @@ var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
 var READER = "a process that reads it";
 function lockDirectory(directory) {
+  requireDataDirectories();
   const path = join3(directory, LOCK_FILE);
   for (let attempt = 1;; attempt++) {
     const fd = openSync4(path, "a+", modeOfNewFile(directory));
@@ -689,6 +862,7 @@ function lockDirectory(directory) {
   }
 }
 function lockForReading(directory) {
+  requireDataDirectories();
   requireNoHolder(directory);
   requireNoEarlierRelease(directory);
   const path = join3(directory, LOCK_FILE);
@@ -827,15 +1001,17 @@ import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
 var MADV_DONTNEED = 4;
-var PAGE_BYTES = 4096;
 var PAGE_BYTES_MAX = 64 * 1024;
-var ADVICE = { madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 } };
+var ADVICE = {
+  madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 },
+  getpagesize: { args: [], returns: FFIType3.i32 }
+};
 var adviser;
 function adviseScattered(view) {
   advise(view, 0, view.length, MADV_RANDOM);
 }
 function adviseNeeded(view, start, end) {
-  const first = start - start % PAGE_BYTES;
+  const first = start - start % (library2()?.getpagesize() ?? PAGE_BYTES_MAX);
   advise(view, first, end - first, MADV_WILLNEED);
 }
 function adviseUnneeded(view) {
@@ -846,10 +1022,13 @@ function adviseUnneeded(view) {
   advise(view, start, byteCount - byteCount % PAGE_BYTES_MAX, MADV_DONTNEED);
 }
 function advise(view, start, byteCount, advice) {
+  if (view.length > 0)
+    library2()?.madvise(ptr3(view) + start, byteCount, advice);
+}
+function library2() {
   if (adviser === undefined)
     adviser = cFunctions(ADVICE);
-  if (view.length > 0)
-    adviser?.madvise(ptr3(view) + start, byteCount, advice);
+  return adviser;
 }
 
 // src/env/disk/page-cache.ts
@@ -935,6 +1114,8 @@ function collect(releasedBytes = 0) {
 // src/env/system-figures.ts
 import { readdirSync as readdirSync4, readFileSync as readFileSync3, statfsSync, statSync as statSync3 } from "fs";
 function anonymousBytes() {
+  if (process.platform === "darwin")
+    return process.memoryUsage.rss();
   const kibibytes = /^RssAnon:\s*(\d+)/m.exec(nullOn("any", () => readFileSync3("/proc/self/status", "latin1")) ?? "")?.[1];
   return kibibytes === undefined ? null : 1024 * Number(kibibytes);
 }
@@ -1055,6 +1236,7 @@ class RealDisk {
     return guarded(directory, "list", () => readdirSync5(directory).sort());
   }
   makeDirectory(directory) {
+    requireDataDirectories();
     const path = resolve(directory);
     if (existsSync2(path))
       return;
@@ -2603,10 +2785,10 @@ class DirectFiles {
 // src/core/companions.ts
 var USER_BUCKETS_END = 1073741824;
 var COMPANIONS = {
-  feed: { name: "feed", firstId: 1073741824, idCount: 1073741824, isData: false, expiresInOrder: true },
-  ledger: { name: "ledger", firstId: 2147483648, idCount: 268435456, isData: true, expiresInOrder: false },
-  index: { name: "index", firstId: 2415919104, idCount: 1073741824, isData: false, expiresInOrder: false },
-  pages: { name: "pages", firstId: 3489660928, idCount: 536870912, isData: true, expiresInOrder: false }
+  feed: { name: "feed", firstId: 1073741824, idCount: 1073741824, isData: false },
+  ledger: { name: "ledger", firstId: 2147483648, idCount: 268435456, isData: true },
+  index: { name: "index", firstId: 2415919104, idCount: 1073741824, isData: false },
+  pages: { name: "pages", firstId: 3489660928, idCount: 536870912, isData: true }
 };
 var KINDS = Object.values(COMPANIONS);
 function isUserBucket(id) {

@@ -1047,6 +1047,176 @@ function groupRightsIn(directory) {
 function hasChosenGroup({ mode, gid }) {
   return (mode & SETGID) !== 0 || gid !== process.getegid?.();
 }
+// package.json
+var package_default = {
+  name: "envelopedb",
+  version: "0.3.0",
+  description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
+  license: "MIT",
+  type: "module",
+  bin: {
+    envelopedb: "src/main.ts",
+    edb: "src/main.ts"
+  },
+  exports: {
+    ".": {
+      types: "./lib/embedded.d.ts",
+      bun: "./src/embedded.ts",
+      default: "./lib/needs-bun.js"
+    },
+    "./client": {
+      types: "./lib/client.d.ts",
+      bun: "./src/client.ts",
+      default: "./lib/client.js"
+    },
+    "./verify": {
+      types: "./lib/verify.d.ts",
+      bun: "./src/verify.ts",
+      default: "./lib/verify.js"
+    },
+    "./package.json": "./package.json"
+  },
+  files: [
+    "src",
+    "!src/console",
+    "workers",
+    "lib",
+    "packaging/generated",
+    "examples",
+    "docs"
+  ],
+  engines: {
+    bun: ">=1.4.4",
+    node: ">=20"
+  },
+  scripts: {
+    node: "bun src/main.ts node",
+    cluster: "bun src/main.ts cluster",
+    config: "bun src/main.ts config",
+    certs: "bun src/main.ts certs",
+    keygen: "bun src/main.ts keygen",
+    rekey: "bun src/main.ts rekey",
+    cli: "bun src/main.ts cli",
+    import: "bun src/main.ts import",
+    export: "bun src/main.ts export",
+    backup: "bun src/main.ts backup",
+    restore: "bun src/main.ts restore",
+    bench: "BUN_JSC_useFTLJIT=0 BUN_JSC_jitPolicyScale=0.3 bun src/main.ts bench",
+    tune: "bun src/main.ts tune",
+    top: "bun src/main.ts top",
+    explore: "bun src/main.ts explore",
+    doctor: "bun src/main.ts doctor",
+    inspect: "bun src/main.ts inspect",
+    verify: "bun src/main.ts verify",
+    salvage: "bun src/main.ts salvage",
+    audit: "bun src/main.ts audit",
+    ledger: "bun src/main.ts ledger",
+    trust: "bun src/main.ts trust",
+    precompile: "bun src/main.ts precompile",
+    completion: "bun src/main.ts completion",
+    sim: "BUN_JSC_useWasmFastMemory=0 bun src/main.ts sim",
+    soak: "bun test/soak/main.ts",
+    build: "bun packaging/build.ts program",
+    "build:lib": "bun packaging/build.ts lib",
+    "build:client": "bun packaging/build.ts client",
+    "build:kernel": "bun packaging/build.ts kernel",
+    "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
+    "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
+    "test:long": "bun run test:full test/bench/ .long.test",
+    "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
+    "test:planted": "bun run test:full --parallel planted-bugs",
+    "test:tour": "bun test ./test/docs/tour.ts",
+    "test:package": "bun run test:full test/package/",
+    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/salvage/campaign",
+    "test:sdk": "bun sdk/contract/main.ts",
+    "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
+    "test:job-queues": "bun test/foreign/job-queues/main.ts",
+    "test:sentinel-clients": "bun test/foreign/sentinel-clients/main.ts",
+    "test:cluster-clients": "bun test/foreign/cluster-clients/main.ts",
+    check: "bun check --no-script && bun check --no-script -p src/console",
+    format: "biome format --write .",
+    lint: "biome lint . && biome format ."
+  },
+  dependencies: {
+    "@aws-sdk/credential-provider-node": "3.973.2",
+    "@bufbuild/protobuf": "2.17.0",
+    "@connectrpc/connect": "2.3.2",
+    "@msgpack/msgpack": "3.1.3",
+    "@peculiar/x509": "2.2.0",
+    "@smithy/core": "^3.43.3",
+    "bloom-filters": "3.0.4",
+    commander: "14.0.3",
+    "crc-32": "1.2.2",
+    "csv-parse": "7.0.3",
+    "es-toolkit": "1.39.10",
+    "hdr-histogram-js": "3.0.1",
+    ink: "6.8.0",
+    jose: "6.2.17",
+    pino: "10.4.0",
+    "preact-for-console": "npm:preact@11.3.0",
+    react: "19.3.1",
+    "reflect-metadata": "0.2.2",
+    uplot: "1.6.32",
+    zod: "4.6.7"
+  },
+  devDependencies: {
+    "@biomejs/biome": "2.6.8",
+    "@bufbuild/protoc-gen-es": "2.17.0",
+    "@connectrpc/connect-node": "2.3.2",
+    "@grafana/schema": "13.2.3",
+    "@grpc/grpc-js": "1.14.7",
+    "@grpc/proto-loader": "0.8.1",
+    "@keyv/redis": "5.1.6",
+    "@redis/client": "6.3.1",
+    "@seriousme/openapi-schema-validator": "2.11.0",
+    "@sinclair/typebox": "0.34.52",
+    "@socket.io/redis-adapter": "8.3.0",
+    "@types/react": "19.3.4",
+    ajv: "8.20.0",
+    assemblyscript: "0.28.20",
+    "axe-core": "4.14.1",
+    bullmq: "6.9.0",
+    bun: "1.4.4",
+    "bun-types": "1.4.4",
+    "cache-manager": "7.2.9",
+    "connect-redis": "11.0.0",
+    "dockerfile-utils": "0.16.3",
+    "express-session": "1.19.0",
+    "fast-check": "4.10.2",
+    ioredis: "6.0.0",
+    "openapi-fetch": "0.17.0",
+    "openapi-typescript": "7.13.0",
+    "playwright-core": "1.66.1",
+    preact: "11.3.0",
+    "rate-limit-redis": "6.0.1",
+    "rate-limiter-flexible": "11.6.2",
+    redis: "6.3.1",
+    "redis-semaphore": "5.8.0",
+    redlock: "4.2.0",
+    rollup: "4.71.1",
+    "rollup-plugin-dts": "6.5.1",
+    s3rver: "3.7.1",
+    "socket.io": "4.8.4",
+    "socket.io-client": "4.8.4",
+    tinybench: "6.2.3",
+    "types-node-20": "npm:@types/node@20.19.43",
+    "types-node-24": "npm:@types/node@24.19.5",
+    typescript: "5.9.3",
+    "typescript-7": "npm:typescript@7.1.2"
+  },
+  overrides: {
+    "msgpackr-extract": "0.0.0"
+  }
+};
+
+// src/env/platform.ts
+var BUN_VERSION_MIN = package_default.engines.bun.replace(">=", "");
+function requireDataDirectories() {
+  if (process.platform !== "win32")
+    return;
+  const advice = 'run EnvelopeDB in WSL (the Windows Subsystem for Linux). The client and ":memory:" need no directory';
+  throw new EnvelopeError("CONFIG", `data directories do not work on Windows; ${advice}`);
+}
 
 // src/env/disk/directory-lock.ts
 var LOCK_FILE = "LOCK";
@@ -1060,6 +1230,7 @@ var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
 var READER = "a process that reads it";
 function lockDirectory(directory) {
+  requireDataDirectories();
   const path = join3(directory, LOCK_FILE);
   for (let attempt = 1;; attempt++) {
     const fd = openSync4(path, "a+", modeOfNewFile(directory));
@@ -1077,6 +1248,7 @@ function lockDirectory(directory) {
   }
 }
 function lockForReading(directory) {
+  requireDataDirectories();
   requireNoHolder(directory);
   requireNoEarlierRelease(directory);
   const path = join3(directory, LOCK_FILE);
@@ -1215,15 +1387,17 @@ import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
 var MADV_DONTNEED = 4;
-var PAGE_BYTES = 4096;
 var PAGE_BYTES_MAX = 64 * 1024;
-var ADVICE = { madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 } };
+var ADVICE = {
+  madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 },
+  getpagesize: { args: [], returns: FFIType3.i32 }
+};
 var adviser;
 function adviseScattered(view) {
   advise(view, 0, view.length, MADV_RANDOM);
 }
 function adviseNeeded(view, start, end) {
-  const first = start - start % PAGE_BYTES;
+  const first = start - start % (library2()?.getpagesize() ?? PAGE_BYTES_MAX);
   advise(view, first, end - first, MADV_WILLNEED);
 }
 function adviseUnneeded(view) {
@@ -1234,10 +1408,13 @@ function adviseUnneeded(view) {
   advise(view, start, byteCount - byteCount % PAGE_BYTES_MAX, MADV_DONTNEED);
 }
 function advise(view, start, byteCount, advice) {
+  if (view.length > 0)
+    library2()?.madvise(ptr3(view) + start, byteCount, advice);
+}
+function library2() {
   if (adviser === undefined)
     adviser = cFunctions(ADVICE);
-  if (view.length > 0)
-    adviser?.madvise(ptr3(view) + start, byteCount, advice);
+  return adviser;
 }
 
 // src/env/disk/page-cache.ts
@@ -1345,6 +1522,8 @@ function collect(releasedBytes = 0) {
 // src/env/system-figures.ts
 import { readdirSync as readdirSync4, readFileSync as readFileSync3, statfsSync, statSync as statSync3 } from "fs";
 function anonymousBytes() {
+  if (process.platform === "darwin")
+    return process.memoryUsage.rss();
   const kibibytes = /^RssAnon:\s*(\d+)/m.exec(nullOn("any", () => readFileSync3("/proc/self/status", "latin1")) ?? "")?.[1];
   return kibibytes === undefined ? null : 1024 * Number(kibibytes);
 }
@@ -1465,6 +1644,7 @@ class RealDisk {
     return guarded(directory, "list", () => readdirSync5(directory).sort());
   }
   makeDirectory(directory) {
+    requireDataDirectories();
     const path = resolve(directory);
     if (existsSync2(path))
       return;
@@ -3374,6 +3554,7 @@ function logPosition(value) {
   assert(Number.isSafeInteger(value) && value >= 0, "a log position is a safe integer");
   return value;
 }
+var HINT_BUCKET = 17;
 
 // src/record/collections/reply-format.ts
 var FORMS = ["status", "double", "nullArray", "set", "map", "pairs", "streams"];
@@ -4084,11 +4265,11 @@ function decodeMoves(value) {
 }
 
 // installed:@msgpack/msgpack
-var library2 = {};
+var library3 = {};
 (function(module, exports) {
   INSTALLED_MSGPACK();
-})(library2, {});
-var { decode, Decoder, encode, Encoder } = library2.exports;
+})(library3, {});
+var { decode, Decoder, encode, Encoder } = library3.exports;
 
 // src/core/text/json-path.ts
 var JSON_DEPTH_MAX = 512;
@@ -4455,7 +4636,8 @@ var READS = [
     batchBytesMax: u32,
     visitsMax: u32
   }),
-  kind("cache", 90, { onlyExpiring: flag, from: ownedBlob, keysMax: u32, isLast: flag })
+  kind("written", 81, {}),
+  kind("cache", 90, { onlyExpiring: flag, onlyNearest: flag, from: ownedBlob, keysMax: u32, isLast: flag })
 ];
 var BY_TYPE = {};
 var BY_CODE = [];
@@ -4720,6 +4902,11 @@ var STATS = record({
   flushBytes: u64,
   compactionBytes: u64,
   debtBytes: u64,
+  deadBytes: u64,
+  snapshotHeldBytes: u64,
+  historyHeldBytes: u64,
+  quorumHeldBytes: u64,
+  skippedKeys: u64,
   writeDelayMicros: u64,
   stallCount: u64,
   quarantinedTables: u64,
@@ -4955,10 +5142,10 @@ function hintPath(directory, id) {
 function unfinishedPath(path) {
   return `${path}.next`;
 }
-function sortLogFiles(names) {
+function sortLogFiles(names, obsolete = []) {
   return {
-    segments: idsOf(names, SEGMENT_NAME),
-    hints: idsOf(names, HINT_NAME),
+    segments: idsOf(names, SEGMENT_NAME).filter((id) => !obsolete.includes(id)),
+    hints: idsOf(names, HINT_NAME).filter((id) => !obsolete.includes(id)),
     unfinished: names.filter((name) => UNFINISHED_NAME.test(name))
   };
 }
@@ -5100,6 +5287,10 @@ function snapshotIds(disk, root) {
 }
 function dataDirectory(root, generation) {
   return generation === 0 ? root : `${root}/generation-${String(generation).padStart(8, "0")}`;
+}
+function rootOf(directory) {
+  const slash = directory.lastIndexOf("/");
+  return GENERATION.test(directory.slice(slash + 1)) ? directory.slice(0, slash) : directory;
 }
 function generationNumbers(disk, root) {
   return numbersOf(disk, root, GENERATION);
@@ -5549,6 +5740,907 @@ function u64At(bytes, offset) {
   return readU32(bytes, offset + 4) * 4294967296 + readU32(bytes, offset);
 }
 
+// src/log/hard-state-format.ts
+var HARD_STATE_BYTES = 4096;
+var HARD_STATE_MAGIC = 1297110597;
+var HARD_STATE_VERSION = 2;
+var CLUSTER_ID_OFFSET2 = 16;
+var CLUSTER_ID_BYTES = 16;
+var CLOSE_OFFSET = 64;
+var CLOSE_FIELDS = [
+  "manifest",
+  "dataGeneration",
+  "flushedIndex",
+  "lastTable",
+  "tablesChecksum",
+  "firstSegment",
+  "lastIndex",
+  "birthShardCount"
+];
+function encodeHardState(state, identity) {
+  const bytes = new Uint8Array(HARD_STATE_BYTES);
+  const view = viewOf(bytes);
+  view.setUint32(0, HARD_STATE_MAGIC, true);
+  view.setUint16(8, HARD_STATE_VERSION, true);
+  view.setUint16(10, identity.shard, true);
+  bytes.set(identity.clusterId, CLUSTER_ID_OFFSET2);
+  setU64(view, 32, state.generation);
+  setU64(view, 40, state.term);
+  setU64(view, 48, state.vote);
+  setU64(view, 56, state.votesFrom);
+  for (const [at, field] of CLOSE_FIELDS.entries())
+    setU64(view, CLOSE_OFFSET + 8 * at, state.closed?.[field] ?? 0);
+  view.setUint32(4, crc32(bytes.subarray(8)), true);
+  return bytes;
+}
+function decodeHardState(bytes, identity, file) {
+  if (bytes.length !== HARD_STATE_BYTES)
+    return corruption(file, bytes.length, "a hard state of the wrong length");
+  const view = viewOf(bytes);
+  if (view.getUint32(0, true) !== HARD_STATE_MAGIC)
+    return corruption(file, 0, "no hard state");
+  if (crc32(bytes.subarray(8)) !== view.getUint32(4, true)) {
+    return corruption(file, 4, "a hard state with a wrong checksum");
+  }
+  const version = view.getUint16(8, true);
+  if (version > HARD_STATE_VERSION) {
+    const known = `this release knows ${HARD_STATE_VERSION}`;
+    return new EnvelopeError("NEWER_FORMAT", `${file} has hard state format ${version}; ${known}`);
+  }
+  if (identity !== null && !isOf(hardStateIdentity(bytes), identity)) {
+    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another shard or cluster`);
+  }
+  const closed = {};
+  for (const [at, field] of CLOSE_FIELDS.entries())
+    closed[field] = getU64(view, CLOSE_OFFSET + 8 * at);
+  return {
+    generation: getU64(view, 32),
+    term: term(getU64(view, 40)),
+    vote: nodeId(getU64(view, 48)),
+    votesFrom: logIndex(version === 1 ? 0 : getU64(view, 56)),
+    ...version > 1 && closed.manifest > 0 && { closed }
+  };
+}
+function hardStateIdentity(bytes) {
+  return {
+    shard: shardId(viewOf(bytes).getUint16(10, true)),
+    clusterId: bytes.slice(CLUSTER_ID_OFFSET2, CLUSTER_ID_OFFSET2 + CLUSTER_ID_BYTES)
+  };
+}
+function isOf(found, wanted) {
+  return found.shard === wanted.shard && equalBytes(found.clusterId, wanted.clusterId);
+}
+
+// src/record/group-format.ts
+var GROUP_HEADER_BYTES = 64;
+var GROUP_UNIT_BYTES = 64;
+var LOG_BLOCK_BYTES = 4096;
+var GROUP_MAGIC = 1196447301;
+var ENTRY_BYTES_MIN2 = 32;
+
+class GroupHeader {
+  segmentId = 0;
+  groupNumber = 0;
+  bodyBytes = 0;
+  bodyChecksum = 0;
+  groupBytes = 0;
+  syncedThrough = 0;
+  commitIndex = 0;
+  entryCount = 0;
+  previousTerm = 0;
+}
+function blockBehind(offset) {
+  return Math.ceil(offset / LOG_BLOCK_BYTES) * LOG_BLOCK_BYTES;
+}
+function groupBytesAt(offset, bodyBytes, isSynced) {
+  const bytes = Math.ceil((GROUP_HEADER_BYTES + bodyBytes) / GROUP_UNIT_BYTES) * GROUP_UNIT_BYTES;
+  return isSynced ? blockBehind(offset + bytes) - offset : bytes;
+}
+function encodeGroupHeader(header, seed, target, view, offset) {
+  view.setUint32(offset, GROUP_MAGIC, true);
+  setU64(view, offset + 8, header.segmentId);
+  setU64(view, offset + 16, header.groupNumber);
+  view.setUint32(offset + 24, header.bodyBytes, true);
+  view.setUint32(offset + 28, header.bodyChecksum, true);
+  setU64(view, offset + 32, header.syncedThrough);
+  setU64(view, offset + 40, header.commitIndex);
+  view.setUint32(offset + 48, header.entryCount, true);
+  view.setUint32(offset + 52, header.groupBytes, true);
+  setU64(view, offset + 56, header.previousTerm);
+  view.setUint32(offset + 4, crc32Range(target, offset + 8, offset + GROUP_HEADER_BYTES, seed), true);
+}
+function decodeGroupHeader(bytes, view, offset, seed, segmentId, into, room = bytes.length - offset) {
+  if (offset + GROUP_HEADER_BYTES > bytes.length || view.getUint32(offset, true) !== GROUP_MAGIC)
+    return false;
+  const checksum = crc32Range(bytes, offset + 8, offset + GROUP_HEADER_BYTES, seed);
+  if (checksum !== view.getUint32(offset + 4, true))
+    return false;
+  into.segmentId = getU64(view, offset + 8);
+  into.groupNumber = getU64(view, offset + 16);
+  into.bodyBytes = view.getUint32(offset + 24, true);
+  into.bodyChecksum = view.getUint32(offset + 28, true);
+  into.syncedThrough = getU64(view, offset + 32);
+  into.commitIndex = getU64(view, offset + 40);
+  into.entryCount = view.getUint32(offset + 48, true);
+  into.previousTerm = getU64(view, offset + 56);
+  const contentBytes = GROUP_HEADER_BYTES + into.bodyBytes;
+  into.groupBytes = view.getUint32(offset + 52, true) || blockBehind(contentBytes);
+  return into.segmentId === segmentId && into.groupNumber > 0 && Number.isSafeInteger(into.groupNumber) && Number.isSafeInteger(into.syncedThrough) && Number.isSafeInteger(into.commitIndex) && Number.isSafeInteger(into.previousTerm) && into.entryCount * ENTRY_BYTES_MIN2 <= into.bodyBytes && into.entryCount > 0 === into.bodyBytes > 0 && into.groupBytes >= contentBytes && into.groupBytes < contentBytes + LOG_BLOCK_BYTES && into.groupBytes % GROUP_UNIT_BYTES === 0 && into.groupBytes <= room;
+}
+
+// src/record/segment-format.ts
+var SEGMENT_HEADER_BYTES = 4096;
+var CLUSTER_ID_BYTES2 = 16;
+var SEGMENT_MAGIC = 1397773893;
+var SEGMENT_VERSION = 2;
+var SEGMENT_VERSION_WITH_ORIGIN = 3;
+var CLUSTER_ID_OFFSET3 = 40;
+function encodeSegmentHeader(header) {
+  const block = new Uint8Array(SEGMENT_HEADER_BYTES);
+  const view = viewOf(block);
+  view.setUint32(0, SEGMENT_MAGIC, true);
+  view.setUint16(8, header.originIndex === 0 ? SEGMENT_VERSION : SEGMENT_VERSION_WITH_ORIGIN, true);
+  view.setUint16(10, header.shard, true);
+  view.setUint16(12, header.isRecycled ? 1 : 0, true);
+  setU64(view, 16, header.segmentId);
+  setU64(view, 24, header.basePosition);
+  setU64(view, 32, header.segmentBytes);
+  block.set(header.clusterId, CLUSTER_ID_OFFSET3);
+  setU64(view, 56, header.firstGroup);
+  setU64(view, 64, header.cutPosition);
+  setU64(view, 72, header.provenBytes);
+  setU64(view, 80, header.originIndex);
+  setU64(view, 88, header.originTerm);
+  view.setUint32(4, crc32(block.subarray(8)), true);
+  return block;
+}
+function segmentChecksum(block) {
+  return viewOf(block).getUint32(4, true);
+}
+function decodeSegmentHeader(block, file) {
+  if (block.length < SEGMENT_HEADER_BYTES)
+    return corruption(file, block.length, "a segment header cut short");
+  const view = viewOf(block);
+  if (view.getUint32(0, true) !== SEGMENT_MAGIC)
+    return corruption(file, 0, "no segment header");
+  if (crc32(block.subarray(8, SEGMENT_HEADER_BYTES)) !== view.getUint32(4, true)) {
+    return corruption(file, 4, "a segment header with a wrong checksum");
+  }
+  const version = view.getUint16(8, true);
+  if (version > SEGMENT_VERSION_WITH_ORIGIN) {
+    const known = `this release knows 1 to ${SEGMENT_VERSION_WITH_ORIGIN}`;
+    return new EnvelopeError("NEWER_FORMAT", `${file} has segment format ${version}; ${known}`);
+  }
+  const header = {
+    shard: shardId(view.getUint16(10, true)),
+    clusterId: block.slice(CLUSTER_ID_OFFSET3, CLUSTER_ID_OFFSET3 + CLUSTER_ID_BYTES2),
+    segmentId: getU64(view, 16),
+    basePosition: getU64(view, 24),
+    segmentBytes: getU64(view, 32),
+    firstGroup: getU64(view, 56),
+    cutPosition: getU64(view, 64),
+    provenBytes: getU64(view, 72),
+    isRecycled: view.getUint16(12, true) === 1,
+    originIndex: getU64(view, 80),
+    originTerm: getU64(view, 88)
+  };
+  const end = header.basePosition + header.segmentBytes;
+  const sane = version > 0 && Number.isSafeInteger(end) && header.provenBytes <= header.segmentBytes;
+  return sane ? header : corruption(file, 8, "an absurd segment header");
+}
+
+// src/log/hard-state-file.ts
+var FIRST_STATE = {
+  generation: 1,
+  term: term(0),
+  vote: NO_NODE,
+  votesFrom: logIndex(0)
+};
+
+class HardStateFile {
+  #identity;
+  #files;
+  #state;
+  #failed = false;
+  #first = 0;
+  constructor(identity, files, { closed: _, ...state }) {
+    this.#identity = identity;
+    this.#files = files;
+    this.#state = state;
+  }
+  static open(disk, directory, identity) {
+    if (!disk.exists(directory))
+      disk.makeDirectory(directory);
+    const paths = hardStatePaths(directory);
+    if (!paths.some((path) => disk.exists(path)))
+      refuseLost(disk, directory);
+    const found = readHardState(disk, directory, identity);
+    const state = found.state ?? FIRST_STATE;
+    for (const path of found.bad)
+      replaceFile(disk, directory, path, encodeHardState(state, identity));
+    return new HardStateFile(identity, paths.map((path) => disk.open(path, "write")), state);
+  }
+  get term() {
+    return this.#state.term;
+  }
+  get vote() {
+    return this.#state.vote;
+  }
+  get votesFrom() {
+    return this.#state.votesFrom;
+  }
+  save(newTerm, vote) {
+    this.#write({ ...this.#state, generation: this.#state.generation + 1, term: newTerm, vote });
+  }
+  saveVotesFrom(index) {
+    const { generation, votesFrom } = this.#state;
+    this.#write({ ...this.#state, generation: generation + 1, votesFrom: logIndex(Math.max(index, votesFrom)) });
+  }
+  saveClose(closed) {
+    this.#write({ ...this.#state, generation: this.#state.generation + 1, closed });
+  }
+  close() {
+    for (const file of this.#files)
+      file.close();
+  }
+  #write(state) {
+    if (this.#failed)
+      throw new EnvelopeError("IO", `the hard state ${this.#files[0]?.path} has failed before`);
+    assert(state.term >= this.#state.term, "a term never falls");
+    assert(state.term > this.#state.term || this.#state.vote === NO_NODE || state.vote === this.#state.vote, "a vote is cast once in a term");
+    const bytes = encodeHardState(state, this.#identity);
+    this.#state = { ...this.#state, generation: state.generation };
+    this.#writeCopy(this.#first, bytes);
+    this.#writeCopy(1 - this.#first, bytes);
+    this.#state = state;
+  }
+  #writeCopy(copy, bytes) {
+    const file = at(this.#files, copy);
+    this.#failed = true;
+    this.#first = copy;
+    try {
+      file.write(bytes, 0);
+    } catch (failure) {
+      this.#failed = !isDiskFull(failure);
+      throw failure;
+    }
+    file.sync();
+    this.#failed = false;
+  }
+}
+function readHardState(disk, directory, identity) {
+  let state = null;
+  let damage = null;
+  const generations = new Map;
+  for (const path of hardStatePaths(directory)) {
+    const copy = disk.exists(path) ? decodeHardState(readCopy(disk, path), identity, path) : null;
+    if (copy instanceof EnvelopeError) {
+      if (copy.code !== "CORRUPTION")
+        throw copy;
+      damage = copy;
+    }
+    const good = copy !== null && !(copy instanceof EnvelopeError) ? copy : null;
+    generations.set(path, good?.generation ?? 0);
+    if (good !== null && good.generation > (state?.generation ?? 0))
+      state = good;
+  }
+  if (state === null && damage !== null)
+    throw damage;
+  const newest = state?.generation ?? -1;
+  return { state, bad: [...generations].filter(([, generation]) => generation !== newest).map(([path]) => path) };
+}
+function hardStatePaths(directory) {
+  return [copyPath(directory, 0), copyPath(directory, 1)];
+}
+function copyPath(directory, copy) {
+  return `${directory}/hard-state.${copy}.meta`;
+}
+function readCopy(disk, path) {
+  try {
+    return disk.readWhole(path);
+  } catch (failure) {
+    if (failure instanceof EnvelopeError && failure.code === "IO")
+      throw corruption(path, 0, failure.message);
+    throw failure;
+  }
+}
+function refuseLost(disk, directory) {
+  const names = disk.list(directory);
+  const { segments, hints } = sortLogFiles(names);
+  const isNew = segments.length === 0 || segments.length === 1 && segments[0] === 1;
+  const hasTables = names.some((name) => name.endsWith(".sst") || name.startsWith("generation"));
+  if (isNew && hints.length === 0 && !hasTables && (segments.length === 0 || isUnused(disk, directory)))
+    return;
+  throw new EnvelopeError("MISSING_FILE", `${copyPath(directory, 0)} and its second copy are missing from a shard that holds data`);
+}
+function isUnused(disk, directory) {
+  const file = disk.open(segmentPath(directory, 1), "read");
+  try {
+    const head = new Uint8Array(GROUP_HEADER_BYTES);
+    file.read(head, SEGMENT_HEADER_BYTES);
+    return head.every((byte) => byte === 0);
+  } finally {
+    file.close();
+  }
+}
+
+// src/record/logged-configuration.ts
+var NO_CONFIGURATION = { index: logIndex(0), body: EMPTY_BYTES };
+function loggedConfiguration(entry) {
+  if (entryKind(viewOf(entry)) !== EntryKind.configuration)
+    return null;
+  return { index: entryIndex(entry), body: entry.slice(ENTRY_HEADER_BYTES) };
+}
+
+// src/storage/manifest-format.ts
+var ManifestVersion = { tables: 1, values: 2, configuration: 3 };
+var FRAME_HEADER_BYTES = 24;
+var FRAME_ALIGNMENT = 8;
+var TABLE_RECORD_BYTES = 40;
+var CLUSTER_ID_BYTES3 = 16;
+var VALUE_FILE_RECORD_BYTES = 20;
+var REFERENCE_BYTES = 24;
+var TREE = 1;
+var FrameKind = { snapshot: 1, edit: 2, proof: 3 };
+var NO_VALUE_FILE_CHANGE = { removed: [], added: [] };
+function manifestName(number) {
+  return `${String(number).padStart(8, "0")}.manifest`;
+}
+function encodeFrame(number, kind, syncedThrough, body) {
+  const frame = new Uint8Array(FRAME_HEADER_BYTES + Math.ceil(body.length / FRAME_ALIGNMENT) * FRAME_ALIGNMENT);
+  const view = viewOf(frame);
+  view.setUint32(4, body.length, true);
+  setU64(view, 8, syncedThrough);
+  view.setUint32(16, kind, true);
+  frame.set(body, FRAME_HEADER_BYTES);
+  view.setUint32(0, crc32(frame.subarray(4), frameSeed(number)), true);
+  return frame;
+}
+function decodeFrame(bytes, offset, number) {
+  if (offset + FRAME_HEADER_BYTES > bytes.length)
+    return null;
+  const view = new DataView(bytes.buffer, bytes.byteOffset + offset, FRAME_HEADER_BYTES);
+  const bodyBytes = view.getUint32(4, true);
+  const kind = view.getUint32(16, true);
+  if (kind < FrameKind.snapshot || kind > FrameKind.proof)
+    return null;
+  const end = offset + FRAME_HEADER_BYTES + Math.ceil(bodyBytes / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
+  if (end > bytes.length)
+    return null;
+  if (crc32(bytes.subarray(offset + 4, end), frameSeed(number)) !== view.getUint32(0, true))
+    return null;
+  const body = bytes.subarray(offset + FRAME_HEADER_BYTES, offset + FRAME_HEADER_BYTES + bodyBytes);
+  return { kind, syncedThrough: getU64(view, 8), body, end };
+}
+function encodeSnapshot(identity, edit) {
+  const writer = new ByteWriter;
+  writer.u32(ManifestVersion.configuration);
+  writer.u16(identity.shard);
+  writer.u16(0);
+  writer.raw(identity.clusterId);
+  writeEdit(writer, edit);
+  return writer.written();
+}
+function decodeSnapshot(body, identity, file) {
+  const reader = new ByteReader("CORRUPTION", file).over(body);
+  const version = reader.u32();
+  if (!isKnown(version)) {
+    throw new EnvelopeError("NEWER_FORMAT", `${file} has manifest format ${version}: it needs a newer release`);
+  }
+  const shard = reader.u16();
+  reader.u16();
+  const clusterId = reader.raw(CLUSTER_ID_BYTES3);
+  if (identity !== null && (shard !== identity.shard || !equalBytes(clusterId, identity.clusterId))) {
+    throw new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
+  }
+  return { edit: readEdit(reader, version), version };
+}
+function encodeEdit(edit) {
+  const writer = new ByteWriter;
+  writeEdit(writer, edit);
+  return writer.written();
+}
+function decodeEdit(body, version, file) {
+  return readEdit(new ByteReader("CORRUPTION", file).over(body), version);
+}
+function isKnown(version) {
+  return version >= ManifestVersion.tables && version <= ManifestVersion.configuration;
+}
+function writeEdit(writer, edit) {
+  writer.u64(edit.nextFileNumber);
+  writer.u8(edit.flushed === null ? 0 : 1);
+  if (edit.flushed !== null) {
+    writer.u64(edit.flushed.sequence);
+    writer.u64(edit.flushed.index);
+    writer.u64(edit.flushed.term);
+    writer.u32(edit.flushed.stampHigh);
+    writer.u32(edit.flushed.stampLow);
+    writer.u64(edit.flushed.configuration.index);
+    writer.blob(edit.flushed.configuration.body);
+  }
+  writer.u32(edit.removed.length);
+  for (const number of edit.removed)
+    writer.u64(number);
+  writer.u32(edit.added.length);
+  for (const table of edit.added) {
+    writer.u64(table.number);
+    writer.u16(TREE);
+    writer.u16(table.level);
+    writer.u64(table.run);
+    writer.u64(table.fileBytes);
+    writer.u32(table.headerBytes);
+    writer.u32(table.footerBytes);
+    writer.u32(table.footerChecksum);
+  }
+  writeValues(writer, edit);
+}
+function writeValues(writer, { added, values }) {
+  writer.u32(values.removed.length);
+  for (const id of values.removed)
+    writer.u64(id);
+  writer.u32(values.added.length);
+  for (const file of values.added) {
+    writer.u64(file.id);
+    writer.u64(file.fileBytes);
+    writer.u32(file.checksum);
+  }
+  const references = added.flatMap(({ number, references: of = [] }) => of.map((reference) => ({ number, reference })));
+  writer.u32(references.length);
+  for (const { number, reference } of references) {
+    writer.u64(number);
+    writer.u64(reference.file);
+    writer.u64(reference.byteCount);
+  }
+}
+function readEdit(reader, version) {
+  const nextFileNumber = reader.u64();
+  const flushed = reader.flag() ? readFlushed(reader, version) : null;
+  const removed = [];
+  for (let left = reader.count(8);left > 0; left--)
+    removed.push(fileNumber(reader.u64()));
+  const tables = [];
+  for (let left = reader.count(TABLE_RECORD_BYTES);left > 0; left--)
+    tables.push(readTable(reader));
+  const hasValues = version !== ManifestVersion.tables;
+  const values = hasValues ? readValueFiles(reader) : NO_VALUE_FILE_CHANGE;
+  const added = hasValues ? withReferences(tables, reader) : tables;
+  reader.finish();
+  return { nextFileNumber, flushed, removed, added, values };
+}
+function readValueFiles(reader) {
+  const removed = [];
+  for (let left = reader.count(8);left > 0; left--)
+    removed.push(valueFileId(reader.u64()));
+  const added = [];
+  for (let left = reader.count(VALUE_FILE_RECORD_BYTES);left > 0; left--) {
+    added.push({ id: valueFileId(reader.u64()), fileBytes: reader.u64(), checksum: reader.u32() });
+  }
+  return { removed, added };
+}
+function withReferences(tables, reader) {
+  const referencesOf = new Map;
+  for (let left = reader.count(REFERENCE_BYTES);left > 0; left--) {
+    const table = fileNumber(reader.u64());
+    const references = referencesOf.get(table) ?? [];
+    referencesOf.set(table, references);
+    references.push({ file: valueFileId(reader.u64()), byteCount: reader.u64() });
+  }
+  return tables.map((table) => {
+    const references = referencesOf.get(table.number);
+    return references === undefined ? table : { ...table, references };
+  });
+}
+function readFlushed(reader, version) {
+  return {
+    sequence: reader.u64(),
+    index: logIndex(reader.u64()),
+    term: term(reader.u64()),
+    stampHigh: reader.u32(),
+    stampLow: reader.u32(),
+    configuration: version === ManifestVersion.configuration ? readConfiguration(reader) : NO_CONFIGURATION
+  };
+}
+function readConfiguration(reader) {
+  return { index: logIndex(reader.u64()), body: reader.blob().slice() };
+}
+function readTable(reader) {
+  const number = fileNumber(reader.u64());
+  if (reader.u16() !== TREE)
+    throw reader.invalid("a table of an unknown tree");
+  return {
+    number,
+    level: reader.u16(),
+    run: reader.u64(),
+    fileBytes: reader.u64(),
+    headerBytes: reader.u32(),
+    footerBytes: reader.u32(),
+    footerChecksum: reader.u32()
+  };
+}
+function frameSeed(number) {
+  const bytes = new Uint8Array(8);
+  setU64(viewOf(bytes), 0, number);
+  return crc32(bytes);
+}
+
+// src/storage/values/value-pointer-format.ts
+var POINTER_BYTES2 = 24;
+var TWO_323 = 4294967296;
+
+class ValuePointer {
+  file = 0;
+  commandOffset = 0;
+  commandBytes = 0;
+  valueBytes = 0;
+  checksum = 0;
+  read(bytes, offset) {
+    this.file = readU32(bytes, offset + 4) * TWO_323 + readU32(bytes, offset);
+    this.commandOffset = readU32(bytes, offset + 8);
+    this.commandBytes = readU32(bytes, offset + 12);
+    this.valueBytes = readU32(bytes, offset + 16);
+    this.checksum = readU32(bytes, offset + 20);
+    return this;
+  }
+  write(view) {
+    setU64(view, 0, this.file);
+    view.setUint32(8, this.commandOffset, true);
+    view.setUint32(12, this.commandBytes, true);
+    view.setUint32(16, this.valueBytes, true);
+    view.setUint32(20, this.checksum, true);
+  }
+  get valueOffset() {
+    return this.commandOffset + this.commandBytes - this.valueBytes;
+  }
+}
+function valueFileOfSegment(segmentId) {
+  return valueFileId(2 * segmentId);
+}
+function valueFileOfNumber(number) {
+  return valueFileId(2 * number + 1);
+}
+function isLogSegment(file) {
+  return file % 2 === 0;
+}
+function stemOf(file) {
+  return Math.floor(file / 2);
+}
+
+// src/storage/values/value-file-names.ts
+var NAME_PATTERN = /^(\d{8,})\.(kept|values)\.evp$/;
+var STEM_DIGITS2 = 8;
+function valueSegmentPath(directory, number) {
+  return `${directory}/${String(number).padStart(STEM_DIGITS2, "0")}.values.evp`;
+}
+function nameOutsideLog(file) {
+  return `${String(stemOf(file)).padStart(STEM_DIGITS2, "0")}.${isLogSegment(file) ? "kept" : "values"}.evp`;
+}
+function findValueFile(disk, directory, file) {
+  const stem = stemOf(file);
+  if (!isLogSegment(file))
+    return valueSegmentPath(directory, fileNumber(stem));
+  const inLog = segmentPath(directory, stem);
+  const kept = keptSegmentPath(directory, stem);
+  if (disk.exists(kept))
+    return kept;
+  if (disk.exists(inLog))
+    return inLog;
+  throw new EnvelopeError("MISSING_FILE", `${inLog} is missing, and tables point to values in it`);
+}
+function valueSegmentNumbers(names) {
+  const files = names.map(valueFileOfName).filter((file) => file !== null);
+  return files.filter((file) => !isLogSegment(file)).map(stemOf);
+}
+function valueFileOfName(name) {
+  const [, digits, kind] = NAME_PATTERN.exec(name) ?? [];
+  if (digits === undefined || Number(digits) < 1)
+    return null;
+  return kind === "kept" ? valueFileOfSegment(Number(digits)) : valueFileOfNumber(fileNumber(Number(digits)));
+}
+
+// src/storage/manifest.ts
+var EDIT_BYTES_MAX = 64 * 1024;
+var SNAPSHOTS_OF_EDITS_MAX = 4;
+var NAME_PATTERN2 = /^(\d{8,})\.(sst|manifest|manifest\.new)$/;
+var NOTHING = {
+  sequence: 0,
+  index: logIndex(0),
+  term: term(0),
+  stampHigh: 0,
+  stampLow: 0,
+  configuration: NO_CONFIGURATION
+};
+
+class Manifest {
+  flushed = NOTHING;
+  droppedBytes = 0;
+  #disk;
+  #directory;
+  #identity;
+  #records = new Map;
+  #valueFiles = new Map;
+  #nextFileNumber = 1;
+  #file = null;
+  #number = fileNumber(1);
+  #source = "";
+  #end = 0;
+  #synced = 0;
+  #snapshotBytes = 0;
+  #failure = null;
+  constructor(disk, directory, identity) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#identity = identity;
+  }
+  static open(disk, directory, identity) {
+    const manifest = new Manifest(disk, directory, identity);
+    const files = storageFiles(disk, directory);
+    const newest = files.filter((file) => file.kind === "manifest").at(-1);
+    if (newest !== undefined)
+      manifest.#recover(newest.number, `${directory}/${newest.name}`);
+    else if (files.some((file) => file.kind === "sst")) {
+      throw new EnvelopeError("MISSING_FILE", `${directory} holds tables and no manifest that names them`);
+    }
+    const last = Math.max(0, ...files.map((file) => file.number), ...valueSegmentNumbers(disk.list(directory)));
+    manifest.#nextFileNumber = Math.max(manifest.#nextFileNumber, last + 1);
+    return manifest;
+  }
+  get records() {
+    return this.#records;
+  }
+  get valueFiles() {
+    return this.#valueFiles;
+  }
+  get hasFailed() {
+    return this.#failure !== null;
+  }
+  opening(open) {
+    try {
+      open();
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError) || cause.code !== "MISSING_FILE")
+        throw cause;
+      const why = `${this.#source} names it: either the file is lost, or this manifest was cut short or is an old copy`;
+      throw new EnvelopeError("MISSING_FILE", `${cause.message}; ${why}`);
+    }
+  }
+  start() {
+    this.#rollOver();
+    for (const file of storageFiles(this.#disk, this.#directory)) {
+      const isLive = file.kind === "sst" ? this.#records.has(file.number) : file.number === this.#number;
+      if (!isLive)
+        this.#disk.remove(`${this.#directory}/${file.name}`);
+    }
+  }
+  takeFileNumber() {
+    const number = fileNumber(this.#nextFileNumber);
+    this.#nextFileNumber += 1;
+    return number;
+  }
+  publish(change, values = NO_VALUE_FILE_CHANGE) {
+    if (this.#failure !== null)
+      throw this.#failure;
+    const limit = Math.max(EDIT_BYTES_MAX, SNAPSHOTS_OF_EDITS_MAX * this.#snapshotBytes);
+    if (this.#end - this.#snapshotBytes > limit)
+      this.#shorten();
+    const edit = { nextFileNumber: this.#nextFileNumber, ...change, values };
+    if (change.added.length > 0)
+      this.#guarded(() => this.#disk.syncDirectory(this.#directory));
+    const end = this.#append(FrameKind.edit, encodeEdit(edit));
+    this.#guarded(() => this.#openFile().sync());
+    this.#end = end;
+    this.#synced = end;
+    this.#apply(edit, this.#path(this.#number));
+    this.#writeProof();
+  }
+  copyInto(directory) {
+    const name = manifestName(this.#number);
+    const file = this.#disk.open(`${directory}/${name}`, "create");
+    try {
+      file.write(this.#snapshotFrame(this.#number), 0);
+    } finally {
+      file.close();
+    }
+    return name;
+  }
+  close() {
+    this.#file?.close();
+    this.#file = null;
+  }
+  #recover(number, path) {
+    this.#source = path;
+    const bytes = this.#disk.readWhole(path);
+    const first = decodeFrame(bytes, 0, number);
+    if (first === null || first.kind !== FrameKind.snapshot)
+      throw corruption(path, 0, "no snapshot");
+    const snapshot = decodeSnapshot(first.body, this.#identity, path);
+    this.#apply(snapshot.edit, path);
+    let offset = first.end;
+    while (offset < bytes.length) {
+      const frame = decodeFrame(bytes, offset, number);
+      if (frame === null) {
+        refuseDamageBeforeSync(bytes, offset, number, path);
+        this.droppedBytes = bytes.length - offset;
+        return;
+      }
+      if (frame.kind === FrameKind.edit)
+        this.#apply(decodeEdit(frame.body, snapshot.version, path), path);
+      offset = frame.end;
+    }
+  }
+  #apply(edit, path) {
+    for (const number of edit.removed) {
+      if (!this.#records.delete(number))
+        throw corruption(path, 0, `an edit that removes the unknown table ${number}`);
+    }
+    for (const record of edit.added) {
+      if (this.#records.has(record.number))
+        throw corruption(path, 0, `an edit that adds table ${record.number} twice`);
+      this.#records.set(record.number, record);
+    }
+    for (const id of edit.values.removed) {
+      if (!this.#valueFiles.delete(id))
+        throw corruption(path, 0, `an edit that removes the unknown value file ${id}`);
+    }
+    for (const file of edit.values.added)
+      this.#valueFiles.set(file.id, file);
+    for (const { references = [] } of edit.added) {
+      for (const { file } of references) {
+        if (!this.#valueFiles.has(file))
+          throw corruption(path, 0, `a table that points into the unknown file ${file}`);
+      }
+    }
+    this.flushed = edit.flushed ?? this.flushed;
+    this.#nextFileNumber = Math.max(this.#nextFileNumber, edit.nextFileNumber);
+  }
+  #shorten() {
+    try {
+      this.#rollOver();
+    } catch (cause) {
+      if (!isDiskFull(cause))
+        throw cause;
+    }
+  }
+  #rollOver() {
+    const number = this.takeFileNumber();
+    const frame = this.#snapshotFrame(number);
+    const path = this.#path(number);
+    this.#writeAside(`${path}.new`, frame);
+    this.#takeName(`${path}.new`, path);
+    this.#guarded(() => {
+      this.#disk.syncDirectory(this.#directory);
+      this.#file?.close();
+      this.#file = this.#disk.open(path, "write");
+      const previous = this.#path(this.#number);
+      if (previous !== path && this.#end > 0)
+        removeGarbage(this.#disk, previous);
+    });
+    this.#number = number;
+    this.#end = frame.length;
+    this.#synced = frame.length;
+    this.#snapshotBytes = frame.length;
+  }
+  #snapshotFrame(number) {
+    const edit = {
+      nextFileNumber: this.#nextFileNumber,
+      flushed: this.flushed,
+      removed: [],
+      added: [...this.#records.values()],
+      values: { removed: [], added: [...this.#valueFiles.values()] }
+    };
+    return encodeFrame(number, FrameKind.snapshot, 0, encodeSnapshot(this.#identity, edit));
+  }
+  #writeAside(path, frame) {
+    const file = this.#disk.open(path, "create");
+    try {
+      file.write(frame, 0);
+      file.sync();
+    } catch (cause) {
+      removeGarbage(this.#disk, path);
+      throw cause;
+    } finally {
+      file.close();
+    }
+  }
+  #takeName(aside, path) {
+    try {
+      this.#disk.rename(aside, path);
+    } catch (cause) {
+      if (!isDiskFull(cause))
+        throw this.#fail(cause);
+      removeGarbage(this.#disk, aside);
+      throw cause;
+    }
+  }
+  #append(kind, body) {
+    const frame = encodeFrame(this.#number, kind, this.#synced, body);
+    try {
+      this.#openFile().write(frame, this.#end);
+    } catch (cause) {
+      throw cause instanceof EnvelopeError && cause.code === "DISKFULL" ? cause : this.#fail(cause);
+    }
+    return this.#end + frame.length;
+  }
+  #writeProof() {
+    try {
+      this.#end = this.#append(FrameKind.proof, new Uint8Array(0));
+    } catch (cause) {
+      if (this.#failure !== null)
+        throw cause;
+    }
+  }
+  #openFile() {
+    assert(this.#file !== null, "a manifest is started before it is written");
+    return this.#file;
+  }
+  #guarded(run) {
+    try {
+      run();
+    } catch (cause) {
+      throw this.#fail(cause);
+    }
+  }
+  #fail(cause) {
+    const isLasting = cause instanceof EnvelopeError && cause.code !== "DISKFULL";
+    this.#failure = isLasting ? cause : new EnvelopeError("IO", `${this.#path(this.#number)} failed: ${String(cause)}`);
+    return cause instanceof EnvelopeError ? this.#failure : cause;
+  }
+  #path(number) {
+    return `${this.#directory}/${manifestName(number)}`;
+  }
+}
+function storageFiles(disk, directory) {
+  const files = [];
+  for (const name of disk.list(directory)) {
+    const [, digits, kind] = NAME_PATTERN2.exec(name) ?? [];
+    if (digits === undefined || kind !== "sst" && kind !== "manifest" && kind !== "manifest.new")
+      continue;
+    if (Number(digits) >= 1)
+      files.push({ name, number: fileNumber(Number(digits)), kind });
+  }
+  return files.sort((a, b) => a.number - b.number);
+}
+function refuseDamageBeforeSync(bytes, offset, number, path) {
+  for (let later = offset + FRAME_ALIGNMENT;later < bytes.length; later += FRAME_ALIGNMENT) {
+    const frame = decodeFrame(bytes, later, number);
+    if (frame !== null && frame.syncedThrough > offset)
+      throw corruption(path, offset, "a frame with a wrong checksum");
+  }
+}
+
+// src/storage/close-record.ts
+function lastCloseOf({ disk, directory, identity }) {
+  const found = caught(() => readHardState(disk, rootOf(directory), identity).state);
+  const { term = 0, closed = null } = (found instanceof EnvelopeError ? null : found) ?? {};
+  const none = { term, record: null, closedIndex: null, mixture: null };
+  if (closed === null || dataDirectory(rootOf(directory), closed.dataGeneration) !== directory)
+    return none;
+  const manifests = manifestNumbers(disk, directory);
+  const newestNumber = manifests.at(-1) ?? 0;
+  if (newestNumber === closed.manifest)
+    return { ...none, record: closed, closedIndex: closed.lastIndex };
+  if (newestNumber < closed.manifest)
+    return { ...none, record: closed };
+  if (!manifests.includes(closed.manifest))
+    return none;
+  const newest = caught(() => Manifest.open(disk, directory, identity));
+  if (newest instanceof EnvelopeError || newest.records.keys().every((table) => table <= closed.lastTable))
+    return none;
+  return {
+    ...none,
+    mixture: `${directory} mixes two copies: its newest manifest is not the one that it was closed with`
+  };
+}
+function closedTables(disk, directory, tables) {
+  const lastTable = tables.reduce((last, table) => Math.max(last, table), 0);
+  return { manifest: manifestNumbers(disk, directory).at(-1) ?? 0, lastTable, tablesChecksum: tablesChecksum(tables) };
+}
+function tablesChecksum(tables) {
+  return crc32(utf8(tables.toSorted((a, b) => a - b).join()));
+}
+function manifestNumbers(disk, directory) {
+  return storageFiles(disk, directory).flatMap(({ kind, number }) => kind === "manifest" ? [number] : []);
+}
+
 // src/core/text/repeated-line.ts
 var PERIOD_MS = 1000;
 
@@ -5779,6 +6871,10 @@ var STORAGE_FIGURES = [
   "compactionCount",
   "compactionBytes",
   "debtBytes",
+  "deadBytes",
+  "snapshotHeldBytes",
+  "historyHeldBytes",
+  "quorumHeldBytes",
   "writeDelayMicros",
   "stallCount",
   "bloomChecks",
@@ -5864,12 +6960,15 @@ class ShardMeters {
 // src/shard/published-figures.ts
 class PublishedFigures {
   #parts;
+  #reclaimer;
   #meters;
   #env;
   #shard;
   #publishCount = -1;
-  constructor(parts, meters, env, shard) {
+  #dead = null;
+  constructor(parts, reclaimer, meters, env, shard) {
     this.#parts = parts;
+    this.#reclaimer = reclaimer;
     this.#meters = meters;
     this.#env = env;
     this.#shard = shard;
@@ -5903,6 +7002,13 @@ class PublishedFigures {
     storage[PLACE2.statesRebuilding] = statesRebuilding;
     if (tree.publishCount !== this.#publishCount)
       this.#updateTables();
+    else if (this.#reclaimer.figures !== this.#dead)
+      this.#updateDead(tree.stats());
+  }
+  #updateDead(stats) {
+    this.#dead = this.#reclaimer.figures;
+    for (const [name, byteCount] of Object.entries(shownDead(this.#dead, stats)))
+      this.#meters.storage[PLACE2[name]] = byteCount;
   }
   #updateTables() {
     const { tree } = this.#parts;
@@ -5913,6 +7019,7 @@ class PublishedFigures {
       storage[PLACE2[name]] = stats[name];
     storage[PLACE2.flushedIndex] = tree.flushed.index;
     storage[PLACE2.debtBytes] = tree.debtBytes;
+    this.#updateDead(stats);
     levelTables.set(stats.tablesPerLevel);
     levelBytes.set(stats.bytesPerLevel);
     const levels = stats.tablesPerLevel.join("/");
@@ -5933,7 +7040,16 @@ var OF_TABLES = [
   "valueFileBytes",
   "hotKeyBytes"
 ];
-function statsOf(parts, appliedIndex) {
+function shownDead(dead, { tableBytes, valueFileBytes, valueBytesLive }) {
+  const shown = (byteCount) => Math.round(Math.max(0, Math.min(byteCount, tableBytes + valueBytesLive)));
+  return {
+    deadBytes: shown(dead.deadBytes) + Math.max(0, valueFileBytes - valueBytesLive),
+    snapshotHeldBytes: shown(dead.snapshotHeldBytes),
+    historyHeldBytes: shown(dead.historyHeldBytes),
+    quorumHeldBytes: shown(dead.quorumHeldBytes)
+  };
+}
+function statsOf(parts, appliedIndex, dead) {
   const { tree, log, store, state } = parts;
   const tables = tree.stats();
   const segments = log.stats();
@@ -5959,6 +7075,8 @@ function statsOf(parts, appliedIndex) {
     flushBytes: tables.flushBytes,
     compactionBytes: tables.compactionBytes,
     debtBytes: tree.debtBytes,
+    ...shownDead(dead, tables),
+    skippedKeys: store.gaps.skippedCount,
     writeDelayMicros: state.writeDelayMicros,
     stallCount: state.stallCount,
     quarantinedTables: tree.damagedTables.length,
@@ -5978,310 +7096,6 @@ function statsOf(parts, appliedIndex) {
     ...parts.applier.modules.digests.figures,
     tablesPerLevel: tables.tablesPerLevel
   };
-}
-
-// src/record/segment-format.ts
-var SEGMENT_HEADER_BYTES = 4096;
-var CLUSTER_ID_BYTES = 16;
-var SEGMENT_MAGIC = 1397773893;
-var SEGMENT_VERSION = 2;
-var SEGMENT_VERSION_WITH_ORIGIN = 3;
-var CLUSTER_ID_OFFSET2 = 40;
-function encodeSegmentHeader(header) {
-  const block = new Uint8Array(SEGMENT_HEADER_BYTES);
-  const view = viewOf(block);
-  view.setUint32(0, SEGMENT_MAGIC, true);
-  view.setUint16(8, header.originIndex === 0 ? SEGMENT_VERSION : SEGMENT_VERSION_WITH_ORIGIN, true);
-  view.setUint16(10, header.shard, true);
-  view.setUint16(12, header.isRecycled ? 1 : 0, true);
-  setU64(view, 16, header.segmentId);
-  setU64(view, 24, header.basePosition);
-  setU64(view, 32, header.segmentBytes);
-  block.set(header.clusterId, CLUSTER_ID_OFFSET2);
-  setU64(view, 56, header.firstGroup);
-  setU64(view, 64, header.cutPosition);
-  setU64(view, 72, header.provenBytes);
-  setU64(view, 80, header.originIndex);
-  setU64(view, 88, header.originTerm);
-  view.setUint32(4, crc32(block.subarray(8)), true);
-  return block;
-}
-function segmentChecksum(block) {
-  return viewOf(block).getUint32(4, true);
-}
-function decodeSegmentHeader(block, file) {
-  if (block.length < SEGMENT_HEADER_BYTES)
-    return corruption(file, block.length, "a segment header cut short");
-  const view = viewOf(block);
-  if (view.getUint32(0, true) !== SEGMENT_MAGIC)
-    return corruption(file, 0, "no segment header");
-  if (crc32(block.subarray(8, SEGMENT_HEADER_BYTES)) !== view.getUint32(4, true)) {
-    return corruption(file, 4, "a segment header with a wrong checksum");
-  }
-  const version = view.getUint16(8, true);
-  if (version > SEGMENT_VERSION_WITH_ORIGIN) {
-    const known = `this release knows 1 to ${SEGMENT_VERSION_WITH_ORIGIN}`;
-    return new EnvelopeError("NEWER_FORMAT", `${file} has segment format ${version}; ${known}`);
-  }
-  const header = {
-    shard: shardId(view.getUint16(10, true)),
-    clusterId: block.slice(CLUSTER_ID_OFFSET2, CLUSTER_ID_OFFSET2 + CLUSTER_ID_BYTES),
-    segmentId: getU64(view, 16),
-    basePosition: getU64(view, 24),
-    segmentBytes: getU64(view, 32),
-    firstGroup: getU64(view, 56),
-    cutPosition: getU64(view, 64),
-    provenBytes: getU64(view, 72),
-    isRecycled: view.getUint16(12, true) === 1,
-    originIndex: getU64(view, 80),
-    originTerm: getU64(view, 88)
-  };
-  const end = header.basePosition + header.segmentBytes;
-  const sane = version > 0 && Number.isSafeInteger(end) && header.provenBytes <= header.segmentBytes;
-  return sane ? header : corruption(file, 8, "an absurd segment header");
-}
-
-// src/log/hard-state-format.ts
-var HARD_STATE_BYTES = 4096;
-var HARD_STATE_MAGIC = 1297110597;
-var HARD_STATE_VERSION = 2;
-var CLUSTER_ID_OFFSET3 = 16;
-var CLUSTER_ID_BYTES2 = 16;
-function encodeHardState(state, identity) {
-  const bytes = new Uint8Array(HARD_STATE_BYTES);
-  const view = viewOf(bytes);
-  view.setUint32(0, HARD_STATE_MAGIC, true);
-  view.setUint16(8, HARD_STATE_VERSION, true);
-  view.setUint16(10, identity.shard, true);
-  bytes.set(identity.clusterId, CLUSTER_ID_OFFSET3);
-  setU64(view, 32, state.generation);
-  setU64(view, 40, state.term);
-  setU64(view, 48, state.vote);
-  setU64(view, 56, state.votesFrom);
-  view.setUint32(4, crc32(bytes.subarray(8)), true);
-  return bytes;
-}
-function decodeHardState(bytes, identity, file) {
-  if (bytes.length !== HARD_STATE_BYTES)
-    return corruption(file, bytes.length, "a hard state of the wrong length");
-  const view = viewOf(bytes);
-  if (view.getUint32(0, true) !== HARD_STATE_MAGIC)
-    return corruption(file, 0, "no hard state");
-  if (crc32(bytes.subarray(8)) !== view.getUint32(4, true)) {
-    return corruption(file, 4, "a hard state with a wrong checksum");
-  }
-  const version = view.getUint16(8, true);
-  if (version > HARD_STATE_VERSION) {
-    const known = `this release knows ${HARD_STATE_VERSION}`;
-    return new EnvelopeError("NEWER_FORMAT", `${file} has hard state format ${version}; ${known}`);
-  }
-  if (identity !== null && !isOf(hardStateIdentity(bytes), identity)) {
-    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another shard or cluster`);
-  }
-  return {
-    generation: getU64(view, 32),
-    term: term(getU64(view, 40)),
-    vote: nodeId(getU64(view, 48)),
-    votesFrom: logIndex(version === 1 ? 0 : getU64(view, 56))
-  };
-}
-function hardStateIdentity(bytes) {
-  return {
-    shard: shardId(viewOf(bytes).getUint16(10, true)),
-    clusterId: bytes.slice(CLUSTER_ID_OFFSET3, CLUSTER_ID_OFFSET3 + CLUSTER_ID_BYTES2)
-  };
-}
-function isOf(found, wanted) {
-  return found.shard === wanted.shard && equalBytes(found.clusterId, wanted.clusterId);
-}
-
-// src/record/group-format.ts
-var GROUP_HEADER_BYTES = 64;
-var GROUP_UNIT_BYTES = 64;
-var LOG_BLOCK_BYTES = 4096;
-var GROUP_MAGIC = 1196447301;
-var ENTRY_BYTES_MIN2 = 32;
-
-class GroupHeader {
-  segmentId = 0;
-  groupNumber = 0;
-  bodyBytes = 0;
-  bodyChecksum = 0;
-  groupBytes = 0;
-  syncedThrough = 0;
-  commitIndex = 0;
-  entryCount = 0;
-  previousTerm = 0;
-}
-function blockBehind(offset) {
-  return Math.ceil(offset / LOG_BLOCK_BYTES) * LOG_BLOCK_BYTES;
-}
-function groupBytesAt(offset, bodyBytes, isSynced) {
-  const bytes = Math.ceil((GROUP_HEADER_BYTES + bodyBytes) / GROUP_UNIT_BYTES) * GROUP_UNIT_BYTES;
-  return isSynced ? blockBehind(offset + bytes) - offset : bytes;
-}
-function encodeGroupHeader(header, seed, target, view, offset) {
-  view.setUint32(offset, GROUP_MAGIC, true);
-  setU64(view, offset + 8, header.segmentId);
-  setU64(view, offset + 16, header.groupNumber);
-  view.setUint32(offset + 24, header.bodyBytes, true);
-  view.setUint32(offset + 28, header.bodyChecksum, true);
-  setU64(view, offset + 32, header.syncedThrough);
-  setU64(view, offset + 40, header.commitIndex);
-  view.setUint32(offset + 48, header.entryCount, true);
-  view.setUint32(offset + 52, header.groupBytes, true);
-  setU64(view, offset + 56, header.previousTerm);
-  view.setUint32(offset + 4, crc32Range(target, offset + 8, offset + GROUP_HEADER_BYTES, seed), true);
-}
-function decodeGroupHeader(bytes, view, offset, seed, segmentId, into, room = bytes.length - offset) {
-  if (offset + GROUP_HEADER_BYTES > bytes.length || view.getUint32(offset, true) !== GROUP_MAGIC)
-    return false;
-  const checksum = crc32Range(bytes, offset + 8, offset + GROUP_HEADER_BYTES, seed);
-  if (checksum !== view.getUint32(offset + 4, true))
-    return false;
-  into.segmentId = getU64(view, offset + 8);
-  into.groupNumber = getU64(view, offset + 16);
-  into.bodyBytes = view.getUint32(offset + 24, true);
-  into.bodyChecksum = view.getUint32(offset + 28, true);
-  into.syncedThrough = getU64(view, offset + 32);
-  into.commitIndex = getU64(view, offset + 40);
-  into.entryCount = view.getUint32(offset + 48, true);
-  into.previousTerm = getU64(view, offset + 56);
-  const contentBytes = GROUP_HEADER_BYTES + into.bodyBytes;
-  into.groupBytes = view.getUint32(offset + 52, true) || blockBehind(contentBytes);
-  return into.segmentId === segmentId && into.groupNumber > 0 && Number.isSafeInteger(into.groupNumber) && Number.isSafeInteger(into.syncedThrough) && Number.isSafeInteger(into.commitIndex) && Number.isSafeInteger(into.previousTerm) && into.entryCount * ENTRY_BYTES_MIN2 <= into.bodyBytes && into.entryCount > 0 === into.bodyBytes > 0 && into.groupBytes >= contentBytes && into.groupBytes < contentBytes + LOG_BLOCK_BYTES && into.groupBytes % GROUP_UNIT_BYTES === 0 && into.groupBytes <= room;
-}
-
-// src/log/hard-state-file.ts
-var FIRST_STATE = {
-  generation: 1,
-  term: term(0),
-  vote: NO_NODE,
-  votesFrom: logIndex(0)
-};
-
-class HardStateFile {
-  #identity;
-  #files;
-  #state;
-  #failed = false;
-  #first = 0;
-  constructor(identity, files, state) {
-    this.#identity = identity;
-    this.#files = files;
-    this.#state = state;
-  }
-  static open(disk, directory, identity) {
-    if (!disk.exists(directory))
-      disk.makeDirectory(directory);
-    const paths = hardStatePaths(directory);
-    if (!paths.some((path) => disk.exists(path)))
-      refuseLost(disk, directory);
-    const found = readHardState(disk, directory, identity);
-    const state = found.state ?? FIRST_STATE;
-    for (const path of found.bad)
-      replaceFile(disk, directory, path, encodeHardState(state, identity));
-    return new HardStateFile(identity, paths.map((path) => disk.open(path, "write")), state);
-  }
-  get term() {
-    return this.#state.term;
-  }
-  get vote() {
-    return this.#state.vote;
-  }
-  get votesFrom() {
-    return this.#state.votesFrom;
-  }
-  save(newTerm, vote) {
-    this.#write({ ...this.#state, generation: this.#state.generation + 1, term: newTerm, vote });
-  }
-  saveVotesFrom(index) {
-    const { generation, votesFrom } = this.#state;
-    this.#write({ ...this.#state, generation: generation + 1, votesFrom: logIndex(Math.max(index, votesFrom)) });
-  }
-  close() {
-    for (const file of this.#files)
-      file.close();
-  }
-  #write(state) {
-    if (this.#failed)
-      throw new EnvelopeError("IO", `the hard state ${this.#files[0]?.path} has failed before`);
-    assert(state.term >= this.#state.term, "a term never falls");
-    assert(state.term > this.#state.term || this.#state.vote === NO_NODE || state.vote === this.#state.vote, "a vote is cast once in a term");
-    const bytes = encodeHardState(state, this.#identity);
-    this.#state = { ...this.#state, generation: state.generation };
-    this.#writeCopy(this.#first, bytes);
-    this.#writeCopy(1 - this.#first, bytes);
-    this.#state = state;
-  }
-  #writeCopy(copy, bytes) {
-    const file = at(this.#files, copy);
-    this.#failed = true;
-    this.#first = copy;
-    try {
-      file.write(bytes, 0);
-    } catch (failure) {
-      this.#failed = !isDiskFull(failure);
-      throw failure;
-    }
-    file.sync();
-    this.#failed = false;
-  }
-}
-function readHardState(disk, directory, identity) {
-  let state = null;
-  let damage = null;
-  const generations = new Map;
-  for (const path of hardStatePaths(directory)) {
-    const copy = disk.exists(path) ? decodeHardState(readCopy(disk, path), identity, path) : null;
-    if (copy instanceof EnvelopeError) {
-      if (copy.code !== "CORRUPTION")
-        throw copy;
-      damage = copy;
-    }
-    const good = copy !== null && !(copy instanceof EnvelopeError) ? copy : null;
-    generations.set(path, good?.generation ?? 0);
-    if (good !== null && good.generation > (state?.generation ?? 0))
-      state = good;
-  }
-  if (state === null && damage !== null)
-    throw damage;
-  const newest = state?.generation ?? -1;
-  return { state, bad: [...generations].filter(([, generation]) => generation !== newest).map(([path]) => path) };
-}
-function hardStatePaths(directory) {
-  return [copyPath(directory, 0), copyPath(directory, 1)];
-}
-function copyPath(directory, copy) {
-  return `${directory}/hard-state.${copy}.meta`;
-}
-function readCopy(disk, path) {
-  try {
-    return disk.readWhole(path);
-  } catch (failure) {
-    if (failure instanceof EnvelopeError && failure.code === "IO")
-      throw corruption(path, 0, failure.message);
-    throw failure;
-  }
-}
-function refuseLost(disk, directory) {
-  const names = disk.list(directory);
-  const { segments, hints } = sortLogFiles(names);
-  const isNew = segments.length === 0 || segments.length === 1 && segments[0] === 1;
-  const hasTables = names.some((name) => name.endsWith(".sst") || name.startsWith("generation"));
-  if (isNew && hints.length === 0 && !hasTables && (segments.length === 0 || isUnused(disk, directory)))
-    return;
-  throw new EnvelopeError("MISSING_FILE", `${copyPath(directory, 0)} and its second copy are missing from a shard that holds data`);
-}
-function isUnused(disk, directory) {
-  const file = disk.open(segmentPath(directory, 1), "read");
-  try {
-    const head = new Uint8Array(GROUP_HEADER_BYTES);
-    file.read(head, SEGMENT_HEADER_BYTES);
-    return head.every((byte) => byte === 0);
-  } finally {
-    file.close();
-  }
 }
 
 // src/log/segments/hint-format.ts
@@ -7264,10 +8078,13 @@ function behindLastNonZero(bytes, start) {
 
 // src/log/recovery/recovery.ts
 function recoverLog(disk, directory, options, claims, mayCut = false) {
-  const files = sortLogFiles(disk.list(directory));
+  const files = sortLogFiles(disk.list(directory), options.obsolete);
   refuseMissing(disk, directory, files, options);
   const found = mayCut ? lookOnce(disk, directory, files, options, claims, [], true) : look(disk, directory, files, options, claims);
   const { survey, chain, plan, entries, segments, copiedEntries } = found;
+  const wrongEnd = wrongEndOf(entries.lastIndex, options.closedIndex ?? null);
+  if (wrongEnd !== null)
+    throw new EnvelopeError("CORRUPTION", `in ${directory}, ${wrongEnd}`);
   const commitIndex = Math.min(entries.lastIndex, largestCommitIndex(survey.segments, chain));
   removeLeftovers(disk, directory, files, chain.cutIn === null ? plan.id : lastKeptHint(survey.segments, chain.cutIn));
   const active = writeNewSegment(disk, directory, plan, options);
@@ -7283,6 +8100,12 @@ function recoverLog(disk, directory, options, claims, mayCut = false) {
     nextGroup: plan.firstGroup + plan.copied.length,
     report: { ...counters, copiedBytes: summary.endOffset - SEGMENT_HEADER_BYTES, dropped: chain.dropped }
   };
+}
+function wrongEndOf(lastIndex, closedIndex) {
+  if (closedIndex === null || lastIndex === closedIndex)
+    return null;
+  const cause = lastIndex < closedIndex ? "its end is lost" : "it mixes two copies";
+  return `the log ends at entry ${lastIndex}, but was closed at ${closedIndex}, so ${cause}`;
 }
 function look(disk, directory, files, options, claims) {
   const refused = [];
@@ -7541,10 +8364,10 @@ function provenEnd(disk, directory, options) {
 // src/core/companions.ts
 var USER_BUCKETS_END = 1073741824;
 var COMPANIONS = {
-  feed: { name: "feed", firstId: 1073741824, idCount: 1073741824, isData: false, expiresInOrder: true },
-  ledger: { name: "ledger", firstId: 2147483648, idCount: 268435456, isData: true, expiresInOrder: false },
-  index: { name: "index", firstId: 2415919104, idCount: 1073741824, isData: false, expiresInOrder: false },
-  pages: { name: "pages", firstId: 3489660928, idCount: 536870912, isData: true, expiresInOrder: false }
+  feed: { name: "feed", firstId: 1073741824, idCount: 1073741824, isData: false },
+  ledger: { name: "ledger", firstId: 2147483648, idCount: 268435456, isData: true },
+  index: { name: "index", firstId: 2415919104, idCount: 1073741824, isData: false },
+  pages: { name: "pages", firstId: 3489660928, idCount: 536870912, isData: true }
 };
 var KINDS = Object.values(COMPANIONS);
 function isUserBucket(id) {
@@ -7783,13 +8606,20 @@ function excess(amount, limit) {
 
 // src/shard/store/keeping-rule.ts
 function keepingRule(store, atMs, fences) {
-  const { readPoints, pins, receipts, settings, tree } = store;
+  const { pins, receipts, tree } = store;
   pins.removeExpired(stampMs(store.lastStamp), stampMilliseconds(tree.flushed.stampHigh, tree.flushed.stampLow));
+  return ruleOf(store, atMs, fences, pins, receipts.keptStamps());
+}
+function forecastRule(store, atMs, fences, ofReceipts) {
+  return ruleOf(store, atMs, fences, store.pins.leftAt(atMs), ofReceipts);
+}
+function ruleOf(store, atMs, fences, pins, ofReceipts) {
+  const { readPoints, settings } = store;
   const local = readPoints.keptStamps();
   const { from } = pins;
-  const stamps = [...pins.stamps, ...receipts.keptStamps()];
+  const stamps = [...pins.stamps, ...ofReceipts];
   return {
-    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket))),
+    fences: new Set([...fences].filter((bucket) => !store.holdsFenced(bucket, pins))),
     expireBeforeMs: stamps.reduce((ms, stamp) => Math.min(ms, stampMs(stamp)), Math.min(atMs, readPoints.oldestMoment)),
     retention: {
       readPoints: [...local, ...stamps].sort((a, b) => compareStamps(a.high, a.low, b.high, b.low)),
@@ -7799,427 +8629,2676 @@ function keepingRule(store, atMs, fences) {
   };
 }
 
-// src/record/collections/page-format.ts
-var ID_BYTES2 = 16;
-var U40_BYTES = 5;
-var HASH_BYTES = 4;
-var PAGE_KEY_BYTES = ID_BYTES2 + U40_BYTES;
-var OWNER_PAGE = 0;
-var TRASH_FIRST = 2 ** 39;
-var PAGE_START = U40_BYTES;
-var EMPTY_PAGE = new Uint8Array(PAGE_START);
-function u32Text(value) {
-  return String.fromCharCode(value >>> 24, value >>> 16 & 255, value >>> 8 & 255, value & 255);
-}
-function u32At(text, at) {
-  const high = text.charCodeAt(at) << 8 | text.charCodeAt(at + 1);
-  return (high << 16 | text.charCodeAt(at + 2) << 8 | text.charCodeAt(at + 3)) >>> 0;
-}
-function u40Text(value) {
-  return String.fromCharCode(Math.floor(value / 2 ** 32)) + u32Text(value);
-}
-function u40In(text) {
-  return text.charCodeAt(0) * 2 ** 32 + u32At(text, 1);
-}
-function u40At(bytes, at) {
-  const low = (bytes[at + 1] << 24 | bytes[at + 2] << 16 | bytes[at + 3] << 8 | bytes[at + 4]) >>> 0;
-  return bytes[at] === 0 ? low : bytes[at] * 2 ** 32 + low;
-}
-function setU40(bytes, at, value) {
-  bytes[at] = value < 2 ** 32 ? 0 : Math.floor(value / 2 ** 32);
-  bytes[at + 1] = value >>> 24;
-  bytes[at + 2] = value >>> 16;
-  bytes[at + 3] = value >>> 8;
-  bytes[at + 4] = value;
-}
-function pageKey(id, number) {
-  const key = new Uint8Array(PAGE_KEY_BYTES);
-  writePageKey(id, number, key);
-  return key;
-}
-function writePageKey(id, number, key) {
-  writeLatin1(id, key, 0);
-  renumberPageKey(number, key);
-}
-function renumberPageKey(number, key) {
-  setU40(key, ID_BYTES2, number);
-}
-function decodePageKey(key) {
-  return { id: byteString(key, 0, Math.min(key.length, ID_BYTES2)), number: u40At(key, ID_BYTES2) };
-}
-function encodePage2(content, revision = 0) {
-  const page = scratchBytes(PAGE_START + content.length);
-  setRevision(page, revision);
-  writeLatin1(content, page, PAGE_START);
-  return page;
-}
-function revisionOf(page) {
-  return u40At(page, 0);
-}
-function setRevision(page, revision) {
-  setU40(page, 0, revision);
-}
-function contentOf(page, start = PAGE_START, end = page.length) {
-  return start < end && end <= page.length ? byteString(page, start, end) : "";
-}
-function varintBytes(value) {
-  return value < 128 ? 1 : 1 + varintBytes(value >>> 7);
-}
-function varint(value) {
-  return value < 128 ? String.fromCharCode(value) : String.fromCharCode(value & 127 | 128) + varint(value >>> 7);
-}
-function entryBytes(keyBytes, valueBytes) {
-  return varintBytes(keyBytes) + varintBytes(valueBytes) + keyBytes + valueBytes;
-}
-function writeLengths(bytes, offset, keyBytes, valueBytes) {
-  if ((keyBytes | valueBytes) >= 128)
-    writeLatin1(varint(keyBytes) + varint(valueBytes), bytes, offset);
-  else {
-    bytes[offset] = keyBytes;
-    bytes[offset + 1] = valueBytes;
+// src/core/random.ts
+class Random {
+  #a;
+  #b;
+  #c;
+  #d;
+  constructor(seed) {
+    let state = seed >>> 0;
+    const next = () => {
+      state = state + 2654435769 >>> 0;
+      let mixed = state ^ state >>> 16;
+      mixed = Math.imul(mixed, 569420461);
+      mixed ^= mixed >>> 15;
+      mixed = Math.imul(mixed, 1935289751);
+      return (mixed ^ mixed >>> 15) >>> 0;
+    };
+    this.#a = next();
+    this.#b = next();
+    this.#c = next();
+    this.#d = next();
   }
-  return offset + varintBytes(keyBytes) + varintBytes(valueBytes);
+  u32() {
+    const scrambled = Math.imul(rotateLeft(Math.imul(this.#b, 5), 7), 9) >>> 0;
+    const shifted = this.#b << 9;
+    this.#c ^= this.#a;
+    this.#d ^= this.#b;
+    this.#b ^= this.#c;
+    this.#a ^= this.#d;
+    this.#c ^= shifted;
+    this.#d = rotateLeft(this.#d, 11);
+    return scrambled;
+  }
+  fraction() {
+    return this.u32() / 4294967296;
+  }
+  below(bound) {
+    assert(bound > 0, "a bound is positive");
+    return Math.floor(this.fraction() * bound);
+  }
+  between(low, high) {
+    return low + this.below(high - low + 1);
+  }
+  chance(probability) {
+    return this.fraction() < probability;
+  }
+  pick(items) {
+    return items[this.below(items.length)];
+  }
+  pickIfAny(items) {
+    return items[this.below(Math.max(1, items.length))];
+  }
+  weighted(choices) {
+    let rest = this.fraction() * choices.reduce((sum, [weight]) => sum + weight, 0);
+    for (const [weight, item] of choices) {
+      rest -= weight;
+      if (rest < 0)
+        return item;
+    }
+    return choices.at(-1)[1];
+  }
 }
-function writeEntry(bytes, offset, key, value) {
-  const keyStart = writeLengths(bytes, offset, key.length, value.length);
-  writeLatin1(key, bytes, keyStart);
-  writeLatin1(value, bytes, keyStart + key.length);
-  return keyStart + key.length + value.length;
-}
-function encodeEntry(key, value) {
-  return varint(key.length) + varint(value.length) + key + value;
-}
-function encodeChild(key, number, count, byteCount = 0) {
-  return encodeEntry(key, u40Text(number) + (count === undefined ? "" : u40Text(count) + u40Text(byteCount)));
-}
-function encodeTrash(number, height) {
-  return encodeEntry(u40Text(number), String.fromCharCode(height));
-}
-function decodeTrash(page) {
-  return entriesIn(page).map(({ key, value }) => ({ number: u40In(key), height: value.charCodeAt(0) }));
-}
-function childrenIn(page) {
-  const children = [];
-  for (const at = new EntryCursor(page);at.next(); )
-    children.push(at.child);
-  return children;
-}
-function entriesIn(page, from = 0, to = page.length, entries = []) {
-  const text = contentOf(page, 0);
-  for (let at = new EntryCursor(page), i = 0;i < to && at.next(); i++)
-    if (i >= from)
-      entries.push({ key: text.slice(at.keyStart, at.keyEnd), value: text.slice(at.keyEnd, at.end) });
-  return entries;
-}
-function withGap(page, start, end, gapBytes) {
-  const rest = Math.min(end, page.length);
-  const copy = scratchBytes(start + gapBytes + page.length - rest);
-  copyBytes(page, 0, start, copy, 0);
-  copyBytes(page, rest, page.length, copy, start + gapBytes);
-  return copy;
+function rotateLeft(value, bits) {
+  return value << bits | value >>> 32 - bits;
 }
 
-class EntryCursor {
-  page;
-  limit;
+// src/storage/table/block-format.ts
+var RESTART_INTERVAL = 16;
+var BUCKET_BYTES = 4;
+var COUNT_BYTES = 4;
+var CHECKSUM_BYTES2 = 4;
+var BLOCK_TRAILER_BYTES = COUNT_BYTES + CHECKSUM_BYTES2;
+var KIND_MASK = 227;
+var FLAG_EXPIRY2 = 4;
+var FLAG_ORIGIN = 8;
+var FLAG_STAMP_HIGH = 16;
+var ENTRY_HEADER_BYTES_MAX = 1 + 15 + 8 + 2 + 8;
+function writeTableKey(target, bucket, key, start = 0, end = key.length) {
+  target[0] = bucket >>> 24;
+  target[1] = bucket >>> 16;
+  target[2] = bucket >>> 8;
+  target[3] = bucket;
+  copyBytes(key, start, end, target, BUCKET_BYTES);
+  return BUCKET_BYTES + end - start;
+}
+function tableKeyBucket(bytes, start) {
+  return (bytes[start] << 24 | bytes[start + 1] << 16 | bytes[start + 2] << 8 | bytes[start + 3]) >>> 0;
+}
+function sharedBytes(a, aBytes, b, bBytes) {
+  const limit = Math.min(aBytes, bBytes);
+  let shared = 0;
+  while (shared < limit && a[shared] === b[shared])
+    shared++;
+  return shared;
+}
+function blockChecksum(bytes, start, end, seed) {
+  return crc32Range(bytes, start, end - 4, seed);
+}
+function writeU32(bytes, offset, value) {
+  bytes[offset] = value;
+  bytes[offset + 1] = value >>> 8;
+  bytes[offset + 2] = value >>> 16;
+  bytes[offset + 3] = value >>> 24;
+}
+var EMPTY_BODY = new Uint8Array(COUNT_BYTES);
+var OWN_BYTES_MAX = 64 * 1024;
+
+class BlockPlace {
+  bytes = EMPTY_BODY;
   start = 0;
-  keyStart = 0;
-  keyEnd = 0;
-  end;
-  constructor(page, offset = PAGE_START, limit = page.length) {
-    this.page = page;
-    this.limit = limit;
-    this.end = offset;
+  end = COUNT_BYTES;
+  isLent = false;
+  #own = EMPTY_BODY;
+  set(bytes, start, end) {
+    this.bytes = bytes;
+    this.start = start;
+    this.end = end;
+    this.isLent = false;
   }
-  next() {
-    const { page, end } = this;
-    this.start = end;
-    if (end + 1 >= this.limit)
+  lend(bytes, start, end) {
+    this.set(bytes, start, end);
+    this.isLent = true;
+  }
+  keep() {
+    const byteCount = this.end - this.start;
+    if (this.#own.length < byteCount)
+      this.#own = new Uint8Array(byteCount);
+    copyBytes(this.bytes, this.start, this.end, this.#own, 0);
+    this.lend(this.#own, 0, byteCount);
+  }
+  leave() {
+    this.set(EMPTY_BODY, 0, COUNT_BYTES);
+    if (this.#own.length > OWN_BYTES_MAX)
+      this.#own = EMPTY_BODY;
+  }
+}
+function restartCount(bytes, end) {
+  return readU32(bytes, end - COUNT_BYTES);
+}
+function restartArray(bytes, end) {
+  return end - COUNT_BYTES - 4 * restartCount(bytes, end);
+}
+function restartOffset(bytes, start, end, restart) {
+  return start + readU32(bytes, restartArray(bytes, end) + 4 * restart);
+}
+
+class EntryReader {
+  kind = VersionKind.value;
+  stampHigh = 0;
+  stampLow = 0;
+  origin = 0;
+  expiryMs = 0;
+  sharedKeyBytes = 0;
+  suffixStart = 0;
+  suffixEnd = 0;
+  valueEnd = 0;
+  read(bytes, offset) {
+    const flags = bytes[offset];
+    let position = offset + 4;
+    let shared = bytes[offset + 1];
+    let suffixBytes = bytes[offset + 2];
+    let valueBytes = bytes[offset + 3];
+    if ((shared | suffixBytes | valueBytes) >= 128) {
+      shared = varint(bytes, offset + 1);
+      position = offset + 1 + varintBytes(shared);
+      suffixBytes = varint(bytes, position);
+      position += varintBytes(suffixBytes);
+      valueBytes = varint(bytes, position);
+      position += varintBytes(valueBytes);
+    }
+    if ((flags & FLAG_STAMP_HIGH) !== 0) {
+      this.stampHigh = readU32(bytes, position);
+      position += 4;
+    }
+    this.stampLow = readU32(bytes, position);
+    position += 4;
+    if ((flags & FLAG_ORIGIN) !== 0) {
+      this.origin = bytes[position] | bytes[position + 1] << 8;
+      position += 2;
+    }
+    if ((flags & FLAG_EXPIRY2) !== 0) {
+      this.expiryMs = readU32(bytes, position + 4) * 4294967296 + readU32(bytes, position);
+      position += 8;
+    } else {
+      this.expiryMs = 0;
+    }
+    this.kind = flags & KIND_MASK;
+    this.sharedKeyBytes = shared;
+    this.suffixStart = position;
+    this.suffixEnd = position + suffixBytes;
+    this.valueEnd = this.suffixEnd + valueBytes;
+    return this.valueEnd;
+  }
+}
+function varint(bytes, offset) {
+  let position = offset;
+  let byte = bytes[position++];
+  let value = byte & 127;
+  for (let shift = 7;byte >= 128; shift += 7) {
+    byte = bytes[position++];
+    value |= (byte & 127) << shift;
+  }
+  return value >>> 0;
+}
+function varintBytes(value) {
+  return value < 128 ? 1 : value < 16384 ? 2 : value < 2097152 ? 3 : value < 268435456 ? 4 : 5;
+}
+
+class BlockBuilder {
+  entryCount = 0;
+  #buffer = new Uint8Array(8192);
+  #view = new DataView(this.#buffer.buffer);
+  #length = 0;
+  #restarts = [];
+  #stampHigh = 0;
+  #origin = 0;
+  get byteCount() {
+    return this.#length + this.#restarts.length * 4 + BLOCK_TRAILER_BYTES;
+  }
+  add({ bytes: key, byteCount: keyBytes, sharedBytes }, kind, stampHigh, stampLow, origin, expiryMs, value) {
+    this.#reserve(ENTRY_HEADER_BYTES_MAX + keyBytes + value.length);
+    const isRestart = this.entryCount % RESTART_INTERVAL === 0;
+    if (isRestart)
+      this.#restarts.push(this.#length);
+    const shared = isRestart ? 0 : sharedBytes;
+    let flags = kind;
+    if (expiryMs !== 0)
+      flags |= FLAG_EXPIRY2;
+    if (isRestart || origin !== this.#origin)
+      flags |= FLAG_ORIGIN;
+    if (isRestart || stampHigh !== this.#stampHigh)
+      flags |= FLAG_STAMP_HIGH;
+    this.#buffer[this.#length++] = flags;
+    this.#varint(shared);
+    this.#varint(keyBytes - shared);
+    this.#varint(value.length);
+    if ((flags & FLAG_STAMP_HIGH) !== 0)
+      this.#u32(stampHigh);
+    this.#u32(stampLow);
+    if ((flags & FLAG_ORIGIN) !== 0)
+      this.#u16(origin);
+    if (expiryMs !== 0)
+      this.#u64(expiryMs);
+    const buffer = this.#buffer;
+    let end = this.#length;
+    for (let i = shared;i < keyBytes; i++)
+      buffer[end++] = key[i];
+    buffer.set(value, end);
+    this.#length = end + value.length;
+    this.#stampHigh = stampHigh;
+    this.#origin = origin;
+    this.entryCount += 1;
+  }
+  finish(seed) {
+    const body = this.finishBody();
+    this.#view.setUint32(body.length, crc32(body, seed), true);
+    return this.#buffer.subarray(0, body.length + CHECKSUM_BYTES2);
+  }
+  finishBody() {
+    assert(this.entryCount > 0, "a block is not empty");
+    this.#reserve(this.#restarts.length * 4 + BLOCK_TRAILER_BYTES);
+    for (const restart of this.#restarts)
+      this.#u32(restart);
+    this.#u32(this.#restarts.length);
+    const body = this.#buffer.subarray(0, this.#length);
+    this.#length = 0;
+    this.#restarts = [];
+    this.entryCount = 0;
+    return body;
+  }
+  #reserve(byteCount) {
+    const needed = this.#length + byteCount;
+    if (needed <= this.#buffer.length)
+      return;
+    const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
+    larger.set(this.#buffer.subarray(0, this.#length));
+    this.#buffer = larger;
+    this.#view = new DataView(larger.buffer);
+  }
+  #varint(value) {
+    let rest = value;
+    while (rest >= 128) {
+      this.#buffer[this.#length++] = rest & 127 | 128;
+      rest >>>= 7;
+    }
+    this.#buffer[this.#length++] = rest;
+  }
+  #u16(value) {
+    this.#view.setUint16(this.#length, value, true);
+    this.#length += 2;
+  }
+  #u32(value) {
+    writeU32(this.#buffer, this.#length, value);
+    this.#length += 4;
+  }
+  #u64(value) {
+    setU64(this.#view, this.#length, value);
+    this.#length += 8;
+  }
+}
+
+// src/storage/table/retention.ts
+function isAtReadPoint(readPoints, version, newer) {
+  let low = 0;
+  let high = readPoints.length;
+  while (low < high) {
+    const middle = low + high >>> 1;
+    if (isAbove(version, at(readPoints, middle)))
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low < readPoints.length && isAbove(newer, at(readPoints, low));
+}
+function isReadBefore(retention, stamp) {
+  const { readPoints, from } = retention;
+  const oldest = readPoints[0];
+  return from !== null && isAbove(stamp, from) || oldest !== undefined && isAbove(stamp, oldest);
+}
+var CUT_MARK_EXPIRY = 1;
+function isCutMark(version) {
+  return version.expiryMs === CUT_MARK_EXPIRY && version.kind === VersionKind.tombstone;
+}
+
+// src/storage/table/block-cursor.ts
+var CACHE_LINE_BYTES = 64;
+var WARM_BYTES_MAX = 1536;
+var WHOLE_BYTES_MAX = 4608;
+var WARMTH = new Int32Array(1);
+function findInBlock(entry, bytes, start, end, target, targetBytes, asOf) {
+  const isShort = end - start <= WHOLE_BYTES_MAX;
+  if (isShort)
+    WARMTH[0] = bytes[end - 1] ^ warmRange(bytes, start, end);
+  const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf);
+  if (!isShort)
+    WARMTH[0] = warmRestart(bytes, start, end, restart);
+  return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
+}
+function warmRestart(bytes, start, end, restart) {
+  const first = restartOffset(bytes, start, end, restart);
+  return warmRange(bytes, first, Math.min(end, first + WARM_BYTES_MAX));
+}
+function warmRange(bytes, start, end) {
+  let sum = 0;
+  for (let offset = start;offset < end; offset += CACHE_LINE_BYTES)
+    sum ^= bytes[offset];
+  return sum;
+}
+function findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf) {
+  const restarts = restartArray(bytes, end);
+  const restartsEnd = restarts + 4 * restartCount(bytes, end);
+  let listed = restarts + 4 * restart;
+  let offset = start + readU32(bytes, listed);
+  let nextRestart = 0;
+  let matched = 0;
+  for (let isRestart = true;offset < restarts; isRestart = offset === nextRestart) {
+    if (isRestart) {
+      matched = 0;
+      listed += 4;
+      nextRestart = listed < restartsEnd ? start + readU32(bytes, listed) : restarts;
+    }
+    offset = entry.read(bytes, offset);
+    const shared = entry.sharedKeyBytes;
+    if (shared > matched)
+      continue;
+    if (shared < matched)
       return false;
-    let keyBytes = page[end];
-    let valueBytes = page[end + 1];
-    this.keyStart = end + 2;
-    if ((keyBytes | valueBytes) >= 128) {
-      this.keyStart = end;
-      keyBytes = this.#varint();
-      valueBytes = this.#varint();
+    let suffix = entry.suffixStart;
+    const suffixEnd = entry.suffixEnd;
+    while (suffix < suffixEnd && matched < targetBytes && bytes[suffix] === target[matched]) {
+      suffix++;
+      matched++;
     }
-    this.keyEnd = this.keyStart + keyBytes;
-    this.end = this.keyEnd + valueBytes;
-    return true;
-  }
-  moveTo(offset) {
-    this.end = offset;
-    this.next();
-  }
-  get key() {
-    return contentOf(this.page, this.keyStart, this.keyEnd);
-  }
-  get value() {
-    return contentOf(this.page, this.keyEnd, this.end);
-  }
-  get child() {
-    return u40At(this.page, this.keyEnd);
-  }
-  get childCount() {
-    return u40At(this.page, this.keyEnd + U40_BYTES);
-  }
-  get childBytes() {
-    return u40At(this.page, this.keyEnd + 2 * U40_BYTES);
-  }
-  growChild(page, count, byteCount) {
-    setU40(page, this.keyEnd + U40_BYTES, this.childCount + count);
-    setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
-  }
-  enter(sought, hasRanks) {
-    const { page, limit } = this;
-    const firstByte = sought.charCodeAt(0);
-    let rank = 0;
-    this.next();
-    let { start, keyEnd, end } = this;
-    while (end + 1 < limit) {
-      let keyStart = end + 2;
-      let nextKeyEnd = keyStart + page[end];
-      let nextEnd = nextKeyEnd + page[end + 1];
-      if ((page[end] | page[end + 1]) >= 128) {
-        this.moveTo(end);
-        ({ keyStart, keyEnd: nextKeyEnd, end: nextEnd } = this);
-      }
-      const isBelow = keyStart < nextKeyEnd && page[keyStart] < firstByte;
-      if (!isBelow && !(compareAt(page, keyStart, nextKeyEnd, sought) <= 0))
-        break;
-      if (hasRanks)
-        rank += u40At(page, keyEnd + U40_BYTES);
-      start = end;
-      keyEnd = nextKeyEnd;
-      end = nextEnd;
-    }
-    this.moveTo(start);
-    return rank;
-  }
-  enterHashed(hash, member) {
-    const { page, limit } = this;
-    const firstByte = hash >>> 24;
-    this.next();
-    let { start, end } = this;
-    while (end + 1 < limit) {
-      const keyBytes = page[end];
-      const valueBytes = page[end + 1];
-      let nextEnd = end + 2 + keyBytes + valueBytes;
-      if (keyBytes === 0 || (keyBytes | valueBytes) >= 128 || !(page[end + 2] < firstByte)) {
-        this.moveTo(end);
-        if (!(compareHashed(page, this.keyStart, this.keyEnd, hash, member) <= 0))
-          break;
-        nextEnd = this.end;
-      }
-      start = end;
-      end = nextEnd;
-    }
-    this.moveTo(start);
-  }
-  find(key) {
-    const { page, limit } = this;
-    const lastByte = key.charCodeAt(key.length - 1);
-    for (let { end } = this;; end = this.end) {
-      while (end + 1 < limit && page[end] > 0 && (page[end] | page[end + 1]) < 128) {
-        const keyEnd = end + 2 + page[end];
-        if (page[keyEnd - 1] === lastByte)
-          break;
-        end = keyEnd + page[end + 1];
-      }
-      this.end = end;
-      if (!this.next())
+    if (suffix < suffixEnd) {
+      if (matched === targetBytes || bytes[suffix] > target[matched])
         return false;
-      if (this.hasKey(key))
+    } else if (matched === targetBytes) {
+      if (compareStamps(entry.stampHigh, entry.stampLow, asOf.high, asOf.low) <= 0)
         return true;
     }
   }
-  compare(key) {
-    return compareAt(this.page, this.keyStart, this.keyEnd, key);
+  return false;
+}
+function lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf = MAX_STAMP) {
+  const restarts = restartArray(bytes, end);
+  let low = 0;
+  let high = restartCount(bytes, end) - 1;
+  while (low < high) {
+    const middle = low + high + 1 >>> 1;
+    entry.read(bytes, start + readU32(bytes, restarts + 4 * middle));
+    const order = compareToTarget(bytes, entry.suffixStart, entry.suffixEnd, target, targetBytes) || compareStamps(asOf.high, asOf.low, entry.stampHigh, entry.stampLow);
+    if (order < 0)
+      low = middle;
+    else
+      high = middle - 1;
   }
-  hasKey(key) {
-    const { page, keyStart } = this;
-    if (this.keyEnd - keyStart !== key.length)
-      return false;
-    for (let i = key.length - 1;i >= 0; i--)
-      if (page[keyStart + i] !== key.charCodeAt(i))
-        return false;
-    return true;
+  return low;
+}
+function compareToTarget(bytes, start, end, target, targetBytes) {
+  const limit = Math.min(end - start, targetBytes);
+  for (let i = 0;i < limit; i++) {
+    const difference = bytes[start + i] - target[i];
+    if (difference !== 0)
+      return difference;
   }
-  #varint() {
-    let value = 0;
-    for (let shift = 0, byte = 128;byte >= 128 && shift < 28; shift += 7) {
-      byte = this.page[this.keyStart++];
-      value |= (byte & 127) << shift;
+  return end - start - targetBytes;
+}
+function cutPlaces({ bytes, start, end }) {
+  const places = [];
+  const entry = new EntryReader;
+  const count = restartCount(bytes, end);
+  for (let i = 0;i < count; i++) {
+    const first = restartOffset(bytes, start, end, i);
+    const stop = i + 1 < count ? restartOffset(bytes, start, end, i + 1) : restartArray(bytes, end);
+    for (let offset = first;offset < stop; offset = entry.valueEnd) {
+      entry.read(bytes, offset);
+      if (isCutMark(entry))
+        places.push({ entry: offset - start, restart: first - start });
     }
-    return value;
   }
+  return places;
 }
-function compareAt(page, keyStart, keyEnd, key) {
-  const length = keyEnd - keyStart;
-  for (let i = 0, shared = Math.min(length, key.length);i < shared; i++) {
-    const difference = page[keyStart + i] - key.charCodeAt(i);
-    if (difference !== 0)
-      return difference;
+var PROBE = new EntryReader;
+
+class BlockCursor {
+  entry = new EntryReader;
+  valid = false;
+  bucket = 0;
+  entryOffset = 0;
+  tableKey = new Uint8Array(256);
+  keyBytes = 0;
+  sharedBytes = 0;
+  #bytes = EMPTY_BYTES;
+  #start = 0;
+  #restarts = 0;
+  #restartCount = 0;
+  #entryStart = 0;
+  #offset = 0;
+  #key = EMPTY_BYTES;
+  #soughtKey = null;
+  first(place) {
+    this.#over(place);
+    WARMTH[0] = warmRange(place.bytes, place.start, Math.min(place.end, place.start + WHOLE_BYTES_MAX));
+    this.next();
   }
-  return length - key.length;
-}
-function compareHashed(page, keyStart, keyEnd, hash, member) {
-  for (let i = 0;i < HASH_BYTES; i++) {
-    if (keyStart + i >= keyEnd)
-      return -1;
-    const difference = page[keyStart + i] - (hash >>> 24 - 8 * i & 255);
-    if (difference !== 0)
-      return difference;
+  seek(place, target, targetBytes) {
+    this.#over(place);
+    const { bytes, start, end } = place;
+    const restart = lastRestartBefore(this.entry, bytes, start, end, target, targetBytes);
+    this.#offset = start + readU32(bytes, this.#restarts + 4 * restart);
+    let matched = 0;
+    for (this.next();this.valid; this.next()) {
+      const shared = this.entry.sharedKeyBytes;
+      if (shared > matched)
+        continue;
+      const { tableKey, keyBytes } = this;
+      matched = shared;
+      while (matched < keyBytes && matched < targetBytes && tableKey[matched] === target[matched])
+        matched++;
+      if (matched === targetBytes || matched < keyBytes && tableKey[matched] > target[matched])
+        break;
+    }
+    if (this.valid && this.#key === EMPTY_BYTES)
+      this.#copyKey();
   }
-  return compareAt(page, keyStart + HASH_BYTES, keyEnd, member);
-}
-var FNV_BASIS = 2166136261;
-var FNV_PRIME = 16777619;
-function memberHash(member) {
-  let hash = FNV_BASIS;
-  for (let i = 0;i < member.length; i++)
-    hash = Math.imul(hash ^ member.charCodeAt(i), FNV_PRIME);
-  return finalized(hash);
-}
-function memberHashAt(bytes, start, end) {
-  let hash = FNV_BASIS;
-  for (let i = start;i < end; i++)
-    hash = Math.imul(hash ^ bytes[i], FNV_PRIME);
-  return finalized(hash);
-}
-function finalized(fnv) {
-  let hash = Math.imul(fnv ^ fnv >>> 16, 2246822507);
-  hash = Math.imul(hash ^ hash >>> 13, 3266489909);
-  return (hash ^ hash >>> 16) >>> 0;
+  #copyKey() {
+    const { tableKey } = this;
+    const key = new Uint8Array(this.keyBytes - BUCKET_BYTES);
+    for (let i = 0;i < key.length; i++)
+      key[i] = tableKey[BUCKET_BYTES + i];
+    this.#soughtKey = key;
+  }
+  leap({ bytes, start, end }, stamp, cuts) {
+    const restart = lastRestartBefore(PROBE, bytes, start, end, this.tableKey, this.keyBytes, stamp);
+    const cut = cuts.find(({ entry }) => start + entry >= this.entryOffset);
+    const offset = Math.min(restartOffset(bytes, start, end, restart), cut === undefined ? end : start + cut.restart);
+    if (offset <= this.entryOffset)
+      return;
+    this.#offset = offset;
+    this.next();
+  }
+  last(place) {
+    this.#over(place);
+    this.#entryStart = this.#restarts;
+    this.previous();
+  }
+  seekBefore(place, target, targetBytes) {
+    this.seek(place, target, targetBytes);
+    this.previous();
+  }
+  previous() {
+    const end = this.#entryStart;
+    if (end === this.#start) {
+      this.valid = false;
+      return;
+    }
+    const bytes = this.#bytes;
+    let low = 0;
+    let high = this.#restartCount - 1;
+    while (low < high) {
+      const middle = low + high + 1 >>> 1;
+      if (this.#start + readU32(bytes, this.#restarts + 4 * middle) < end)
+        low = middle;
+      else
+        high = middle - 1;
+    }
+    this.#offset = this.#start + readU32(bytes, this.#restarts + 4 * low);
+    do
+      this.next();
+    while (this.#offset < end);
+  }
+  next() {
+    this.#soughtKey = null;
+    this.#entryStart = this.#offset;
+    if (this.#offset >= this.#restarts) {
+      this.valid = false;
+      return;
+    }
+    const entry = this.entry;
+    this.entryOffset = this.#offset;
+    this.#offset = entry.read(this.#bytes, this.#offset);
+    const keyBytes = entry.sharedKeyBytes + entry.suffixEnd - entry.suffixStart;
+    if (keyBytes > this.tableKey.length)
+      this.#growKey(keyBytes);
+    const buffer = this.tableKey;
+    const bytes = this.#bytes;
+    let from = entry.suffixStart;
+    let to = entry.sharedKeyBytes;
+    if (to === 0)
+      for (const end = Math.min(keyBytes, this.keyBytes);to < end && buffer[to] === bytes[from]; to++)
+        from++;
+    this.sharedBytes = to;
+    while (to < keyBytes)
+      buffer[to++] = bytes[from++];
+    if (this.sharedBytes < BUCKET_BYTES)
+      this.bucket = tableKeyBucket(buffer, 0);
+    this.keyBytes = keyBytes;
+    this.valid = true;
+  }
+  leave() {
+    this.#bytes = EMPTY_BYTES;
+    this.valid = false;
+  }
+  get key() {
+    if (this.#soughtKey !== null)
+      return this.#soughtKey;
+    if (this.#key.length !== this.keyBytes - BUCKET_BYTES) {
+      this.#key = this.tableKey.subarray(BUCKET_BYTES, this.keyBytes);
+    }
+    return this.#key;
+  }
+  get value() {
+    return this.#bytes.subarray(this.entry.suffixEnd, this.entry.valueEnd);
+  }
+  #over(place) {
+    this.#bytes = place.bytes;
+    this.#start = place.start;
+    this.#restarts = restartArray(place.bytes, place.end);
+    this.#restartCount = restartCount(place.bytes, place.end);
+    this.#offset = place.start;
+  }
+  #growKey(keyBytes) {
+    this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
+    this.#key = EMPTY_BYTES;
+  }
 }
 
-// src/keys/collections/balance.ts
-var HEAD_BYTES = 4096;
-var PAGE_BYTES2 = 1024;
-var MERGED_BELOW_BYTES = PAGE_BYTES2 / 4;
-var SPLIT_CHILDREN_MIN = 4;
-function sortKey(order, key) {
-  return order === "hashed" ? u32Text(memberHash(key)) + key : key;
-}
-function settleChild(tree, at, height, page, change) {
-  const { pages, order } = tree;
-  const { child } = at;
-  if (page.length === PAGE_START) {
-    pages.discard(child, 0);
-    return replaced(at, at, "");
+class BlockVersion {
+  block = new BlockCursor;
+  get key() {
+    return this.block.key;
   }
-  if (page.length > PAGE_BYTES2) {
-    const old = pages.read(child);
-    const isOld = (piece) => equalBytes(piece.page.subarray(PAGE_START), old.subarray(PAGE_START));
-    const pieces = split(order, page, height, at.key, change.edge);
-    const heir = pieces.find(isOld) ?? pieces[0];
-    const entries = pieces.map((piece) => {
-      const number = piece === heir ? child : pages.allocate();
-      if (piece !== heir || !isOld(piece))
-        pages.write(number, piece.page);
-      return childEntry(order, piece, number, height);
-    });
-    return replaced(at, at, entries.join(""));
+  get stampHigh() {
+    return this.block.entry.stampHigh;
   }
-  const isSparse = page.length < MERGED_BELOW_BYTES && change.byteChange < 0 && change.edge === null;
-  const merged = isSparse ? mergeChild(tree, at, height, page) : null;
-  if (merged === null)
-    pages.write(child, page);
-  return merged;
+  get stampLow() {
+    return this.block.entry.stampLow;
+  }
+  get origin() {
+    return this.block.entry.origin;
+  }
+  get kind() {
+    return this.block.entry.kind;
+  }
+  get expiryMs() {
+    return this.block.entry.expiryMs;
+  }
+  get value() {
+    return this.block.value;
+  }
 }
-function replaced({ page, start }, { end }, entries) {
-  return encodePage2(contentOf(page, PAGE_START, start) + entries + contentOf(page, end));
+
+// src/storage/table/key-head.ts
+var HEAD_BYTES = 6;
+function headOf(bytes, start, end) {
+  if (start + HEAD_BYTES <= end) {
+    const high = bytes[start] << 16 | bytes[start + 1] << 8 | bytes[start + 2];
+    return high * 16777216 + (bytes[start + 3] << 16 | bytes[start + 4] << 8 | bytes[start + 5]);
+  }
+  let head = 0;
+  for (let i = start;i < start + HEAD_BYTES; i++)
+    head = head * 256 + (i < end ? bytes[i] : 0);
+  return head;
 }
-function splitRoot({ order, height, pages }, root, edge) {
-  const pieces = split(order, root, height, "", edge);
-  if (height > 0 && pieces.length === 1)
+function firstHeadFrom(heads, head) {
+  let low = 0;
+  for (let count = heads.length;count > 0; ) {
+    const half = count >> 1;
+    low += (count - half) * +(heads[low + half] < head);
+    count = half;
+  }
+  return low;
+}
+
+// src/storage/table/bloom.ts
+var BLOOM_LINE_BYTES = 64;
+var BITS_PER_LINE = 512;
+var PROBES_MAX = 16;
+var TWO_324 = 4294967296;
+var GOLDEN = 2654435761 | 0;
+function bloomLines(keyCount, bitsPerKey) {
+  return Math.max(1, Math.ceil(keyCount * bitsPerKey / BITS_PER_LINE));
+}
+function bloomProbes(bitsPerKey) {
+  return Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)));
+}
+function bloomLine(start, lines, hash) {
+  return start + Math.floor(hash * lines / TWO_324) * BLOOM_LINE_BYTES;
+}
+function bloomAdd(bytes, start, lines, probes, hash) {
+  const line = bloomLine(start, lines, hash);
+  let mixed = hash | 0;
+  for (let i = 0;i < probes; i++) {
+    mixed = Math.imul(mixed, GOLDEN);
+    const bit = mixed >>> 23;
+    bytes[line + (bit >>> 3)] |= 1 << (bit & 7);
+  }
+}
+function bloomHas(bytes, start, lines, probes, hash) {
+  const line = bloomLine(start, lines, hash);
+  let mixed = hash | 0;
+  for (let i = 0;i < probes; i++) {
+    mixed = Math.imul(mixed, GOLDEN);
+    const bit = mixed >>> 23;
+    if ((bytes[line + (bit >>> 3)] & 1 << (bit & 7)) === 0)
+      return false;
+  }
+  return true;
+}
+
+// src/storage/table/stored-block-format.ts
+var TYPE_BYTES = 1;
+var TYPE_RAW = 1;
+var TYPE_ZSTD = 2;
+var BODY_COUNT_BYTES = 4;
+var CHECKSUM_BYTES3 = 4;
+var STORED_BYTES_MIN = TYPE_BYTES + 4 + CHECKSUM_BYTES3;
+var BODY_BYTES_MAX = 1024 * 1024 * 1024;
+
+class BlockPacker {
+  #level;
+  #buffer = new Uint8Array(8192);
+  constructor(level) {
+    this.#level = level;
+  }
+  pack(body, seed) {
+    const frame = this.#level === 0 ? EMPTY_BYTES : Bun.zstdCompressSync(body, { level: this.#level });
+    const isPacked = this.#level !== 0 && frame.length + BODY_COUNT_BYTES <= body.length - body.length / 8;
+    const content = isPacked ? frame : body;
+    const contentStart = TYPE_BYTES + (isPacked ? BODY_COUNT_BYTES : 0);
+    const checksumStart = contentStart + content.length;
+    if (this.#buffer.length < checksumStart + CHECKSUM_BYTES3)
+      this.#buffer = new Uint8Array(checksumStart * 2);
+    const buffer = this.#buffer;
+    buffer[0] = isPacked ? TYPE_ZSTD : TYPE_RAW;
+    if (isPacked)
+      writeU32(buffer, TYPE_BYTES, body.length);
+    buffer.set(content, contentStart);
+    writeU32(buffer, checksumStart, crc32(buffer.subarray(0, checksumStart), seed));
+    return buffer.subarray(0, checksumStart + CHECKSUM_BYTES3);
+  }
+}
+function storedType(bytes, start) {
+  const type = bytes[start];
+  if (type === TYPE_RAW)
+    return "raw";
+  return type === TYPE_ZSTD ? "zstd" : null;
+}
+function unpackBody(bytes, start, end) {
+  const bodyBytes = readU32(bytes, start + TYPE_BYTES);
+  if (bodyBytes > BODY_BYTES_MAX)
     return null;
-  const entries = pieces.map((piece) => {
-    const number = pages.allocate();
-    pages.write(number, piece.page);
-    return childEntry(order, piece, number, height);
-  });
-  return encodePage2(entries.join(""));
+  const frame = bytes.subarray(start + TYPE_BYTES + BODY_COUNT_BYTES, end - CHECKSUM_BYTES3);
+  const body = unpacked(frame);
+  return body?.length === bodyBytes ? body : null;
 }
-function mergeChild({ order, pages }, at, height, page) {
-  const sibling = new EntryCursor(at.page, at.end);
-  if (!sibling.next()) {
-    if (at.start === PAGE_START)
-      return null;
-    for (sibling.moveTo(PAGE_START);sibling.end < at.start; )
-      sibling.next();
-  }
-  const [left, right] = sibling.start < at.start ? [sibling, at] : [at, sibling];
-  const other = pages.read(sibling.child);
-  if (page.length + other.length > PAGE_BYTES2)
+function unpacked(frame) {
+  try {
+    return Bun.zstdDecompressSync(frame);
+  } catch {
     return null;
-  const first = new EntryCursor(right === at ? page : other);
-  first.next();
-  const rest = encodeEntry(height > 0 ? right.key : first.key, first.value) + contentOf(first.page, first.end);
-  const joined = { key: left.key, page: encodePage2(contentOf(left === at ? page : other) + rest) };
-  pages.write(left.child, joined.page);
-  pages.discard(right.child, 0);
-  return replaced(left, right, childEntry(order, joined, left.child, height));
+  }
 }
-function split(order, page, height, firstKey, edge) {
-  const entries = entriesIn(page).map(({ key, value }) => ({
-    key: height === 0 ? sortKey(order, key) : key,
-    encoded: encodeEntry(key, value)
-  }));
-  if (height > 0 && entries.length < SPLIT_CHILDREN_MIN)
-    return [{ key: firstKey, page }];
-  if (height === 0 && order === "hashed")
-    entries.sort((a, b) => a.key < b.key ? -1 : 1);
-  const fullBytes = edge === null ? Math.min(page.length / 2, 3 / 4 * PAGE_BYTES2) : PAGE_BYTES2;
-  const countMin = height === 0 ? 1 : 2;
-  const pieces = [];
-  let [key, piece, count] = [firstKey, "", 0];
-  for (const [i, entry] of entries.entries()) {
-    const isFull = piece.length >= fullBytes || PAGE_START + piece.length + entry.encoded.length > PAGE_BYTES2;
-    if (isFull && count >= countMin || edge === "first" && i === 1) {
-      pieces.push({ key, page: encodePage2(piece) });
-      key = order === "positional" ? "" : height > 0 ? entry.key : shortestAbove(entries[i - 1].key, entry.key);
-      [piece, count] = ["", 0];
+
+// src/storage/table/table-contents.ts
+var BUCKET_BITS_BYTES = 20;
+var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
+var SUBSETS_MAX = 20000;
+var SURPLUS_KEYS_MAX = 16;
+function emptyContents() {
+  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
+}
+function addKey(sum, hash) {
+  sum.keyCount += 1;
+  sum.hashSum = sum.hashSum + hash >>> 0;
+}
+function addBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (!isUserBucket(bucket))
+    return;
+  contents.lastBucket = Math.max(contents.lastBucket, bucket);
+  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
+}
+function mayHaveBucket(contents, id) {
+  const bucket = owningBucket(id);
+  if (contents === null || !isUserBucket(bucket))
+    return true;
+  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
+  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
+}
+function completes(whole, known, hashes) {
+  const surplusCount = known.keyCount + hashes.length - whole.keyCount;
+  let triesLeft = SUBSETS_MAX;
+  const hasSubset = (from, count, sum) => {
+    if (count === 0)
+      return --triesLeft >= 0 && sum === 0;
+    for (let i = from;i + count <= hashes.length && triesLeft > 0; i++)
+      if (hasSubset(i + 1, count - 1, sum - hashes[i] >>> 0))
+        return true;
+    return false;
+  };
+  const surplusSum = hashes.reduce((sum, hash) => sum + hash >>> 0, known.hashSum - whole.hashSum >>> 0);
+  return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
+}
+
+// src/storage/table/table-format.ts
+function tableVersion(isPlain, hasCollections) {
+  return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
+}
+function isPlainVersion(version) {
+  return version % 2 === 1;
+}
+var PROLOGUE_BYTES = 64;
+var FOOTER_FIXED_BYTES = 128;
+var REGION_ALIGNMENT = 64;
+var PROLOGUE_CHECKSUM_OFFSET = 60;
+var HEADER_MAGIC = "EDB.sst\x01";
+var FOOTER_MAGIC = "EDB.end\x01";
+var CLUSTER_ID_BYTES4 = 16;
+function tableName(number) {
+  return `${String(number).padStart(8, "0")}.sst`;
+}
+function prefixFilterStart(filterLines) {
+  return PROLOGUE_BYTES + filterLines * BLOOM_LINE_BYTES;
+}
+function blockSeed(tableSeed, block) {
+  return tableSeed + block >>> 0;
+}
+function tableSeed(identity, number) {
+  const bytes = new Uint8Array(10);
+  const view = viewOf(bytes);
+  setU64(view, 0, number);
+  view.setUint16(8, identity.shard, true);
+  return crc32(bytes, crc32(identity.clusterId));
+}
+function encodeTableHeader(version, number, filters, blockOffsets, anchors) {
+  let anchorBytes = 0;
+  for (const anchor of anchors)
+    anchorBytes += anchor.length;
+  const filtersEnd = prefixFilterStart(filters.lines) + filters.prefixLines * BLOOM_LINE_BYTES;
+  const usedBytes = filtersEnd + 8 * blockOffsets.length + anchorBytes;
+  const headerBytes = Math.ceil(usedBytes / REGION_ALIGNMENT) * REGION_ALIGNMENT;
+  const region = new Uint8Array(headerBytes);
+  const view = viewOf(region);
+  writeMagic(region, 0, HEADER_MAGIC);
+  view.setUint32(8, version, true);
+  view.setUint32(12, headerBytes, true);
+  view.setUint32(16, filters.lines, true);
+  view.setUint32(20, filters.probes, true);
+  view.setUint32(24, anchors.length, true);
+  view.setUint32(28, anchorBytes, true);
+  setU64(view, 32, number);
+  view.setUint32(40, filters.prefixLines, true);
+  view.setUint32(44, filters.prefixBytes, true);
+  filters.fill(region, PROLOGUE_BYTES);
+  filters.fillPrefixes(region, prefixFilterStart(filters.lines));
+  let offset = filtersEnd;
+  for (const blockOffset of blockOffsets) {
+    view.setUint32(offset, blockOffset, true);
+    offset += 4;
+  }
+  let anchorOffset = 0;
+  for (let i = 0;i <= anchors.length; i++) {
+    view.setUint32(offset, anchorOffset, true);
+    offset += 4;
+    anchorOffset += anchors[i]?.length ?? 0;
+  }
+  for (const anchor of anchors) {
+    region.set(anchor, offset);
+    offset += anchor.length;
+  }
+  const checksum = headerChecksum(region);
+  view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
+  return { region, checksum };
+}
+function anchorOf({ region, anchorOffsets }, block) {
+  const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
+  const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
+  anchor.set(stored);
+  return anchor;
+}
+function decodeTableHeader(region, footer, file) {
+  if (region.length !== footer.headerBytes)
+    return corruption(file, 0, "a header region cut short");
+  const checksum = headerChecksum(region);
+  const view = viewOf(region);
+  if (checksum !== footer.headerChecksum || checksum !== view.getUint32(PROLOGUE_CHECKSUM_OFFSET, true)) {
+    return corruption(file, 0, "a header region with a wrong checksum");
+  }
+  if (!hasMagic(region, 0, HEADER_MAGIC) || getU64(view, 32) !== footer.number) {
+    return corruption(file, 0, "a header region that belongs to another file");
+  }
+  const filterLines = view.getUint32(16, true);
+  const blockCount = view.getUint32(24, true);
+  const prefixFilterLines = view.getUint32(40, true);
+  const prefixBytes = view.getUint32(44, true);
+  const blockArray = prefixFilterStart(filterLines) + prefixFilterLines * BLOOM_LINE_BYTES;
+  const anchorArray = blockArray + 4 * (blockCount + 1);
+  const anchorsStart = anchorArray + 4 * (blockCount + 1);
+  if (blockCount === 0 || anchorsStart + view.getUint32(28, true) > region.length) {
+    return corruption(file, 16, "a header region whose parts do not fit");
+  }
+  const blockOffsets = new Uint32Array(blockCount + 1);
+  const anchorOffsets = new Uint32Array(blockCount + 1);
+  for (let i = 0;i <= blockCount; i++) {
+    blockOffsets[i] = region.length + view.getUint32(blockArray + 4 * i, true);
+    anchorOffsets[i] = anchorsStart + view.getUint32(anchorArray + 4 * i, true);
+  }
+  const filterProbes = view.getUint32(20, true);
+  const filters = { filterLines, filterProbes, prefixFilterLines, prefixBytes };
+  return { region, ...filters, blockCount, blockOffsets, anchorOffsets };
+}
+function encodeTableFooter(footer, identity) {
+  const keyBytes = footer.smallest.length + footer.largest.length;
+  const bytes = new Uint8Array(keyBytes + FOOTER_FIXED_BYTES);
+  bytes.set(footer.smallest);
+  bytes.set(footer.largest, footer.smallest.length);
+  const view = new DataView(bytes.buffer, keyBytes);
+  view.setUint32(0, footer.smallest.length, true);
+  view.setUint32(4, footer.largest.length, true);
+  view.setUint32(8, footer.minStamp.high, true);
+  view.setUint32(12, footer.minStamp.low, true);
+  view.setUint32(16, footer.maxStamp.high, true);
+  view.setUint32(20, footer.maxStamp.low, true);
+  setU64(view, 24, footer.entryCount);
+  setU64(view, 32, footer.tombstoneCount);
+  setU64(view, 40, footer.number);
+  bytes.set(identity.clusterId, keyBytes + 48);
+  view.setUint16(64, identity.shard, true);
+  view.setUint32(68, footer.headerBytes, true);
+  view.setUint32(72, footer.headerChecksum, true);
+  view.setUint32(76, footer.blocksBytes, true);
+  view.setUint32(80, footer.version, true);
+  if (footer.contents !== null) {
+    view.setUint32(84, footer.contents.keyCount, true);
+    view.setUint32(88, footer.contents.hashSum, true);
+    view.setUint32(92, footer.contents.lastBucket, true);
+    bytes.set(footer.contents.bucketBits, keyBytes + 96);
+  }
+  writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
+  view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
+  return bytes;
+}
+function footerChecksum(footer) {
+  return viewOf(footer).getUint32(footer.length - 4, true);
+}
+function footerBytes(fixed) {
+  const view = viewOf(fixed);
+  return FOOTER_FIXED_BYTES + view.getUint32(0, true) + view.getUint32(4, true);
+}
+function footerIdentity(bytes) {
+  const fixed = bytes.length - FOOTER_FIXED_BYTES;
+  return {
+    clusterId: bytes.slice(fixed + 48, fixed + 48 + CLUSTER_ID_BYTES4),
+    shard: shardId(viewOf(bytes).getUint16(fixed + 64, true))
+  };
+}
+function decodeTableFooter(bytes, offset, identity, file) {
+  const keyBytes = bytes.length - FOOTER_FIXED_BYTES;
+  if (keyBytes < 0)
+    return corruption(file, offset, "a footer cut short");
+  if (crc32(bytes.subarray(0, bytes.length - 4)) !== footerChecksum(bytes)) {
+    return corruption(file, offset, "a footer with a wrong checksum");
+  }
+  const view = new DataView(bytes.buffer, bytes.byteOffset + keyBytes, FOOTER_FIXED_BYTES);
+  if (!hasMagic(bytes, keyBytes + 116, FOOTER_MAGIC))
+    return corruption(file, offset, "no footer of a table");
+  const version = view.getUint32(80, true);
+  if (version !== 1 && version !== 2 && version !== 3 && version !== 4) {
+    return new EnvelopeError("NEWER_FORMAT", `${file} has table format ${version}: it needs a newer release`);
+  }
+  if (identity !== null && !sameIdentity(bytes, keyBytes, view, identity)) {
+    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
+  }
+  const smallestBytes = view.getUint32(0, true);
+  if (smallestBytes + view.getUint32(4, true) !== keyBytes) {
+    return corruption(file, offset, "a footer whose keys do not fit");
+  }
+  return {
+    version,
+    smallest: bytes.slice(0, smallestBytes),
+    largest: bytes.slice(smallestBytes, keyBytes),
+    minStamp: { high: view.getUint32(8, true), low: view.getUint32(12, true) },
+    maxStamp: { high: view.getUint32(16, true), low: view.getUint32(20, true) },
+    entryCount: getU64(view, 24),
+    tombstoneCount: getU64(view, 32),
+    number: fileNumber(getU64(view, 40)),
+    headerBytes: view.getUint32(68, true),
+    headerChecksum: view.getUint32(72, true),
+    blocksBytes: view.getUint32(76, true),
+    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
+  };
+}
+function decodeContents(view, bucketBits) {
+  const keyCount = view.getUint32(84, true);
+  if (keyCount === 0)
+    return null;
+  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
+}
+function sameIdentity(bytes, keyBytes, view, identity) {
+  if (view.getUint16(64, true) !== identity.shard)
+    return false;
+  return identity.clusterId.every((byte, i) => bytes[keyBytes + 48 + i] === byte);
+}
+function headerChecksum(region) {
+  return crc32(region.subarray(PROLOGUE_BYTES), crc32(region.subarray(0, PROLOGUE_CHECKSUM_OFFSET)));
+}
+function writeMagic(bytes, offset, magic) {
+  for (let i = 0;i < magic.length; i++)
+    bytes[offset + i] = magic.charCodeAt(i);
+}
+function hasMagic(bytes, offset, magic) {
+  for (let i = 0;i < magic.length; i++)
+    if (bytes[offset + i] !== magic.charCodeAt(i))
+      return false;
+  return true;
+}
+
+// src/storage/table/stored-block.ts
+function storedTable(path, fileBytes, footer, header, seed) {
+  const { blockCount, blockOffsets } = header;
+  const blocksEnd = footer.headerBytes + footer.blocksBytes;
+  return { path, fileBytes, blocksEnd, isPlain: isPlainVersion(footer.version), seed, blockCount, blockOffsets };
+}
+function checkStoredRange({ path, blocksEnd }, start, end) {
+  if (end - start < STORED_BYTES_MIN || end > blocksEnd)
+    throw corruption(path, start, "a block that does not fit");
+}
+function checkStoredBlock({ path, seed }, block, bytes, start, end, offset) {
+  if (blockChecksum(bytes, start, end, blockSeed(seed, block)) !== readU32(bytes, end - CHECKSUM_BYTES3)) {
+    throw corruption(path, offset, "a block with a wrong checksum");
+  }
+}
+function openStoredBlock({ path, isPlain }, bytes, start, end, offset, place) {
+  if (isPlain) {
+    place.set(bytes, start, end - CHECKSUM_BYTES3);
+    return "none";
+  }
+  const type = storedType(bytes, start);
+  if (type === null)
+    throw corruption(path, offset, "a block of a type that does not exist");
+  if (type === "raw") {
+    place.set(bytes, start + TYPE_BYTES, end - CHECKSUM_BYTES3);
+    return "none";
+  }
+  const body = unpackBody(bytes, start, end);
+  if (body === null)
+    throw corruption(path, offset, "a block that cannot be unpacked");
+  place.set(body, 0, body.length);
+  return "zstd";
+}
+
+// src/storage/table/direct-blocks.ts
+class DirectBlocks {
+  isDirect = true;
+  #table;
+  #reading;
+  #files;
+  #cacheId;
+  constructor(table, reading, files) {
+    this.#table = table;
+    this.#reading = reading;
+    this.#files = files;
+    this.#cacheId = reading.cache?.takeTable() ?? 0;
+  }
+  load(block, place, ahead) {
+    if (ahead === null) {
+      if (!this.#inCache(block, place, true))
+        this.#fetch(block, place);
+      return;
     }
-    piece += entry.encoded;
-    count += 1;
+    const table = this.#table;
+    if (ahead.has(table, block))
+      this.#openAhead(block, place, ahead);
+    else if (this.#inCache(block, place, false))
+      copyInto(ahead, place);
+    else {
+      this.#readAhead(block, ahead);
+      this.#openAhead(block, place, ahead);
+    }
+    ahead.note(table, block);
   }
-  return [...pieces, { key, page: encodePage2(piece) }];
-}
-function shortestAbove(low, high) {
-  let shared = 0;
-  while (shared < low.length && low[shared] === high[shared])
-    shared += 1;
-  return high.slice(0, shared + 1);
-}
-function childEntry(order, { key, page }, number, height) {
-  if (order === "hashed")
-    return encodeChild(key, number);
-  let [count, byteCount] = [0, 0];
-  for (const at = new EntryCursor(page);at.next(); ) {
-    count += height === 0 ? 1 : at.childCount;
-    byteCount += height === 0 ? at.end - at.start : at.childBytes;
+  close() {
+    this.#files.close(this.#table.path);
+    this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
   }
-  return encodeChild(key, number, count, byteCount);
+  #inCache(block, place, isUse) {
+    const known = this.#reading.cache?.get(this.#cacheId, block, isUse) ?? null;
+    if (known !== null)
+      place.lend(known, 0, known.length);
+    return known !== null;
+  }
+  #fetch(block, place) {
+    const scratch = this.#files.scratch(this.#storedBytes(block));
+    this.#read(block, scratch);
+    this.#open(block, scratch, 0, place);
+    const body = place.bytes.subarray(place.start, place.end);
+    const kept = this.#reading.cache?.copyIn(this.#cacheId, block, body) ?? body;
+    place.lend(kept, 0, kept.length);
+  }
+  #openAhead(block, place, ahead) {
+    const { blockOffsets } = this.#table;
+    this.#open(block, ahead.bytes, blockOffsets[block] - blockOffsets[ahead.firstBlock], place);
+  }
+  #open(block, bytes, start, place) {
+    const { blockOffsets } = this.#table;
+    const offset = blockOffsets[block];
+    const end = start + blockOffsets[block + 1] - offset;
+    if (this.#reading.checks !== "never")
+      checkStoredBlock(this.#table, block, bytes, start, end, offset);
+    openStoredBlock(this.#table, bytes, start, end, offset, place);
+  }
+  #readAhead(block, ahead) {
+    const table = this.#table;
+    ahead.plan(table, block);
+    const start = table.blockOffsets[ahead.firstBlock];
+    const byteCount = table.blockOffsets[ahead.endBlock] - start;
+    if (ahead.endBlock - ahead.firstBlock > 1 && start + byteCount <= table.blocksEnd) {
+      const bytes = ahead.take(byteCount);
+      if (tryRead(this.#files.open(table.path), bytes, start) === null)
+        return ahead.fill(table, bytes);
+    }
+    ahead.firstBlock = block;
+    ahead.endBlock = block + 1;
+    const bytes = ahead.take(this.#storedBytes(block));
+    this.#read(block, bytes);
+    ahead.fill(table, bytes);
+  }
+  #storedBytes(block) {
+    const { blockOffsets } = this.#table;
+    const start = blockOffsets[block];
+    const end = blockOffsets[block + 1];
+    checkStoredRange(this.#table, start, end);
+    return end - start;
+  }
+  #read(block, into) {
+    const { path, blockOffsets } = this.#table;
+    const start = blockOffsets[block];
+    const file = this.#files.open(path);
+    const failure = tryRead(file, into, start) === null ? null : tryRead(file, into, start);
+    if (failure !== null)
+      throw corruption(path, start, failure);
+  }
+}
+function copyInto(ahead, place) {
+  const byteCount = place.end - place.start;
+  const copy = ahead.take(byteCount);
+  copyBytes(place.bytes, place.start, place.end, copy, 0);
+  place.set(copy, 0, byteCount);
+}
+function tryRead(file, into, position) {
+  try {
+    return file.read(into, position) === into.length ? null : "a table cut short";
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError))
+      throw cause;
+    return `a block that cannot be read (${cause.message})`;
+  }
+}
+
+// src/storage/table/mapped-blocks.ts
+class MappedBlocks {
+  isDirect = false;
+  #disk;
+  #table;
+  #isPlain;
+  #blockOffsets;
+  #verified;
+  #reading;
+  #cacheId;
+  #map = null;
+  constructor(disk, table, reading) {
+    this.#disk = disk;
+    this.#table = table;
+    this.#isPlain = table.isPlain;
+    this.#blockOffsets = table.blockOffsets;
+    this.#verified = new Uint8Array(Math.ceil(table.blockCount / 8));
+    this.#reading = reading;
+    this.#cacheId = reading.cache?.takeTable() ?? 0;
+  }
+  load(block, place, ahead) {
+    const map = this.#map ?? this.#mapFile();
+    const start = this.#blockOffsets[block];
+    const end = this.#blockOffsets[block + 1];
+    if (ahead !== null && this.#reading.access === "scattered")
+      this.#announceScan(map, block, ahead);
+    if (this.#isPlain) {
+      this.#check(map, block, start, end);
+      place.set(map, start, end - CHECKSUM_BYTES3);
+      return;
+    }
+    if (storedType(map, start) === "zstd") {
+      this.#unpack(map, block, start, end, place, ahead === null);
+      return;
+    }
+    this.#check(map, block, start, end);
+    openStoredBlock(this.#table, map, start, end, start, place);
+  }
+  announce(block) {
+    this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block], this.#blockOffsets[block + 1]);
+  }
+  close() {
+    if (this.#map !== null)
+      this.#disk.unmap(this.#map);
+    this.#map = null;
+    this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
+  }
+  #announceScan(map, block, ahead) {
+    const table = this.#table;
+    if (!ahead.has(table, block)) {
+      ahead.plan(table, block);
+      ahead.fill(table, EMPTY_BYTES);
+      const { firstBlock, endBlock } = ahead;
+      if (endBlock - firstBlock > 1) {
+        this.#disk.willNeed(map, this.#blockOffsets[firstBlock], this.#blockOffsets[endBlock]);
+      }
+    }
+    ahead.note(table, block);
+  }
+  #unpack(map, block, start, end, place, isKept) {
+    const { cache } = this.#reading;
+    const known = cache?.get(this.#cacheId, block, isKept) ?? null;
+    if (known !== null) {
+      place.set(known, 0, known.length);
+      return;
+    }
+    this.#check(map, block, start, end);
+    openStoredBlock(this.#table, map, start, end, start, place);
+    if (isKept)
+      cache?.put(this.#cacheId, block, place.bytes);
+  }
+  #check(map, block, start, end) {
+    const { checks } = this.#reading;
+    const mask = 1 << (block & 7);
+    if (checks === "never" || checks === "first" && (this.#verified[block >>> 3] & mask) !== 0)
+      return;
+    checkStoredRange(this.#table, start, end);
+    checkStoredBlock(this.#table, block, map, start, end, start);
+    this.#verified[block >>> 3] |= mask;
+  }
+  #mapFile() {
+    const { path, fileBytes } = this.#table;
+    const map = this.#disk.map(path, this.#reading.access);
+    if (map.length !== fileBytes) {
+      const mapped = map.length;
+      this.#disk.unmap(map);
+      throw corruption(path, mapped, "a table that changed its size");
+    }
+    this.#map = map;
+    return map;
+  }
+}
+
+// src/storage/table/table-file.ts
+function readTableFile(file, identity) {
+  const { footer, footerOffset, raw } = readTableFooter(file, identity);
+  const header = decodeTableHeader(readRange(file, 0, footer.headerBytes), footer, file.path);
+  if (header instanceof EnvelopeError)
+    throw header;
+  const owner = footerIdentity(raw);
+  const footerChecksum = readU32(raw, raw.length - 4);
+  const stored = storedTable(file.path, file.size(), footer, header, tableSeed(owner, footer.number));
+  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
+}
+function readTableFooter(file, identity) {
+  const fileBytes = file.size();
+  const fixedOffset = fileBytes - FOOTER_FIXED_BYTES;
+  if (fixedOffset < 0)
+    throw corruption(file.path, fileBytes, "a table cut short");
+  const footerOffset = fileBytes - footerBytes(readRange(file, fixedOffset, FOOTER_FIXED_BYTES));
+  if (footerOffset < 0)
+    throw corruption(file.path, fixedOffset, "a footer whose keys do not fit");
+  const raw = readRange(file, footerOffset, fileBytes - footerOffset);
+  const footer = decodeTableFooter(raw, footerOffset, identity, file.path);
+  if (footer instanceof EnvelopeError)
+    throw footer;
+  if (footer.headerBytes + footer.blocksBytes !== footerOffset) {
+    throw corruption(file.path, footerOffset, "a footer that does not add up to the file's length");
+  }
+  return { footer, footerOffset, raw };
+}
+function readTableBlock(table, block) {
+  const { file, stored } = table;
+  const start = stored.blockOffsets[block];
+  const end = stored.blockOffsets[block + 1];
+  checkStoredRange(stored, start, end);
+  const bytes = readRange(file, start, end - start);
+  checkStoredBlock(stored, block, bytes, 0, bytes.length, start);
+  const place = new BlockPlace;
+  const packing = openStoredBlock(stored, bytes, 0, bytes.length, start, place);
+  return { place, storedBytes: bytes.length, packing };
+}
+function readRange(file, position, byteCount) {
+  const bytes = new Uint8Array(byteCount);
+  if (file.read(bytes, position) !== byteCount)
+    throw corruption(file.path, position, "a table cut short");
+  return bytes;
+}
+
+// src/storage/table/table.ts
+var CHECKED_ONCE = { checks: "first", cache: null, direct: null, access: "scattered" };
+var HEADS_STRIDE = 16;
+var WARMTH2 = new Int32Array(1);
+var NO_HEADER = {
+  region: EMPTY_BYTES,
+  filterLines: 0,
+  filterProbes: 0,
+  prefixFilterLines: 0,
+  prefixBytes: 0,
+  blockCount: 0,
+  blockOffsets: new Uint32Array(1),
+  anchorOffsets: new Uint32Array(1)
+};
+
+class FoundEntry {
+  entry = new EntryReader;
+  place = new BlockPlace;
+  get stampHigh() {
+    return this.entry.stampHigh;
+  }
+  get stampLow() {
+    return this.entry.stampLow;
+  }
+  get origin() {
+    return this.entry.origin;
+  }
+  get kind() {
+    return this.entry.kind;
+  }
+  get expiryMs() {
+    return this.entry.expiryMs;
+  }
+  get value() {
+    return this.valueBytes.subarray(this.valueStart, this.valueEnd);
+  }
+  get valueBytes() {
+    return this.place.bytes;
+  }
+  get valueStart() {
+    return this.entry.suffixEnd;
+  }
+  get valueEnd() {
+    return this.entry.valueEnd;
+  }
+  keepValue() {
+    const { place, entry } = this;
+    const value = place.bytes.slice(entry.suffixEnd, entry.valueEnd);
+    place.set(value, 0, value.length);
+    entry.suffixEnd = 0;
+    entry.valueEnd = value.length;
+  }
+}
+
+class Table {
+  path;
+  record;
+  footer;
+  blockCount;
+  isDirect;
+  isReadInPlace;
+  damage = null;
+  damagedBlocks = null;
+  stored = null;
+  valueFiles = [];
+  #header;
+  #blocks;
+  #commonBytes;
+  #anchorHeads;
+  #sparseHeads;
+  #filterCounts;
+  #references = 0;
+  #garbage = null;
+  constructor({ path, record, footer }, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
+    this.#filterCounts = filterCounts;
+    this.#blocks = blocks;
+    this.isDirect = blocks.isDirect;
+    this.isReadInPlace = !blocks.isDirect && isPlainVersion(footer.version);
+    this.path = path;
+    this.record = record;
+    this.footer = footer;
+    this.blockCount = header.blockCount;
+    this.#header = header;
+    this.#commonBytes = sharedBytes(footer.smallest, footer.smallest.length, footer.largest, footer.largest.length);
+    this.#anchorHeads = new Float64Array(header.blockCount);
+    for (let i = 0;i < header.blockCount; i++) {
+      const start = header.anchorOffsets[i] + this.#commonBytes;
+      this.#anchorHeads[i] = headOf(header.region, start, header.anchorOffsets[i + 1]);
+    }
+    this.#sparseHeads = this.#anchorHeads.filter((_, i) => i % HEADS_STRIDE === 0);
+  }
+  static open(disk, path, record, identity, reading = CHECKED_ONCE, isLenient = false) {
+    const file = disk.open(path, reading.direct === null ? "read" : "readDirect");
+    try {
+      return Table.#read(disk, path, file, record, identity, reading, isLenient);
+    } finally {
+      file.close();
+    }
+  }
+  static #read(disk, path, file, record, identity, reading, isLenient) {
+    if (file.size() !== record.fileBytes) {
+      throw corruption(path, file.size(), `a table of ${file.size()} bytes where ${record.fileBytes} are expected`);
+    }
+    const footerOffset = record.fileBytes - record.footerBytes;
+    const region = readRange(file, 0, record.headerBytes);
+    const footerRaw = readRange(file, footerOffset, record.footerBytes);
+    const footer = decodeTableFooter(footerRaw, footerOffset, identity, path);
+    if (footer instanceof EnvelopeError)
+      throw footer;
+    if (readU32(footerRaw, footerRaw.length - 4) !== record.footerChecksum || footer.number !== record.number) {
+      throw corruption(path, footerOffset, "a footer that is not the one in the manifest");
+    }
+    const header = decodeTableHeader(region, footer, path);
+    if (header instanceof EnvelopeError) {
+      if (!isLenient)
+        throw header;
+      return Table.#withoutHeader(path, record, footer, header);
+    }
+    const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
+    const { direct } = reading;
+    const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
+    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
+    table.stored = stored;
+    return table;
+  }
+  static #withoutHeader(path, record, footer, damage) {
+    const load = () => {
+      throw damage;
+    };
+    const table = new Table({ path, record, footer }, NO_HEADER, { isDirect: false, load, close: () => {
+      return;
+    } });
+    table.damage = damage;
+    return table;
+  }
+  discard(garbage) {
+    this.#garbage = garbage;
+  }
+  get obsolete() {
+    return this.#garbage !== null;
+  }
+  retain() {
+    if (this.#references === 0)
+      for (const file of this.valueFiles)
+        file.retain();
+    this.#references += 1;
+  }
+  release() {
+    assert(this.#references > 0, "a table is released as often as it was retained");
+    this.#references -= 1;
+    if (this.#references > 0)
+      return;
+    if (this.#garbage === null)
+      this.#blocks.close();
+    else
+      this.#garbage.add(this.path, this.record.fileBytes, () => this.#blocks.close());
+    for (const file of this.valueFiles)
+      file.release();
+  }
+  find(target, targetBytes, hash, asOf, found) {
+    if (!this.mayHold(hash))
+      return false;
+    if (this.damage !== null && !this.#isReadable(target, targetBytes))
+      return false;
+    const place = found.place;
+    this.#blocks.load(this.findBlock(target, targetBytes), place, null);
+    if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf))
+      return false;
+    if (place.isLent)
+      found.keepValue();
+    return true;
+  }
+  mayHold(hash) {
+    const { region, filterLines, filterProbes } = this.#header;
+    if (filterLines === 0)
+      return true;
+    this.#filterCounts.checks += 1;
+    if (bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash))
+      return true;
+    this.#filterCounts.rejections += 1;
+    return false;
+  }
+  mayHoldPrefix(bucket, prefix) {
+    const { region, filterLines, filterProbes, prefixFilterLines, prefixBytes } = this.#header;
+    if (prefixFilterLines === 0 || prefix.length < prefixBytes)
+      return true;
+    const hash = murmur3(prefix, 0, prefixBytes, bucket);
+    return bloomHas(region, prefixFilterStart(filterLines), prefixFilterLines, filterProbes, hash);
+  }
+  warmFilter(hash) {
+    const { region, filterLines } = this.#header;
+    return region[bloomLine(PROLOGUE_BYTES, filterLines, hash)];
+  }
+  findBlock(target, targetBytes) {
+    const from = this.findStride(target, targetBytes);
+    WARMTH2[0] = this.warmStride(from);
+    return this.findBlockFrom(from, target, targetBytes);
+  }
+  findStride(target, targetBytes) {
+    const head = headOf(target, this.#commonBytes, targetBytes);
+    return Math.max(0, firstHeadFrom(this.#sparseHeads, head) - 1) * HEADS_STRIDE;
+  }
+  warmStride(from) {
+    const heads = this.#anchorHeads;
+    const { blockOffsets } = this.#header;
+    const last = Math.min(heads.length - 1, from + HEADS_STRIDE);
+    return +(heads[from] + heads[from + last >> 1] < heads[last]) ^ blockOffsets[from] ^ blockOffsets[last];
+  }
+  findBlockFrom(from, target, targetBytes) {
+    const heads = this.#anchorHeads;
+    const { region, anchorOffsets } = this.#header;
+    const common = this.#commonBytes;
+    const head = headOf(target, common, targetBytes);
+    const to = Math.min(heads.length, from + HEADS_STRIDE);
+    let low = from;
+    for (let i = from + 1;i < to; i++)
+      low += +(heads[i] < head);
+    if (low + 1 >= heads.length || heads[low + 1] > head)
+      return low;
+    const isOnlyOne = low + 2 === heads.length || heads[low + 2] > head;
+    let high = isOnlyOne ? low + 1 : firstHeadFrom(heads, head + 1) - 1;
+    let lowShared = 0;
+    let highShared = 0;
+    while (low < high) {
+      const middle = low + high + 1 >>> 1;
+      const start = anchorOffsets[middle];
+      const anchorBytes = anchorOffsets[middle + 1] - start;
+      const limit = Math.min(anchorBytes, targetBytes);
+      let shared = Math.min(lowShared, highShared);
+      while (shared < limit && region[start + shared] === target[shared])
+        shared++;
+      if (shared < limit ? region[start + shared] < target[shared] : anchorBytes <= targetBytes) {
+        low = middle;
+        lowShared = shared;
+      } else {
+        high = middle - 1;
+        highShared = shared;
+      }
+    }
+    return low;
+  }
+  mayHoldBucket(bucket) {
+    return mayHaveBucket(this.footer.contents, bucket);
+  }
+  #isReadable(target, targetBytes) {
+    const bucket = tableKeyBucket(target, 0);
+    if (!this.mayHoldBucket(bucket))
+      return false;
+    if (isOwnBucket(bucket))
+      return true;
+    const span = this.damagedBlocks;
+    const block = span === null ? 0 : this.findBlock(target, targetBytes);
+    if (span === null || block >= span.first && block < span.end)
+      throw this.damage;
+    return true;
+  }
+  blocksAt(offset) {
+    const end = this.#header.blockOffsets.findIndex((start) => start > offset);
+    return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
+  }
+  anchor(block) {
+    return anchorOf(this.#header, block);
+  }
+  anchorBucket(block) {
+    return tableKeyBucket(this.anchor(block), 0);
+  }
+  announceBlock(block) {
+    this.#blocks.announce?.(block);
+  }
+  loadBlock(block, place, ahead) {
+    this.#blocks.load(block, place, ahead);
+  }
+}
+function isOwnBucket(bucket) {
+  return bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
+}
+function firstTableEndingAt(run, target, targetBytes) {
+  let low = 0;
+  let high = run.length;
+  let lowShared = 0;
+  let highShared = 0;
+  while (low < high) {
+    const middle = low + high >>> 1;
+    const { largest } = run[middle].footer;
+    const limit = Math.min(largest.length, targetBytes);
+    let shared = Math.min(lowShared, highShared);
+    while (shared < limit && largest[shared] === target[shared])
+      shared++;
+    if (shared < limit ? largest[shared] < target[shared] : largest.length < targetBytes) {
+      low = middle + 1;
+      lowShared = shared;
+    } else {
+      high = middle;
+      highShared = shared;
+    }
+  }
+  return low;
+}
+
+// src/storage/run-search.ts
+class RunSearch {
+  #run;
+  #common;
+  #starts;
+  #ends;
+  constructor(run) {
+    this.#run = run;
+    const [low, high] = [at(run, 0).footer, at(run, run.length - 1).footer];
+    const first = run.length > 2 && spansBuckets(low) ? low.largest : low.smallest;
+    const last = run.length > 2 && spansBuckets(high) ? high.smallest : high.largest;
+    this.#common = first.slice(0, sharedBytes(first, first.length, last, last.length));
+    this.#starts = Float64Array.from(run, ({ footer: { smallest } }) => this.#headOf(smallest, smallest.length));
+    this.#ends = Float64Array.from(run, ({ footer: { largest } }) => this.#headOf(largest, largest.length));
+  }
+  tableFor(target, targetBytes) {
+    const ends = this.#ends;
+    const head = this.#headOf(target, targetBytes);
+    let low = firstHeadFrom(ends, head);
+    if (low < ends.length && ends[low] === head)
+      low = firstTableEndingAt(this.#run, target, targetBytes);
+    if (low === ends.length)
+      return null;
+    const table = this.#run[low];
+    if (head > this.#starts[low])
+      return table;
+    const { smallest } = table.footer;
+    return compareToTarget(smallest, 0, smallest.length, target, targetBytes) <= 0 ? table : null;
+  }
+  #headOf(key, keyBytes) {
+    const common = this.#common;
+    for (let i = 0;i < common.length; i++) {
+      if (i === keyBytes || key[i] < common[i])
+        return Number.NEGATIVE_INFINITY;
+      if (key[i] > common[i])
+        return Number.POSITIVE_INFINITY;
+    }
+    return headOf(key, common.length, keyBytes);
+  }
+}
+function spansBuckets({ smallest, largest }) {
+  return tableKeyBucket(smallest, 0) !== tableKeyBucket(largest, 0);
+}
+
+// src/storage/layout.ts
+var LEVEL_COUNT = 7;
+var LAST_LEVEL = LEVEL_COUNT - 1;
+
+class Layout {
+  tables;
+  places;
+  levels;
+  levelBytes;
+  runs;
+  searches;
+  maxStampFrom;
+  tablesOfOneBucket;
+  #references = 0;
+  constructor(records, open) {
+    const tables = [];
+    const places = new Map;
+    const runsOf = Array.from({ length: LEVEL_COUNT }, () => new Map);
+    for (const record of records) {
+      const table = open.get(record.number);
+      assert(table !== undefined && record.level < LEVEL_COUNT, "a live table is open and on a level");
+      tables.push(table);
+      places.set(table, { level: record.level, run: record.run });
+      const runs = at(runsOf, record.level);
+      const run = runs.get(record.run);
+      if (run === undefined)
+        runs.set(record.run, [table]);
+      else
+        run.push(table);
+    }
+    this.tables = tables;
+    this.places = places;
+    this.levels = runsOf.map(sortedRuns);
+    this.levelBytes = this.levels.map((runs) => bytesOf(runs.flat()));
+    this.runs = this.levels.flat();
+    this.searches = this.runs.map((run) => new RunSearch(run));
+    this.maxStampFrom = suffixMaxStamps(this.runs);
+    this.tablesOfOneBucket = groupByOnlyBucket(tables);
+  }
+  placeOf(table) {
+    const place = this.places.get(table);
+    assert(place !== undefined, "the table is part of the layout");
+    return place;
+  }
+  runOf(table) {
+    const { level, run } = this.placeOf(table);
+    return at(this.levels, level).find((other) => this.placeOf(at(other, 0)).run === run);
+  }
+  retain() {
+    if (this.#references === 0)
+      for (const table of this.tables)
+        table.retain();
+    this.#references += 1;
+  }
+  release() {
+    assert(this.#references > 0, "a layout is released as often as it was retained");
+    this.#references -= 1;
+    if (this.#references === 0)
+      for (const table of this.tables)
+        table.release();
+  }
+}
+function bytesOf(tables) {
+  let byteCount = 0;
+  for (const table of tables)
+    byteCount += table.record.fileBytes;
+  return byteCount;
+}
+function valueBytesOf({ record: { references = [] } }) {
+  return references.reduce((sum, { byteCount }) => sum + byteCount, 0);
+}
+function isDisjoint(sorted) {
+  for (let i = 1;i < sorted.length; i++) {
+    if (compareBytes(at(sorted, i - 1).footer.largest, at(sorted, i).footer.smallest) >= 0)
+      return false;
+  }
+  return true;
+}
+function sortedByKey(tables) {
+  return [...tables].sort((a, b) => compareBytes(a.footer.smallest, b.footer.smallest));
+}
+function overlapping(run, range) {
+  const { smallest, largest } = range;
+  const first = firstTableEndingAt(run, smallest, smallest.length);
+  let end = first;
+  while (end < run.length && compareBytes(at(run, end).footer.smallest, largest) <= 0)
+    end++;
+  return run.slice(first, end);
+}
+function sortedRuns(runs, level) {
+  assert(level === 0 || runs.size <= 1, "a deep level is one run");
+  const newestFirst = [...runs].sort(([a], [b]) => b - a);
+  return newestFirst.map(([, tables]) => {
+    const run = sortedByKey(tables);
+    assert(isDisjoint(run), "the tables of a run do not overlap");
+    return run;
+  });
+}
+function suffixMaxStamps(runs) {
+  const stamps = [];
+  let max = ZERO_STAMP;
+  for (let i = runs.length - 1;i >= 0; i--) {
+    for (const { footer } of at(runs, i))
+      max = laterStamp(max, footer.maxStamp);
+    stamps[i] = max;
+  }
+  return stamps;
+}
+function groupByOnlyBucket(tables) {
+  const groups = new Map;
+  for (const table of tables) {
+    const bucket = tableKeyBucket(table.footer.smallest, 0);
+    if (bucket !== tableKeyBucket(table.footer.largest, 0))
+      continue;
+    const group = groups.get(bucket);
+    if (group === undefined)
+      groups.set(bucket, [table]);
+    else
+      group.push(table);
+  }
+  return groups;
+}
+
+// src/storage/compaction/older-ranges.ts
+function olderRanges(runs, inputs, maxStamp, within) {
+  const ranges = [];
+  for (const run of runs) {
+    const older = [];
+    for (const table of run) {
+      const { smallest, largest, minStamp } = table.footer;
+      if (inputs.has(table) || isAbove(minStamp, maxStamp))
+        continue;
+      if (within === null || rangesOverlap(within, table.footer))
+        older.push({ smallest, largest, minStamp });
+    }
+    if (older.length > 0)
+      ranges.push(older);
+  }
+  return ranges;
+}
+function mayHoldOlder(ranges, tableKey, high, low) {
+  for (const run of ranges) {
+    const range = run[firstEndingAt(run, tableKey)];
+    if (range === undefined)
+      continue;
+    const { smallest, minStamp } = range;
+    if (compareToTarget(smallest, 0, smallest.length, tableKey, tableKey.length) > 0)
+      continue;
+    if (compareStamps(minStamp.high, minStamp.low, high, low) <= 0)
+      return true;
+  }
+  return false;
+}
+function rangesOverlap(a, b) {
+  return compareBytes(a.smallest, b.largest) <= 0 && compareBytes(b.smallest, a.largest) <= 0;
+}
+function rangeOf2(tables) {
+  let smallest = null;
+  let largest = null;
+  for (const { footer } of tables) {
+    if (smallest === null || compareBytes(footer.smallest, smallest) < 0)
+      smallest = footer.smallest;
+    if (largest === null || compareBytes(footer.largest, largest) > 0)
+      largest = footer.largest;
+  }
+  return smallest === null || largest === null ? null : { smallest, largest };
+}
+function firstEndingAt(run, tableKey) {
+  let low = 0;
+  let high = run.length;
+  while (low < high) {
+    const middle = low + high >>> 1;
+    const { largest } = run[middle];
+    if (compareToTarget(largest, 0, largest.length, tableKey, tableKey.length) < 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low;
+}
+
+// src/storage/compaction/compaction-leveled.ts
+var LEVEL_RATIO = 10;
+var PASSING_SHARE = 0.5;
+var SMALL_TABLE_SHARE = 0.25;
+function levelTargets(levelBytes, levelBytesBase) {
+  const bytes = levelBytes.map(() => 0);
+  let target = Math.max(levelBytesBase, ...levelBytes.slice(1));
+  let level = LAST_LEVEL;
+  bytes[level] = target;
+  while (level > 1 && target > levelBytesBase) {
+    level -= 1;
+    target /= LEVEL_RATIO;
+    bytes[level] = target;
+  }
+  return { baseLevel: level, bytes };
+}
+function unreadLevel0Tables(layout, { level0Tables, level0TablesMax = level0Tables }) {
+  return 2 * at(layout.levelBytes, 0) < bytesOf(layout.tables) ? level0TablesMax : level0Tables;
+}
+function pickLeveled(layout, options, claims) {
+  const targets = levelTargets(layout.levelBytes, options.levelBytesBase);
+  const due = [];
+  for (let level = 0;level < LAST_LEVEL; level++) {
+    const score = level === 0 ? level0Score(layout, options, claims) : levelScore(layout, level, targets, claims);
+    if (score >= 1)
+      due.push({ level, score });
+  }
+  due.sort((a, b) => b.score - a.score || a.level - b.level);
+  for (const { level } of due) {
+    const pick = level === 0 ? pickLevel0(layout, options, claims, targets) : pickFrom(layout, options, claims, targets, level);
+    if (pick !== null)
+      return pick;
+  }
+  return null;
+}
+function leveledDebt(layout, options) {
+  const { baseLevel, bytes } = levelTargets(layout.levelBytes, options.levelBytesBase);
+  let debt = 0;
+  if (at(layout.levels, 0).length >= options.level0Tables) {
+    debt += at(layout.levelBytes, 0) + at(layout.levelBytes, baseLevel);
+  }
+  for (let level = 1;level < LAST_LEVEL; level++) {
+    const excess = at(layout.levelBytes, level) - at(bytes, level);
+    if (excess <= 0)
+      continue;
+    const below = at(layout.levelBytes, Math.max(level + 1, baseLevel));
+    debt += excess * (1 + Math.min(LEVEL_RATIO, below / at(layout.levelBytes, level)));
+  }
+  return debt;
+}
+function level0Score(layout, options, claims) {
+  return freeRuns(layout, claims).length / options.level0Tables;
+}
+function levelScore(layout, level, targets, claims) {
+  let byteCount = 0;
+  for (const table of layout.levels[level]?.[0] ?? [])
+    if (!claims.has(table))
+      byteCount += table.record.fileBytes;
+  if (byteCount === 0)
+    return 0;
+  if (level < targets.baseLevel)
+    return 1;
+  const share = byteCount / at(targets.bytes, level);
+  return share > 1 ? share : 0;
+}
+function pickLevel0(layout, options, claims, targets) {
+  const runs = freeRuns(layout, claims);
+  if (runs.length === 0)
+    return null;
+  const level = levelBelow(layout, 0, targets);
+  const passes = options.level0TablesMax !== undefined && level < LAST_LEVEL && claims.count === 0 && at(layout.levelBytes, level) === 0 && at(layout.levelBytes, 0) >= at(targets.bytes, level + 1) * PASSING_SHARE;
+  return pickDown(layout, options, claims, runs, passes ? level + 1 : level);
+}
+function pickFrom(layout, options, claims, targets, level) {
+  const outputLevel = levelBelow(layout, level, targets);
+  const below = layout.levels[outputLevel]?.[0] ?? [];
+  let best = null;
+  let leastCost = Number.POSITIVE_INFINITY;
+  for (const table of layout.levels[level]?.[0] ?? []) {
+    const cost = bytesOf(overlapping(below, table.footer)) / table.record.fileBytes;
+    if (cost >= leastCost || pickDown(layout, options, claims, [[table]], outputLevel) === null)
+      continue;
+    best = table;
+    leastCost = cost;
+  }
+  return best === null ? null : pickDown(layout, options, claims, [[best]], outputLevel);
+}
+function pickDown(layout, options, claims, runs, outputLevel) {
+  const tables = runs.flat();
+  const range = rangeOf2(tables);
+  if (range === null)
+    return null;
+  const below = overlapping(layout.levels[outputLevel]?.[0] ?? [], range);
+  if (claims.hasAny(tables) || claims.hasAny(below) || claims.writesInto(outputLevel, range))
+    return null;
+  const output = { level: outputLevel, run: 0 };
+  const isMet = tables.some((table) => overlapping(below, table.footer).length > 0);
+  if (!isMet && isMovable(tables, options))
+    return { kind: "move", tables, output };
+  return { kind: "rewrite", inputs: below.length > 0 ? [...runs, below] : runs, output };
+}
+function levelBelow(layout, level, targets) {
+  let below = level + 1;
+  while (below < targets.baseLevel && at(layout.levels, below).length === 0)
+    below++;
+  return below;
+}
+function freeRuns(layout, claims) {
+  return at(layout.levels, 0).filter((run) => !claims.hasAny(run));
+}
+function isMovable(tables, options) {
+  if (bytesOf(tables) < tables.length * options.tableBytesMax * SMALL_TABLE_SHARE)
+    return false;
+  return isDisjoint(sortedByKey(tables));
+}
+
+// src/storage/compaction/compaction-tiered.ts
+var SPACE_AMPLIFICATION_MAX = 2;
+var SIMILARITY = 2;
+var RUNS_FACTOR = 2;
+function pickTiered(layout, options, claims) {
+  const { runs } = layout;
+  const free = newestFree(layout, claims);
+  if (free.length < runs.length) {
+    const isOldestTaken = claims.hasAny(runs.at(-1) ?? []);
+    if (!isOldestTaken && isTooMuch(runs))
+      return null;
+  }
+  const merged = dueRuns(free, free.length === runs.length, options);
+  return merged.length < 2 ? null : mergeOf(merged, layout);
+}
+function pickNewest(layout, claims, fits) {
+  const runs = newestFree(layout, claims).slice(0, at(layout.levels, 0).length);
+  let end = runs.length === 0 ? 0 : similarEnd(runs.map(bytesOf), 0);
+  while (end > 1 && !fits(runs.slice(0, end).flat()))
+    end--;
+  return end < 2 ? null : mergeOf(runs.slice(0, end), layout);
+}
+function tieredDebt(layout, options) {
+  const merged = dueRuns(layout.runs, true, options);
+  return merged.length < 2 ? 0 : bytesOf(merged.flat());
+}
+function dueRuns(free, areAll, options) {
+  const excess = free.length + (areAll ? 0 : 1) - options.level0Tables * RUNS_FACTOR;
+  if (excess < 0)
+    return [];
+  if (areAll && isTooMuch(free))
+    return free;
+  const sizes = free.map(bytesOf);
+  for (let first = 0;first < free.length - 1; first++) {
+    const end = similarEnd(sizes, first);
+    if (end > first + 1)
+      return free.slice(first, end);
+  }
+  return free.slice(0, excess + 2);
+}
+function isTooMuch(runs) {
+  const oldest = bytesOf(runs.at(-1) ?? []);
+  return bytesOf(runs.flat()) - oldest >= oldest * SPACE_AMPLIFICATION_MAX;
+}
+function similarEnd(sizes, first) {
+  let together = at(sizes, first);
+  let end = first + 1;
+  for (;end < sizes.length && at(sizes, end) <= together * SIMILARITY; end++)
+    together += at(sizes, end);
+  return end;
+}
+function newestFree(layout, claims) {
+  const taken = layout.runs.findIndex((run) => claims.hasAny(run));
+  return taken < 0 ? layout.runs : layout.runs.slice(0, taken);
+}
+function mergeOf(runs, layout) {
+  const oldest = runs[runs.length - 1]?.[0];
+  assert(oldest !== undefined, "a run has a table");
+  const isOldestOfAll = layout.runs[layout.runs.length - 1]?.[0] === oldest;
+  const output = isOldestOfAll ? { level: LAST_LEVEL, run: 0 } : layout.placeOf(oldest);
+  return { kind: "rewrite", inputs: runs, output };
+}
+
+// src/storage/compaction/compaction-pick.ts
+var MERGED_TABLES_MAX = 48;
+var VERSION_WORK_BYTES = 256;
+function pickCompaction(state, rule) {
+  const { layout, options, claims } = state;
+  return removeFenced(layout, rule, claims) ?? (options.compaction === "leveled" ? pickLeveled(layout, options, claims) : pickTiered(layout, options, claims)) ?? purgeFenced(state);
+}
+function mergedTables(layout, { tables, target }) {
+  if (!tables.every((table) => layout.places.has(table)))
+    return [];
+  const all = new Set([...tables, ...overlapping(layout.runOf(target), rangeOf2(tables))]);
+  return all.size > MERGED_TABLES_MAX ? [] : [...all];
+}
+function pickMerge({ layout, claims }, merge) {
+  const tables = mergedTables(layout, merge);
+  if (tables.length === 0 || claims.hasAny(tables))
+    return null;
+  const output = layout.placeOf(merge.target);
+  if (claims.writesInto(output.level, rangeOf2(tables)))
+    return null;
+  const runs = Map.groupBy(sortedByKey(tables), (table) => layout.runOf(table));
+  return { kind: "rewrite", inputs: [...runs.values()], output };
+}
+function withinWork({ layout, claims }, pick, workBytesMax) {
+  const fits = (tables) => tables.reduce((sum, { footer }) => sum + footer.entryCount * VERSION_WORK_BYTES, bytesOf(tables)) <= workBytesMax;
+  return pick?.kind !== "rewrite" || fits(inputsOf(pick)) ? pick : pickNewest(layout, claims, fits);
+}
+function pickAll(layout) {
+  return { kind: "rewrite", inputs: layout.runs, output: { level: LAST_LEVEL, run: 0 } };
+}
+function compactionDebt(layout, options) {
+  return options.compaction === "leveled" ? leveledDebt(layout, options) : tieredDebt(layout, options);
+}
+function excessRuns(layout, options) {
+  const counted = options.compaction === "leveled" ? layout.levels[0] : layout.runs;
+  const due = options.compaction === "leveled" ? options.level0Tables : options.level0Tables * RUNS_FACTOR;
+  return Math.max(0, (counted?.length ?? 0) - due);
+}
+function inputsOf(pick) {
+  return pick.kind === "rewrite" ? pick.inputs.flat() : [...pick.tables];
+}
+function removeFenced(layout, rule, claims) {
+  const gone = [];
+  for (const [bucket, tables] of layout.tablesOfOneBucket) {
+    if (rule.fenced(bucket)) {
+      for (const table of tables)
+        if (!claims.has(table))
+          gone.push(table);
+    }
+  }
+  return gone.length > 0 ? { kind: "remove", tables: gone } : null;
+}
+function purgeFenced({ layout, claims, impure }) {
+  for (const table of layout.tables)
+    if (impure.has(table) && !claims.has(table))
+      return rewriteInPlace(layout, table);
+  return null;
+}
+function rewriteInPlace(layout, table) {
+  return { kind: "rewrite", inputs: [[table]], output: layout.placeOf(table) };
+}
+
+// src/record/system/commit-lists-format.ts
+var EXCLUSIVE = 1;
+var MARKED = 2;
+var WANTED_SHIFT = 2;
+var WITH_SCHEMA = 32;
+var ITEM_BYTES_MIN = 6;
+var KEEP_BYTES_MAX = 256 * 1024;
+var WRITER = new ByteWriter;
+var READER2 = new ByteReader("PROTOCOL", "a step of a commit");
+function taken() {
+  const bytes = copyOfWritten(WRITER);
+  WRITER.reset(KEEP_BYTES_MAX);
+  return bytes;
+}
+function writeList(items, write) {
+  if (items instanceof Uint8Array)
+    return WRITER.raw(items);
+  WRITER.u32(items.length);
+  for (const item of items)
+    write(item);
+}
+function readList(read) {
+  const items = [];
+  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
+    items.push(read());
+  return items;
+}
+function readKey() {
+  const bucket = readBucket();
+  const flags = READER2.u8();
+  const addedBytes = READER2.u32();
+  const key = READER2.blob();
+  const mark = (flags & MARKED) === 0 ? null : READER2.i64();
+  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER2.u32();
+  const wanted = (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT;
+  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted, addedBytes, mark, schemaRevision };
+}
+function readRange2() {
+  return { bucket: READER2.u32(), low: READER2.blob(), high: READER2.optionalBlob(), count: READER2.u32() };
+}
+function writeWrite({ position, cause, value, expiryMs }) {
+  WRITER.u32(position);
+  WRITER.u8(cause);
+  WRITER.u64(expiryMs);
+  WRITER.optionalBlob(value);
+}
+function readWrite() {
+  return { position: READER2.u32(), cause: READER2.u8(), expiryMs: READER2.u64(), value: READER2.optionalBlob() };
+}
+function readKeyPlace() {
+  const bucket = readBucket();
+  const flags = READER2.u8();
+  READER2.u32();
+  const start = READER2.skip(READER2.u32());
+  const end = READER2.offset;
+  if ((flags & MARKED) !== 0)
+    READER2.i64();
+  if ((flags & WITH_SCHEMA) !== 0)
+    READER2.u32();
+  return { bucket, wanted: (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT, bytes: READER2.bytes, start, end };
+}
+function skipWrites() {
+  const start = READER2.offset;
+  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
+    readWritePlace();
+  return READER2.bytes.subarray(start, READER2.offset);
+}
+function writePlaces(writes) {
+  READER2.over(writes);
+  return readList(readWritePlace);
+}
+function readWritePlace() {
+  const position = READER2.u32();
+  const cause = READER2.u8();
+  const expiryMs = READER2.u64();
+  const value = READER2.flag() ? { bytes: READER2.bytes, start: READER2.skip(READER2.u32()), end: READER2.offset } : null;
+  return { position, cause, expiryMs, value };
+}
+function readBucket() {
+  const bucket = READER2.u32();
+  if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET)
+    throw READER2.invalid("a key of a hidden bucket");
+  return bucket;
+}
+function copyOfWritten({ bytes, length }) {
+  const copy = unclearedBytes(length);
+  copyBytes(bytes, 0, length, copy, 0);
+  return copy;
+}
+
+// src/core/prefix-index.ts
+var FNV_OFFSET = 2166136261 | 0;
+function hasPrefix(bytes, prefix, start = 0) {
+  for (let i = 0;i < prefix.length; i++)
+    if (bytes[start + i] !== prefix[i])
+      return false;
+  return true;
+}
+
+// src/record/system/commit-format.ts
+var COMMIT_PREFIX = "commit/";
+var PREFIX = utf8(COMMIT_PREFIX);
+var KEY_BYTES = PREFIX.length + 12;
+var STREAM_MARKS = 2 ** 8;
+var STREAMS_OF_MARK = 2 ** 45;
+var EPOCH_KEY = utf8("commit-epoch");
+var MODIFIER_AT_LOCKS = 1;
+var KIND = { lock: 1, decision: 2, finish: 3, reference: 4 };
+var Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 };
+var KEEPS_ARCHIVE = { kind: "nil" };
+function endsCommit(type) {
+  return type >= CommandType.decideCommit && type <= CommandType.forgetCommit;
+}
+function isAtLocks({ type, modifiers }) {
+  return endsCommit(type) && (modifiers & MODIFIER_AT_LOCKS) !== 0;
+}
+function streamPrefix(key) {
+  return key.slice(0, KEY_BYTES - 4);
+}
+function isCommitKey(key) {
+  return key.length === KEY_BYTES && hasPrefix(key, PREFIX);
+}
+function sequenceOf(value) {
+  return readU32(value, 1);
+}
+function isLock(record) {
+  return record[0] === KIND.lock;
+}
+function decodeLock(value) {
+  const { sequence, stream, part, home, leaseMs, waitPolicy } = readLockHead(value);
+  const keys = readList(readKey);
+  return {
+    sequence,
+    stream,
+    part,
+    home,
+    leaseMs,
+    waitPolicy,
+    keys,
+    ranges: readList(readRange2),
+    staged: readList(readWrite),
+    move: readMove()
+  };
+}
+function readMove() {
+  return READER2.remaining === 0 ? undefined : { oldId: READER2.u32(), round: READER2.u32() };
+}
+function lockPlaces(value) {
+  const { part } = readLockHead(value);
+  const keys = readList(readKeyPlace);
+  return { part, keys, rangeCount: readList(readRange2).length, staged: skipWrites(), move: readMove() };
+}
+function readLockHead(value) {
+  return {
+    sequence: open(value, KIND.lock),
+    stream: READER2.u64(),
+    part: READER2.u32(),
+    home: READER2.u16(),
+    leaseMs: READER2.u32(),
+    waitPolicy: READER2.u8()
+  };
+}
+function encodeDecision({ sequence, stream, stamp, parts }, outcome) {
+  begin(KIND.decision, sequence);
+  WRITER.u64(stream);
+  WRITER.u32(stamp.high);
+  WRITER.u32(stamp.low);
+  writeList(parts, ({ shard, writes }) => {
+    WRITER.u16(shard);
+    writeList(writes, writeWrite);
+  });
+  if (outcome !== null)
+    encodeResult(outcome, WRITER);
+  return taken();
+}
+function decodeDecision(value) {
+  return {
+    sequence: open(value, KIND.decision),
+    stream: READER2.u64(),
+    stamp: { high: READER2.u32(), low: READER2.u32() },
+    parts: readList(() => ({ shard: READER2.u16(), writes: skipWrites() })),
+    outcome: READER2.remaining === 0 ? null : decodeResult(READER2)
+  };
+}
+function decodeFinish(value) {
+  const sequence = open(value, KIND.finish);
+  const isCommitted = READER2.flag();
+  const stamp = { high: READER2.u32(), low: READER2.u32() };
+  return { sequence, stamp: isCommitted ? stamp : null, writes: skipWrites() };
+}
+function lockAnswerResult({ stamp, epoch, found }) {
+  const head = {
+    kind: "stamped",
+    stampHigh: stamp.high,
+    stampLow: stamp.low,
+    valueBytes: 0,
+    expiryMs: 0,
+    value: EMPTY_BYTES
+  };
+  return { kind: "results", results: [head, integerResult(epoch), ...found] };
+}
+function begin(kind, sequence) {
+  WRITER.u8(kind);
+  WRITER.u32(sequence);
+}
+function open(value, kind) {
+  if (READER2.over(value).u8() !== kind)
+    throw READER2.invalid("a value of another kind");
+  return READER2.u32();
+}
+
+// src/storage/table/running-key.ts
+class RunningKey {
+  bytes = new Uint8Array(256);
+  byteCount = 0;
+  sharedBytes = 0;
+  #bucket = -1;
+  #view = this.bytes;
+  moveTo(bucket, key) {
+    const before = this.byteCount;
+    const end = BUCKET_BYTES + key.length;
+    if (end > this.bytes.length)
+      this.#view = this.bytes = copyWithRoom(this.bytes, 2 * end);
+    const bytes = this.bytes;
+    this.byteCount = end;
+    if (bucket !== this.#bucket) {
+      const byBucket = bucket - this.#bucket;
+      this.sharedBytes = before === 0 ? 0 : Math.clz32(bucket ^ this.#bucket) >>> 3;
+      this.#bucket = bucket;
+      writeTableKey(bytes, bucket, key);
+      return byBucket;
+    }
+    const limit = Math.min(before, end);
+    let i = BUCKET_BYTES;
+    while (i < limit && bytes[i] === key[i - BUCKET_BYTES])
+      i++;
+    this.sharedBytes = i;
+    const order = i < limit ? key[i - BUCKET_BYTES] - bytes[i] : end - before;
+    for (;i < end; i++)
+      bytes[i] = key[i - BUCKET_BYTES];
+    return order;
+  }
+  view() {
+    if (this.#view.length !== this.byteCount)
+      this.#view = this.bytes.subarray(0, this.byteCount);
+    return this.#view;
+  }
+}
+
+// src/storage/compaction/survivors.ts
+var KEY_VERSIONS_MAX = 1e5;
+var KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
+
+class Survivors {
+  #rule;
+  #olderElsewhere;
+  #key = new RunningKey;
+  #stampHigh = 0;
+  #stampLow = 0;
+  #bucket = -1;
+  #isFenced = false;
+  #historyStart = null;
+  #expireBeforeMs = 0;
+  #historyCount = 0;
+  #historyBytes = 0;
+  #isCut = false;
+  constructor(rule, olderElsewhere) {
+    this.#rule = rule;
+    this.#olderElsewhere = olderElsewhere;
+  }
+  fateOf(version) {
+    const bucket = version.bucket;
+    if (bucket !== this.#bucket)
+      this.#enter(bucket);
+    if (this.#isFenced)
+      return "drop";
+    const { stampHigh, stampLow } = version;
+    const isNewest = this.#key.moveTo(bucket, version.key) !== 0;
+    if (isNewest) {
+      this.#historyCount = 0;
+      this.#historyBytes = 0;
+      this.#isCut = false;
+    }
+    const fate = isNewest ? "keep" : this.#fateOfReplaced(version);
+    this.#stampHigh = stampHigh;
+    this.#stampLow = stampLow;
+    if (fate !== "keep")
+      return fate;
+    const expiryMs = version.expiryMs;
+    const hasExpired = expiryMs !== 0 && expiryMs <= this.#expireBeforeMs;
+    if (version.kind !== VersionKind.tombstone && !hasExpired)
+      return "keep";
+    const stamp = { high: stampHigh, low: stampLow };
+    if (isReadBefore(this.#rule.retention, stamp) || this.#isInHistory(stamp))
+      return "bury";
+    const tableKey = this.#key.view();
+    return this.#olderElsewhere(tableKey, stampHigh, stampLow) ? "bury" : "drop";
+  }
+  noteKept(byteCount) {
+    this.#historyBytes += byteCount;
+  }
+  #enter(bucket) {
+    const { expireBeforeMs, retention } = this.#rule;
+    this.#bucket = bucket;
+    this.#isFenced = this.#rule.fenced(bucket);
+    this.#historyStart = retention.histories?.get(bucket) ?? null;
+    this.#expireBeforeMs = this.#historyStart === null ? expireBeforeMs : Math.min(expireBeforeMs, stampMs(this.#historyStart));
+  }
+  #fateOfReplaced(version) {
+    const newer = { high: this.#stampHigh, low: this.#stampLow };
+    const { readPoints, from } = this.#rule.retention;
+    const isRead = isAtReadPoint(readPoints, { high: version.stampHigh, low: version.stampLow }, newer);
+    const isArchived = from !== null && isAbove(newer, from) && hasPast(version);
+    if (!isRead && (this.#isCut || !(isArchived || this.#isInHistory(newer))))
+      return "drop";
+    if (isArchived)
+      this.#isCut = false;
+    this.#historyCount += 1;
+    const isTooLong = this.#historyCount > KEY_VERSIONS_MAX || this.#historyBytes > KEY_HISTORY_BYTES_MAX;
+    if (!isCutMark(version) && (isRead || !isTooLong))
+      return "keep";
+    this.#isCut = true;
+    return "cut";
+  }
+  #isInHistory(stamp) {
+    return this.#historyStart !== null && isAbove(stamp, this.#historyStart);
+  }
+}
+function hasPast({ bucket, key }) {
+  return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket) || isPageSpace(bucket);
+}
+function tombstoneExpiry(fate) {
+  return fate === "cut" ? CUT_MARK_EXPIRY : 0;
+}
+
+// src/storage/compaction/dead-bytes.ts
+var WORTH = 3 / 2;
+var SEPARATE_WORTH = 3;
+var OVERWRITTEN_WORTH = 2 / 3;
+var DYING_SHARE = 0.9;
+var DYING_LIFE_SHARE = 1 / 4;
+var DYING_MS_MAX = 60000;
+var FELLOWS_MAX = 12;
+
+class DeadTally {
+  liveBytes = 0;
+  deadBytes = 0;
+  skippedBytes = 0;
+  #worthBytes = 0;
+  #overwrittenBytes = 0;
+  #dyingBytes = 0;
+  add(table, probes, outlook) {
+    this.liveBytes += table.record.fileBytes + valueBytesOf(table);
+    for (const probe of probes) {
+      const { successor, expiryMs, byteCount } = probe;
+      const fate = fateOf(probe, outlook);
+      const freedBytes = fate === "drop" ? byteCount : fate === "keep" ? 0 : probe.valueBytes;
+      const leftMs = expiryMs - outlook.rule.expireBeforeMs;
+      const soonMs = Math.min(DYING_MS_MAX, DYING_LIFE_SHARE * (expiryMs - stampMs(stampOf(probe))));
+      const hasEnded = probe.kind === VersionKind.tombstone || expiryMs !== 0 && leftMs <= 0;
+      this.liveBytes -= freedBytes;
+      this.deadBytes += freedBytes;
+      if (fate === "drop")
+        this.skippedBytes += probe.skippedBytes;
+      if (fate === "keep" && leftMs > 0 && leftMs <= soonMs)
+        this.#dyingBytes += byteCount;
+      if (!hasEnded && successor !== null && successor.table !== table && successor.kind !== VersionKind.tombstone)
+        this.#overwrittenBytes += freedBytes;
+      else
+        this.#worthBytes += freedBytes * (probe.kind === VersionKind.pointer ? SEPARATE_WORTH : WORTH);
+    }
+    return this;
+  }
+  isWorthIt(countsOverwritten) {
+    if (this.#dyingBytes > DYING_SHARE * this.liveBytes)
+      return false;
+    const ofOverwritten = countsOverwritten ? this.#overwrittenBytes * OVERWRITTEN_WORTH : 0;
+    return this.#worthBytes + ofOverwritten + this.skippedBytes > this.liveBytes;
+  }
+}
+function fateOf(probe, outlook) {
+  const { rule, within } = outlook;
+  const isRead = (table) => within?.inputs.has(table) ?? true;
+  const survivors = new Survivors(rule, () => within !== undefined && !coveredBy(probe, within.layout).every(isRead));
+  const { successor, bucket, key } = probe;
+  const newer = successor !== null && isRead(successor.table) ? successor : outlook.unflushed?.(probe) ?? null;
+  if (newer !== null) {
+    const { stampHigh, stampLow, kind, expiryMs } = newer;
+    survivors.fateOf({ bucket, key, stampHigh, stampLow, kind, expiryMs });
+  }
+  return survivors.fateOf(probe);
+}
+function coveredBy(probe, { searches }) {
+  const tables = searches.flatMap((search) => search.tableFor(probe.tableKey, probe.tableKey.length) ?? []);
+  return tables.filter(({ footer }) => !isAbove(footer.minStamp, stampOf(probe)));
+}
+function* planMerge(table, planning) {
+  const { layout, samples, rule, smallBytes, allowedBytes } = planning;
+  const run = layout.runOf(table);
+  const place = run.indexOf(table);
+  const small = run.slice(Math.max(0, place - 1), place + 2).filter(({ record }) => record.fileBytes < smallBytes);
+  const partners = partnersOf(table, yield* samples.of(table), planning);
+  const group = partners.length === 0 ? [] : yield* withFellows(table, partners, planning);
+  const merges = [
+    { tables: [table, ...small], target: table },
+    { tables: [table], target: table },
+    ...group.slice(0, 2).map((target) => ({ tables: group, target }))
+  ];
+  for (const merge of merges) {
+    const inputs = new Set(mergedTables(layout, merge));
+    const tally = new DeadTally;
+    for (const input of inputs) {
+      tally.add(input, yield* samples.of(input), { rule, within: { inputs, layout } });
+      yield;
+    }
+    if (tally.isWorthIt(false))
+      return { ...merge, spentBytes: 0 };
+    if (tally.isWorthIt(true) && tally.liveBytes <= allowedBytes)
+      return { ...merge, spentBytes: tally.liveBytes };
+  }
+  return null;
+}
+function partnersOf(table, probes, { layout, rule }) {
+  const dead = probes.filter((probe) => fateOf(probe, { rule }) === "drop");
+  const partners = new Set(dead.flatMap((probe) => probe.successor?.table ?? coveredBy(probe, layout)));
+  return [...partners].filter((partner) => partner !== table);
+}
+function* withFellows(table, partners, planning) {
+  const { layout, samples, rule } = planning;
+  const group = new Set([table, ...partners]);
+  const run = layout.runOf(table);
+  const next = run.indexOf(table) + 1;
+  const stacked = layout.runs.toReversed().flatMap((other) => overlapping(other, table.footer));
+  for (const other of [...stacked.slice(0, FELLOWS_MAX), ...run.slice(next, next + FELLOWS_MAX)]) {
+    if (group.has(other))
+      continue;
+    const probes = yield* samples.of(other);
+    const needed = new DeadTally().add(other, probes, { rule }).isWorthIt(true) ? partnersOf(other, probes, planning) : [];
+    if (needed.length > 0 && needed.every((partner) => group.has(partner)))
+      group.add(other);
+    yield;
+  }
+  return [...group];
+}
+
+// src/shard/maintenance/reclaimer.ts
+var UNIT_BYTES2 = 32 * 1024;
+var UNITS_MAX = 8;
+var REST = { msPerUnit: 5, msMax: 20000 };
+var INTERVAL_MS = 1000;
+var HELD_POLL_MS = 30000;
+var EXPIRY_POLL_MS = 300000;
+var CALM_MS = 60000;
+var OVERWRITTEN_SHARE = 1 / 20;
+var EARLY_FLUSH = { factor: 2, bytesMin: 64 * 1024, busyShare: 1 / 8 };
+var SKIP_BYTES = 64;
+var FLUSH_BYTES = 8 * 1024 * 1024;
+var STOP_TABLES_MAX = 32;
+var NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, quorumHeldBytes: 0 };
+
+class Reclaimer {
+  figures = NO_DEAD_BYTES;
+  #parts;
+  #pass = null;
+  #unitCount = 0;
+  #writtenBytes = 0;
+  #seenPublishCount = -1;
+  #restUntilMs;
+  #intervalEndMs = 0;
+  #pollAtMs = Number.POSITIVE_INFINITY;
+  #allowedBytes = 0;
+  #wasCalm = false;
+  #unflushed;
+  constructor(parts) {
+    const nowMs = parts.clock.monotonicMs();
+    this.#parts = parts;
+    this.#restUntilMs = nowMs + INTERVAL_MS;
+    this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
+    parts.state.wantTime(0);
+  }
+  get wantsFlush() {
+    return this.#unflushed.wantsFlush;
+  }
+  get dueAtMs() {
+    if (this.#pass !== null)
+      return Number.POSITIVE_INFINITY;
+    const { tree, gaps } = this.#parts.store;
+    const hasChanged = tree.publishCount !== this.#seenPublishCount && tree.tableCount + this.figures.deadBytes > 0;
+    return Math.max(this.#restUntilMs, this.#intervalEndMs, hasChanged || gaps.hasSkipped ? 0 : this.#pollAtMs);
+  }
+  noteWritten(byteCount) {
+    this.#writtenBytes += byteCount;
+    this.#allowedBytes += byteCount * OVERWRITTEN_SHARE;
+    this.#seenPublishCount = -1;
+  }
+  noteFlushed() {
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#intervalEndMs = 0;
+    this.#wasCalm = nowMs - this.#unflushed.sinceMs >= CALM_MS;
+    this.#unflushed = { sinceMs: nowMs, skippedBytes: 0, wantsFlush: false };
+  }
+  beginAtStop() {
+    const { liveTables, flushed } = this.#parts.store.tree;
+    const first = new Random(flushed.sequence).below(Math.max(1, liveTables.length));
+    this.#pass = this.#run([...liveTables.slice(first), ...liveTables.slice(0, first)].slice(0, STOP_TABLES_MAX));
+  }
+  step(stepBytes, nowMs) {
+    const { tree } = this.#parts.store;
+    const unitCount = Math.min(UNITS_MAX, (stepBytes + this.#writtenBytes) / UNIT_BYTES2);
+    this.#writtenBytes = 0;
+    if (this.dueAtMs <= nowMs)
+      this.#pass = this.#run(tree.layout.runs.toReversed().flat());
+    if (this.#pass === null || tree.isMerging)
+      return false;
+    for (let unit = 0;unit < unitCount && this.#pass !== null && !tree.isMerging; unit++) {
+      this.#unitCount += 1;
+      if (this.#pass.next().done === true)
+        this.#pass = null;
+    }
+    return true;
+  }
+  *#run(tables) {
+    const { store, clock } = this.#parts;
+    const { tree } = store;
+    const unflushed = this.#unflushed;
+    const isCalm = clock.monotonicMs() - unflushed.sinceMs >= CALM_MS;
+    this.#seenPublishCount = tree.publishCount;
+    this.#intervalEndMs = clock.monotonicMs() + INTERVAL_MS;
+    this.#unitCount = 0;
+    yield* this.#chargeSkipped();
+    const survey = new Survey(this.#parts);
+    for (const table of tables) {
+      const probes = yield* tree.samples.of(table);
+      if (!table.obsolete && survey.isRipe(table, probes))
+        yield* this.#merge(table, survey, isCalm);
+      if (!table.obsolete)
+        survey.add(table, probes);
+      yield;
+    }
+    const { factor, bytesMin, busyShare } = EARLY_FLUSH;
+    const { bytesUsed } = store.active;
+    const gainMin = Math.max(factor * bytesUsed + bytesMin, isCalm ? 0 : survey.totalBytes * busyShare);
+    unflushed.wantsFlush = survey.flushGain >= gainMin || unflushed.skippedBytes >= bytesUsed + FLUSH_BYTES;
+    this.#conclude(survey, !unflushed.wantsFlush && survey.timeGain >= gainMin, isCalm);
+  }
+  *#chargeSkipped() {
+    const { gaps, memtables, tree } = this.#parts.store;
+    for (const { bucket, key, keyCount } of gaps.takeSkipped()) {
+      const isUnflushed = memtables.find(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket)) !== null;
+      if (isUnflushed)
+        this.#unflushed.skippedBytes += keyCount * SKIP_BYTES;
+      else
+        tree.samples.noteSkipped(bucket, key, keyCount * SKIP_BYTES);
+      yield;
+    }
+  }
+  *#merge(table, survey, isCalm) {
+    const { tree } = this.#parts.store;
+    const { layout, samples, smallBytes } = tree;
+    const allowedBytes = isCalm || this.#wasCalm ? Number.POSITIVE_INFINITY : this.#allowedBytes;
+    const merge = yield* planMerge(table, { layout, samples, rule: survey.rule, smallBytes, allowedBytes });
+    if (merge === null)
+      return;
+    tree.offer(merge);
+    yield;
+    if (table.obsolete)
+      this.#allowedBytes = Math.max(0, this.#allowedBytes - merge.spentBytes);
+    else
+      survey.hasMissedMerge = true;
+  }
+  #conclude(survey, wantsTime, isCalm) {
+    const { clock, state } = this.#parts;
+    const { figures, appliedMs, nowMs } = survey;
+    const openMs = state.wantedTimeMs > appliedMs ? state.wantedTimeMs : Number.POSITIVE_INFINITY;
+    state.wantTime(wantsTime ? Math.min(openMs, nowMs) : 0);
+    this.figures = figures;
+    const isHeld = figures.snapshotHeldBytes + figures.historyHeldBytes > 0;
+    const isPending = wantsTime || isHeld || survey.hasMissedMerge || !isCalm && figures.deadBytes > 0;
+    const expiresInMs = survey.nextExpiryMs - nowMs;
+    const idleMs = Number.isFinite(expiresInMs) ? Math.min(expiresInMs, EXPIRY_POLL_MS) : expiresInMs;
+    const endMs = clock.monotonicMs();
+    this.#pollAtMs = endMs + (isPending ? Math.min(idleMs, HELD_POLL_MS) : idleMs);
+    this.#restUntilMs = endMs + Math.min(REST.msMax, this.#unitCount * REST.msPerUnit);
+  }
+}
+
+class Survey {
+  figures = { ...NO_DEAD_BYTES };
+  rule;
+  appliedMs;
+  nowMs;
+  totalBytes = 0;
+  flushGain = 0;
+  timeGain = 0;
+  nextExpiryMs = Number.POSITIVE_INFINITY;
+  hasMissedMerge = false;
+  #outlooks;
+  constructor({ store, fences, clock, events, rule }) {
+    this.rule = rule();
+    this.appliedMs = stampMs(events.appliedStamp());
+    this.nowMs = Math.max(this.appliedMs, clock.wallMs());
+    const unflushed = ({ bucket, key, keyHash }) => {
+      const found = store.memtables.find(bucket, key, 0, key.length, keyHash);
+      return found?.kind === VersionKind.tombstone ? found : null;
+    };
+    const outlook = (frozen) => ({ rule: dropRule(frozen), unflushed });
+    const allFences = fences.first(fences.size);
+    const now = forecastRule(store, this.nowMs, allFences, []);
+    const unheld = { fences: allFences, expireBeforeMs: this.nowMs, retention: { readPoints: [], from: null } };
+    this.#outlooks = {
+      applied: outlook(forecastRule(store, this.appliedMs, allFences, store.receipts.keptStamps())),
+      now: outlook(now),
+      withoutSnapshots: outlook({ ...unheld, retention: { ...now.retention, ...unheld.retention } }),
+      withoutHolds: outlook(unheld)
+    };
+  }
+  isRipe(table, probes) {
+    return new DeadTally().add(table, probes, { rule: this.rule }).isWorthIt(true);
+  }
+  add(table, probes) {
+    const { figures, nowMs } = this;
+    const { applied, now, withoutSnapshots, withoutHolds } = this.#outlooks;
+    for (const probe of probes) {
+      for (const ms of [probe.expiryMs, probe.quorumEndMs])
+        if (ms > nowMs && ms < this.nextExpiryMs)
+          this.nextExpiryMs = ms;
+      if (probe.quorumEndMs > nowMs || fateOf(probe, withoutHolds) !== "keep")
+        continue;
+      figures.quorumHeldBytes += probe.byteCount;
+      figures.deadBytes += probe.byteCount;
+    }
+    const tally = (outlook) => new DeadTally().add(table, probes, outlook);
+    const { liveBytes, deadBytes, skippedBytes } = tally(withoutHolds);
+    this.totalBytes += liveBytes + deadBytes;
+    if (deadBytes + skippedBytes === 0)
+      return;
+    const present = tally(now);
+    const pastHistoryBytes = tally(withoutSnapshots).deadBytes;
+    figures.deadBytes += deadBytes;
+    figures.historyHeldBytes += deadBytes - pastHistoryBytes;
+    figures.snapshotHeldBytes += pastHistoryBytes - present.deadBytes;
+    const flushedGain = gainOf(tally({ rule: this.rule }));
+    this.flushGain += Math.max(0, gainOf(tally(applied)) - flushedGain);
+    this.timeGain += Math.max(0, gainOf(present) - flushedGain);
+  }
+}
+function gainOf(tally) {
+  return tally.isWorthIt(true) ? tally.deadBytes + tally.skippedBytes : 0;
 }
 
 // src/shard/maintenance/maintenance.ts
 var DISK_FULL_RETRY_MS = 1000;
 var STALLED_STEPS = 64;
 var FULL_SHARE = 0.75;
-var FREED_SHARE = 1 / 4;
 var FENCED_BYTES_MIN = 1024 * 1024;
 var FREEING_AGE_MS = 1000;
 var LINK_BYTES = 16;
 var USUAL_GROWTH_MAX = 4;
-var EVICTION_RATIO = 8;
+var MERGE_RATIO = 8;
+var STOP_WORK_BYTES_PER_MS = 100 * 1024;
 var ELSEWHERE_POLL_MS = 2;
 var STOP_MEMTABLE_BYTES = 256 * 1024;
 var STOP_LOG_BYTES = 1024 * 1024;
 var QUARANTINED = errorResult("CORRUPTION", "a damaged table is quarantined, so not everything can be compacted");
 
 class Maintenance {
+  reclaimer;
   #store;
   #tree;
   #state;
@@ -8271,6 +11350,7 @@ class Maintenance {
     this.#hasHotKeys = (limits.tree.values?.hotKeyBytes ?? 0) > 0;
     this.#isReadOnly = limits.isReadOnly === true;
     this.#events = events;
+    this.reclaimer = new Reclaimer({ store, fences, state, clock: env.clock, events, rule: () => this.dropRule() });
   }
   get isDiskFull() {
     return this.#retryAtMs > 0 && this.#retryAtMs > this.#clock.monotonicMs();
@@ -8279,6 +11359,7 @@ class Maintenance {
     return this.#isFlushStuck;
   }
   noteWritten(shortBytes, longBytes, logPosition) {
+    this.reclaimer.noteWritten(shortBytes + longBytes);
     this.#flushWork.written(shortBytes, longBytes);
     this.#compactionWork.written(shortBytes, longBytes + this.#takeDerivedBytes(shortBytes, longBytes));
     if (longBytes > 0)
@@ -8305,17 +11386,17 @@ class Maintenance {
     const nowMs = this.#clock.monotonicMs();
     if (this.#retryAtMs > nowMs)
       return this.#retryAtMs - nowMs;
-    return Math.min(Math.max(0, this.#ageAtMs - nowMs), this.#compactions.dueInMs);
+    const dueAtMs = this.#isReadOnly ? this.#ageAtMs : Math.min(this.#ageAtMs, this.reclaimer.dueAtMs);
+    return Math.min(Math.max(0, dueAtMs - nowMs), this.#compactions.dueInMs);
   }
   get #ageAtMs() {
     if (this.#activeSinceMs === null || this.#ageMs === 0)
       return Number.POSITIVE_INFINITY;
-    const { pages, active } = this.#store;
-    const freesMuch = pages.droppedCount * PAGE_BYTES2 > active.bytesMax * FREED_SHARE || this.#fenced.byteCount >= FENCED_BYTES_MIN;
+    const freesMuch = this.#fenced.byteCount >= FENCED_BYTES_MIN;
     return this.#activeSinceMs + (freesMuch ? Math.min(FREEING_AGE_MS, this.#ageMs) : this.#ageMs);
   }
   request(what, done) {
-    this.#requests.push({ done, isCompaction: what === "compact", throughArena: null });
+    this.#requests.push({ done, isCompaction: what === "compact", throughArena: null, isCompacted: false });
   }
   get isFlushingElsewhere() {
     return this.#flush?.isElsewhere === true;
@@ -8371,7 +11452,7 @@ class Maintenance {
     this.#activeSinceMs = null;
     this.#activeFrom = this.#logPosition;
   }
-  flushAll(hasTime) {
+  flushAll(hasTime, freesSegment) {
     const { active, arenas } = this.#store;
     this.#compactors = null;
     this.#compactions.abort();
@@ -8379,7 +11460,7 @@ class Maintenance {
       this.#abandonFlush();
     this.#store.writeOpen();
     const isLong = active.bytesUsed > STOP_MEMTABLE_BYTES || this.#logPosition - this.#activeFrom > STOP_LOG_BYTES;
-    if (isLong && active.entryCount > 0) {
+    if (freesSegment || isLong && active.entryCount > 0) {
       const arena = arenas.activeArena;
       const position = this.#events.position();
       this.#frozen.push({ arena, byteCount: active.bytesUsed, position, fenceCount: this.#fences.size });
@@ -8390,21 +11471,57 @@ class Maintenance {
       return false;
     });
   }
+  compactOverdue(leftMs) {
+    if (this.#isReadOnly || this.#frozen.length > 0)
+      return;
+    this.#noteFences();
+    try {
+      if (!this.#runDueJobs(leftMs))
+        return;
+      this.reclaimer.beginAtStop();
+      while (leftMs() > 0 && this.reclaimer.step(this.#stepBytes, 0))
+        this.#runDueJobs(leftMs);
+    } catch (cause) {
+      if (!isDiskFull(cause) && !this.#events.damaged(cause))
+        throw cause;
+    }
+  }
+  #runDueJobs(leftMs) {
+    const tree = this.#tree;
+    const { publishCount } = tree;
+    while (leftMs() > 0) {
+      const compaction = tree.mayBeDue ? tree.nextCompaction(this.dropRule(), leftMs() * STOP_WORK_BYTES_PER_MS) : null;
+      const job = compaction ?? tree.nextCollection(() => this.dropRule());
+      if (job === null)
+        break;
+      try {
+        while (leftMs() > 0 && job.step(this.#stepBytes))
+          ;
+      } finally {
+        job.abort();
+      }
+    }
+    return tree.publishCount > publishCount;
+  }
   step(stepBytes = this.#stepBytes) {
     const isClearing = this.#tree.clearStep();
     if (this.isDiskFull)
       return isClearing;
     const isMore = this.#guarded(() => {
-      this.#freezeWhatIsDue();
-      const pacedFlush = this.#flushWork.next(this.#flushRatio);
+      const nowMs = this.#clock.monotonicMs();
+      this.#freezeWhatIsDue(nowMs);
+      const pacedFlush = this.#flushWork.next(this.#frozen.length === 0 ? 0 : this.#withMerge(this.#flushRatio));
       const flushing = this.#stepFlush(Math.max(stepBytes, pacedFlush));
       if (this.#answer((waiting) => !waiting.isCompaction && this.#isFlushed(waiting), OK))
         return true;
       const isFree = flushing === "idle" || flushing === "waiting";
-      const paced = this.#compactionWork.next(this.#compactionRatio);
+      const paced = this.#compactionWork.next(this.#withMerge(this.#compactionRatio));
       noteStored(pacedFlush + paced);
       const compaction = isFree ? Math.max(stepBytes, paced) : paced;
-      return this.#stepCompaction(compaction) || !isFree;
+      if (this.#isReadOnly)
+        return !isFree;
+      const isCompacting = this.#stepCompaction(compaction, isClearing);
+      return this.reclaimer.step(stepBytes, nowMs) || isCompacting || !isFree;
     });
     this.#publishPressure();
     return isMore || isClearing;
@@ -8439,18 +11556,23 @@ class Maintenance {
       fenced.byteCount += this.#tree.bytesOfBucket(bucket);
     fenced.fenceCount = fences.size;
   }
-  #freezeWhatIsDue() {
+  #freezeWhatIsDue(nowMs) {
     this.#weighFences();
     const isLong = this.#logPosition - this.#activeFrom > this.#replayBytesMax || this.#events.wantsLogBack();
-    if (isLong && this.#frozen.length === 0 || this.#ageAtMs <= this.#clock.monotonicMs())
+    const isWanted = isLong || this.reclaimer.wantsFlush && this.#hasUnflushed;
+    if (isWanted && this.#frozen.length === 0 || this.#ageAtMs <= nowMs)
       this.freeze();
     for (const request of this.#requests) {
       if (request.throughArena !== null)
         continue;
-      if (this.#store.active.entryCount > 0 && !this.freeze())
+      if (this.#hasUnflushed && !this.freeze())
         return;
       request.throughArena = this.#store.arenas.activeArena - 1;
     }
+  }
+  get #hasUnflushed() {
+    const position = this.#frozen.at(-1)?.position ?? this.#tree.flushed;
+    return this.#store.active.entryCount > 0 || isAbove(this.#events.appliedStamp(), stampOf(position));
   }
   get #pressure() {
     const { excessRuns, debtBytes } = this.#isReadOnly ? { excessRuns: 0, debtBytes: 0 } : this.#tree;
@@ -8474,14 +11596,13 @@ class Maintenance {
       return 0;
     const { bytesMax, bytesUsed } = this.#store.active;
     const room = { leftBytes: bytesMax - bytesUsed, arenaBytes: bytesMax };
-    return this.#withEvictions(flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room));
+    return flushRatio(this.#stepBytes, frozen.byteCount, this.#flush?.doneBytes ?? 0, room);
   }
   get #compactionRatio() {
-    const ratio = compactionRatio(this.#store.active.bytesMax, this.#pressure);
-    return this.#withEvictions(ratio + Number(this.#tree.isCollectionBehind));
+    return compactionRatio(this.#store.active.bytesMax, this.#pressure) + Number(this.#tree.isCollectionBehind);
   }
-  #withEvictions(ratio) {
-    return this.#store.hasEvicted ? Math.max(ratio, EVICTION_RATIO) : ratio;
+  #withMerge(ratio) {
+    return this.#tree.isMerging ? Math.max(ratio, MERGE_RATIO) : ratio;
   }
   #noteStall() {
     if (this.#isStalled)
@@ -8510,6 +11631,7 @@ class Maintenance {
     this.#isFlushStuck = false;
     this.#flush = null;
     this.#frozen.shift();
+    this.reclaimer.noteFlushed();
     this.#fences.flushed(frozen.fenceCount);
     if (frozen.arena === this.#store.arenas.activeArena)
       return "flushed";
@@ -8545,13 +11667,12 @@ class Maintenance {
   #isFlushed(request) {
     return request.throughArena !== null && this.#store.memtables.oldestArena > request.throughArena;
   }
-  #stepCompaction(budgetBytes) {
-    if (this.#isReadOnly)
-      return false;
+  #stepCompaction(budgetBytes, isClearing) {
     if (this.#tree.hasDamage && this.#answer(({ isCompaction }) => isCompaction, QUARANTINED))
       return true;
     this.#noteFences();
-    const request = this.#requests.find((waiting) => waiting.isCompaction && this.#isFlushed(waiting));
+    const request = this.#requests.find((waiting) => waiting.isCompaction && !waiting.isCompacted && this.#isFlushed(waiting));
+    const wasCollecting = this.#tree.isCollecting;
     let progress;
     try {
       progress = this.#compactions.step(budgetBytes, () => this.#ruleOfTables(), request !== undefined);
@@ -8561,9 +11682,13 @@ class Maintenance {
       this.#compactions.abort();
       return true;
     }
-    if (typeof progress === "object")
+    const isFreed = !isClearing && !wasCollecting && !this.#tree.isCollecting;
+    const hasAnswered = isFreed && this.#answer(({ isCompacted }) => isCompacted, OK);
+    if (progress === OK && request !== undefined)
+      request.isCompacted = true;
+    else if (typeof progress === "object")
       this.#answer((waiting) => waiting === request, progress);
-    return progress !== false;
+    return hasAnswered || progress !== false;
   }
   #noteFences() {
     const unnoted = this.#unnotedFences;
@@ -8636,15 +11761,18 @@ var HIDDEN_UNDECIDED = 1;
 var HIDDEN_HALF_WRITTEN = 2;
 var STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
 var PAGES = STATE_ROOM + 1;
-var STATE_WORDS = PAGES + 1;
+var WANTED_TIME = PAGES + 1;
+var STATE_WORDS = WANTED_TIME + 2;
 var MIB = 1024 * 1024;
 var STATE_BYTES = STATE_WORDS * 4;
 
 class SharedState {
   #words;
+  #wantedTime;
   constructor(memory) {
     assert(memory.byteLength === STATE_BYTES, "a shared state has its size");
     this.#words = new Int32Array(memory);
+    this.#wantedTime = new BigInt64Array(memory, 4 * WANTED_TIME, 1);
   }
   readable(index) {
     return this.hasApplied(index) && Atomics.load(this.#words, HIDDEN2) === 0;
@@ -8672,6 +11800,12 @@ class SharedState {
   }
   setStateRoom(keyCount) {
     Atomics.store(this.#words, STATE_ROOM, keyCount);
+  }
+  get wantedTimeMs() {
+    return Number(Atomics.load(this.#wantedTime, 0));
+  }
+  wantTime(timeMs) {
+    Atomics.store(this.#wantedTime, 0, BigInt(Math.floor(timeMs)));
   }
   get mayHavePages() {
     return Atomics.load(this.#words, PAGES) === 1;
@@ -8771,7 +11905,7 @@ var HEADER_BYTES3 = 60;
 var MAGIC3 = 1280333381;
 var VERSION3 = 1;
 var CLUSTER_ID_OFFSET4 = 16;
-var CLUSTER_ID_BYTES3 = 16;
+var CLUSTER_ID_BYTES5 = 16;
 function encodeLogLoss({ wholeFromTerm, end, reason }, identity) {
   const said = utf8(reason);
   const bytes = new Uint8Array(HEADER_BYTES3 + said.length);
@@ -8799,7 +11933,7 @@ function decodeLogLoss(bytes, identity, file) {
   if (version > VERSION3) {
     return new EnvelopeError("NEWER_FORMAT", `${file} has loss format ${version}; this release knows ${VERSION3}`);
   }
-  const clusterId = bytes.subarray(CLUSTER_ID_OFFSET4, CLUSTER_ID_OFFSET4 + CLUSTER_ID_BYTES3);
+  const clusterId = bytes.subarray(CLUSTER_ID_OFFSET4, CLUSTER_ID_OFFSET4 + CLUSTER_ID_BYTES5);
   if (view.getUint16(10, true) !== identity.shard || !equalBytes(clusterId, identity.clusterId)) {
     return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another shard or cluster`);
   }
@@ -8882,7 +12016,7 @@ var INITIAL_BYTES = 256 * 1024;
 var KEPT_BYTES_MAX = 8 * 1024 * 1024;
 var USUAL_BYTES = 512 * 1024;
 var INITIAL_ENTRIES = 64;
-var BODY_BYTES_MAX = 4294967295 - 2 * LOG_BLOCK_BYTES;
+var BODY_BYTES_MAX2 = 4294967295 - 2 * LOG_BLOCK_BYTES;
 
 class GroupBuffer {
   entryCount = 0;
@@ -8939,7 +12073,7 @@ class GroupBuffer {
   }
   #makeRoom(entryBytes) {
     const needed = this.#end + entryBytes;
-    assert(needed < BODY_BYTES_MAX, "a group's length fits in a u32");
+    assert(needed < BODY_BYTES_MAX2, "a group's length fits in a u32");
     if (needed + LOG_BLOCK_BYTES > this.#bytes.length) {
       const old = this.#bytes;
       this.#replaceBytes(Math.max(old.length * 2, needed + LOG_BLOCK_BYTES));
@@ -9642,6 +12776,12 @@ class Log {
   get lastIndex() {
     return logIndex(this.#lastIndex);
   }
+  get hasKnownEnd() {
+    return this.#tornOffset === 0 && this.#failure === null;
+  }
+  get extent() {
+    return { firstSegment: at(this.#segments, 0).id, lastIndex: this.#entries.lastIndex };
+  }
   get lastTerm() {
     return term(this.#lastTerm);
   }
@@ -9783,6 +12923,9 @@ class Log {
   release(unneeded, dispensable = unneeded, retainedBytes = Number.POSITIVE_INFINITY) {
     this.#check();
     this.#upkeep.release(unneeded, dispensable, retainedBytes);
+  }
+  hasSegment(segmentId) {
+    return this.#segments.some(({ id }) => id === segmentId);
   }
   seal(segmentId) {
     this.#check();
@@ -10015,12 +13158,83 @@ function beginLogBehind(disk, directory, { shard, clusterId }, segmentId, index,
   }
 }
 
+// src/storage/obsolete-segments.ts
+function obsoleteSegments(shard, close) {
+  const { disk, directory } = shard;
+  const { segments } = sortLogFiles(disk.list(directory));
+  const hasReleased = segments.some((id) => id < (close.record?.firstSegment ?? 0));
+  if (!hasReleased && manifestNumbers(disk, directory).length < 2)
+    return [];
+  const found = caught(() => provenObsolete(shard, close, segments));
+  return found instanceof EnvelopeError ? [] : found;
+}
+function provenObsolete(shard, { record, term }, ids) {
+  const { disk, directory, identity } = shard;
+  const { flushed, valueFiles } = Manifest.open(disk, directory, identity);
+  const all = ids.map((id) => outlineOf(shard, id));
+  const spare = all.length > 1 && all.at(-1).isUnused && !continues(all.at(-2), all.at(-1)) ? all.splice(-1) : [];
+  const start = record === null ? startOfLastRun(all) : ids.indexOf(record.firstSegment);
+  if (start < 0)
+    return [];
+  const first = all.slice(start).find((segment) => segment.first !== undefined)?.first;
+  const last = all.findLast((segment) => segment.last !== undefined)?.last;
+  if (!first || !last || first.index > flushed.index + 1 || last.index < flushed.index)
+    return [];
+  if (record === null ? last.term !== term : last.index !== record.lastIndex)
+    return [];
+  const isCovered = ({ segmentId, last: own, stamp }) => (own === undefined || own.index <= flushed.index && own.term <= first.term) && !isAbove(stamp, stampOf(flushed)) && (!valueFiles.has(valueFileOfSegment(segmentId)) || disk.exists(keptSegmentPath(directory, segmentId)));
+  const obsolete = [...all.slice(0, start), ...spare];
+  return obsolete.every(isCovered) ? obsolete.map(({ segmentId }) => segmentId) : [];
+}
+function startOfLastRun(segments) {
+  let start = segments.length - 1;
+  for (let at = start - 1;at >= 0; at--) {
+    const segment = segments[at];
+    if (!continues(segment, segments[at + 1]))
+      return start;
+    if (segment.last === undefined)
+      continue;
+    if (segment.last.index + 1 < (segments[start].first?.index ?? 0))
+      return start;
+    start = at;
+  }
+  return segments[0]?.isUnused ? start : 0;
+}
+function continues(before, next) {
+  return next.segmentId === before.segmentId + 1 && next.basePosition === before.basePosition + before.segmentBytes;
+}
+function outlineOf({ disk, directory, identity }, id) {
+  const path = segmentPath(directory, id);
+  const block = readHeaderBlock(disk, path);
+  const header = checkHeader(block, path, id, null, identity, disk);
+  const bytes = readSegment(disk, path, header.segmentBytes, null);
+  const { groups, dirtyEnd } = scanSegment(bytes, header, segmentChecksum(block), path);
+  const entries = groups.flatMap((group) => group.entries);
+  const command = new CommandReader;
+  let stamp = ZERO_STAMP;
+  for (const { offset, byteCount } of entries) {
+    const entry = bytes.subarray(offset, offset + byteCount);
+    if (entryKind(viewOf(entry)) !== EntryKind.commands)
+      continue;
+    command.over(entry);
+    if (command.read(ENTRY_HEADER_BYTES, byteCount) > 0)
+      stamp = laterStamp(stamp, stampOf(command));
+  }
+  const isUnused = header.firstGroup === 0 && dirtyEnd === SEGMENT_HEADER_BYTES;
+  return { ...header, first: entries[0], last: entries.at(-1), stamp, isUnused };
+}
+
 // src/shard/open-log.ts
 function openLog({ disk, log: logger }, options, hasPeers, loss, directory, { flushed, claims }) {
-  const open = (mayCut) => {
-    const log = Log.open(disk, directory, options, claims, mayCut);
+  const shard = { disk, directory, identity: options };
+  const close = lastCloseOf(shard);
+  if (close.mixture !== null)
+    throw new EnvelopeError("CORRUPTION", close.mixture);
+  const open = (mayCut, obsolete = [], closedIndex = null) => {
+    const log = Log.open(disk, directory, { ...options, obsolete, closedIndex }, claims, mayCut);
     try {
       checkContinuity(log, flushed, directory);
+      removeSegments(disk, directory, obsolete.filter((id) => !log.hasSegment(id)));
     } catch (cause) {
       log.close();
       throw cause;
@@ -10028,7 +13242,7 @@ function openLog({ disk, log: logger }, options, hasPeers, loss, directory, { fl
     return log;
   };
   try {
-    return open(false);
+    return open(false, obsoleteSegments(shard, close), close.closedIndex);
   } catch (cause) {
     if (!hasPeers || isOnlyVoter(flushed) || !isLoss(cause, loss))
       throw cause;
@@ -10036,7 +13250,8 @@ function openLog({ disk, log: logger }, options, hasPeers, loss, directory, { fl
       shard: options.shard,
       why: cause.message
     });
-    loss.note(provenEnd(disk, directory, options), cause.message);
+    const end = provenEnd(disk, directory, options);
+    loss.note(close.closedIndex === null || end?.index === close.closedIndex ? end : null, cause.message);
   }
   try {
     return open(true);
@@ -10048,6 +13263,14 @@ function openLog({ disk, log: logger }, options, hasPeers, loss, directory, { fl
   const firstId = flushed.index === 0 ? 1 : lastId + 1;
   beginLogBehind(disk, directory, options, firstId, flushed.index, flushed.term);
   return open(false);
+}
+function removeSegments(disk, directory, ids) {
+  for (const id of ids)
+    for (const path of [hintPath(directory, id), segmentPath(directory, id)])
+      if (disk.exists(path))
+        disk.remove(path);
+  if (ids.length > 0)
+    disk.syncDirectory(directory);
 }
 function isLoss(cause, loss) {
   if (!(cause instanceof EnvelopeError))
@@ -10082,673 +13305,6 @@ function decodeLimits(bytes) {
     return null;
   const valueBytesMax = viewOf(bytes).getUint32(0, true);
   return valueBytesMax === 0 ? null : valueBytesMax;
-}
-
-// src/record/logged-configuration.ts
-var NO_CONFIGURATION = { index: logIndex(0), body: EMPTY_BYTES };
-function loggedConfiguration(entry) {
-  if (entryKind(viewOf(entry)) !== EntryKind.configuration)
-    return null;
-  return { index: entryIndex(entry), body: entry.slice(ENTRY_HEADER_BYTES) };
-}
-
-// src/storage/table/block-format.ts
-var RESTART_INTERVAL = 16;
-var BUCKET_BYTES = 4;
-var COUNT_BYTES = 4;
-var CHECKSUM_BYTES2 = 4;
-var BLOCK_TRAILER_BYTES = COUNT_BYTES + CHECKSUM_BYTES2;
-var KIND_MASK = 227;
-var FLAG_EXPIRY2 = 4;
-var FLAG_ORIGIN = 8;
-var FLAG_STAMP_HIGH = 16;
-var ENTRY_HEADER_BYTES_MAX = 1 + 15 + 8 + 2 + 8;
-function writeTableKey(target, bucket, key, start = 0, end = key.length) {
-  target[0] = bucket >>> 24;
-  target[1] = bucket >>> 16;
-  target[2] = bucket >>> 8;
-  target[3] = bucket;
-  copyBytes(key, start, end, target, BUCKET_BYTES);
-  return BUCKET_BYTES + end - start;
-}
-function tableKeyBucket(bytes, start) {
-  return (bytes[start] << 24 | bytes[start + 1] << 16 | bytes[start + 2] << 8 | bytes[start + 3]) >>> 0;
-}
-function sharedBytes(a, aBytes, b, bBytes) {
-  const limit = Math.min(aBytes, bBytes);
-  let shared = 0;
-  while (shared < limit && a[shared] === b[shared])
-    shared++;
-  return shared;
-}
-function blockChecksum(bytes, start, end, seed) {
-  return crc32Range(bytes, start, end - 4, seed);
-}
-function writeU32(bytes, offset, value) {
-  bytes[offset] = value;
-  bytes[offset + 1] = value >>> 8;
-  bytes[offset + 2] = value >>> 16;
-  bytes[offset + 3] = value >>> 24;
-}
-var EMPTY_BODY = new Uint8Array(COUNT_BYTES);
-var OWN_BYTES_MAX = 64 * 1024;
-
-class BlockPlace {
-  bytes = EMPTY_BODY;
-  start = 0;
-  end = COUNT_BYTES;
-  isLent = false;
-  #own = EMPTY_BODY;
-  set(bytes, start, end) {
-    this.bytes = bytes;
-    this.start = start;
-    this.end = end;
-    this.isLent = false;
-  }
-  lend(bytes, start, end) {
-    this.set(bytes, start, end);
-    this.isLent = true;
-  }
-  keep() {
-    const byteCount = this.end - this.start;
-    if (this.#own.length < byteCount)
-      this.#own = new Uint8Array(byteCount);
-    copyBytes(this.bytes, this.start, this.end, this.#own, 0);
-    this.lend(this.#own, 0, byteCount);
-  }
-  leave() {
-    this.set(EMPTY_BODY, 0, COUNT_BYTES);
-    if (this.#own.length > OWN_BYTES_MAX)
-      this.#own = EMPTY_BODY;
-  }
-}
-function restartCount(bytes, end) {
-  return readU32(bytes, end - COUNT_BYTES);
-}
-function restartArray(bytes, end) {
-  return end - COUNT_BYTES - 4 * restartCount(bytes, end);
-}
-function restartOffset(bytes, start, end, restart) {
-  return start + readU32(bytes, restartArray(bytes, end) + 4 * restart);
-}
-
-class EntryReader {
-  kind = VersionKind.value;
-  stampHigh = 0;
-  stampLow = 0;
-  origin = 0;
-  expiryMs = 0;
-  sharedKeyBytes = 0;
-  suffixStart = 0;
-  suffixEnd = 0;
-  valueEnd = 0;
-  read(bytes, offset) {
-    const flags = bytes[offset];
-    let position = offset + 4;
-    let shared = bytes[offset + 1];
-    let suffixBytes = bytes[offset + 2];
-    let valueBytes = bytes[offset + 3];
-    if ((shared | suffixBytes | valueBytes) >= 128) {
-      shared = varint2(bytes, offset + 1);
-      position = offset + 1 + varintBytes2(shared);
-      suffixBytes = varint2(bytes, position);
-      position += varintBytes2(suffixBytes);
-      valueBytes = varint2(bytes, position);
-      position += varintBytes2(valueBytes);
-    }
-    if ((flags & FLAG_STAMP_HIGH) !== 0) {
-      this.stampHigh = readU32(bytes, position);
-      position += 4;
-    }
-    this.stampLow = readU32(bytes, position);
-    position += 4;
-    if ((flags & FLAG_ORIGIN) !== 0) {
-      this.origin = bytes[position] | bytes[position + 1] << 8;
-      position += 2;
-    }
-    if ((flags & FLAG_EXPIRY2) !== 0) {
-      this.expiryMs = readU32(bytes, position + 4) * 4294967296 + readU32(bytes, position);
-      position += 8;
-    } else {
-      this.expiryMs = 0;
-    }
-    this.kind = flags & KIND_MASK;
-    this.sharedKeyBytes = shared;
-    this.suffixStart = position;
-    this.suffixEnd = position + suffixBytes;
-    this.valueEnd = this.suffixEnd + valueBytes;
-    return this.valueEnd;
-  }
-}
-function varint2(bytes, offset) {
-  let position = offset;
-  let byte = bytes[position++];
-  let value = byte & 127;
-  for (let shift = 7;byte >= 128; shift += 7) {
-    byte = bytes[position++];
-    value |= (byte & 127) << shift;
-  }
-  return value >>> 0;
-}
-function varintBytes2(value) {
-  return value < 128 ? 1 : value < 16384 ? 2 : value < 2097152 ? 3 : value < 268435456 ? 4 : 5;
-}
-
-class BlockBuilder {
-  entryCount = 0;
-  #buffer = new Uint8Array(8192);
-  #view = new DataView(this.#buffer.buffer);
-  #length = 0;
-  #restarts = [];
-  #stampHigh = 0;
-  #origin = 0;
-  get byteCount() {
-    return this.#length + this.#restarts.length * 4 + BLOCK_TRAILER_BYTES;
-  }
-  add({ bytes: key, byteCount: keyBytes, sharedBytes }, kind, stampHigh, stampLow, origin, expiryMs, value) {
-    this.#reserve(ENTRY_HEADER_BYTES_MAX + keyBytes + value.length);
-    const isRestart = this.entryCount % RESTART_INTERVAL === 0;
-    if (isRestart)
-      this.#restarts.push(this.#length);
-    const shared = isRestart ? 0 : sharedBytes;
-    let flags = kind;
-    if (expiryMs !== 0)
-      flags |= FLAG_EXPIRY2;
-    if (isRestart || origin !== this.#origin)
-      flags |= FLAG_ORIGIN;
-    if (isRestart || stampHigh !== this.#stampHigh)
-      flags |= FLAG_STAMP_HIGH;
-    this.#buffer[this.#length++] = flags;
-    this.#varint(shared);
-    this.#varint(keyBytes - shared);
-    this.#varint(value.length);
-    if ((flags & FLAG_STAMP_HIGH) !== 0)
-      this.#u32(stampHigh);
-    this.#u32(stampLow);
-    if ((flags & FLAG_ORIGIN) !== 0)
-      this.#u16(origin);
-    if (expiryMs !== 0)
-      this.#u64(expiryMs);
-    const buffer = this.#buffer;
-    let end = this.#length;
-    for (let i = shared;i < keyBytes; i++)
-      buffer[end++] = key[i];
-    buffer.set(value, end);
-    this.#length = end + value.length;
-    this.#stampHigh = stampHigh;
-    this.#origin = origin;
-    this.entryCount += 1;
-  }
-  finish(seed) {
-    const body = this.finishBody();
-    this.#view.setUint32(body.length, crc32(body, seed), true);
-    return this.#buffer.subarray(0, body.length + CHECKSUM_BYTES2);
-  }
-  finishBody() {
-    assert(this.entryCount > 0, "a block is not empty");
-    this.#reserve(this.#restarts.length * 4 + BLOCK_TRAILER_BYTES);
-    for (const restart of this.#restarts)
-      this.#u32(restart);
-    this.#u32(this.#restarts.length);
-    const body = this.#buffer.subarray(0, this.#length);
-    this.#length = 0;
-    this.#restarts = [];
-    this.entryCount = 0;
-    return body;
-  }
-  #reserve(byteCount) {
-    const needed = this.#length + byteCount;
-    if (needed <= this.#buffer.length)
-      return;
-    const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
-    larger.set(this.#buffer.subarray(0, this.#length));
-    this.#buffer = larger;
-    this.#view = new DataView(larger.buffer);
-  }
-  #varint(value) {
-    let rest = value;
-    while (rest >= 128) {
-      this.#buffer[this.#length++] = rest & 127 | 128;
-      rest >>>= 7;
-    }
-    this.#buffer[this.#length++] = rest;
-  }
-  #u16(value) {
-    this.#view.setUint16(this.#length, value, true);
-    this.#length += 2;
-  }
-  #u32(value) {
-    writeU32(this.#buffer, this.#length, value);
-    this.#length += 4;
-  }
-  #u64(value) {
-    setU64(this.#view, this.#length, value);
-    this.#length += 8;
-  }
-}
-
-// src/storage/table/bloom.ts
-var BLOOM_LINE_BYTES = 64;
-var BITS_PER_LINE = 512;
-var PROBES_MAX = 16;
-var TWO_323 = 4294967296;
-var GOLDEN = 2654435761 | 0;
-function bloomLines(keyCount, bitsPerKey) {
-  return Math.max(1, Math.ceil(keyCount * bitsPerKey / BITS_PER_LINE));
-}
-function bloomProbes(bitsPerKey) {
-  return Math.min(PROBES_MAX, Math.max(1, Math.round(bitsPerKey * Math.LN2)));
-}
-function bloomLine(start, lines, hash) {
-  return start + Math.floor(hash * lines / TWO_323) * BLOOM_LINE_BYTES;
-}
-function bloomAdd(bytes, start, lines, probes, hash) {
-  const line = bloomLine(start, lines, hash);
-  let mixed = hash | 0;
-  for (let i = 0;i < probes; i++) {
-    mixed = Math.imul(mixed, GOLDEN);
-    const bit = mixed >>> 23;
-    bytes[line + (bit >>> 3)] |= 1 << (bit & 7);
-  }
-}
-function bloomHas(bytes, start, lines, probes, hash) {
-  const line = bloomLine(start, lines, hash);
-  let mixed = hash | 0;
-  for (let i = 0;i < probes; i++) {
-    mixed = Math.imul(mixed, GOLDEN);
-    const bit = mixed >>> 23;
-    if ((bytes[line + (bit >>> 3)] & 1 << (bit & 7)) === 0)
-      return false;
-  }
-  return true;
-}
-
-// src/storage/table/table-contents.ts
-var BUCKET_BITS_BYTES = 20;
-var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
-var SUBSETS_MAX = 20000;
-var SURPLUS_KEYS_MAX = 16;
-function emptyContents() {
-  return { keyCount: 0, hashSum: 0, lastBucket: 0, bucketBits: new Uint8Array(BUCKET_BITS_BYTES) };
-}
-function addKey(sum, hash) {
-  sum.keyCount += 1;
-  sum.hashSum = sum.hashSum + hash >>> 0;
-}
-function addBucket(contents, id) {
-  const bucket = owningBucket(id);
-  if (!isUserBucket(bucket))
-    return;
-  contents.lastBucket = Math.max(contents.lastBucket, bucket);
-  contents.bucketBits[bucket % BUCKET_BITS >>> 3] |= 1 << bucket % 8;
-}
-function mayHaveBucket(contents, id) {
-  const bucket = owningBucket(id);
-  if (contents === null || !isUserBucket(bucket))
-    return true;
-  const bits = contents.bucketBits[bucket % BUCKET_BITS >>> 3];
-  return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
-}
-function completes(whole, known, hashes) {
-  const surplusCount = known.keyCount + hashes.length - whole.keyCount;
-  let triesLeft = SUBSETS_MAX;
-  const hasSubset = (from, count, sum) => {
-    if (count === 0)
-      return --triesLeft >= 0 && sum === 0;
-    for (let i = from;i + count <= hashes.length && triesLeft > 0; i++)
-      if (hasSubset(i + 1, count - 1, sum - hashes[i] >>> 0))
-        return true;
-    return false;
-  };
-  const surplusSum = hashes.reduce((sum, hash) => sum + hash >>> 0, known.hashSum - whole.hashSum >>> 0);
-  return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
-}
-
-// src/storage/table/table-format.ts
-function tableVersion(isPlain, hasCollections) {
-  return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
-}
-function isPlainVersion(version) {
-  return version % 2 === 1;
-}
-var PROLOGUE_BYTES = 64;
-var FOOTER_FIXED_BYTES = 128;
-var REGION_ALIGNMENT = 64;
-var PROLOGUE_CHECKSUM_OFFSET = 60;
-var HEADER_MAGIC = "EDB.sst\x01";
-var FOOTER_MAGIC = "EDB.end\x01";
-var CLUSTER_ID_BYTES4 = 16;
-function tableName(number) {
-  return `${String(number).padStart(8, "0")}.sst`;
-}
-function prefixFilterStart(filterLines) {
-  return PROLOGUE_BYTES + filterLines * BLOOM_LINE_BYTES;
-}
-function blockSeed(tableSeed, block) {
-  return tableSeed + block >>> 0;
-}
-function tableSeed(identity, number) {
-  const bytes = new Uint8Array(10);
-  const view = viewOf(bytes);
-  setU64(view, 0, number);
-  view.setUint16(8, identity.shard, true);
-  return crc32(bytes, crc32(identity.clusterId));
-}
-function encodeTableHeader(version, number, filters, blockOffsets, anchors) {
-  let anchorBytes = 0;
-  for (const anchor of anchors)
-    anchorBytes += anchor.length;
-  const filtersEnd = prefixFilterStart(filters.lines) + filters.prefixLines * BLOOM_LINE_BYTES;
-  const usedBytes = filtersEnd + 8 * blockOffsets.length + anchorBytes;
-  const headerBytes = Math.ceil(usedBytes / REGION_ALIGNMENT) * REGION_ALIGNMENT;
-  const region = new Uint8Array(headerBytes);
-  const view = viewOf(region);
-  writeMagic(region, 0, HEADER_MAGIC);
-  view.setUint32(8, version, true);
-  view.setUint32(12, headerBytes, true);
-  view.setUint32(16, filters.lines, true);
-  view.setUint32(20, filters.probes, true);
-  view.setUint32(24, anchors.length, true);
-  view.setUint32(28, anchorBytes, true);
-  setU64(view, 32, number);
-  view.setUint32(40, filters.prefixLines, true);
-  view.setUint32(44, filters.prefixBytes, true);
-  filters.fill(region, PROLOGUE_BYTES);
-  filters.fillPrefixes(region, prefixFilterStart(filters.lines));
-  let offset = filtersEnd;
-  for (const blockOffset of blockOffsets) {
-    view.setUint32(offset, blockOffset, true);
-    offset += 4;
-  }
-  let anchorOffset = 0;
-  for (let i = 0;i <= anchors.length; i++) {
-    view.setUint32(offset, anchorOffset, true);
-    offset += 4;
-    anchorOffset += anchors[i]?.length ?? 0;
-  }
-  for (const anchor of anchors) {
-    region.set(anchor, offset);
-    offset += anchor.length;
-  }
-  const checksum = headerChecksum(region);
-  view.setUint32(PROLOGUE_CHECKSUM_OFFSET, checksum, true);
-  return { region, checksum };
-}
-function anchorOf({ region, anchorOffsets }, block) {
-  const stored = region.subarray(anchorOffsets[block], anchorOffsets[block + 1]);
-  const anchor = new Uint8Array(Math.max(BUCKET_BYTES, stored.length));
-  anchor.set(stored);
-  return anchor;
-}
-function decodeTableHeader(region, footer, file) {
-  if (region.length !== footer.headerBytes)
-    return corruption(file, 0, "a header region cut short");
-  const checksum = headerChecksum(region);
-  const view = viewOf(region);
-  if (checksum !== footer.headerChecksum || checksum !== view.getUint32(PROLOGUE_CHECKSUM_OFFSET, true)) {
-    return corruption(file, 0, "a header region with a wrong checksum");
-  }
-  if (!hasMagic(region, 0, HEADER_MAGIC) || getU64(view, 32) !== footer.number) {
-    return corruption(file, 0, "a header region that belongs to another file");
-  }
-  const filterLines = view.getUint32(16, true);
-  const blockCount = view.getUint32(24, true);
-  const prefixFilterLines = view.getUint32(40, true);
-  const prefixBytes = view.getUint32(44, true);
-  const blockArray = prefixFilterStart(filterLines) + prefixFilterLines * BLOOM_LINE_BYTES;
-  const anchorArray = blockArray + 4 * (blockCount + 1);
-  const anchorsStart = anchorArray + 4 * (blockCount + 1);
-  if (blockCount === 0 || anchorsStart + view.getUint32(28, true) > region.length) {
-    return corruption(file, 16, "a header region whose parts do not fit");
-  }
-  const blockOffsets = new Uint32Array(blockCount + 1);
-  const anchorOffsets = new Uint32Array(blockCount + 1);
-  for (let i = 0;i <= blockCount; i++) {
-    blockOffsets[i] = region.length + view.getUint32(blockArray + 4 * i, true);
-    anchorOffsets[i] = anchorsStart + view.getUint32(anchorArray + 4 * i, true);
-  }
-  const filterProbes = view.getUint32(20, true);
-  const filters = { filterLines, filterProbes, prefixFilterLines, prefixBytes };
-  return { region, ...filters, blockCount, blockOffsets, anchorOffsets };
-}
-function encodeTableFooter(footer, identity) {
-  const keyBytes = footer.smallest.length + footer.largest.length;
-  const bytes = new Uint8Array(keyBytes + FOOTER_FIXED_BYTES);
-  bytes.set(footer.smallest);
-  bytes.set(footer.largest, footer.smallest.length);
-  const view = new DataView(bytes.buffer, keyBytes);
-  view.setUint32(0, footer.smallest.length, true);
-  view.setUint32(4, footer.largest.length, true);
-  view.setUint32(8, footer.minStamp.high, true);
-  view.setUint32(12, footer.minStamp.low, true);
-  view.setUint32(16, footer.maxStamp.high, true);
-  view.setUint32(20, footer.maxStamp.low, true);
-  setU64(view, 24, footer.entryCount);
-  setU64(view, 32, footer.tombstoneCount);
-  setU64(view, 40, footer.number);
-  bytes.set(identity.clusterId, keyBytes + 48);
-  view.setUint16(64, identity.shard, true);
-  view.setUint32(68, footer.headerBytes, true);
-  view.setUint32(72, footer.headerChecksum, true);
-  view.setUint32(76, footer.blocksBytes, true);
-  view.setUint32(80, footer.version, true);
-  if (footer.contents !== null) {
-    view.setUint32(84, footer.contents.keyCount, true);
-    view.setUint32(88, footer.contents.hashSum, true);
-    view.setUint32(92, footer.contents.lastBucket, true);
-    bytes.set(footer.contents.bucketBits, keyBytes + 96);
-  }
-  writeMagic(bytes, keyBytes + 116, FOOTER_MAGIC);
-  view.setUint32(124, crc32(bytes.subarray(0, bytes.length - 4)), true);
-  return bytes;
-}
-function footerChecksum(footer) {
-  return viewOf(footer).getUint32(footer.length - 4, true);
-}
-function footerBytes(fixed) {
-  const view = viewOf(fixed);
-  return FOOTER_FIXED_BYTES + view.getUint32(0, true) + view.getUint32(4, true);
-}
-function footerIdentity(bytes) {
-  const fixed = bytes.length - FOOTER_FIXED_BYTES;
-  return {
-    clusterId: bytes.slice(fixed + 48, fixed + 48 + CLUSTER_ID_BYTES4),
-    shard: shardId(viewOf(bytes).getUint16(fixed + 64, true))
-  };
-}
-function decodeTableFooter(bytes, offset, identity, file) {
-  const keyBytes = bytes.length - FOOTER_FIXED_BYTES;
-  if (keyBytes < 0)
-    return corruption(file, offset, "a footer cut short");
-  if (crc32(bytes.subarray(0, bytes.length - 4)) !== footerChecksum(bytes)) {
-    return corruption(file, offset, "a footer with a wrong checksum");
-  }
-  const view = new DataView(bytes.buffer, bytes.byteOffset + keyBytes, FOOTER_FIXED_BYTES);
-  if (!hasMagic(bytes, keyBytes + 116, FOOTER_MAGIC))
-    return corruption(file, offset, "no footer of a table");
-  const version = view.getUint32(80, true);
-  if (version !== 1 && version !== 2 && version !== 3 && version !== 4) {
-    return new EnvelopeError("NEWER_FORMAT", `${file} has table format ${version}: it needs a newer release`);
-  }
-  if (identity !== null && !sameIdentity(bytes, keyBytes, view, identity)) {
-    return new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
-  }
-  const smallestBytes = view.getUint32(0, true);
-  if (smallestBytes + view.getUint32(4, true) !== keyBytes) {
-    return corruption(file, offset, "a footer whose keys do not fit");
-  }
-  return {
-    version,
-    smallest: bytes.slice(0, smallestBytes),
-    largest: bytes.slice(smallestBytes, keyBytes),
-    minStamp: { high: view.getUint32(8, true), low: view.getUint32(12, true) },
-    maxStamp: { high: view.getUint32(16, true), low: view.getUint32(20, true) },
-    entryCount: getU64(view, 24),
-    tombstoneCount: getU64(view, 32),
-    number: fileNumber(getU64(view, 40)),
-    headerBytes: view.getUint32(68, true),
-    headerChecksum: view.getUint32(72, true),
-    blocksBytes: view.getUint32(76, true),
-    contents: decodeContents(view, bytes.slice(keyBytes + 96, keyBytes + 96 + BUCKET_BITS_BYTES))
-  };
-}
-function decodeContents(view, bucketBits) {
-  const keyCount = view.getUint32(84, true);
-  if (keyCount === 0)
-    return null;
-  return { keyCount, hashSum: view.getUint32(88, true), lastBucket: view.getUint32(92, true), bucketBits };
-}
-function sameIdentity(bytes, keyBytes, view, identity) {
-  if (view.getUint16(64, true) !== identity.shard)
-    return false;
-  return identity.clusterId.every((byte, i) => bytes[keyBytes + 48 + i] === byte);
-}
-function headerChecksum(region) {
-  return crc32(region.subarray(PROLOGUE_BYTES), crc32(region.subarray(0, PROLOGUE_CHECKSUM_OFFSET)));
-}
-function writeMagic(bytes, offset, magic) {
-  for (let i = 0;i < magic.length; i++)
-    bytes[offset + i] = magic.charCodeAt(i);
-}
-function hasMagic(bytes, offset, magic) {
-  for (let i = 0;i < magic.length; i++)
-    if (bytes[offset + i] !== magic.charCodeAt(i))
-      return false;
-  return true;
-}
-
-// src/storage/table/running-key.ts
-class RunningKey {
-  bytes = new Uint8Array(256);
-  byteCount = 0;
-  sharedBytes = 0;
-  #bucket = -1;
-  #view = this.bytes;
-  moveTo(bucket, key) {
-    const before = this.byteCount;
-    const end = BUCKET_BYTES + key.length;
-    if (end > this.bytes.length)
-      this.#view = this.bytes = copyWithRoom(this.bytes, 2 * end);
-    const bytes = this.bytes;
-    this.byteCount = end;
-    if (bucket !== this.#bucket) {
-      const byBucket = bucket - this.#bucket;
-      this.sharedBytes = before === 0 ? 0 : Math.clz32(bucket ^ this.#bucket) >>> 3;
-      this.#bucket = bucket;
-      writeTableKey(bytes, bucket, key);
-      return byBucket;
-    }
-    const limit = Math.min(before, end);
-    let i = BUCKET_BYTES;
-    while (i < limit && bytes[i] === key[i - BUCKET_BYTES])
-      i++;
-    this.sharedBytes = i;
-    const order = i < limit ? key[i - BUCKET_BYTES] - bytes[i] : end - before;
-    for (;i < end; i++)
-      bytes[i] = key[i - BUCKET_BYTES];
-    return order;
-  }
-  view() {
-    if (this.#view.length !== this.byteCount)
-      this.#view = this.bytes.subarray(0, this.byteCount);
-    return this.#view;
-  }
-}
-
-// src/storage/table/stored-block-format.ts
-var TYPE_BYTES = 1;
-var TYPE_RAW = 1;
-var TYPE_ZSTD = 2;
-var BODY_COUNT_BYTES = 4;
-var CHECKSUM_BYTES3 = 4;
-var STORED_BYTES_MIN = TYPE_BYTES + 4 + CHECKSUM_BYTES3;
-var BODY_BYTES_MAX2 = 1024 * 1024 * 1024;
-
-class BlockPacker {
-  #level;
-  #buffer = new Uint8Array(8192);
-  constructor(level) {
-    this.#level = level;
-  }
-  pack(body, seed) {
-    const frame = this.#level === 0 ? EMPTY_BYTES : Bun.zstdCompressSync(body, { level: this.#level });
-    const isPacked = this.#level !== 0 && frame.length + BODY_COUNT_BYTES <= body.length - body.length / 8;
-    const content = isPacked ? frame : body;
-    const contentStart = TYPE_BYTES + (isPacked ? BODY_COUNT_BYTES : 0);
-    const checksumStart = contentStart + content.length;
-    if (this.#buffer.length < checksumStart + CHECKSUM_BYTES3)
-      this.#buffer = new Uint8Array(checksumStart * 2);
-    const buffer = this.#buffer;
-    buffer[0] = isPacked ? TYPE_ZSTD : TYPE_RAW;
-    if (isPacked)
-      writeU32(buffer, TYPE_BYTES, body.length);
-    buffer.set(content, contentStart);
-    writeU32(buffer, checksumStart, crc32(buffer.subarray(0, checksumStart), seed));
-    return buffer.subarray(0, checksumStart + CHECKSUM_BYTES3);
-  }
-}
-function storedType(bytes, start) {
-  const type = bytes[start];
-  if (type === TYPE_RAW)
-    return "raw";
-  return type === TYPE_ZSTD ? "zstd" : null;
-}
-function unpackBody(bytes, start, end) {
-  const bodyBytes = readU32(bytes, start + TYPE_BYTES);
-  if (bodyBytes > BODY_BYTES_MAX2)
-    return null;
-  const frame = bytes.subarray(start + TYPE_BYTES + BODY_COUNT_BYTES, end - CHECKSUM_BYTES3);
-  const body = unpacked(frame);
-  return body?.length === bodyBytes ? body : null;
-}
-function unpacked(frame) {
-  try {
-    return Bun.zstdDecompressSync(frame);
-  } catch {
-    return null;
-  }
-}
-
-// src/storage/values/value-pointer-format.ts
-var POINTER_BYTES2 = 24;
-var TWO_324 = 4294967296;
-
-class ValuePointer {
-  file = 0;
-  commandOffset = 0;
-  commandBytes = 0;
-  valueBytes = 0;
-  checksum = 0;
-  read(bytes, offset) {
-    this.file = readU32(bytes, offset + 4) * TWO_324 + readU32(bytes, offset);
-    this.commandOffset = readU32(bytes, offset + 8);
-    this.commandBytes = readU32(bytes, offset + 12);
-    this.valueBytes = readU32(bytes, offset + 16);
-    this.checksum = readU32(bytes, offset + 20);
-    return this;
-  }
-  write(view) {
-    setU64(view, 0, this.file);
-    view.setUint32(8, this.commandOffset, true);
-    view.setUint32(12, this.commandBytes, true);
-    view.setUint32(16, this.valueBytes, true);
-    view.setUint32(20, this.checksum, true);
-  }
-  get valueOffset() {
-    return this.commandOffset + this.commandBytes - this.valueBytes;
-  }
-}
-function valueFileOfSegment(segmentId) {
-  return valueFileId(2 * segmentId);
-}
-function valueFileOfNumber(number) {
-  return valueFileId(2 * number + 1);
-}
-function isLogSegment(file) {
-  return file % 2 === 0;
-}
-function stemOf(file) {
-  return Math.floor(file / 2);
 }
 
 // src/storage/table/table-writer.ts
@@ -11069,355 +13625,6 @@ class ArrivingTables {
   }
 }
 
-// src/storage/table/retention.ts
-function isAtReadPoint(readPoints, version, newer) {
-  let low = 0;
-  let high = readPoints.length;
-  while (low < high) {
-    const middle = low + high >>> 1;
-    if (isAbove(version, at(readPoints, middle)))
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low < readPoints.length && isAbove(newer, at(readPoints, low));
-}
-function isReadBefore(retention, stamp) {
-  const { readPoints, from } = retention;
-  const oldest = readPoints[0];
-  return from !== null && isAbove(stamp, from) || oldest !== undefined && isAbove(stamp, oldest);
-}
-var CUT_MARK_EXPIRY = 1;
-function isCutMark(version) {
-  return version.expiryMs === CUT_MARK_EXPIRY && version.kind === VersionKind.tombstone;
-}
-
-// src/storage/table/block-cursor.ts
-var CACHE_LINE_BYTES = 64;
-var WARM_BYTES_MAX = 1536;
-var WHOLE_BYTES_MAX = 4608;
-var WARMTH = new Int32Array(1);
-function findInBlock(entry, bytes, start, end, target, targetBytes, asOf) {
-  const isShort = end - start <= WHOLE_BYTES_MAX;
-  if (isShort)
-    WARMTH[0] = bytes[end - 1] ^ warmRange(bytes, start, end);
-  const restart = lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf);
-  if (!isShort)
-    WARMTH[0] = warmRestart(bytes, start, end, restart);
-  return findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf);
-}
-function warmRestart(bytes, start, end, restart) {
-  const first = restartOffset(bytes, start, end, restart);
-  return warmRange(bytes, first, Math.min(end, first + WARM_BYTES_MAX));
-}
-function warmRange(bytes, start, end) {
-  let sum = 0;
-  for (let offset = start;offset < end; offset += CACHE_LINE_BYTES)
-    sum ^= bytes[offset];
-  return sum;
-}
-function findFromRestart(entry, bytes, start, end, restart, target, targetBytes, asOf) {
-  const restarts = restartArray(bytes, end);
-  const restartsEnd = restarts + 4 * restartCount(bytes, end);
-  let listed = restarts + 4 * restart;
-  let offset = start + readU32(bytes, listed);
-  let nextRestart = 0;
-  let matched = 0;
-  for (let isRestart = true;offset < restarts; isRestart = offset === nextRestart) {
-    if (isRestart) {
-      matched = 0;
-      listed += 4;
-      nextRestart = listed < restartsEnd ? start + readU32(bytes, listed) : restarts;
-    }
-    offset = entry.read(bytes, offset);
-    const shared = entry.sharedKeyBytes;
-    if (shared > matched)
-      continue;
-    if (shared < matched)
-      return false;
-    let suffix = entry.suffixStart;
-    const suffixEnd = entry.suffixEnd;
-    while (suffix < suffixEnd && matched < targetBytes && bytes[suffix] === target[matched]) {
-      suffix++;
-      matched++;
-    }
-    if (suffix < suffixEnd) {
-      if (matched === targetBytes || bytes[suffix] > target[matched])
-        return false;
-    } else if (matched === targetBytes) {
-      if (compareStamps(entry.stampHigh, entry.stampLow, asOf.high, asOf.low) <= 0)
-        return true;
-    }
-  }
-  return false;
-}
-function lastRestartBefore(entry, bytes, start, end, target, targetBytes, asOf = MAX_STAMP) {
-  const restarts = restartArray(bytes, end);
-  let low = 0;
-  let high = restartCount(bytes, end) - 1;
-  while (low < high) {
-    const middle = low + high + 1 >>> 1;
-    entry.read(bytes, start + readU32(bytes, restarts + 4 * middle));
-    const order = compareToTarget(bytes, entry.suffixStart, entry.suffixEnd, target, targetBytes) || compareStamps(asOf.high, asOf.low, entry.stampHigh, entry.stampLow);
-    if (order < 0)
-      low = middle;
-    else
-      high = middle - 1;
-  }
-  return low;
-}
-function compareToTarget(bytes, start, end, target, targetBytes) {
-  const limit = Math.min(end - start, targetBytes);
-  for (let i = 0;i < limit; i++) {
-    const difference = bytes[start + i] - target[i];
-    if (difference !== 0)
-      return difference;
-  }
-  return end - start - targetBytes;
-}
-function cutPlaces({ bytes, start, end }) {
-  const places = [];
-  const entry = new EntryReader;
-  const count = restartCount(bytes, end);
-  for (let i = 0;i < count; i++) {
-    const first = restartOffset(bytes, start, end, i);
-    const stop = i + 1 < count ? restartOffset(bytes, start, end, i + 1) : restartArray(bytes, end);
-    for (let offset = first;offset < stop; offset = entry.valueEnd) {
-      entry.read(bytes, offset);
-      if (isCutMark(entry))
-        places.push({ entry: offset - start, restart: first - start });
-    }
-  }
-  return places;
-}
-var PROBE = new EntryReader;
-
-class BlockCursor {
-  entry = new EntryReader;
-  valid = false;
-  bucket = 0;
-  entryOffset = 0;
-  tableKey = new Uint8Array(256);
-  keyBytes = 0;
-  sharedBytes = 0;
-  #bytes = EMPTY_BYTES;
-  #start = 0;
-  #restarts = 0;
-  #restartCount = 0;
-  #entryStart = 0;
-  #offset = 0;
-  #key = EMPTY_BYTES;
-  #soughtKey = null;
-  first(place) {
-    this.#over(place);
-    WARMTH[0] = warmRange(place.bytes, place.start, Math.min(place.end, place.start + WHOLE_BYTES_MAX));
-    this.next();
-  }
-  seek(place, target, targetBytes) {
-    this.#over(place);
-    const { bytes, start, end } = place;
-    const restart = lastRestartBefore(this.entry, bytes, start, end, target, targetBytes);
-    this.#offset = start + readU32(bytes, this.#restarts + 4 * restart);
-    let matched = 0;
-    for (this.next();this.valid; this.next()) {
-      const shared = this.entry.sharedKeyBytes;
-      if (shared > matched)
-        continue;
-      const { tableKey, keyBytes } = this;
-      matched = shared;
-      while (matched < keyBytes && matched < targetBytes && tableKey[matched] === target[matched])
-        matched++;
-      if (matched === targetBytes || matched < keyBytes && tableKey[matched] > target[matched])
-        break;
-    }
-    if (this.valid && this.#key === EMPTY_BYTES)
-      this.#copyKey();
-  }
-  #copyKey() {
-    const { tableKey } = this;
-    const key = new Uint8Array(this.keyBytes - BUCKET_BYTES);
-    for (let i = 0;i < key.length; i++)
-      key[i] = tableKey[BUCKET_BYTES + i];
-    this.#soughtKey = key;
-  }
-  leap({ bytes, start, end }, stamp, cuts) {
-    const restart = lastRestartBefore(PROBE, bytes, start, end, this.tableKey, this.keyBytes, stamp);
-    const cut = cuts.find(({ entry }) => start + entry >= this.entryOffset);
-    const offset = Math.min(restartOffset(bytes, start, end, restart), cut === undefined ? end : start + cut.restart);
-    if (offset <= this.entryOffset)
-      return;
-    this.#offset = offset;
-    this.next();
-  }
-  last(place) {
-    this.#over(place);
-    this.#entryStart = this.#restarts;
-    this.previous();
-  }
-  seekBefore(place, target, targetBytes) {
-    this.seek(place, target, targetBytes);
-    this.previous();
-  }
-  previous() {
-    const end = this.#entryStart;
-    if (end === this.#start) {
-      this.valid = false;
-      return;
-    }
-    const bytes = this.#bytes;
-    let low = 0;
-    let high = this.#restartCount - 1;
-    while (low < high) {
-      const middle = low + high + 1 >>> 1;
-      if (this.#start + readU32(bytes, this.#restarts + 4 * middle) < end)
-        low = middle;
-      else
-        high = middle - 1;
-    }
-    this.#offset = this.#start + readU32(bytes, this.#restarts + 4 * low);
-    do
-      this.next();
-    while (this.#offset < end);
-  }
-  next() {
-    this.#soughtKey = null;
-    this.#entryStart = this.#offset;
-    if (this.#offset >= this.#restarts) {
-      this.valid = false;
-      return;
-    }
-    const entry = this.entry;
-    this.entryOffset = this.#offset;
-    this.#offset = entry.read(this.#bytes, this.#offset);
-    const keyBytes = entry.sharedKeyBytes + entry.suffixEnd - entry.suffixStart;
-    if (keyBytes > this.tableKey.length)
-      this.#growKey(keyBytes);
-    const buffer = this.tableKey;
-    const bytes = this.#bytes;
-    let from = entry.suffixStart;
-    let to = entry.sharedKeyBytes;
-    if (to === 0)
-      for (const end = Math.min(keyBytes, this.keyBytes);to < end && buffer[to] === bytes[from]; to++)
-        from++;
-    this.sharedBytes = to;
-    while (to < keyBytes)
-      buffer[to++] = bytes[from++];
-    if (this.sharedBytes < BUCKET_BYTES)
-      this.bucket = tableKeyBucket(buffer, 0);
-    this.keyBytes = keyBytes;
-    this.valid = true;
-  }
-  leave() {
-    this.#bytes = EMPTY_BYTES;
-    this.valid = false;
-  }
-  get key() {
-    if (this.#soughtKey !== null)
-      return this.#soughtKey;
-    if (this.#key.length !== this.keyBytes - BUCKET_BYTES) {
-      this.#key = this.tableKey.subarray(BUCKET_BYTES, this.keyBytes);
-    }
-    return this.#key;
-  }
-  get value() {
-    return this.#bytes.subarray(this.entry.suffixEnd, this.entry.valueEnd);
-  }
-  #over(place) {
-    this.#bytes = place.bytes;
-    this.#start = place.start;
-    this.#restarts = restartArray(place.bytes, place.end);
-    this.#restartCount = restartCount(place.bytes, place.end);
-    this.#offset = place.start;
-  }
-  #growKey(keyBytes) {
-    this.tableKey = copyWithRoom(this.tableKey, keyBytes * 2);
-    this.#key = EMPTY_BYTES;
-  }
-}
-
-class BlockVersion {
-  block = new BlockCursor;
-  get key() {
-    return this.block.key;
-  }
-  get stampHigh() {
-    return this.block.entry.stampHigh;
-  }
-  get stampLow() {
-    return this.block.entry.stampLow;
-  }
-  get origin() {
-    return this.block.entry.origin;
-  }
-  get kind() {
-    return this.block.entry.kind;
-  }
-  get expiryMs() {
-    return this.block.entry.expiryMs;
-  }
-  get value() {
-    return this.block.value;
-  }
-}
-
-// src/storage/compaction/older-ranges.ts
-function olderRanges(runs, inputs, maxStamp, within) {
-  const ranges = [];
-  for (const run of runs) {
-    const older = [];
-    for (const table of run) {
-      const { smallest, largest, minStamp } = table.footer;
-      if (inputs.has(table) || isAbove(minStamp, maxStamp))
-        continue;
-      if (within === null || rangesOverlap(within, table.footer))
-        older.push({ smallest, largest, minStamp });
-    }
-    if (older.length > 0)
-      ranges.push(older);
-  }
-  return ranges;
-}
-function mayHoldOlder(ranges, tableKey, high, low) {
-  for (const run of ranges) {
-    const range = run[firstEndingAt(run, tableKey)];
-    if (range === undefined)
-      continue;
-    const { smallest, minStamp } = range;
-    if (compareToTarget(smallest, 0, smallest.length, tableKey, tableKey.length) > 0)
-      continue;
-    if (compareStamps(minStamp.high, minStamp.low, high, low) <= 0)
-      return true;
-  }
-  return false;
-}
-function rangesOverlap(a, b) {
-  return compareBytes(a.smallest, b.largest) <= 0 && compareBytes(b.smallest, a.largest) <= 0;
-}
-function rangeOf2(tables) {
-  let smallest = null;
-  let largest = null;
-  for (const { footer } of tables) {
-    if (smallest === null || compareBytes(footer.smallest, smallest) < 0)
-      smallest = footer.smallest;
-    if (largest === null || compareBytes(footer.largest, largest) > 0)
-      largest = footer.largest;
-  }
-  return smallest === null || largest === null ? null : { smallest, largest };
-}
-function firstEndingAt(run, tableKey) {
-  let low = 0;
-  let high = run.length;
-  while (low < high) {
-    const middle = low + high >>> 1;
-    const { largest } = run[middle];
-    if (compareToTarget(largest, 0, largest.length, tableKey, tableKey.length) < 0)
-      low = middle + 1;
-    else
-      high = middle;
-  }
-  return low;
-}
-
 // src/storage/table/key-ranges.ts
 var SESSION_RANGE = {
   smallest: tableKeyOf(SESSION_BUCKET, new Uint8Array(0)),
@@ -11513,9 +13720,12 @@ class SkippingCursor extends PassingCursor {
 }
 
 class OutsideCursor extends SkippingCursor {
-  constructor(source, ranges) {
+  constructor(source, ranges, keptAfter) {
     let tableKey = new Uint8Array(256);
-    super(source, ({ bucket, key }) => {
+    super(source, (version) => {
+      if (isAbove(stampOf(version), keptAfter))
+        return false;
+      const { bucket, key } = version;
       if (tableKey.length < key.length + BUCKET_BYTES)
         tableKey = new Uint8Array((key.length + BUCKET_BYTES) * 2);
       return isWithinAny(ranges, tableKey.subarray(0, writeTableKey(tableKey, bucket, key)));
@@ -11562,303 +13772,6 @@ class RelocatingCursor extends PassingCursor {
     this.#pointer.write(this.#view);
     this.#value = this.#encoded;
   }
-}
-
-// src/record/system/commit-lists-format.ts
-var EXCLUSIVE = 1;
-var MARKED = 2;
-var WANTED_SHIFT = 2;
-var WITH_SCHEMA = 32;
-var ITEM_BYTES_MIN = 6;
-var KEEP_BYTES_MAX = 256 * 1024;
-var WRITER = new ByteWriter;
-var READER2 = new ByteReader("PROTOCOL", "a step of a commit");
-function taken() {
-  const bytes = copyOfWritten(WRITER);
-  WRITER.reset(KEEP_BYTES_MAX);
-  return bytes;
-}
-function writeList(items, write) {
-  if (items instanceof Uint8Array)
-    return WRITER.raw(items);
-  WRITER.u32(items.length);
-  for (const item of items)
-    write(item);
-}
-function readList(read) {
-  const items = [];
-  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
-    items.push(read());
-  return items;
-}
-function readKey() {
-  const bucket = readBucket();
-  const flags = READER2.u8();
-  const addedBytes = READER2.u32();
-  const key = READER2.blob();
-  const mark = (flags & MARKED) === 0 ? null : READER2.i64();
-  const schemaRevision = (flags & WITH_SCHEMA) === 0 ? undefined : READER2.u32();
-  const wanted = (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT;
-  return { bucket, key, isExclusive: (flags & EXCLUSIVE) !== 0, wanted, addedBytes, mark, schemaRevision };
-}
-function readRange() {
-  return { bucket: READER2.u32(), low: READER2.blob(), high: READER2.optionalBlob(), count: READER2.u32() };
-}
-function writeWrite({ position, cause, value, expiryMs }) {
-  WRITER.u32(position);
-  WRITER.u8(cause);
-  WRITER.u64(expiryMs);
-  WRITER.optionalBlob(value);
-}
-function readWrite() {
-  return { position: READER2.u32(), cause: READER2.u8(), expiryMs: READER2.u64(), value: READER2.optionalBlob() };
-}
-function readKeyPlace() {
-  const bucket = readBucket();
-  const flags = READER2.u8();
-  READER2.u32();
-  const start = READER2.skip(READER2.u32());
-  const end = READER2.offset;
-  if ((flags & MARKED) !== 0)
-    READER2.i64();
-  if ((flags & WITH_SCHEMA) !== 0)
-    READER2.u32();
-  return { bucket, wanted: (flags & ~WITH_SCHEMA) >>> WANTED_SHIFT, bytes: READER2.bytes, start, end };
-}
-function skipWrites() {
-  const start = READER2.offset;
-  for (let left = READER2.count(ITEM_BYTES_MIN);left > 0; left--)
-    readWritePlace();
-  return READER2.bytes.subarray(start, READER2.offset);
-}
-function writePlaces(writes) {
-  READER2.over(writes);
-  return readList(readWritePlace);
-}
-function readWritePlace() {
-  const position = READER2.u32();
-  const cause = READER2.u8();
-  const expiryMs = READER2.u64();
-  const value = READER2.flag() ? { bytes: READER2.bytes, start: READER2.skip(READER2.u32()), end: READER2.offset } : null;
-  return { position, cause, expiryMs, value };
-}
-function readBucket() {
-  const bucket = READER2.u32();
-  if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET)
-    throw READER2.invalid("a key of a hidden bucket");
-  return bucket;
-}
-function copyOfWritten({ bytes, length }) {
-  const copy = unclearedBytes(length);
-  copyBytes(bytes, 0, length, copy, 0);
-  return copy;
-}
-
-// src/core/prefix-index.ts
-var FNV_OFFSET = 2166136261 | 0;
-function hasPrefix(bytes, prefix, start = 0) {
-  for (let i = 0;i < prefix.length; i++)
-    if (bytes[start + i] !== prefix[i])
-      return false;
-  return true;
-}
-
-// src/record/system/commit-format.ts
-var COMMIT_PREFIX = "commit/";
-var PREFIX = utf8(COMMIT_PREFIX);
-var KEY_BYTES = PREFIX.length + 12;
-var STREAM_MARKS = 2 ** 8;
-var STREAMS_OF_MARK = 2 ** 45;
-var EPOCH_KEY = utf8("commit-epoch");
-var MODIFIER_AT_LOCKS = 1;
-var KIND = { lock: 1, decision: 2, finish: 3, reference: 4 };
-var Wanted = { nothing: 0, metadata: 1, value: 2, stamp: 4 };
-var KEEPS_ARCHIVE = { kind: "nil" };
-function endsCommit(type) {
-  return type >= CommandType.decideCommit && type <= CommandType.forgetCommit;
-}
-function isAtLocks({ type, modifiers }) {
-  return endsCommit(type) && (modifiers & MODIFIER_AT_LOCKS) !== 0;
-}
-function streamPrefix(key) {
-  return key.slice(0, KEY_BYTES - 4);
-}
-function isCommitKey(key) {
-  return key.length === KEY_BYTES && hasPrefix(key, PREFIX);
-}
-function sequenceOf(value) {
-  return readU32(value, 1);
-}
-function isLock(record) {
-  return record[0] === KIND.lock;
-}
-function decodeLock(value) {
-  const { sequence, stream, part, home, leaseMs, waitPolicy } = readLockHead(value);
-  const keys = readList(readKey);
-  return {
-    sequence,
-    stream,
-    part,
-    home,
-    leaseMs,
-    waitPolicy,
-    keys,
-    ranges: readList(readRange),
-    staged: readList(readWrite),
-    move: readMove()
-  };
-}
-function readMove() {
-  return READER2.remaining === 0 ? undefined : { oldId: READER2.u32(), round: READER2.u32() };
-}
-function lockPlaces(value) {
-  const { part } = readLockHead(value);
-  const keys = readList(readKeyPlace);
-  return { part, keys, rangeCount: readList(readRange).length, staged: skipWrites(), move: readMove() };
-}
-function readLockHead(value) {
-  return {
-    sequence: open(value, KIND.lock),
-    stream: READER2.u64(),
-    part: READER2.u32(),
-    home: READER2.u16(),
-    leaseMs: READER2.u32(),
-    waitPolicy: READER2.u8()
-  };
-}
-function encodeDecision({ sequence, stream, stamp, parts }, outcome) {
-  begin(KIND.decision, sequence);
-  WRITER.u64(stream);
-  WRITER.u32(stamp.high);
-  WRITER.u32(stamp.low);
-  writeList(parts, ({ shard, writes }) => {
-    WRITER.u16(shard);
-    writeList(writes, writeWrite);
-  });
-  if (outcome !== null)
-    encodeResult(outcome, WRITER);
-  return taken();
-}
-function decodeDecision(value) {
-  return {
-    sequence: open(value, KIND.decision),
-    stream: READER2.u64(),
-    stamp: { high: READER2.u32(), low: READER2.u32() },
-    parts: readList(() => ({ shard: READER2.u16(), writes: skipWrites() })),
-    outcome: READER2.remaining === 0 ? null : decodeResult(READER2)
-  };
-}
-function decodeFinish(value) {
-  const sequence = open(value, KIND.finish);
-  const isCommitted = READER2.flag();
-  const stamp = { high: READER2.u32(), low: READER2.u32() };
-  return { sequence, stamp: isCommitted ? stamp : null, writes: skipWrites() };
-}
-function lockAnswerResult({ stamp, epoch, found }) {
-  const head = {
-    kind: "stamped",
-    stampHigh: stamp.high,
-    stampLow: stamp.low,
-    valueBytes: 0,
-    expiryMs: 0,
-    value: EMPTY_BYTES
-  };
-  return { kind: "results", results: [head, integerResult(epoch), ...found] };
-}
-function begin(kind, sequence) {
-  WRITER.u8(kind);
-  WRITER.u32(sequence);
-}
-function open(value, kind) {
-  if (READER2.over(value).u8() !== kind)
-    throw READER2.invalid("a value of another kind");
-  return READER2.u32();
-}
-
-// src/storage/compaction/survivors.ts
-var KEY_VERSIONS_MAX = 1e5;
-var KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
-
-class Survivors {
-  #rule;
-  #olderElsewhere;
-  #key = new RunningKey;
-  #stampHigh = 0;
-  #stampLow = 0;
-  #bucket = -1;
-  #isFenced = false;
-  #historyStart = null;
-  #expireBeforeMs = 0;
-  #historyCount = 0;
-  #historyBytes = 0;
-  #isCut = false;
-  constructor(rule, olderElsewhere) {
-    this.#rule = rule;
-    this.#olderElsewhere = olderElsewhere;
-  }
-  fateOf(version) {
-    const bucket = version.bucket;
-    if (bucket !== this.#bucket)
-      this.#enter(bucket);
-    if (this.#isFenced)
-      return "drop";
-    const { stampHigh, stampLow } = version;
-    const isNewest = this.#key.moveTo(bucket, version.key) !== 0;
-    if (isNewest) {
-      this.#historyCount = 0;
-      this.#historyBytes = 0;
-      this.#isCut = false;
-    }
-    const fate = isNewest ? "keep" : this.#fateOfReplaced(version);
-    this.#stampHigh = stampHigh;
-    this.#stampLow = stampLow;
-    if (fate !== "keep")
-      return fate;
-    const expiryMs = version.expiryMs;
-    const hasExpired = expiryMs !== 0 && expiryMs <= this.#expireBeforeMs;
-    if (version.kind !== VersionKind.tombstone && !hasExpired)
-      return "keep";
-    const stamp = { high: stampHigh, low: stampLow };
-    if (isReadBefore(this.#rule.retention, stamp) || this.#isInHistory(stamp))
-      return "bury";
-    const tableKey = this.#key.view();
-    return this.#olderElsewhere(tableKey, stampHigh, stampLow) ? "bury" : "drop";
-  }
-  noteKept(byteCount) {
-    this.#historyBytes += byteCount;
-  }
-  #enter(bucket) {
-    const { expireBeforeMs, retention } = this.#rule;
-    this.#bucket = bucket;
-    this.#isFenced = this.#rule.fenced(bucket);
-    this.#historyStart = retention.histories?.get(bucket) ?? null;
-    this.#expireBeforeMs = this.#historyStart === null ? expireBeforeMs : Math.min(expireBeforeMs, stampMs(this.#historyStart));
-  }
-  #fateOfReplaced(version) {
-    const newer = { high: this.#stampHigh, low: this.#stampLow };
-    const { readPoints, from } = this.#rule.retention;
-    const isRead = isAtReadPoint(readPoints, { high: version.stampHigh, low: version.stampLow }, newer);
-    const isArchived = from !== null && isAbove(newer, from) && hasPast(version);
-    if (!isRead && (this.#isCut || !(isArchived || this.#isInHistory(newer))))
-      return "drop";
-    if (isArchived)
-      this.#isCut = false;
-    this.#historyCount += 1;
-    const isTooLong = this.#historyCount > KEY_VERSIONS_MAX || this.#historyBytes > KEY_HISTORY_BYTES_MAX;
-    if (!isCutMark(version) && (isRead || !isTooLong))
-      return "keep";
-    this.#isCut = true;
-    return "cut";
-  }
-  #isInHistory(stamp) {
-    return this.#historyStart !== null && isAbove(stamp, this.#historyStart);
-  }
-}
-function hasPast({ bucket, key }) {
-  return bucket === SYSTEM_BUCKET ? !isCommitKey(key) : isUserBucket(bucket) || isPageSpace(bucket);
-}
-function tombstoneExpiry(fate) {
-  return fate === "cut" ? CUT_MARK_EXPIRY : 0;
 }
 
 // src/storage/compaction/rewrite-job.ts
@@ -12067,608 +13980,6 @@ class ReadAhead {
   }
 }
 
-// src/storage/table/stored-block.ts
-function storedTable(path, fileBytes, footer, header, seed) {
-  const { blockCount, blockOffsets } = header;
-  const blocksEnd = footer.headerBytes + footer.blocksBytes;
-  return { path, fileBytes, blocksEnd, isPlain: isPlainVersion(footer.version), seed, blockCount, blockOffsets };
-}
-function checkStoredRange({ path, blocksEnd }, start, end) {
-  if (end - start < STORED_BYTES_MIN || end > blocksEnd)
-    throw corruption(path, start, "a block that does not fit");
-}
-function checkStoredBlock({ path, seed }, block, bytes, start, end, offset) {
-  if (blockChecksum(bytes, start, end, blockSeed(seed, block)) !== readU32(bytes, end - CHECKSUM_BYTES3)) {
-    throw corruption(path, offset, "a block with a wrong checksum");
-  }
-}
-function openStoredBlock({ path, isPlain }, bytes, start, end, offset, place) {
-  if (isPlain) {
-    place.set(bytes, start, end - CHECKSUM_BYTES3);
-    return "none";
-  }
-  const type = storedType(bytes, start);
-  if (type === null)
-    throw corruption(path, offset, "a block of a type that does not exist");
-  if (type === "raw") {
-    place.set(bytes, start + TYPE_BYTES, end - CHECKSUM_BYTES3);
-    return "none";
-  }
-  const body = unpackBody(bytes, start, end);
-  if (body === null)
-    throw corruption(path, offset, "a block that cannot be unpacked");
-  place.set(body, 0, body.length);
-  return "zstd";
-}
-
-// src/storage/table/direct-blocks.ts
-class DirectBlocks {
-  isDirect = true;
-  #table;
-  #reading;
-  #files;
-  #cacheId;
-  constructor(table, reading, files) {
-    this.#table = table;
-    this.#reading = reading;
-    this.#files = files;
-    this.#cacheId = reading.cache?.takeTable() ?? 0;
-  }
-  load(block, place, ahead) {
-    if (ahead === null) {
-      if (!this.#inCache(block, place, true))
-        this.#fetch(block, place);
-      return;
-    }
-    const table = this.#table;
-    if (ahead.has(table, block))
-      this.#openAhead(block, place, ahead);
-    else if (this.#inCache(block, place, false))
-      copyInto(ahead, place);
-    else {
-      this.#readAhead(block, ahead);
-      this.#openAhead(block, place, ahead);
-    }
-    ahead.note(table, block);
-  }
-  close() {
-    this.#files.close(this.#table.path);
-    this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
-  }
-  #inCache(block, place, isUse) {
-    const known = this.#reading.cache?.get(this.#cacheId, block, isUse) ?? null;
-    if (known !== null)
-      place.lend(known, 0, known.length);
-    return known !== null;
-  }
-  #fetch(block, place) {
-    const scratch = this.#files.scratch(this.#storedBytes(block));
-    this.#read(block, scratch);
-    this.#open(block, scratch, 0, place);
-    const body = place.bytes.subarray(place.start, place.end);
-    const kept = this.#reading.cache?.copyIn(this.#cacheId, block, body) ?? body;
-    place.lend(kept, 0, kept.length);
-  }
-  #openAhead(block, place, ahead) {
-    const { blockOffsets } = this.#table;
-    this.#open(block, ahead.bytes, blockOffsets[block] - blockOffsets[ahead.firstBlock], place);
-  }
-  #open(block, bytes, start, place) {
-    const { blockOffsets } = this.#table;
-    const offset = blockOffsets[block];
-    const end = start + blockOffsets[block + 1] - offset;
-    if (this.#reading.checks !== "never")
-      checkStoredBlock(this.#table, block, bytes, start, end, offset);
-    openStoredBlock(this.#table, bytes, start, end, offset, place);
-  }
-  #readAhead(block, ahead) {
-    const table = this.#table;
-    ahead.plan(table, block);
-    const start = table.blockOffsets[ahead.firstBlock];
-    const byteCount = table.blockOffsets[ahead.endBlock] - start;
-    if (ahead.endBlock - ahead.firstBlock > 1 && start + byteCount <= table.blocksEnd) {
-      const bytes = ahead.take(byteCount);
-      if (tryRead(this.#files.open(table.path), bytes, start) === null)
-        return ahead.fill(table, bytes);
-    }
-    ahead.firstBlock = block;
-    ahead.endBlock = block + 1;
-    const bytes = ahead.take(this.#storedBytes(block));
-    this.#read(block, bytes);
-    ahead.fill(table, bytes);
-  }
-  #storedBytes(block) {
-    const { blockOffsets } = this.#table;
-    const start = blockOffsets[block];
-    const end = blockOffsets[block + 1];
-    checkStoredRange(this.#table, start, end);
-    return end - start;
-  }
-  #read(block, into) {
-    const { path, blockOffsets } = this.#table;
-    const start = blockOffsets[block];
-    const file = this.#files.open(path);
-    const failure = tryRead(file, into, start) === null ? null : tryRead(file, into, start);
-    if (failure !== null)
-      throw corruption(path, start, failure);
-  }
-}
-function copyInto(ahead, place) {
-  const byteCount = place.end - place.start;
-  const copy = ahead.take(byteCount);
-  copyBytes(place.bytes, place.start, place.end, copy, 0);
-  place.set(copy, 0, byteCount);
-}
-function tryRead(file, into, position) {
-  try {
-    return file.read(into, position) === into.length ? null : "a table cut short";
-  } catch (cause) {
-    if (!(cause instanceof EnvelopeError))
-      throw cause;
-    return `a block that cannot be read (${cause.message})`;
-  }
-}
-
-// src/storage/table/key-head.ts
-var HEAD_BYTES2 = 6;
-function headOf(bytes, start, end) {
-  if (start + HEAD_BYTES2 <= end) {
-    const high = bytes[start] << 16 | bytes[start + 1] << 8 | bytes[start + 2];
-    return high * 16777216 + (bytes[start + 3] << 16 | bytes[start + 4] << 8 | bytes[start + 5]);
-  }
-  let head = 0;
-  for (let i = start;i < start + HEAD_BYTES2; i++)
-    head = head * 256 + (i < end ? bytes[i] : 0);
-  return head;
-}
-function firstHeadFrom(heads, head) {
-  let low = 0;
-  for (let count = heads.length;count > 0; ) {
-    const half = count >> 1;
-    low += (count - half) * +(heads[low + half] < head);
-    count = half;
-  }
-  return low;
-}
-
-// src/storage/table/mapped-blocks.ts
-class MappedBlocks {
-  isDirect = false;
-  #disk;
-  #table;
-  #isPlain;
-  #blockOffsets;
-  #verified;
-  #reading;
-  #cacheId;
-  #map = null;
-  constructor(disk, table, reading) {
-    this.#disk = disk;
-    this.#table = table;
-    this.#isPlain = table.isPlain;
-    this.#blockOffsets = table.blockOffsets;
-    this.#verified = new Uint8Array(Math.ceil(table.blockCount / 8));
-    this.#reading = reading;
-    this.#cacheId = reading.cache?.takeTable() ?? 0;
-  }
-  load(block, place, ahead) {
-    const map = this.#map ?? this.#mapFile();
-    const start = this.#blockOffsets[block];
-    const end = this.#blockOffsets[block + 1];
-    if (ahead !== null && this.#reading.access === "scattered")
-      this.#announceScan(map, block, ahead);
-    if (this.#isPlain) {
-      this.#check(map, block, start, end);
-      place.set(map, start, end - CHECKSUM_BYTES3);
-      return;
-    }
-    if (storedType(map, start) === "zstd") {
-      this.#unpack(map, block, start, end, place, ahead === null);
-      return;
-    }
-    this.#check(map, block, start, end);
-    openStoredBlock(this.#table, map, start, end, start, place);
-  }
-  announce(block) {
-    this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block], this.#blockOffsets[block + 1]);
-  }
-  close() {
-    if (this.#map !== null)
-      this.#disk.unmap(this.#map);
-    this.#map = null;
-    this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
-  }
-  #announceScan(map, block, ahead) {
-    const table = this.#table;
-    if (!ahead.has(table, block)) {
-      ahead.plan(table, block);
-      ahead.fill(table, EMPTY_BYTES);
-      const { firstBlock, endBlock } = ahead;
-      if (endBlock - firstBlock > 1) {
-        this.#disk.willNeed(map, this.#blockOffsets[firstBlock], this.#blockOffsets[endBlock]);
-      }
-    }
-    ahead.note(table, block);
-  }
-  #unpack(map, block, start, end, place, isKept) {
-    const { cache } = this.#reading;
-    const known = cache?.get(this.#cacheId, block, isKept) ?? null;
-    if (known !== null) {
-      place.set(known, 0, known.length);
-      return;
-    }
-    this.#check(map, block, start, end);
-    openStoredBlock(this.#table, map, start, end, start, place);
-    if (isKept)
-      cache?.put(this.#cacheId, block, place.bytes);
-  }
-  #check(map, block, start, end) {
-    const { checks } = this.#reading;
-    const mask = 1 << (block & 7);
-    if (checks === "never" || checks === "first" && (this.#verified[block >>> 3] & mask) !== 0)
-      return;
-    checkStoredRange(this.#table, start, end);
-    checkStoredBlock(this.#table, block, map, start, end, start);
-    this.#verified[block >>> 3] |= mask;
-  }
-  #mapFile() {
-    const { path, fileBytes } = this.#table;
-    const map = this.#disk.map(path, this.#reading.access);
-    if (map.length !== fileBytes) {
-      const mapped = map.length;
-      this.#disk.unmap(map);
-      throw corruption(path, mapped, "a table that changed its size");
-    }
-    this.#map = map;
-    return map;
-  }
-}
-
-// src/storage/table/table-file.ts
-function readTableFile(file, identity) {
-  const { footer, footerOffset, raw } = readTableFooter(file, identity);
-  const header = decodeTableHeader(readRange2(file, 0, footer.headerBytes), footer, file.path);
-  if (header instanceof EnvelopeError)
-    throw header;
-  const owner = footerIdentity(raw);
-  const footerChecksum = readU32(raw, raw.length - 4);
-  const stored = storedTable(file.path, file.size(), footer, header, tableSeed(owner, footer.number));
-  return { file, identity: owner, footer, footerOffset, footerChecksum, header, stored };
-}
-function readTableFooter(file, identity) {
-  const fileBytes = file.size();
-  const fixedOffset = fileBytes - FOOTER_FIXED_BYTES;
-  if (fixedOffset < 0)
-    throw corruption(file.path, fileBytes, "a table cut short");
-  const footerOffset = fileBytes - footerBytes(readRange2(file, fixedOffset, FOOTER_FIXED_BYTES));
-  if (footerOffset < 0)
-    throw corruption(file.path, fixedOffset, "a footer whose keys do not fit");
-  const raw = readRange2(file, footerOffset, fileBytes - footerOffset);
-  const footer = decodeTableFooter(raw, footerOffset, identity, file.path);
-  if (footer instanceof EnvelopeError)
-    throw footer;
-  if (footer.headerBytes + footer.blocksBytes !== footerOffset) {
-    throw corruption(file.path, footerOffset, "a footer that does not add up to the file's length");
-  }
-  return { footer, footerOffset, raw };
-}
-function readTableBlock(table, block) {
-  const { file, stored } = table;
-  const start = stored.blockOffsets[block];
-  const end = stored.blockOffsets[block + 1];
-  checkStoredRange(stored, start, end);
-  const bytes = readRange2(file, start, end - start);
-  checkStoredBlock(stored, block, bytes, 0, bytes.length, start);
-  const place = new BlockPlace;
-  const packing = openStoredBlock(stored, bytes, 0, bytes.length, start, place);
-  return { place, storedBytes: bytes.length, packing };
-}
-function readRange2(file, position, byteCount) {
-  const bytes = new Uint8Array(byteCount);
-  if (file.read(bytes, position) !== byteCount)
-    throw corruption(file.path, position, "a table cut short");
-  return bytes;
-}
-
-// src/storage/table/table.ts
-var CHECKED_ONCE = { checks: "first", cache: null, direct: null, access: "scattered" };
-var HEADS_STRIDE = 16;
-var WARMTH2 = new Int32Array(1);
-var NO_HEADER = {
-  region: EMPTY_BYTES,
-  filterLines: 0,
-  filterProbes: 0,
-  prefixFilterLines: 0,
-  prefixBytes: 0,
-  blockCount: 0,
-  blockOffsets: new Uint32Array(1),
-  anchorOffsets: new Uint32Array(1)
-};
-
-class FoundEntry {
-  entry = new EntryReader;
-  place = new BlockPlace;
-  get stampHigh() {
-    return this.entry.stampHigh;
-  }
-  get stampLow() {
-    return this.entry.stampLow;
-  }
-  get origin() {
-    return this.entry.origin;
-  }
-  get kind() {
-    return this.entry.kind;
-  }
-  get expiryMs() {
-    return this.entry.expiryMs;
-  }
-  get value() {
-    return this.valueBytes.subarray(this.valueStart, this.valueEnd);
-  }
-  get valueBytes() {
-    return this.place.bytes;
-  }
-  get valueStart() {
-    return this.entry.suffixEnd;
-  }
-  get valueEnd() {
-    return this.entry.valueEnd;
-  }
-  keepValue() {
-    const { place, entry } = this;
-    const value = place.bytes.slice(entry.suffixEnd, entry.valueEnd);
-    place.set(value, 0, value.length);
-    entry.suffixEnd = 0;
-    entry.valueEnd = value.length;
-  }
-}
-
-class Table {
-  path;
-  record;
-  footer;
-  blockCount;
-  isDirect;
-  isReadInPlace;
-  damage = null;
-  damagedBlocks = null;
-  stored = null;
-  valueFiles = [];
-  #header;
-  #blocks;
-  #commonBytes;
-  #anchorHeads;
-  #sparseHeads;
-  #filterCounts;
-  #references = 0;
-  #garbage = null;
-  constructor({ path, record, footer }, header, blocks, filterCounts = { checks: 0, rejections: 0 }) {
-    this.#filterCounts = filterCounts;
-    this.#blocks = blocks;
-    this.isDirect = blocks.isDirect;
-    this.isReadInPlace = !blocks.isDirect && isPlainVersion(footer.version);
-    this.path = path;
-    this.record = record;
-    this.footer = footer;
-    this.blockCount = header.blockCount;
-    this.#header = header;
-    this.#commonBytes = sharedBytes(footer.smallest, footer.smallest.length, footer.largest, footer.largest.length);
-    this.#anchorHeads = new Float64Array(header.blockCount);
-    for (let i = 0;i < header.blockCount; i++) {
-      const start = header.anchorOffsets[i] + this.#commonBytes;
-      this.#anchorHeads[i] = headOf(header.region, start, header.anchorOffsets[i + 1]);
-    }
-    this.#sparseHeads = this.#anchorHeads.filter((_, i) => i % HEADS_STRIDE === 0);
-  }
-  static open(disk, path, record, identity, reading = CHECKED_ONCE, isLenient = false) {
-    const file = disk.open(path, reading.direct === null ? "read" : "readDirect");
-    try {
-      return Table.#read(disk, path, file, record, identity, reading, isLenient);
-    } finally {
-      file.close();
-    }
-  }
-  static #read(disk, path, file, record, identity, reading, isLenient) {
-    if (file.size() !== record.fileBytes) {
-      throw corruption(path, file.size(), `a table of ${file.size()} bytes where ${record.fileBytes} are expected`);
-    }
-    const footerOffset = record.fileBytes - record.footerBytes;
-    const region = readRange2(file, 0, record.headerBytes);
-    const footerRaw = readRange2(file, footerOffset, record.footerBytes);
-    const footer = decodeTableFooter(footerRaw, footerOffset, identity, path);
-    if (footer instanceof EnvelopeError)
-      throw footer;
-    if (readU32(footerRaw, footerRaw.length - 4) !== record.footerChecksum || footer.number !== record.number) {
-      throw corruption(path, footerOffset, "a footer that is not the one in the manifest");
-    }
-    const header = decodeTableHeader(region, footer, path);
-    if (header instanceof EnvelopeError) {
-      if (!isLenient)
-        throw header;
-      return Table.#withoutHeader(path, record, footer, header);
-    }
-    const stored = storedTable(path, record.fileBytes, footer, header, tableSeed(identity, record.number));
-    const { direct } = reading;
-    const blocks = direct === null ? new MappedBlocks(disk, stored, reading) : new DirectBlocks(stored, reading, direct);
-    const table = new Table({ path, record, footer }, header, blocks, reading.filterCounts);
-    table.stored = stored;
-    return table;
-  }
-  static #withoutHeader(path, record, footer, damage) {
-    const load = () => {
-      throw damage;
-    };
-    const table = new Table({ path, record, footer }, NO_HEADER, { isDirect: false, load, close: () => {
-      return;
-    } });
-    table.damage = damage;
-    return table;
-  }
-  discard(garbage) {
-    this.#garbage = garbage;
-  }
-  get obsolete() {
-    return this.#garbage !== null;
-  }
-  retain() {
-    if (this.#references === 0)
-      for (const file of this.valueFiles)
-        file.retain();
-    this.#references += 1;
-  }
-  release() {
-    assert(this.#references > 0, "a table is released as often as it was retained");
-    this.#references -= 1;
-    if (this.#references > 0)
-      return;
-    if (this.#garbage === null)
-      this.#blocks.close();
-    else
-      this.#garbage.add(this.path, this.record.fileBytes, () => this.#blocks.close());
-    for (const file of this.valueFiles)
-      file.release();
-  }
-  find(target, targetBytes, hash, asOf, found) {
-    if (!this.mayHold(hash))
-      return false;
-    if (this.damage !== null && !this.#isReadable(target, targetBytes))
-      return false;
-    const place = found.place;
-    this.#blocks.load(this.findBlock(target, targetBytes), place, null);
-    if (!findInBlock(found.entry, place.bytes, place.start, place.end, target, targetBytes, asOf))
-      return false;
-    if (place.isLent)
-      found.keepValue();
-    return true;
-  }
-  mayHold(hash) {
-    const { region, filterLines, filterProbes } = this.#header;
-    if (filterLines === 0)
-      return true;
-    this.#filterCounts.checks += 1;
-    if (bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash))
-      return true;
-    this.#filterCounts.rejections += 1;
-    return false;
-  }
-  mayHoldPrefix(bucket, prefix) {
-    const { region, filterLines, filterProbes, prefixFilterLines, prefixBytes } = this.#header;
-    if (prefixFilterLines === 0 || prefix.length < prefixBytes)
-      return true;
-    const hash = murmur3(prefix, 0, prefixBytes, bucket);
-    return bloomHas(region, prefixFilterStart(filterLines), prefixFilterLines, filterProbes, hash);
-  }
-  warmFilter(hash) {
-    const { region, filterLines } = this.#header;
-    return region[bloomLine(PROLOGUE_BYTES, filterLines, hash)];
-  }
-  findBlock(target, targetBytes) {
-    const from = this.findStride(target, targetBytes);
-    WARMTH2[0] = this.warmStride(from);
-    return this.findBlockFrom(from, target, targetBytes);
-  }
-  findStride(target, targetBytes) {
-    const head = headOf(target, this.#commonBytes, targetBytes);
-    return Math.max(0, firstHeadFrom(this.#sparseHeads, head) - 1) * HEADS_STRIDE;
-  }
-  warmStride(from) {
-    const heads = this.#anchorHeads;
-    const { blockOffsets } = this.#header;
-    const last = Math.min(heads.length - 1, from + HEADS_STRIDE);
-    return +(heads[from] + heads[from + last >> 1] < heads[last]) ^ blockOffsets[from] ^ blockOffsets[last];
-  }
-  findBlockFrom(from, target, targetBytes) {
-    const heads = this.#anchorHeads;
-    const { region, anchorOffsets } = this.#header;
-    const common = this.#commonBytes;
-    const head = headOf(target, common, targetBytes);
-    const to = Math.min(heads.length, from + HEADS_STRIDE);
-    let low = from;
-    for (let i = from + 1;i < to; i++)
-      low += +(heads[i] < head);
-    if (low + 1 >= heads.length || heads[low + 1] > head)
-      return low;
-    const isOnlyOne = low + 2 === heads.length || heads[low + 2] > head;
-    let high = isOnlyOne ? low + 1 : firstHeadFrom(heads, head + 1) - 1;
-    let lowShared = 0;
-    let highShared = 0;
-    while (low < high) {
-      const middle = low + high + 1 >>> 1;
-      const start = anchorOffsets[middle];
-      const anchorBytes = anchorOffsets[middle + 1] - start;
-      const limit = Math.min(anchorBytes, targetBytes);
-      let shared = Math.min(lowShared, highShared);
-      while (shared < limit && region[start + shared] === target[shared])
-        shared++;
-      if (shared < limit ? region[start + shared] < target[shared] : anchorBytes <= targetBytes) {
-        low = middle;
-        lowShared = shared;
-      } else {
-        high = middle - 1;
-        highShared = shared;
-      }
-    }
-    return low;
-  }
-  mayHoldBucket(bucket) {
-    return mayHaveBucket(this.footer.contents, bucket);
-  }
-  #isReadable(target, targetBytes) {
-    const bucket = tableKeyBucket(target, 0);
-    if (!this.mayHoldBucket(bucket))
-      return false;
-    if (isOwnBucket(bucket))
-      return true;
-    const span = this.damagedBlocks;
-    const block = span === null ? 0 : this.findBlock(target, targetBytes);
-    if (span === null || block >= span.first && block < span.end)
-      throw this.damage;
-    return true;
-  }
-  blocksAt(offset) {
-    const end = this.#header.blockOffsets.findIndex((start) => start > offset);
-    return end > 0 ? { first: end - 1, end } : { first: 0, end: this.blockCount };
-  }
-  anchor(block) {
-    return anchorOf(this.#header, block);
-  }
-  anchorBucket(block) {
-    return tableKeyBucket(this.anchor(block), 0);
-  }
-  announceBlock(block) {
-    this.#blocks.announce?.(block);
-  }
-  loadBlock(block, place, ahead) {
-    this.#blocks.load(block, place, ahead);
-  }
-}
-function isOwnBucket(bucket) {
-  return bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET;
-}
-function firstTableEndingAt(run, target, targetBytes) {
-  let low = 0;
-  let high = run.length;
-  let lowShared = 0;
-  let highShared = 0;
-  while (low < high) {
-    const middle = low + high >>> 1;
-    const { largest } = run[middle].footer;
-    const limit = Math.min(largest.length, targetBytes);
-    let shared = Math.min(lowShared, highShared);
-    while (shared < limit && largest[shared] === target[shared])
-      shared++;
-    if (shared < limit ? largest[shared] < target[shared] : largest.length < targetBytes) {
-      low = middle + 1;
-      lowShared = shared;
-    } else {
-      high = middle;
-      highShared = shared;
-    }
-  }
-  return low;
-}
-
 // src/storage/cursors/run-cursor.ts
 var LEAP_RESTARTS_MIN = 16;
 var CUTS = new WeakMap;
@@ -12797,44 +14108,12 @@ class RunCursor {
   }
 }
 
-// src/storage/values/value-file-names.ts
-var NAME_PATTERN = /^(\d{8,})\.(kept|values)\.evp$/;
-var STEM_DIGITS2 = 8;
-function valueSegmentPath(directory, number) {
-  return `${directory}/${String(number).padStart(STEM_DIGITS2, "0")}.values.evp`;
-}
-function nameOutsideLog(file) {
-  return `${String(stemOf(file)).padStart(STEM_DIGITS2, "0")}.${isLogSegment(file) ? "kept" : "values"}.evp`;
-}
-function findValueFile(disk, directory, file) {
-  const stem = stemOf(file);
-  if (!isLogSegment(file))
-    return valueSegmentPath(directory, fileNumber(stem));
-  const inLog = segmentPath(directory, stem);
-  if (disk.exists(inLog))
-    return inLog;
-  const kept = keptSegmentPath(directory, stem);
-  if (disk.exists(kept))
-    return kept;
-  throw new EnvelopeError("MISSING_FILE", `${inLog} is missing, and tables point to values in it`);
-}
-function valueSegmentNumbers(names) {
-  const files = names.map(valueFileOfName).filter((file) => file !== null);
-  return files.filter((file) => !isLogSegment(file)).map(stemOf);
-}
-function valueFileOfName(name) {
-  const [, digits, kind] = NAME_PATTERN.exec(name) ?? [];
-  if (digits === undefined || Number(digits) < 1)
-    return null;
-  return kind === "kept" ? valueFileOfSegment(Number(digits)) : valueFileOfNumber(fileNumber(Number(digits)));
-}
-
 // src/storage/values/value-segment-format.ts
 var VALUE_SEGMENT_HEADER_BYTES = 64;
 var VALUE_SEGMENT_MAGIC = 1448105541;
 var VALUE_SEGMENT_VERSION = 1;
 var CLUSTER_ID_OFFSET5 = 24;
-var CLUSTER_ID_BYTES5 = 16;
+var CLUSTER_ID_BYTES6 = 16;
 function encodeValueSegmentHeader(identity, number) {
   const bytes = new Uint8Array(VALUE_SEGMENT_HEADER_BYTES);
   const view = viewOf(bytes);
@@ -12862,7 +14141,7 @@ function readValueSegmentHeader(bytes, file) {
   if (version > VALUE_SEGMENT_VERSION) {
     throw new EnvelopeError("NEWER_FORMAT", `${file} has value segment format ${version}: it needs a newer release`);
   }
-  const clusterId = bytes.slice(CLUSTER_ID_OFFSET5, CLUSTER_ID_OFFSET5 + CLUSTER_ID_BYTES5);
+  const clusterId = bytes.slice(CLUSTER_ID_OFFSET5, CLUSTER_ID_OFFSET5 + CLUSTER_ID_BYTES6);
   return { identity: { shard: shardId(view.getUint16(10, true)), clusterId }, number: getU64(view, 16) };
 }
 function checkValueSegmentHeader(bytes, identity, number, file) {
@@ -13070,452 +14349,6 @@ function pickCollection(tables, listed, liveness, collectBelow, mayBeEmptied) {
 }
 function commandBytesMax({ id, fileBytes }) {
   return isLogSegment(id) ? fileBytes : fileBytes - VALUE_SEGMENT_HEADER_BYTES;
-}
-
-// src/storage/run-search.ts
-class RunSearch {
-  #run;
-  #common;
-  #starts;
-  #ends;
-  constructor(run) {
-    this.#run = run;
-    const [low, high] = [at(run, 0).footer, at(run, run.length - 1).footer];
-    const first = run.length > 2 && spansBuckets(low) ? low.largest : low.smallest;
-    const last = run.length > 2 && spansBuckets(high) ? high.smallest : high.largest;
-    this.#common = first.slice(0, sharedBytes(first, first.length, last, last.length));
-    this.#starts = Float64Array.from(run, ({ footer: { smallest } }) => this.#headOf(smallest, smallest.length));
-    this.#ends = Float64Array.from(run, ({ footer: { largest } }) => this.#headOf(largest, largest.length));
-  }
-  tableFor(target, targetBytes) {
-    const ends = this.#ends;
-    const head = this.#headOf(target, targetBytes);
-    let low = firstHeadFrom(ends, head);
-    if (low < ends.length && ends[low] === head)
-      low = firstTableEndingAt(this.#run, target, targetBytes);
-    if (low === ends.length)
-      return null;
-    const table = this.#run[low];
-    if (head > this.#starts[low])
-      return table;
-    const { smallest } = table.footer;
-    return compareToTarget(smallest, 0, smallest.length, target, targetBytes) <= 0 ? table : null;
-  }
-  #headOf(key, keyBytes) {
-    const common = this.#common;
-    for (let i = 0;i < common.length; i++) {
-      if (i === keyBytes || key[i] < common[i])
-        return Number.NEGATIVE_INFINITY;
-      if (key[i] > common[i])
-        return Number.POSITIVE_INFINITY;
-    }
-    return headOf(key, common.length, keyBytes);
-  }
-}
-function spansBuckets({ smallest, largest }) {
-  return tableKeyBucket(smallest, 0) !== tableKeyBucket(largest, 0);
-}
-
-// src/storage/layout.ts
-var LEVEL_COUNT = 7;
-var LAST_LEVEL = LEVEL_COUNT - 1;
-
-class Layout {
-  tables;
-  places;
-  levels;
-  levelBytes;
-  runs;
-  searches;
-  maxStampFrom;
-  tablesOfOneBucket;
-  #references = 0;
-  constructor(records, open) {
-    const tables = [];
-    const places = new Map;
-    const runsOf = Array.from({ length: LEVEL_COUNT }, () => new Map);
-    for (const record of records) {
-      const table = open.get(record.number);
-      assert(table !== undefined && record.level < LEVEL_COUNT, "a live table is open and on a level");
-      tables.push(table);
-      places.set(table, { level: record.level, run: record.run });
-      const runs = at(runsOf, record.level);
-      const run = runs.get(record.run);
-      if (run === undefined)
-        runs.set(record.run, [table]);
-      else
-        run.push(table);
-    }
-    this.tables = tables;
-    this.places = places;
-    this.levels = runsOf.map(sortedRuns);
-    this.levelBytes = this.levels.map((runs) => bytesOf(runs.flat()));
-    this.runs = this.levels.flat();
-    this.searches = this.runs.map((run) => new RunSearch(run));
-    this.maxStampFrom = suffixMaxStamps(this.runs);
-    this.tablesOfOneBucket = groupByOnlyBucket(tables);
-  }
-  placeOf(table) {
-    const place = this.places.get(table);
-    assert(place !== undefined, "the table is part of the layout");
-    return place;
-  }
-  retain() {
-    if (this.#references === 0)
-      for (const table of this.tables)
-        table.retain();
-    this.#references += 1;
-  }
-  release() {
-    assert(this.#references > 0, "a layout is released as often as it was retained");
-    this.#references -= 1;
-    if (this.#references === 0)
-      for (const table of this.tables)
-        table.release();
-  }
-}
-function bytesOf(tables) {
-  let byteCount = 0;
-  for (const table of tables)
-    byteCount += table.record.fileBytes;
-  return byteCount;
-}
-function isDisjoint(sorted) {
-  for (let i = 1;i < sorted.length; i++) {
-    if (compareBytes(at(sorted, i - 1).footer.largest, at(sorted, i).footer.smallest) >= 0)
-      return false;
-  }
-  return true;
-}
-function sortedByKey(tables) {
-  return [...tables].sort((a, b) => compareBytes(a.footer.smallest, b.footer.smallest));
-}
-function overlapping(run, range) {
-  const { smallest, largest } = range;
-  const first = firstTableEndingAt(run, smallest, smallest.length);
-  let end = first;
-  while (end < run.length && compareBytes(at(run, end).footer.smallest, largest) <= 0)
-    end++;
-  return run.slice(first, end);
-}
-function sortedRuns(runs, level) {
-  assert(level === 0 || runs.size <= 1, "a deep level is one run");
-  const newestFirst = [...runs].sort(([a], [b]) => b - a);
-  return newestFirst.map(([, tables]) => {
-    const run = sortedByKey(tables);
-    assert(isDisjoint(run), "the tables of a run do not overlap");
-    return run;
-  });
-}
-function suffixMaxStamps(runs) {
-  const stamps = [];
-  let max = ZERO_STAMP;
-  for (let i = runs.length - 1;i >= 0; i--) {
-    for (const { footer } of at(runs, i))
-      max = laterStamp(max, footer.maxStamp);
-    stamps[i] = max;
-  }
-  return stamps;
-}
-function groupByOnlyBucket(tables) {
-  const groups = new Map;
-  for (const table of tables) {
-    const bucket = tableKeyBucket(table.footer.smallest, 0);
-    if (bucket !== tableKeyBucket(table.footer.largest, 0))
-      continue;
-    const group = groups.get(bucket);
-    if (group === undefined)
-      groups.set(bucket, [table]);
-    else
-      group.push(table);
-  }
-  return groups;
-}
-
-// src/storage/compaction/compaction-leveled.ts
-var LEVEL_RATIO = 10;
-var PASSING_SHARE = 0.5;
-var MOVED_TABLE_FRACTION = 0.25;
-function levelTargets(levelBytes, levelBytesBase) {
-  const bytes = levelBytes.map(() => 0);
-  let target = Math.max(levelBytesBase, ...levelBytes.slice(1));
-  let level = LAST_LEVEL;
-  bytes[level] = target;
-  while (level > 1 && target > levelBytesBase) {
-    level -= 1;
-    target /= LEVEL_RATIO;
-    bytes[level] = target;
-  }
-  return { baseLevel: level, bytes };
-}
-function unreadLevel0Tables(layout, { level0Tables, level0TablesMax = level0Tables }) {
-  return 2 * at(layout.levelBytes, 0) < bytesOf(layout.tables) ? level0TablesMax : level0Tables;
-}
-function pickLeveled(layout, options, claims) {
-  const targets = levelTargets(layout.levelBytes, options.levelBytesBase);
-  const due = [];
-  for (let level = 0;level < LAST_LEVEL; level++) {
-    const score = level === 0 ? level0Score(layout, options, claims) : levelScore(layout, level, targets, claims);
-    if (score >= 1)
-      due.push({ level, score });
-  }
-  due.sort((a, b) => b.score - a.score || a.level - b.level);
-  for (const { level } of due) {
-    const pick = level === 0 ? pickLevel0(layout, options, claims, targets) : pickFrom(layout, options, claims, targets, level);
-    if (pick !== null)
-      return pick;
-  }
-  return null;
-}
-function pickTombstonesLeveled(layout, options, claims, table) {
-  const { level } = layout.placeOf(table);
-  const targets = levelTargets(layout.levelBytes, options.levelBytesBase);
-  if (level === 0)
-    return pickLevel0(layout, options, claims, targets);
-  return level === LAST_LEVEL ? null : pickDown(layout, options, claims, [[table]], levelBelow(layout, level, targets));
-}
-function leveledDebt(layout, options) {
-  const { baseLevel, bytes } = levelTargets(layout.levelBytes, options.levelBytesBase);
-  let debt = 0;
-  if (at(layout.levels, 0).length >= options.level0Tables) {
-    debt += at(layout.levelBytes, 0) + at(layout.levelBytes, baseLevel);
-  }
-  for (let level = 1;level < LAST_LEVEL; level++) {
-    const excess = at(layout.levelBytes, level) - at(bytes, level);
-    if (excess <= 0)
-      continue;
-    const below = at(layout.levelBytes, Math.max(level + 1, baseLevel));
-    debt += excess * (1 + Math.min(LEVEL_RATIO, below / at(layout.levelBytes, level)));
-  }
-  return debt;
-}
-function level0Score(layout, options, claims) {
-  return freeRuns(layout, claims).length / options.level0Tables;
-}
-function levelScore(layout, level, targets, claims) {
-  let byteCount = 0;
-  for (const table of layout.levels[level]?.[0] ?? [])
-    if (!claims.has(table))
-      byteCount += table.record.fileBytes;
-  if (byteCount === 0)
-    return 0;
-  if (level < targets.baseLevel)
-    return 1;
-  const share = byteCount / at(targets.bytes, level);
-  return share > 1 ? share : 0;
-}
-function pickLevel0(layout, options, claims, targets) {
-  const runs = freeRuns(layout, claims);
-  if (runs.length === 0)
-    return null;
-  const level = levelBelow(layout, 0, targets);
-  const passes = options.level0TablesMax !== undefined && level < LAST_LEVEL && claims.count === 0 && at(layout.levelBytes, level) === 0 && at(layout.levelBytes, 0) >= at(targets.bytes, level + 1) * PASSING_SHARE;
-  return pickDown(layout, options, claims, runs, passes ? level + 1 : level);
-}
-function pickFrom(layout, options, claims, targets, level) {
-  const outputLevel = levelBelow(layout, level, targets);
-  const below = layout.levels[outputLevel]?.[0] ?? [];
-  let best = null;
-  let leastCost = Number.POSITIVE_INFINITY;
-  for (const table of layout.levels[level]?.[0] ?? []) {
-    const cost = bytesOf(overlapping(below, table.footer)) / table.record.fileBytes;
-    if (cost >= leastCost || pickDown(layout, options, claims, [[table]], outputLevel) === null)
-      continue;
-    best = table;
-    leastCost = cost;
-  }
-  return best === null ? null : pickDown(layout, options, claims, [[best]], outputLevel);
-}
-function pickDown(layout, options, claims, runs, outputLevel) {
-  const tables = runs.flat();
-  const range = rangeOf2(tables);
-  if (range === null)
-    return null;
-  const below = overlapping(layout.levels[outputLevel]?.[0] ?? [], range);
-  if (claims.hasAny(tables) || claims.hasAny(below) || claims.writesInto(outputLevel, range))
-    return null;
-  const output = { level: outputLevel, run: 0 };
-  const isMet = tables.some((table) => overlapping(below, table.footer).length > 0);
-  if (!isMet && isMovable(tables, options))
-    return { kind: "move", tables, output };
-  return { kind: "rewrite", inputs: below.length > 0 ? [...runs, below] : runs, output };
-}
-function levelBelow(layout, level, targets) {
-  let below = level + 1;
-  while (below < targets.baseLevel && at(layout.levels, below).length === 0)
-    below++;
-  return below;
-}
-function freeRuns(layout, claims) {
-  return at(layout.levels, 0).filter((run) => !claims.hasAny(run));
-}
-function isMovable(tables, options) {
-  if (bytesOf(tables) < tables.length * options.tableBytesMax * MOVED_TABLE_FRACTION)
-    return false;
-  return isDisjoint(sortedByKey(tables));
-}
-
-// src/storage/compaction/compaction-tiered.ts
-var SPACE_AMPLIFICATION_MAX = 2;
-var SIMILARITY = 2;
-var RUNS_FACTOR = 2;
-function pickTiered(layout, options, claims) {
-  const { runs } = layout;
-  const free = newestFree(layout, claims);
-  if (free.length < runs.length) {
-    const isOldestTaken = claims.hasAny(runs.at(-1) ?? []);
-    if (!isOldestTaken && isTooMuch(runs))
-      return null;
-  }
-  const merged = dueRuns(free, free.length === runs.length, options);
-  return merged.length < 2 ? null : mergeOf(merged, layout);
-}
-function pickTombstonesTiered(layout, claims, table) {
-  const place = layout.runs.findIndex((run) => run.includes(table));
-  const pair = layout.runs.slice(place, place + 2);
-  return pair.length < 2 || pair.some((run) => claims.hasAny(run)) ? null : mergeOf(pair, layout);
-}
-function tieredDebt(layout, options) {
-  const merged = dueRuns(layout.runs, true, options);
-  return merged.length < 2 ? 0 : bytesOf(merged.flat());
-}
-function dueRuns(free, areAll, options) {
-  const excess = free.length + (areAll ? 0 : 1) - options.level0Tables * RUNS_FACTOR;
-  if (excess < 0)
-    return [];
-  if (areAll && isTooMuch(free))
-    return free;
-  const sizes = free.map(bytesOf);
-  for (let first = 0;first < free.length - 1; first++) {
-    const end = similarEnd(sizes, first);
-    if (end > first + 1)
-      return free.slice(first, end);
-  }
-  return free.slice(0, excess + 2);
-}
-function isTooMuch(runs) {
-  const oldest = bytesOf(runs.at(-1) ?? []);
-  return bytesOf(runs.flat()) - oldest >= oldest * SPACE_AMPLIFICATION_MAX;
-}
-function similarEnd(sizes, first) {
-  let together = at(sizes, first);
-  let end = first + 1;
-  for (;end < sizes.length && at(sizes, end) <= together * SIMILARITY; end++)
-    together += at(sizes, end);
-  return end;
-}
-function newestFree(layout, claims) {
-  const taken = layout.runs.findIndex((run) => claims.hasAny(run));
-  return taken < 0 ? layout.runs : layout.runs.slice(0, taken);
-}
-function mergeOf(runs, layout) {
-  const oldest = runs[runs.length - 1]?.[0];
-  assert(oldest !== undefined, "a run has a table");
-  const isOldestOfAll = layout.runs[layout.runs.length - 1]?.[0] === oldest;
-  const output = isOldestOfAll ? { level: LAST_LEVEL, run: 0 } : layout.placeOf(oldest);
-  return { kind: "rewrite", inputs: runs, output };
-}
-
-// src/storage/compaction/compaction-pick.ts
-var TOMBSTONE_SHARE_MAX = 0.5;
-var TOMBSTONE_SHARE_WORTH = 0.1;
-var NONE2 = new Set;
-function pickCompaction(state, rule) {
-  const { layout, options, claims } = state;
-  return removeFenced(layout, rule, claims) ?? (options.compaction === "leveled" ? pickLeveled(layout, options, claims) : pickTiered(layout, options, claims)) ?? purgeFenced(state) ?? purgeAged(state, rule) ?? pickTombstones(state);
-}
-function pickAll(layout) {
-  return { kind: "rewrite", inputs: layout.runs, output: { level: LAST_LEVEL, run: 0 } };
-}
-function compactionDebt(layout, options) {
-  return options.compaction === "leveled" ? leveledDebt(layout, options) : tieredDebt(layout, options);
-}
-function excessRuns(layout, options) {
-  const counted = options.compaction === "leveled" ? layout.levels[0] : layout.runs;
-  const due = options.compaction === "leveled" ? options.level0Tables : options.level0Tables * RUNS_FACTOR;
-  return Math.max(0, (counted?.length ?? 0) - due);
-}
-function inputsOf(pick) {
-  return pick.kind === "rewrite" ? pick.inputs.flat() : [...pick.tables];
-}
-function isInPlace(layout, pick) {
-  const [table, ...others] = inputsOf(pick);
-  return table !== undefined && others.length === 0 && layout.placeOf(table).level === pick.output.level;
-}
-function removeFenced(layout, rule, claims) {
-  const gone = [];
-  for (const [bucket, tables] of layout.tablesOfOneBucket) {
-    if (rule.fenced(bucket)) {
-      for (const table of tables)
-        if (!claims.has(table))
-          gone.push(table);
-    }
-  }
-  return gone.length > 0 ? { kind: "remove", tables: gone } : null;
-}
-function purgeFenced({ layout, claims, impure }) {
-  for (const table of layout.tables)
-    if (impure.has(table) && !claims.has(table))
-      return rewriteInPlace(layout, table);
-  return null;
-}
-function purgeAged(state, rule) {
-  const table = agedFeedTable(state, rule.expireBeforeMs);
-  return table === null ? null : rewriteInPlace(state.layout, table);
-}
-function pickTombstones(state) {
-  const { layout, options, claims } = state;
-  for (const table of layout.tables) {
-    if (!isRich(table) || claims.has(table) || state.rewritten.has(table.record.number))
-      continue;
-    if (isCovering(layout, table)) {
-      const met = options.compaction === "leveled" ? pickTombstonesLeveled(layout, options, claims, table) : pickTombstonesTiered(layout, claims, table);
-      if (met !== null && isWorthIt(met))
-        return met;
-    } else
-      return rewriteInPlace(layout, table);
-  }
-  return null;
-}
-function isRich({ footer }) {
-  return footer.tombstoneCount > footer.entryCount * TOMBSTONE_SHARE_MAX;
-}
-function isWorthIt(pick) {
-  let tombstones = 0;
-  let entries = 0;
-  for (const { footer } of inputsOf(pick)) {
-    tombstones += footer.tombstoneCount;
-    entries += footer.entryCount;
-  }
-  return tombstones >= entries * TOMBSTONE_SHARE_WORTH;
-}
-function isCovering(layout, table) {
-  const others = layout.runs.map((run) => run.filter((other) => other !== table));
-  return olderRanges(others, NONE2, table.footer.maxStamp, table.footer).length > 0;
-}
-function rewriteInPlace(layout, table) {
-  return { kind: "rewrite", inputs: [[table]], output: layout.placeOf(table) };
-}
-var LAST_EXPIRY = new WeakMap;
-function agedFeedTable({ layout, claims, rewritten }, expireBeforeMs) {
-  for (const [bucket, tables] of layout.tablesOfOneBucket) {
-    if (companionKindOf(bucket)?.expiresInOrder !== true)
-      continue;
-    for (const table of tables) {
-      if (table.damage !== null || claims.has(table) || rewritten.has(table.record.number))
-        continue;
-      const expiryMs = LAST_EXPIRY.get(table) ?? readLastExpiry(table, bucket);
-      if (expiryMs !== 0 && expiryMs <= expireBeforeMs)
-        return table;
-    }
-  }
-  return null;
-}
-function readLastExpiry(table, bucket) {
-  const cursor = new RunCursor([table]);
-  cursor.seekBefore(bucket + 1, EMPTY_BYTES);
-  LAST_EXPIRY.set(table, cursor.expiryMs);
-  return cursor.expiryMs;
 }
 
 // src/storage/cursors/merge-cursor.ts
@@ -13799,6 +14632,52 @@ class CompactionUrgency {
   }
 }
 
+// src/record/quorum-version-format.ts
+var Kind = { value: 1, timedValue: 2, tombstone: 3, dueTombstone: 4 };
+var KIND_OFFSET2 = 10;
+var TIMES_OFFSET = 11;
+var EXPIRY_OFFSET = 19;
+var LENGTH_BYTES4 = 4;
+var HEADER_BYTES4 = [undefined, 11, 27, 11, 19];
+function isVersion(bytes, start = 0, end = bytes.length) {
+  return end - start >= TIMES_OFFSET && end - start >= (HEADER_BYTES4[bytes[start + KIND_OFFSET2]] ?? Infinity);
+}
+function headerBytesOf(bytes, start = 0) {
+  return HEADER_BYTES4[bytes[start + KIND_OFFSET2]];
+}
+function headerOf(version) {
+  return version.subarray(0, headerBytesOf(version));
+}
+function summaryOf({ bytes, start, end }) {
+  const headerBytes = headerBytesOf(bytes, start);
+  const summary = slabBytes(headerBytes + LENGTH_BYTES4);
+  copyBytes(bytes, start, start + headerBytes, summary, 0);
+  writeWord(summary, headerBytes, end - start - headerBytes);
+  return summary;
+}
+function expiryIn(bytes, start = 0) {
+  return bytes[start + KIND_OFFSET2] === Kind.timedValue ? readTime(bytes, start + EXPIRY_OFFSET) : 0;
+}
+function isLiveAt(nowMs, bytes, start = 0) {
+  const expiryMs = expiryIn(bytes, start);
+  return bytes[start + KIND_OFFSET2] < Kind.tombstone && (expiryMs === 0 || expiryMs > nowMs);
+}
+function endOfLifeIn(bytes) {
+  if (!isVersion(bytes))
+    return Number.POSITIVE_INFINITY;
+  return isLiveAt(0, bytes) ? expiryIn(bytes) || Number.POSITIVE_INFINITY : 0;
+}
+function readTime(bytes, offset) {
+  return Math.min(Number.MAX_SAFE_INTEGER, readWord(bytes, offset) * 2 ** 32 + readWord(bytes, offset + 4));
+}
+function writeWord(bytes, offset, word) {
+  for (let i = 0;i < 4; i++)
+    bytes[offset + i] = word >>> 24 - 8 * i;
+}
+function readWord(bytes, offset) {
+  return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+
 // src/storage/table/direct-files.ts
 var DIRECT_FILES_MAX = 16;
 var SCRATCH_BYTES_MAX = 64 * 1024;
@@ -13839,6 +14718,160 @@ class DirectFiles {
     this.#files[slot] = null;
     this.#paths[slot] = "";
   }
+}
+
+// src/storage/compaction/table-samples.ts
+var PROBES_MAX2 = 32;
+var PROBE_KEY_BYTES = 1024;
+var UNCACHED = { checks: "always", cache: null, direct: null, access: "scattered" };
+
+class TableSamples {
+  #layout;
+  #values;
+  #files;
+  #hasQuorumVersions;
+  #probes = new WeakMap;
+  #skipped = new WeakMap;
+  #found = new FoundEntry;
+  #cursor = new BlockCursor;
+  #pointer = new ValuePointer;
+  constructor({ disk, options }, values, layout) {
+    this.#layout = layout;
+    this.#values = values;
+    this.#files = new DirectFiles(disk);
+    this.#hasQuorumVersions = options.hasQuorumVersions === true;
+  }
+  *of(table) {
+    const sampled = this.#probes.get(table) ?? (yield* this.#read(table));
+    const probes = sampled.concat(this.#skipped.get(table) ?? []);
+    for (const probe of probes) {
+      if (probe.successor?.table === table)
+        continue;
+      if (probe.successor?.table.obsolete === true)
+        probe.successor = null;
+      const newer = this.#newest(probe, probe.successor ?? headOf2(probe, table));
+      if (newer === null)
+        continue;
+      probe.successor = newer;
+      yield;
+    }
+    return probes;
+  }
+  noteSkipped(bucket, key, byteCount) {
+    const tableKey = new Uint8Array(BUCKET_BYTES + key.length);
+    writeTableKey(tableKey, bucket, key);
+    const head = this.#newest({ tableKey, keyHash: murmur3(key, 0, key.length, bucket) }, null);
+    if (head === null)
+      return;
+    const probe = newProbe(tableKey, head);
+    probe.skippedBytes = byteCount + (this.#skipped.get(head.table)?.skippedBytes ?? 0);
+    this.#skipped.set(head.table, probe);
+  }
+  #newest({ tableKey, keyHash }, known) {
+    const found = this.#found;
+    let newest = null;
+    let stamp = known === null ? ZERO_STAMP : stampOf(known);
+    for (const search of this.#layout().searches) {
+      const table = search.tableFor(tableKey, tableKey.length);
+      if (table === null || table === known?.table || !isAbove(table.footer.maxStamp, stamp))
+        continue;
+      if (caught(() => table.find(tableKey, tableKey.length, keyHash, MAX_STAMP, found)) !== true)
+        continue;
+      if (!isAbove(stampOf(found), stamp))
+        continue;
+      stamp = stampOf(found);
+      newest = headOf2(found, table);
+    }
+    return newest;
+  }
+  *#read(table) {
+    const { stored, path } = table;
+    if (stored === null)
+      return [];
+    const marks = new Marks(table);
+    const blocks = new DirectBlocks(stored, UNCACHED, this.#files);
+    const place = new BlockPlace;
+    const probes = [];
+    for (let block = 0;block < stored.blockCount; block++) {
+      const storedBytes = stored.blockOffsets[block + 1] - stored.blockOffsets[block];
+      if (!marks.countsValues && marks.skip(storedBytes))
+        continue;
+      if (table.obsolete || table.damage !== null)
+        return [];
+      const failure = caught(() => {
+        blocks.load(block, place, null);
+        probes.push(...this.#probeBlock(table, place, storedBytes, marks));
+      });
+      this.#files.close(path);
+      if (failure instanceof EnvelopeError)
+        return [];
+      yield;
+    }
+    this.#probes.set(table, probes);
+    return probes;
+  }
+  *#probeBlock(table, place, storedBytes, marks) {
+    const cursor = this.#cursor;
+    const { entry } = cursor;
+    const scale = storedBytes / (restartArray(place.bytes, place.end) - place.start);
+    let previous = null;
+    for (cursor.first(place);cursor.valid; previous = headOf2(entry, table), cursor.next()) {
+      const pointer = entry.kind === VersionKind.pointer ? this.#pointer.read(cursor.value, 0) : null;
+      const outsideBytes = marks.countsValues ? pointer?.commandBytes ?? 0 : 0;
+      const weight = (entry.valueEnd - cursor.entryOffset) * scale + outsideBytes;
+      if (marks.skip(weight))
+        continue;
+      const probe = newProbe(cursor.tableKey.slice(0, cursor.keyBytes), entry);
+      probe.byteCount = marks.take(weight, Math.ceil(cursor.keyBytes / PROBE_KEY_BYTES));
+      probe.valueBytes = probe.byteCount * (cursor.value.length * scale + outsideBytes) / weight;
+      if (cursor.sharedBytes === cursor.keyBytes)
+        probe.successor = previous;
+      if (this.#hasQuorumVersions && isUserBucket(probe.bucket) && probe.bucket !== HINT_BUCKET)
+        probe.quorumEndMs = endOfLifeIn(pointer === null ? cursor.value : this.#values.read(pointer));
+      yield probe;
+    }
+  }
+}
+
+class Marks {
+  countsValues;
+  #random;
+  #partBytes;
+  #markBytes;
+  #passedBytes = 0;
+  #takenCount = 0;
+  #next;
+  constructor(table) {
+    const valueBytes = valueBytesOf(table);
+    this.countsValues = valueBytes > table.record.fileBytes;
+    this.#random = new Random(table.record.number);
+    this.#partBytes = (table.footer.blocksBytes + (this.countsValues ? valueBytes : 0)) / PROBES_MAX2;
+    this.#markBytes = (table.record.fileBytes + valueBytes) / PROBES_MAX2;
+    this.#next = this.#random.fraction() * this.#partBytes;
+  }
+  skip(byteCount) {
+    if (this.#takenCount < PROBES_MAX2 && this.#next < this.#passedBytes + byteCount)
+      return false;
+    this.#passedBytes += byteCount;
+    return true;
+  }
+  take(byteCount, countMin) {
+    let count = 0;
+    this.#passedBytes += byteCount;
+    for (;this.#takenCount < PROBES_MAX2 && (this.#next < this.#passedBytes || count < countMin); count++)
+      this.#next = (++this.#takenCount + this.#random.fraction()) * this.#partBytes;
+    return count * this.#markBytes;
+  }
+}
+function headOf2({ stampHigh, stampLow, kind, expiryMs }, table) {
+  return { stampHigh, stampLow, kind, expiryMs, table };
+}
+function newProbe(tableKey, { stampHigh, stampLow, kind, expiryMs }) {
+  const bucket = tableKeyBucket(tableKey, 0);
+  const key = tableKey.slice(BUCKET_BYTES);
+  const keyHash = murmur3(key, 0, key.length, bucket);
+  const unweighed = { byteCount: 0, valueBytes: 0, skippedBytes: 0, quorumEndMs: Number.POSITIVE_INFINITY };
+  return { tableKey, bucket, key, keyHash, stampHigh, stampLow, kind, expiryMs, successor: null, ...unweighed };
 }
 
 // src/storage/compaction/fenced-remains.ts
@@ -13892,9 +14925,8 @@ function bucketBytes({ runs }, bucket) {
       const table = run[i];
       if (bucketAt(table.footer.smallest) > bucket)
         break;
-      const { fileBytes, references = [] } = table.record;
       const share = (blocksBefore(table, bucket + 1) - blocksBefore(table, bucket)) / Math.max(1, table.blockCount);
-      byteCount += share * references.reduce((sum, reference) => sum + reference.byteCount, fileBytes);
+      byteCount += share * (table.record.fileBytes + valueBytesOf(table));
     }
   }
   return byteCount;
@@ -14021,467 +15053,6 @@ function isNewer(a, b) {
   return byStamp > 0 || byStamp === 0 && a.origin > b.origin;
 }
 
-// src/storage/manifest-format.ts
-var ManifestVersion = { tables: 1, values: 2, configuration: 3 };
-var FRAME_HEADER_BYTES = 24;
-var FRAME_ALIGNMENT = 8;
-var TABLE_RECORD_BYTES = 40;
-var CLUSTER_ID_BYTES6 = 16;
-var VALUE_FILE_RECORD_BYTES = 20;
-var REFERENCE_BYTES = 24;
-var TREE = 1;
-var FrameKind = { snapshot: 1, edit: 2, proof: 3 };
-var NO_VALUE_FILE_CHANGE = { removed: [], added: [] };
-function manifestName(number) {
-  return `${String(number).padStart(8, "0")}.manifest`;
-}
-function encodeFrame(number, kind, syncedThrough, body) {
-  const frame = new Uint8Array(FRAME_HEADER_BYTES + Math.ceil(body.length / FRAME_ALIGNMENT) * FRAME_ALIGNMENT);
-  const view = viewOf(frame);
-  view.setUint32(4, body.length, true);
-  setU64(view, 8, syncedThrough);
-  view.setUint32(16, kind, true);
-  frame.set(body, FRAME_HEADER_BYTES);
-  view.setUint32(0, crc32(frame.subarray(4), frameSeed(number)), true);
-  return frame;
-}
-function decodeFrame(bytes, offset, number) {
-  if (offset + FRAME_HEADER_BYTES > bytes.length)
-    return null;
-  const view = new DataView(bytes.buffer, bytes.byteOffset + offset, FRAME_HEADER_BYTES);
-  const bodyBytes = view.getUint32(4, true);
-  const kind = view.getUint32(16, true);
-  if (kind < FrameKind.snapshot || kind > FrameKind.proof)
-    return null;
-  const end = offset + FRAME_HEADER_BYTES + Math.ceil(bodyBytes / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
-  if (end > bytes.length)
-    return null;
-  if (crc32(bytes.subarray(offset + 4, end), frameSeed(number)) !== view.getUint32(0, true))
-    return null;
-  const body = bytes.subarray(offset + FRAME_HEADER_BYTES, offset + FRAME_HEADER_BYTES + bodyBytes);
-  return { kind, syncedThrough: getU64(view, 8), body, end };
-}
-function encodeSnapshot(identity, edit) {
-  const writer = new ByteWriter;
-  writer.u32(ManifestVersion.configuration);
-  writer.u16(identity.shard);
-  writer.u16(0);
-  writer.raw(identity.clusterId);
-  writeEdit(writer, edit);
-  return writer.written();
-}
-function decodeSnapshot(body, identity, file) {
-  const reader = new ByteReader("CORRUPTION", file).over(body);
-  const version = reader.u32();
-  if (!isKnown(version)) {
-    throw new EnvelopeError("NEWER_FORMAT", `${file} has manifest format ${version}: it needs a newer release`);
-  }
-  const shard = reader.u16();
-  reader.u16();
-  const clusterId = reader.raw(CLUSTER_ID_BYTES6);
-  if (identity !== null && (shard !== identity.shard || !equalBytes(clusterId, identity.clusterId))) {
-    throw new EnvelopeError("FOREIGN_DIRECTORY", `${file} belongs to another cluster or shard`);
-  }
-  return { edit: readEdit(reader, version), version };
-}
-function encodeEdit(edit) {
-  const writer = new ByteWriter;
-  writeEdit(writer, edit);
-  return writer.written();
-}
-function decodeEdit(body, version, file) {
-  return readEdit(new ByteReader("CORRUPTION", file).over(body), version);
-}
-function isKnown(version) {
-  return version >= ManifestVersion.tables && version <= ManifestVersion.configuration;
-}
-function writeEdit(writer, edit) {
-  writer.u64(edit.nextFileNumber);
-  writer.u8(edit.flushed === null ? 0 : 1);
-  if (edit.flushed !== null) {
-    writer.u64(edit.flushed.sequence);
-    writer.u64(edit.flushed.index);
-    writer.u64(edit.flushed.term);
-    writer.u32(edit.flushed.stampHigh);
-    writer.u32(edit.flushed.stampLow);
-    writer.u64(edit.flushed.configuration.index);
-    writer.blob(edit.flushed.configuration.body);
-  }
-  writer.u32(edit.removed.length);
-  for (const number of edit.removed)
-    writer.u64(number);
-  writer.u32(edit.added.length);
-  for (const table of edit.added) {
-    writer.u64(table.number);
-    writer.u16(TREE);
-    writer.u16(table.level);
-    writer.u64(table.run);
-    writer.u64(table.fileBytes);
-    writer.u32(table.headerBytes);
-    writer.u32(table.footerBytes);
-    writer.u32(table.footerChecksum);
-  }
-  writeValues(writer, edit);
-}
-function writeValues(writer, { added, values }) {
-  writer.u32(values.removed.length);
-  for (const id of values.removed)
-    writer.u64(id);
-  writer.u32(values.added.length);
-  for (const file of values.added) {
-    writer.u64(file.id);
-    writer.u64(file.fileBytes);
-    writer.u32(file.checksum);
-  }
-  const references = added.flatMap(({ number, references: of = [] }) => of.map((reference) => ({ number, reference })));
-  writer.u32(references.length);
-  for (const { number, reference } of references) {
-    writer.u64(number);
-    writer.u64(reference.file);
-    writer.u64(reference.byteCount);
-  }
-}
-function readEdit(reader, version) {
-  const nextFileNumber = reader.u64();
-  const flushed = reader.flag() ? readFlushed(reader, version) : null;
-  const removed = [];
-  for (let left = reader.count(8);left > 0; left--)
-    removed.push(fileNumber(reader.u64()));
-  const tables = [];
-  for (let left = reader.count(TABLE_RECORD_BYTES);left > 0; left--)
-    tables.push(readTable(reader));
-  const hasValues = version !== ManifestVersion.tables;
-  const values = hasValues ? readValueFiles(reader) : NO_VALUE_FILE_CHANGE;
-  const added = hasValues ? withReferences(tables, reader) : tables;
-  reader.finish();
-  return { nextFileNumber, flushed, removed, added, values };
-}
-function readValueFiles(reader) {
-  const removed = [];
-  for (let left = reader.count(8);left > 0; left--)
-    removed.push(valueFileId(reader.u64()));
-  const added = [];
-  for (let left = reader.count(VALUE_FILE_RECORD_BYTES);left > 0; left--) {
-    added.push({ id: valueFileId(reader.u64()), fileBytes: reader.u64(), checksum: reader.u32() });
-  }
-  return { removed, added };
-}
-function withReferences(tables, reader) {
-  const referencesOf = new Map;
-  for (let left = reader.count(REFERENCE_BYTES);left > 0; left--) {
-    const table = fileNumber(reader.u64());
-    const references = referencesOf.get(table) ?? [];
-    referencesOf.set(table, references);
-    references.push({ file: valueFileId(reader.u64()), byteCount: reader.u64() });
-  }
-  return tables.map((table) => {
-    const references = referencesOf.get(table.number);
-    return references === undefined ? table : { ...table, references };
-  });
-}
-function readFlushed(reader, version) {
-  return {
-    sequence: reader.u64(),
-    index: logIndex(reader.u64()),
-    term: term(reader.u64()),
-    stampHigh: reader.u32(),
-    stampLow: reader.u32(),
-    configuration: version === ManifestVersion.configuration ? readConfiguration(reader) : NO_CONFIGURATION
-  };
-}
-function readConfiguration(reader) {
-  return { index: logIndex(reader.u64()), body: reader.blob().slice() };
-}
-function readTable(reader) {
-  const number = fileNumber(reader.u64());
-  if (reader.u16() !== TREE)
-    throw reader.invalid("a table of an unknown tree");
-  return {
-    number,
-    level: reader.u16(),
-    run: reader.u64(),
-    fileBytes: reader.u64(),
-    headerBytes: reader.u32(),
-    footerBytes: reader.u32(),
-    footerChecksum: reader.u32()
-  };
-}
-function frameSeed(number) {
-  const bytes = new Uint8Array(8);
-  setU64(viewOf(bytes), 0, number);
-  return crc32(bytes);
-}
-
-// src/storage/manifest.ts
-var EDIT_BYTES_MAX = 64 * 1024;
-var SNAPSHOTS_OF_EDITS_MAX = 4;
-var NAME_PATTERN2 = /^(\d{8,})\.(sst|manifest|manifest\.new)$/;
-var NOTHING = {
-  sequence: 0,
-  index: logIndex(0),
-  term: term(0),
-  stampHigh: 0,
-  stampLow: 0,
-  configuration: NO_CONFIGURATION
-};
-
-class Manifest {
-  flushed = NOTHING;
-  droppedBytes = 0;
-  #disk;
-  #directory;
-  #identity;
-  #records = new Map;
-  #valueFiles = new Map;
-  #nextFileNumber = 1;
-  #file = null;
-  #number = fileNumber(1);
-  #source = "";
-  #end = 0;
-  #synced = 0;
-  #snapshotBytes = 0;
-  #failure = null;
-  constructor(disk, directory, identity) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#identity = identity;
-  }
-  static open(disk, directory, identity) {
-    const manifest = new Manifest(disk, directory, identity);
-    const files = storageFiles(disk, directory);
-    const newest = files.filter((file) => file.kind === "manifest").at(-1);
-    if (newest !== undefined)
-      manifest.#recover(newest.number, `${directory}/${newest.name}`);
-    else if (files.some((file) => file.kind === "sst")) {
-      throw new EnvelopeError("MISSING_FILE", `${directory} holds tables and no manifest that names them`);
-    }
-    const last = Math.max(0, ...files.map((file) => file.number), ...valueSegmentNumbers(disk.list(directory)));
-    manifest.#nextFileNumber = Math.max(manifest.#nextFileNumber, last + 1);
-    return manifest;
-  }
-  get records() {
-    return this.#records;
-  }
-  get valueFiles() {
-    return this.#valueFiles;
-  }
-  get hasFailed() {
-    return this.#failure !== null;
-  }
-  opening(open) {
-    try {
-      open();
-    } catch (cause) {
-      if (!(cause instanceof EnvelopeError) || cause.code !== "MISSING_FILE")
-        throw cause;
-      const why = `${this.#source} names it: either the file is lost, or this manifest was cut short or is an old copy`;
-      throw new EnvelopeError("MISSING_FILE", `${cause.message}; ${why}`);
-    }
-  }
-  start() {
-    this.#rollOver();
-    for (const file of storageFiles(this.#disk, this.#directory)) {
-      const isLive = file.kind === "sst" ? this.#records.has(file.number) : file.number === this.#number;
-      if (!isLive)
-        this.#disk.remove(`${this.#directory}/${file.name}`);
-    }
-  }
-  takeFileNumber() {
-    const number = fileNumber(this.#nextFileNumber);
-    this.#nextFileNumber += 1;
-    return number;
-  }
-  publish(change, values = NO_VALUE_FILE_CHANGE) {
-    if (this.#failure !== null)
-      throw this.#failure;
-    const limit = Math.max(EDIT_BYTES_MAX, SNAPSHOTS_OF_EDITS_MAX * this.#snapshotBytes);
-    if (this.#end - this.#snapshotBytes > limit)
-      this.#shorten();
-    const edit = { nextFileNumber: this.#nextFileNumber, ...change, values };
-    if (change.added.length > 0)
-      this.#guarded(() => this.#disk.syncDirectory(this.#directory));
-    const end = this.#append(FrameKind.edit, encodeEdit(edit));
-    this.#guarded(() => this.#openFile().sync());
-    this.#end = end;
-    this.#synced = end;
-    this.#apply(edit, this.#path(this.#number));
-    this.#writeProof();
-  }
-  copyInto(directory) {
-    const name = manifestName(this.#number);
-    const file = this.#disk.open(`${directory}/${name}`, "create");
-    try {
-      file.write(this.#snapshotFrame(this.#number), 0);
-    } finally {
-      file.close();
-    }
-    return name;
-  }
-  close() {
-    this.#file?.close();
-    this.#file = null;
-  }
-  #recover(number, path) {
-    this.#source = path;
-    const bytes = this.#disk.readWhole(path);
-    const first = decodeFrame(bytes, 0, number);
-    if (first === null || first.kind !== FrameKind.snapshot)
-      throw corruption(path, 0, "no snapshot");
-    const snapshot = decodeSnapshot(first.body, this.#identity, path);
-    this.#apply(snapshot.edit, path);
-    let offset = first.end;
-    while (offset < bytes.length) {
-      const frame = decodeFrame(bytes, offset, number);
-      if (frame === null) {
-        refuseDamageBeforeSync(bytes, offset, number, path);
-        this.droppedBytes = bytes.length - offset;
-        return;
-      }
-      if (frame.kind === FrameKind.edit)
-        this.#apply(decodeEdit(frame.body, snapshot.version, path), path);
-      offset = frame.end;
-    }
-  }
-  #apply(edit, path) {
-    for (const number of edit.removed) {
-      if (!this.#records.delete(number))
-        throw corruption(path, 0, `an edit that removes the unknown table ${number}`);
-    }
-    for (const record of edit.added) {
-      if (this.#records.has(record.number))
-        throw corruption(path, 0, `an edit that adds table ${record.number} twice`);
-      this.#records.set(record.number, record);
-    }
-    for (const id of edit.values.removed) {
-      if (!this.#valueFiles.delete(id))
-        throw corruption(path, 0, `an edit that removes the unknown value file ${id}`);
-    }
-    for (const file of edit.values.added)
-      this.#valueFiles.set(file.id, file);
-    for (const { references = [] } of edit.added) {
-      for (const { file } of references) {
-        if (!this.#valueFiles.has(file))
-          throw corruption(path, 0, `a table that points into the unknown file ${file}`);
-      }
-    }
-    this.flushed = edit.flushed ?? this.flushed;
-    this.#nextFileNumber = Math.max(this.#nextFileNumber, edit.nextFileNumber);
-  }
-  #shorten() {
-    try {
-      this.#rollOver();
-    } catch (cause) {
-      if (!isDiskFull(cause))
-        throw cause;
-    }
-  }
-  #rollOver() {
-    const number = this.takeFileNumber();
-    const frame = this.#snapshotFrame(number);
-    const path = this.#path(number);
-    this.#writeAside(`${path}.new`, frame);
-    this.#takeName(`${path}.new`, path);
-    this.#guarded(() => {
-      this.#disk.syncDirectory(this.#directory);
-      this.#file?.close();
-      this.#file = this.#disk.open(path, "write");
-      const previous = this.#path(this.#number);
-      if (previous !== path && this.#end > 0)
-        removeGarbage(this.#disk, previous);
-    });
-    this.#number = number;
-    this.#end = frame.length;
-    this.#synced = frame.length;
-    this.#snapshotBytes = frame.length;
-  }
-  #snapshotFrame(number) {
-    const edit = {
-      nextFileNumber: this.#nextFileNumber,
-      flushed: this.flushed,
-      removed: [],
-      added: [...this.#records.values()],
-      values: { removed: [], added: [...this.#valueFiles.values()] }
-    };
-    return encodeFrame(number, FrameKind.snapshot, 0, encodeSnapshot(this.#identity, edit));
-  }
-  #writeAside(path, frame) {
-    const file = this.#disk.open(path, "create");
-    try {
-      file.write(frame, 0);
-      file.sync();
-    } catch (cause) {
-      removeGarbage(this.#disk, path);
-      throw cause;
-    } finally {
-      file.close();
-    }
-  }
-  #takeName(aside, path) {
-    try {
-      this.#disk.rename(aside, path);
-    } catch (cause) {
-      if (!isDiskFull(cause))
-        throw this.#fail(cause);
-      removeGarbage(this.#disk, aside);
-      throw cause;
-    }
-  }
-  #append(kind, body) {
-    const frame = encodeFrame(this.#number, kind, this.#synced, body);
-    try {
-      this.#openFile().write(frame, this.#end);
-    } catch (cause) {
-      throw cause instanceof EnvelopeError && cause.code === "DISKFULL" ? cause : this.#fail(cause);
-    }
-    return this.#end + frame.length;
-  }
-  #writeProof() {
-    try {
-      this.#end = this.#append(FrameKind.proof, new Uint8Array(0));
-    } catch (cause) {
-      if (this.#failure !== null)
-        throw cause;
-    }
-  }
-  #openFile() {
-    assert(this.#file !== null, "a manifest is started before it is written");
-    return this.#file;
-  }
-  #guarded(run) {
-    try {
-      run();
-    } catch (cause) {
-      throw this.#fail(cause);
-    }
-  }
-  #fail(cause) {
-    const isLasting = cause instanceof EnvelopeError && cause.code !== "DISKFULL";
-    this.#failure = isLasting ? cause : new EnvelopeError("IO", `${this.#path(this.#number)} failed: ${String(cause)}`);
-    return cause instanceof EnvelopeError ? this.#failure : cause;
-  }
-  #path(number) {
-    return `${this.#directory}/${manifestName(number)}`;
-  }
-}
-function storageFiles(disk, directory) {
-  const files = [];
-  for (const name of disk.list(directory)) {
-    const [, digits, kind] = NAME_PATTERN2.exec(name) ?? [];
-    if (digits === undefined || kind !== "sst" && kind !== "manifest" && kind !== "manifest.new")
-      continue;
-    if (Number(digits) >= 1)
-      files.push({ name, number: fileNumber(Number(digits)), kind });
-  }
-  return files.sort((a, b) => a.number - b.number);
-}
-function refuseDamageBeforeSync(bytes, offset, number, path) {
-  for (let later = offset + FRAME_ALIGNMENT;later < bytes.length; later += FRAME_ALIGNMENT) {
-    const frame = decodeFrame(bytes, later, number);
-    if (frame !== null && frame.syncedThrough > offset)
-      throw corruption(path, offset, "a frame with a wrong checksum");
-  }
-}
-
 // src/storage/open-table.ts
 function openTable(disk, directory, record, identity, reading, files, isLenient = false) {
   const table = Table.open(disk, `${directory}/${tableName(record.number)}`, record, identity, reading, isLenient);
@@ -14503,6 +15074,7 @@ class RangeReplacement {
   #home;
   #layout;
   #ranges;
+  #keptAfter;
   #concerned;
   #arrived;
   #position;
@@ -14513,16 +15085,17 @@ class RangeReplacement {
   #rewrite = null;
   #workedBytes = 0;
   #state = "rewriting";
-  constructor(home, layout, { ranges, tables, arrived, position }, rule, ports) {
+  constructor(home, layout, { ranges, keptAfter, tables, arrived, position }, rule, ports) {
     this.#home = home;
     this.#layout = layout;
     this.#ranges = ranges;
+    this.#keptAfter = keptAfter;
     this.#concerned = tables;
     this.#arrived = arrived;
     this.#position = position;
     this.#rule = { ...rule, expireBeforeMs: 0 };
     this.#ports = ports;
-    this.#edges = this.#concerned.filter(({ footer }) => !coversRange(ranges, footer));
+    this.#edges = tables.filter(({ footer }) => !coversRange(ranges, footer) || isAbove(footer.maxStamp, keptAfter));
     layout.retain();
   }
   get doneBytes() {
@@ -14566,7 +15139,7 @@ class RangeReplacement {
     const place = this.#layout.placeOf(table);
     const { footer, record } = table;
     return new RewriteJob(this.#home, {
-      source: new OutsideCursor(new RunCursor([table]), this.#ranges),
+      source: new OutsideCursor(new RunCursor([table]), this.#ranges, this.#keptAfter),
       inputs: [[record]],
       rule: this.#rule,
       older: olderRanges(this.#layout.runs, new Set([table]), footer.maxStamp, footer),
@@ -14856,6 +15429,301 @@ function mayHoldPrefix(run, { bucket, prefix }, target) {
       return true;
   }
   return false;
+}
+
+// src/record/collections/page-format.ts
+var ID_BYTES2 = 16;
+var U40_BYTES = 5;
+var HASH_BYTES = 4;
+var PAGE_KEY_BYTES = ID_BYTES2 + U40_BYTES;
+var OWNER_PAGE = 0;
+var TRASH_FIRST = 2 ** 39;
+var PAGE_START = U40_BYTES;
+var EMPTY_PAGE = new Uint8Array(PAGE_START);
+function u32Text(value) {
+  return String.fromCharCode(value >>> 24, value >>> 16 & 255, value >>> 8 & 255, value & 255);
+}
+function u32At(text, at) {
+  const high = text.charCodeAt(at) << 8 | text.charCodeAt(at + 1);
+  return (high << 16 | text.charCodeAt(at + 2) << 8 | text.charCodeAt(at + 3)) >>> 0;
+}
+function u40Text(value) {
+  return String.fromCharCode(Math.floor(value / 2 ** 32)) + u32Text(value);
+}
+function u40In(text) {
+  return text.charCodeAt(0) * 2 ** 32 + u32At(text, 1);
+}
+function u40At(bytes, at) {
+  const low = (bytes[at + 1] << 24 | bytes[at + 2] << 16 | bytes[at + 3] << 8 | bytes[at + 4]) >>> 0;
+  return bytes[at] === 0 ? low : bytes[at] * 2 ** 32 + low;
+}
+function setU40(bytes, at, value) {
+  bytes[at] = value < 2 ** 32 ? 0 : Math.floor(value / 2 ** 32);
+  bytes[at + 1] = value >>> 24;
+  bytes[at + 2] = value >>> 16;
+  bytes[at + 3] = value >>> 8;
+  bytes[at + 4] = value;
+}
+function pageKey(id, number) {
+  const key = new Uint8Array(PAGE_KEY_BYTES);
+  writePageKey(id, number, key);
+  return key;
+}
+function writePageKey(id, number, key) {
+  writeLatin1(id, key, 0);
+  renumberPageKey(number, key);
+}
+function renumberPageKey(number, key) {
+  setU40(key, ID_BYTES2, number);
+}
+function decodePageKey(key) {
+  return { id: byteString(key, 0, Math.min(key.length, ID_BYTES2)), number: u40At(key, ID_BYTES2) };
+}
+function encodePage2(content, revision = 0) {
+  const page = scratchBytes(PAGE_START + content.length);
+  setRevision(page, revision);
+  writeLatin1(content, page, PAGE_START);
+  return page;
+}
+function revisionOf(page) {
+  return u40At(page, 0);
+}
+function setRevision(page, revision) {
+  setU40(page, 0, revision);
+}
+function contentOf(page, start = PAGE_START, end = page.length) {
+  return start < end && end <= page.length ? byteString(page, start, end) : "";
+}
+function varintBytes2(value) {
+  return value < 128 ? 1 : 1 + varintBytes2(value >>> 7);
+}
+function varint2(value) {
+  return value < 128 ? String.fromCharCode(value) : String.fromCharCode(value & 127 | 128) + varint2(value >>> 7);
+}
+function entryBytes(keyBytes, valueBytes) {
+  return varintBytes2(keyBytes) + varintBytes2(valueBytes) + keyBytes + valueBytes;
+}
+function writeLengths(bytes, offset, keyBytes, valueBytes) {
+  if ((keyBytes | valueBytes) >= 128)
+    writeLatin1(varint2(keyBytes) + varint2(valueBytes), bytes, offset);
+  else {
+    bytes[offset] = keyBytes;
+    bytes[offset + 1] = valueBytes;
+  }
+  return offset + varintBytes2(keyBytes) + varintBytes2(valueBytes);
+}
+function writeEntry(bytes, offset, key, value) {
+  const keyStart = writeLengths(bytes, offset, key.length, value.length);
+  writeLatin1(key, bytes, keyStart);
+  writeLatin1(value, bytes, keyStart + key.length);
+  return keyStart + key.length + value.length;
+}
+function encodeEntry(key, value) {
+  return varint2(key.length) + varint2(value.length) + key + value;
+}
+function encodeChild(key, number, count, byteCount = 0) {
+  return encodeEntry(key, u40Text(number) + (count === undefined ? "" : u40Text(count) + u40Text(byteCount)));
+}
+function encodeTrash(number, height) {
+  return encodeEntry(u40Text(number), String.fromCharCode(height));
+}
+function decodeTrash(page) {
+  return entriesIn(page).map(({ key, value }) => ({ number: u40In(key), height: value.charCodeAt(0) }));
+}
+function childrenIn(page) {
+  const children = [];
+  for (const at = new EntryCursor(page);at.next(); )
+    children.push(at.child);
+  return children;
+}
+function entriesIn(page, from = 0, to = page.length, entries = []) {
+  const text = contentOf(page, 0);
+  for (let at = new EntryCursor(page), i = 0;i < to && at.next(); i++)
+    if (i >= from)
+      entries.push({ key: text.slice(at.keyStart, at.keyEnd), value: text.slice(at.keyEnd, at.end) });
+  return entries;
+}
+function withGap(page, start, end, gapBytes) {
+  const rest = Math.min(end, page.length);
+  const copy = scratchBytes(start + gapBytes + page.length - rest);
+  copyBytes(page, 0, start, copy, 0);
+  copyBytes(page, rest, page.length, copy, start + gapBytes);
+  return copy;
+}
+
+class EntryCursor {
+  page;
+  limit;
+  start = 0;
+  keyStart = 0;
+  keyEnd = 0;
+  end;
+  constructor(page, offset = PAGE_START, limit = page.length) {
+    this.page = page;
+    this.limit = limit;
+    this.end = offset;
+  }
+  next() {
+    const { page, end } = this;
+    this.start = end;
+    if (end + 1 >= this.limit)
+      return false;
+    let keyBytes = page[end];
+    let valueBytes = page[end + 1];
+    this.keyStart = end + 2;
+    if ((keyBytes | valueBytes) >= 128) {
+      this.keyStart = end;
+      keyBytes = this.#varint();
+      valueBytes = this.#varint();
+    }
+    this.keyEnd = this.keyStart + keyBytes;
+    this.end = this.keyEnd + valueBytes;
+    return true;
+  }
+  moveTo(offset) {
+    this.end = offset;
+    this.next();
+  }
+  get key() {
+    return contentOf(this.page, this.keyStart, this.keyEnd);
+  }
+  get value() {
+    return contentOf(this.page, this.keyEnd, this.end);
+  }
+  get child() {
+    return u40At(this.page, this.keyEnd);
+  }
+  get childCount() {
+    return u40At(this.page, this.keyEnd + U40_BYTES);
+  }
+  get childBytes() {
+    return u40At(this.page, this.keyEnd + 2 * U40_BYTES);
+  }
+  growChild(page, count, byteCount) {
+    setU40(page, this.keyEnd + U40_BYTES, this.childCount + count);
+    setU40(page, this.keyEnd + 2 * U40_BYTES, this.childBytes + byteCount);
+  }
+  enter(sought, hasRanks) {
+    const { page, limit } = this;
+    const firstByte = sought.charCodeAt(0);
+    let rank = 0;
+    this.next();
+    let { start, keyEnd, end } = this;
+    while (end + 1 < limit) {
+      let keyStart = end + 2;
+      let nextKeyEnd = keyStart + page[end];
+      let nextEnd = nextKeyEnd + page[end + 1];
+      if ((page[end] | page[end + 1]) >= 128) {
+        this.moveTo(end);
+        ({ keyStart, keyEnd: nextKeyEnd, end: nextEnd } = this);
+      }
+      const isBelow = keyStart < nextKeyEnd && page[keyStart] < firstByte;
+      if (!isBelow && !(compareAt(page, keyStart, nextKeyEnd, sought) <= 0))
+        break;
+      if (hasRanks)
+        rank += u40At(page, keyEnd + U40_BYTES);
+      start = end;
+      keyEnd = nextKeyEnd;
+      end = nextEnd;
+    }
+    this.moveTo(start);
+    return rank;
+  }
+  enterHashed(hash, member) {
+    const { page, limit } = this;
+    const firstByte = hash >>> 24;
+    this.next();
+    let { start, end } = this;
+    while (end + 1 < limit) {
+      const keyBytes = page[end];
+      const valueBytes = page[end + 1];
+      let nextEnd = end + 2 + keyBytes + valueBytes;
+      if (keyBytes === 0 || (keyBytes | valueBytes) >= 128 || !(page[end + 2] < firstByte)) {
+        this.moveTo(end);
+        if (!(compareHashed(page, this.keyStart, this.keyEnd, hash, member) <= 0))
+          break;
+        nextEnd = this.end;
+      }
+      start = end;
+      end = nextEnd;
+    }
+    this.moveTo(start);
+  }
+  find(key) {
+    const { page, limit } = this;
+    const lastByte = key.charCodeAt(key.length - 1);
+    for (let { end } = this;; end = this.end) {
+      while (end + 1 < limit && page[end] > 0 && (page[end] | page[end + 1]) < 128) {
+        const keyEnd = end + 2 + page[end];
+        if (page[keyEnd - 1] === lastByte)
+          break;
+        end = keyEnd + page[end + 1];
+      }
+      this.end = end;
+      if (!this.next())
+        return false;
+      if (this.hasKey(key))
+        return true;
+    }
+  }
+  compare(key) {
+    return compareAt(this.page, this.keyStart, this.keyEnd, key);
+  }
+  hasKey(key) {
+    const { page, keyStart } = this;
+    if (this.keyEnd - keyStart !== key.length)
+      return false;
+    for (let i = key.length - 1;i >= 0; i--)
+      if (page[keyStart + i] !== key.charCodeAt(i))
+        return false;
+    return true;
+  }
+  #varint() {
+    let value = 0;
+    for (let shift = 0, byte = 128;byte >= 128 && shift < 28; shift += 7) {
+      byte = this.page[this.keyStart++];
+      value |= (byte & 127) << shift;
+    }
+    return value;
+  }
+}
+function compareAt(page, keyStart, keyEnd, key) {
+  const length = keyEnd - keyStart;
+  for (let i = 0, shared = Math.min(length, key.length);i < shared; i++) {
+    const difference = page[keyStart + i] - key.charCodeAt(i);
+    if (difference !== 0)
+      return difference;
+  }
+  return length - key.length;
+}
+function compareHashed(page, keyStart, keyEnd, hash, member) {
+  for (let i = 0;i < HASH_BYTES; i++) {
+    if (keyStart + i >= keyEnd)
+      return -1;
+    const difference = page[keyStart + i] - (hash >>> 24 - 8 * i & 255);
+    if (difference !== 0)
+      return difference;
+  }
+  return compareAt(page, keyStart + HASH_BYTES, keyEnd, member);
+}
+var FNV_BASIS = 2166136261;
+var FNV_PRIME = 16777619;
+function memberHash(member) {
+  let hash = FNV_BASIS;
+  for (let i = 0;i < member.length; i++)
+    hash = Math.imul(hash ^ member.charCodeAt(i), FNV_PRIME);
+  return finalized(hash);
+}
+function memberHashAt(bytes, start, end) {
+  let hash = FNV_BASIS;
+  for (let i = start;i < end; i++)
+    hash = Math.imul(hash ^ bytes[i], FNV_PRIME);
+  return finalized(hash);
+}
+function finalized(fnv) {
+  let hash = Math.imul(fnv ^ fnv >>> 16, 2246822507);
+  hash = Math.imul(hash ^ hash >>> 13, 3266489909);
+  return (hash ^ hash >>> 16) >>> 0;
 }
 
 // src/record/collections/head-format.ts
@@ -15854,18 +16722,19 @@ class ValueFiles {
 // src/storage/tree.ts
 class Tree {
   filterCounts;
+  samples;
   #home;
   #manifest;
   #values;
   #claims = new Claims;
   #remains = new FencedRemains;
-  #rewritten = new Set;
   #reading;
   #garbage;
   #tables;
   #layout;
   #isFlushing = false;
   #isCollecting = false;
+  #merge = null;
   #publishCount = 0;
   #flushCount = 0;
   #compactionCount = 0;
@@ -15882,6 +16751,7 @@ class Tree {
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
+    this.samples = new TableSamples(home, files, () => this.#layout);
     this.#tables = tables;
     this.#layout = new Layout(manifest.records.values(), tables);
     this.#layout.retain();
@@ -15929,6 +16799,15 @@ class Tree {
   }
   get identity() {
     return this.#home.identity;
+  }
+  get layout() {
+    return this.#layout;
+  }
+  get smallBytes() {
+    return this.#home.options.tableBytesMax * SMALL_TABLE_SHARE;
+  }
+  get isCollecting() {
+    return this.#isCollecting;
   }
   get tableCount() {
     return this.#layout.tables.length;
@@ -15997,7 +16876,7 @@ class Tree {
     for (const claim of claims)
       this.#claims.add(claim);
     const sequence = this.#manifest.flushed.sequence + 1;
-    const replaced = { ranges, tables, arrived, position: { ...position, sequence } };
+    const replaced = { ranges, keptAfter, tables, arrived, position: { ...position, sequence } };
     return new RangeReplacement(this.#home, this.#layout, replaced, drop, {
       publish: (change) => this.#publish(change),
       mayBePublished: () => this.#manifest.hasFailed,
@@ -16086,18 +16965,33 @@ class Tree {
       }
     });
   }
-  nextCompaction(drop) {
+  offer(merge) {
+    assert(this.#merge === null, "one merge at a time");
+    this.#merge = merge;
+    this.#mayBeDue = true;
+  }
+  get isMerging() {
+    return this.#merge !== null;
+  }
+  nextCompaction(drop, workBytesMax = Number.POSITIVE_INFINITY) {
     if (!this.#mayBeDue)
       return null;
     this.#remains.look(this.#layout);
     this.#urgency.lookAtRoom(this.#layout, () => this.#home.disk.freeBytes(this.#home.directory));
-    const pick = pickCompaction({
+    const state = {
       layout: this.#layout,
       options: this.#urgency.options,
       claims: this.#claims,
-      impure: this.#remains.tables,
-      rewritten: this.#rewritten
-    }, drop);
+      impure: this.#remains.tables
+    };
+    const pick = withinWork(state, pickCompaction(state, drop), workBytesMax);
+    const isUrgent = pick !== null && (pick.kind !== "rewrite" || this.excessRuns > 0);
+    if (this.#merge !== null && this.#merge !== "running" && !isUrgent) {
+      const merged = withinWork(state, pickMerge(state, this.#merge), workBytesMax);
+      this.#merge = merged === null ? null : "running";
+      if (merged !== null)
+        return this.#beginCompaction(merged, drop, () => this.#merge = null);
+    }
     this.#mayBeDue = pick !== null || !this.#remains.isComplete;
     return pick === null ? null : this.#beginCompaction(pick, drop);
   }
@@ -16109,7 +17003,7 @@ class Tree {
       return null;
     this.#isCollecting = true;
     const { level } = this.#layout.placeOf(pick.table);
-    const ports = this.#rewritePorts(claimOf([pick.table], level), true, () => {
+    const ports = this.#rewritePorts(claimOf([pick.table], level), () => {
       this.#isCollecting = false;
     });
     const { files, segmentBytes: bytesMax } = this.#values;
@@ -16153,15 +17047,13 @@ class Tree {
     this.#garbage.clear();
     this.#manifest.close();
   }
-  #beginCompaction(pick, drop) {
-    const inPlace = pick.kind === "rewrite" && isInPlace(this.#layout, pick);
+  #beginCompaction(pick, drop, ended = () => {
+    return;
+  }) {
     const claim = claimOf(inputsOf(pick), pick.kind === "remove" ? 0 : pick.output.level);
-    const ports = this.#rewritePorts(claim, inPlace, () => {
-      return;
-    });
-    return compactionJob(this.#home, this.#layout, pick, drop, ports);
+    return compactionJob(this.#home, this.#layout, pick, drop, this.#rewritePorts(claim, ended));
   }
-  #rewritePorts(claim, inPlace, ended) {
+  #rewritePorts(claim, ended) {
     this.#claims.add(claim);
     const fenceCount = this.#remains.fenceCount;
     return {
@@ -16173,9 +17065,6 @@ class Tree {
           this.#remains.noteWritten(fenceCount);
         for (const { fileBytes } of written)
           this.#compactionBytes += fileBytes;
-        if (inPlace)
-          for (const { number } of written)
-            this.#rewritten.add(number);
         this.#compactionCount += 1;
       },
       mayBePublished: () => this.#manifest.hasFailed,
@@ -16208,8 +17097,6 @@ class Tree {
         if (file.damage !== null)
           this.#withholdPointers(file);
     }
-    for (const number of change.removed)
-      this.#rewritten.delete(number);
     this.#measure();
   }
   #measure() {
@@ -17125,20 +18012,20 @@ class DefectLog {
 // src/record/collections/call-format.ts
 var COLLECTIONS_FEATURE = 32;
 var CALL_MARK = 255;
-var HEADER_BYTES4 = 2;
-var LENGTH_BYTES4 = 4;
+var HEADER_BYTES5 = 2;
+var LENGTH_BYTES5 = 4;
 function isCall(query) {
   return query !== undefined && query[0] === CALL_MARK;
 }
 function callNumber({ bytes, start, end }) {
-  return end - start >= HEADER_BYTES4 && bytes[start] === CALL_MARK ? bytes[start + 1] : 0;
+  return end - start >= HEADER_BYTES5 && bytes[start] === CALL_MARK ? bytes[start + 1] : 0;
 }
 function decodeArgs(name, { bytes, start, end }) {
   const whole = byteString(bytes, start, end);
   const args = [name];
-  let at = HEADER_BYTES4;
-  while (at + LENGTH_BYTES4 <= whole.length) {
-    const first = at + LENGTH_BYTES4;
+  let at = HEADER_BYTES5;
+  while (at + LENGTH_BYTES5 <= whole.length) {
+    const first = at + LENGTH_BYTES5;
     at = first + readU32(bytes, start + at);
     args.push(whole.slice(first, at));
   }
@@ -18128,9 +19015,9 @@ function wordAt(args, index) {
 function countAfterKey(args) {
   return integerIn(args[2]) ?? 1;
 }
-function countOption(args) {
+function countOption(args, otherwise = 1) {
   const at = args.findLastIndex((_, i) => wordAt(args, i) === "count");
-  return at < 0 ? 1 : integerIn(args[at + 1]) ?? 1;
+  return at < 0 ? otherwise : integerIn(args[at + 1]) ?? 1;
 }
 function cString(text) {
   return text.includes("\x00") ? text.slice(0, text.indexOf("\x00")) : text;
@@ -18202,13 +19089,123 @@ function sortPart(order, from, to, compare) {
     order.subarray(from, to).sort(compare);
 }
 
+// src/keys/collections/balance.ts
+var HEAD_BYTES2 = 4096;
+var PAGE_BYTES = 1024;
+var MERGED_BELOW_BYTES = PAGE_BYTES / 4;
+var SPLIT_CHILDREN_MIN = 4;
+function sortKey(order, key) {
+  return order === "hashed" ? u32Text(memberHash(key)) + key : key;
+}
+function settleChild(tree, at, height, page, change) {
+  const { pages, order } = tree;
+  const { child } = at;
+  if (page.length === PAGE_START) {
+    pages.discard(child, 0);
+    return replaced(at, at, "");
+  }
+  if (page.length > PAGE_BYTES) {
+    const old = pages.read(child);
+    const isOld = (piece) => equalBytes(piece.page.subarray(PAGE_START), old.subarray(PAGE_START));
+    const pieces = split(order, page, height, at.key, change.edge);
+    const heir = pieces.find(isOld) ?? pieces[0];
+    const entries = pieces.map((piece) => {
+      const number = piece === heir ? child : pages.allocate();
+      if (piece !== heir || !isOld(piece))
+        pages.write(number, piece.page);
+      return childEntry(order, piece, number, height);
+    });
+    return replaced(at, at, entries.join(""));
+  }
+  const isSparse = page.length < MERGED_BELOW_BYTES && change.byteChange < 0 && change.edge === null;
+  const merged = isSparse ? mergeChild(tree, at, height, page) : null;
+  if (merged === null)
+    pages.write(child, page);
+  return merged;
+}
+function replaced({ page, start }, { end }, entries) {
+  return encodePage2(contentOf(page, PAGE_START, start) + entries + contentOf(page, end));
+}
+function splitRoot({ order, height, pages }, root, edge) {
+  const pieces = split(order, root, height, "", edge);
+  if (height > 0 && pieces.length === 1)
+    return null;
+  const entries = pieces.map((piece) => {
+    const number = pages.allocate();
+    pages.write(number, piece.page);
+    return childEntry(order, piece, number, height);
+  });
+  return encodePage2(entries.join(""));
+}
+function mergeChild({ order, pages }, at, height, page) {
+  const sibling = new EntryCursor(at.page, at.end);
+  if (!sibling.next()) {
+    if (at.start === PAGE_START)
+      return null;
+    for (sibling.moveTo(PAGE_START);sibling.end < at.start; )
+      sibling.next();
+  }
+  const [left, right] = sibling.start < at.start ? [sibling, at] : [at, sibling];
+  const other = pages.read(sibling.child);
+  if (page.length + other.length > PAGE_BYTES)
+    return null;
+  const first = new EntryCursor(right === at ? page : other);
+  first.next();
+  const rest = encodeEntry(height > 0 ? right.key : first.key, first.value) + contentOf(first.page, first.end);
+  const joined = { key: left.key, page: encodePage2(contentOf(left === at ? page : other) + rest) };
+  pages.write(left.child, joined.page);
+  pages.discard(right.child, 0);
+  return replaced(left, right, childEntry(order, joined, left.child, height));
+}
+function split(order, page, height, firstKey, edge) {
+  const entries = entriesIn(page).map(({ key, value }) => ({
+    key: height === 0 ? sortKey(order, key) : key,
+    encoded: encodeEntry(key, value)
+  }));
+  if (height > 0 && entries.length < SPLIT_CHILDREN_MIN)
+    return [{ key: firstKey, page }];
+  if (height === 0 && order === "hashed")
+    entries.sort((a, b) => a.key < b.key ? -1 : 1);
+  const fullBytes = edge === null ? Math.min(page.length / 2, 3 / 4 * PAGE_BYTES) : PAGE_BYTES;
+  const countMin = height === 0 ? 1 : 2;
+  const pieces = [];
+  let [key, piece, count] = [firstKey, "", 0];
+  for (const [i, entry] of entries.entries()) {
+    const isFull = piece.length >= fullBytes || PAGE_START + piece.length + entry.encoded.length > PAGE_BYTES;
+    if (isFull && count >= countMin || edge === "first" && i === 1) {
+      pieces.push({ key, page: encodePage2(piece) });
+      key = order === "positional" ? "" : height > 0 ? entry.key : shortestAbove(entries[i - 1].key, entry.key);
+      [piece, count] = ["", 0];
+    }
+    piece += entry.encoded;
+    count += 1;
+  }
+  return [...pieces, { key, page: encodePage2(piece) }];
+}
+function shortestAbove(low, high) {
+  let shared = 0;
+  while (shared < low.length && low[shared] === high[shared])
+    shared += 1;
+  return high.slice(0, shared + 1);
+}
+function childEntry(order, { key, page }, number, height) {
+  if (order === "hashed")
+    return encodeChild(key, number);
+  let [count, byteCount] = [0, 0];
+  for (const at = new EntryCursor(page);at.next(); ) {
+    count += height === 0 ? 1 : at.childCount;
+    byteCount += height === 0 ? at.end - at.start : at.childBytes;
+  }
+  return encodeChild(key, number, count, byteCount);
+}
+
 // src/keys/collections/build-tree.ts
-var KEYED_PAGE_BYTES = 7 / 8 * PAGE_BYTES2;
+var KEYED_PAGE_BYTES = 7 / 8 * PAGE_BYTES;
 function orderedEntries(order, entries) {
   let byteCount = 0;
   for (const { key, value } of entries)
     byteCount += entryBytes(key.length, value.length);
-  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES ? hashOrder(entries) : null;
+  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES2 ? hashOrder(entries) : null;
   const bytes = scratchBytes(byteCount);
   const offsets = new Uint32Array(entries.length + 1);
   for (let i = 0;i < entries.length; i++) {
@@ -18226,12 +19223,12 @@ function hashOrder(entries) {
 function buildTree(order, entries, pages) {
   const count = entries.offsets.length - 1;
   const byteCount = entries.offsets[count];
-  if (PAGE_START + byteCount <= HEAD_BYTES)
+  if (PAGE_START + byteCount <= HEAD_BYTES2)
     return { height: 0, count, byteCount, root: leafOf(entries, 0, count) };
   let level = writeLeaves(order, entries, pages);
   for (let height = 1;; height++) {
     const levelBytes = level.reduce((sum, { encoded }) => sum + encoded.length, PAGE_START);
-    if (levelBytes <= PAGE_BYTES2 || level.length < SPLIT_CHILDREN_MIN)
+    if (levelBytes <= PAGE_BYTES || level.length < SPLIT_CHILDREN_MIN)
       return { height, count, byteCount, root: innerPageOf(level) };
     level = writeParents(order, level, height, pages);
   }
@@ -18258,7 +19255,7 @@ function writeParents(order, children, height, pages) {
   return parents;
 }
 function pageEnd(order, offsets, from, countMin) {
-  const offsetMax = offsets[from] + (order === "positional" ? PAGE_BYTES2 : KEYED_PAGE_BYTES) - PAGE_START;
+  const offsetMax = offsets[from] + (order === "positional" ? PAGE_BYTES : KEYED_PAGE_BYTES) - PAGE_START;
   let to = Math.min(from + countMin, offsets.length - 1);
   while (to < offsets.length - 1 && offsets[to + 1] <= offsetMax)
     to++;
@@ -18699,7 +19696,7 @@ class SortedSet {
     const count = to - from;
     const isCut = this.#isCut(keys, count);
     if (!isCut)
-      keys.willWrite(Math.min(count * PAGE_BYTES2, this.bytesOf(this.count - count)) / 3);
+      keys.willWrite(Math.min(count * PAGE_BYTES, this.bytesOf(this.count - count)) / 3);
     const taken = this.slice(from, to);
     if (isCut)
       this.#cut(keys, from, to);
@@ -18724,12 +19721,12 @@ class SortedSet {
     this.#members = membersOf(this.#collection);
   }
   #isCut(keys, count) {
-    const workBytes = count * PAGE_BYTES2 + this.bytesOf(count);
+    const workBytes = count * PAGE_BYTES + this.bytesOf(count);
     return count > 1 && workBytes > Math.min(DELETING_BYTES_MAX, keys.valueBytesMax / 2) && keys.allowsBulk;
   }
   #cut(keys, from, to) {
     cutMembers(this.#collection, from, to);
-    this.noteChanged(keys, Math.min(to - from, DELETING_BYTES_MAX / PAGE_BYTES2));
+    this.noteChanged(keys, Math.min(to - from, DELETING_BYTES_MAX / PAGE_BYTES));
   }
   #at(rank) {
     return decodeScored(this.#byScore.at(rank).key);
@@ -20357,16 +21354,16 @@ var REGISTER_COUNT = 1 << INDEX_BITS;
 var MAGIC4 = utf8("HYLL");
 var ENCODING_AT = 4;
 var COUNT_AT = 8;
-var HEADER_BYTES5 = 16;
+var HEADER_BYTES6 = 16;
 var Encoding = { dense: 0, sparse: 1 };
 var REGISTER_BITS = 6;
-var DENSE_BYTES = HEADER_BYTES5 + REGISTER_COUNT * REGISTER_BITS / 8;
+var DENSE_BYTES = HEADER_BYTES6 + REGISTER_COUNT * REGISTER_BITS / 8;
 var SPARSE_BYTES_MAX = 3000;
 var SPARSE_VALUE_MAX = 32;
 var LONG_ZEROS = 64;
 var VALUES = 128;
 function isSketch(bytes) {
-  if (bytes.length < HEADER_BYTES5 || MAGIC4.some((byte, i) => bytes[i] !== byte))
+  if (bytes.length < HEADER_BYTES6 || MAGIC4.some((byte, i) => bytes[i] !== byte))
     return false;
   return isDense(bytes) ? bytes.length === DENSE_BYTES : bytes[ENCODING_AT] === Encoding.sparse;
 }
@@ -20379,7 +21376,7 @@ function cachedCount(sketch) {
 }
 function denseRegister(sketch, index) {
   const bit = index * REGISTER_BITS;
-  const at = HEADER_BYTES5 + (bit >>> 3);
+  const at = HEADER_BYTES6 + (bit >>> 3);
   return (sketch[at] | (sketch[at + 1] ?? 0) << 8) >>> (bit & 7) & 63;
 }
 function decodeRegisters(sketch, registers) {
@@ -20389,7 +21386,7 @@ function decodeRegisters(sketch, registers) {
       registers[index] = Math.max(registers[index], denseRegister(sketch, index));
     return true;
   }
-  let at = HEADER_BYTES5;
+  let at = HEADER_BYTES6;
   while (at < sketch.length && index < REGISTER_COUNT) {
     const code = sketch[at++];
     if (code < LONG_ZEROS)
@@ -20407,12 +21404,12 @@ function encodeSketch(registers, mustBeDense) {
   const sketch = sparse ?? encodeDense(registers);
   sketch.set(MAGIC4);
   sketch[ENCODING_AT] = sparse === null ? Encoding.dense : Encoding.sparse;
-  sketch[HEADER_BYTES5 - 1] = 128;
+  sketch[HEADER_BYTES6 - 1] = 128;
   return sketch;
 }
 function encodeDense(registers) {
   const sketch = new Uint8Array(DENSE_BYTES);
-  for (let index = 0, at = HEADER_BYTES5;index < REGISTER_COUNT; index += 4) {
+  for (let index = 0, at = HEADER_BYTES6;index < REGISTER_COUNT; index += 4) {
     const bits = registers[index] | registers[index + 1] << 6 | registers[index + 2] << 12;
     sketch[at++] = bits;
     sketch[at++] = bits >>> 8;
@@ -20422,7 +21419,7 @@ function encodeDense(registers) {
 }
 function encodeSparse(registers) {
   const sketch = new Uint8Array(SPARSE_BYTES_MAX);
-  let at = HEADER_BYTES5;
+  let at = HEADER_BYTES6;
   for (let index = 0, more = 0;index < REGISTER_COUNT; index += more + 1, more = 0) {
     const value = registers[index];
     const moreMax = Math.min(value === 0 ? REGISTER_COUNT : 3, REGISTER_COUNT - index - 1);
@@ -20559,71 +21556,6 @@ function tau(share) {
   }
 }
 
-// src/core/random.ts
-class Random {
-  #a;
-  #b;
-  #c;
-  #d;
-  constructor(seed) {
-    let state = seed >>> 0;
-    const next = () => {
-      state = state + 2654435769 >>> 0;
-      let mixed = state ^ state >>> 16;
-      mixed = Math.imul(mixed, 569420461);
-      mixed ^= mixed >>> 15;
-      mixed = Math.imul(mixed, 1935289751);
-      return (mixed ^ mixed >>> 15) >>> 0;
-    };
-    this.#a = next();
-    this.#b = next();
-    this.#c = next();
-    this.#d = next();
-  }
-  u32() {
-    const scrambled = Math.imul(rotateLeft(Math.imul(this.#b, 5), 7), 9) >>> 0;
-    const shifted = this.#b << 9;
-    this.#c ^= this.#a;
-    this.#d ^= this.#b;
-    this.#b ^= this.#c;
-    this.#a ^= this.#d;
-    this.#c ^= shifted;
-    this.#d = rotateLeft(this.#d, 11);
-    return scrambled;
-  }
-  fraction() {
-    return this.u32() / 4294967296;
-  }
-  below(bound) {
-    assert(bound > 0, "a bound is positive");
-    return Math.floor(this.fraction() * bound);
-  }
-  between(low, high) {
-    return low + this.below(high - low + 1);
-  }
-  chance(probability) {
-    return this.fraction() < probability;
-  }
-  pick(items) {
-    return items[this.below(items.length)];
-  }
-  pickIfAny(items) {
-    return items[this.below(Math.max(1, items.length))];
-  }
-  weighted(choices) {
-    let rest = this.fraction() * choices.reduce((sum, [weight]) => sum + weight, 0);
-    for (const [weight, item] of choices) {
-      rest -= weight;
-      if (rest < 0)
-        return item;
-    }
-    return choices.at(-1)[1];
-  }
-}
-function rotateLeft(value, bits) {
-  return value << bits | value >>> 32 - bits;
-}
-
 // src/record/collections/patch-format.ts
 var PAGE_OVERHEAD_BYTES = 160;
 var PAGE_BYTES_MIN2 = 9;
@@ -20664,7 +21596,7 @@ class OwnPages {
   #byNumber = new Map;
   withGap(number, page, start, end, gapBytes) {
     const length = page.length - (end - start) + gapBytes;
-    const bytesMax = number === ROOT ? HEAD_BYTES : PAGE_BYTES2;
+    const bytesMax = number === ROOT ? HEAD_BYTES2 : PAGE_BYTES;
     if (length > bytesMax || end > page.length)
       return withGap(page, start, end, gapBytes);
     let own = this.#byNumber.get(number);
@@ -20941,7 +21873,7 @@ class BTree {
     return encodePage2(kept);
   }
   #setRoot(page, edge) {
-    const above = page.length > (this.height === 0 ? HEAD_BYTES : PAGE_BYTES2) ? splitRoot(this, page, edge) : null;
+    const above = page.length > (this.height === 0 ? HEAD_BYTES2 : PAGE_BYTES) ? splitRoot(this, page, edge) : null;
     this.root = above ?? page;
     this.height = page.length === PAGE_START ? 0 : this.height + (above === null ? 0 : 1);
     while (above === null && this.height > 0) {
@@ -20949,7 +21881,7 @@ class BTree {
       if (!at.next() || at.end < this.root.length)
         return;
       const onlyChild = this.pages.read(at.child);
-      if (this.height === 1 && onlyChild.length > HEAD_BYTES)
+      if (this.height === 1 && onlyChild.length > HEAD_BYTES2)
         return;
       this.pages.discard(at.child, 0);
       this.root = onlyChild;
@@ -22167,7 +23099,7 @@ function evenBits(spread) {
 
 // src/keys/strings/comparisons.ts
 var COMPARISONS_FEATURE = 79;
-var LENGTH_BYTES5 = 4;
+var LENGTH_BYTES6 = 4;
 var COMPARING_WRITES = [
   {
     number: CommandType.putIfEqual,
@@ -22203,7 +23135,7 @@ var COMPARING_WRITES = [
   }
 ];
 function newValueBytes({ bytes, start, end }) {
-  return end - start < LENGTH_BYTES5 ? -1 : end - start - LENGTH_BYTES5 - readU32(bytes, start);
+  return end - start < LENGTH_BYTES6 ? -1 : end - start - LENGTH_BYTES6 - readU32(bytes, start);
 }
 function applyPut(context) {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
@@ -22214,7 +23146,7 @@ function applyPut(context) {
     return NIL;
   const old = (modifiers & MODIFIER_GET) === 0 ? null : { kind: "bytes", bytes: context.presentValue() };
   const newStart = valueEnd - byteCount;
-  if (!hasValue(context, bytes.subarray(valueStart + LENGTH_BYTES5, newStart)))
+  if (!hasValue(context, bytes.subarray(valueStart + LENGTH_BYTES6, newStart)))
     return old ?? NIL;
   const expiryMs = (modifiers & MODIFIER_KEEPTTL) !== 0 ? context.keyExpiryMs() : expiryOfPut(context.command, context);
   return context.put(bytes, newStart, valueEnd, expiryMs) ? old ?? OK : null;
@@ -23314,6 +24246,7 @@ var STREAM_GROUP_COMMANDS = [
     tips: "nondeterministic_output",
     showsContents: ALWAYS,
     consumer: (args) => args.slice(2, 4),
+    askedCount: (args) => args.length - 5,
     run: claimGiven
   },
   {
@@ -23327,7 +24260,7 @@ var STREAM_GROUP_COMMANDS = [
     tips: "nondeterministic_output",
     showsContents: ALWAYS,
     consumer: (args) => args.slice(2, 4),
-    askedCount: countOption,
+    askedCount: (args) => countOption(args, AUTOCLAIM_COUNT_DEFAULT),
     run: claimIdle
   },
   {
@@ -23339,6 +24272,7 @@ var STREAM_GROUP_COMMANDS = [
     docs: "stream 5.0.0 O(1)",
     keySpecs: "RW insert",
     keys: [2, 2, 1],
+    rewinds: true,
     run: (keys, args) => placeGroup(keys, args, true)
   },
   {
@@ -23350,6 +24284,7 @@ var STREAM_GROUP_COMMANDS = [
     docs: "stream 5.0.0 O(1)",
     keySpecs: "RW update",
     keys: [2, 2, 1],
+    rewinds: true,
     run: (keys, args) => placeGroup(keys, args, false)
   },
   {
@@ -23690,7 +24625,7 @@ var STREAM_READ_COMMANDS = [
     keySpecs: "RO access",
     keys: streamKeys,
     consumer: readerIn,
-    askedCount: countOption,
+    askedCount: (args) => streamReadIn(args)?.count ?? 0,
     run: readStreams
   }
 ];
@@ -26091,47 +27026,6 @@ function applyRestore(context) {
   return context.isPresent() || context.put(bytes, valueStart + SAVED_HEAD_BYTES, valueEnd, 0) ? OK : null;
 }
 
-// src/record/quorum-version-format.ts
-var Kind = { value: 1, timedValue: 2, tombstone: 3, dueTombstone: 4 };
-var KIND_OFFSET2 = 10;
-var TIMES_OFFSET = 11;
-var EXPIRY_OFFSET = 19;
-var LENGTH_BYTES6 = 4;
-var HEADER_BYTES6 = [undefined, 11, 27, 11, 19];
-function isVersion(bytes, start = 0, end = bytes.length) {
-  return end - start >= TIMES_OFFSET && end - start >= (HEADER_BYTES6[bytes[start + KIND_OFFSET2]] ?? Infinity);
-}
-function headerBytesOf(bytes, start = 0) {
-  return HEADER_BYTES6[bytes[start + KIND_OFFSET2]];
-}
-function headerOf(version) {
-  return version.subarray(0, headerBytesOf(version));
-}
-function summaryOf({ bytes, start, end }) {
-  const headerBytes = headerBytesOf(bytes, start);
-  const summary = slabBytes(headerBytes + LENGTH_BYTES6);
-  copyBytes(bytes, start, start + headerBytes, summary, 0);
-  writeWord(summary, headerBytes, end - start - headerBytes);
-  return summary;
-}
-function expiryIn(bytes, start = 0) {
-  return bytes[start + KIND_OFFSET2] === Kind.timedValue ? readTime(bytes, start + EXPIRY_OFFSET) : 0;
-}
-function isLiveAt(nowMs, bytes, start = 0) {
-  const expiryMs = expiryIn(bytes, start);
-  return bytes[start + KIND_OFFSET2] < Kind.tombstone && (expiryMs === 0 || expiryMs > nowMs);
-}
-function readTime(bytes, offset) {
-  return Math.min(Number.MAX_SAFE_INTEGER, readWord(bytes, offset) * 2 ** 32 + readWord(bytes, offset + 4));
-}
-function writeWord(bytes, offset, word) {
-  for (let i = 0;i < 4; i++)
-    bytes[offset + i] = word >>> 24 - 8 * i;
-}
-function readWord(bytes, offset) {
-  return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
-}
-
 // src/keys/strings/merge.ts
 var MERGE_WRITES = [
   {
@@ -27110,7 +28004,7 @@ function partsOf3(index) {
   const ordered = index.fields.filter(isOrdered);
   const vectors = index.fields.filter(({ type }) => type === "vector").map((field) => [field]);
   const groups = index.isSeparate || ordered.length === 0 ? ordered.map((field) => [field]) : [ordered];
-  const headAt = (part) => headOf2(index.number) + String.fromCharCode(part);
+  const headAt = (part) => headOf3(index.number) + String.fromCharCode(part);
   const asRead = (field) => index.listsStrays && !hasWords(field) ? { ...field, type: "any" } : field;
   const parts = [...groups, ...vectors].map((fields, part) => ({
     index,
@@ -27121,7 +28015,7 @@ function partsOf3(index) {
   PARTS.set(index, parts);
   return parts;
 }
-function headOf2(number) {
+function headOf3(number) {
   return String.fromCharCode(number >>> 24, number >>> 16 & 255, number >>> 8 & 255, number & 255);
 }
 function entriesOf({ index, head, fields, read }, { key, document }) {
@@ -27321,8 +28215,8 @@ function taskOf(record) {
     return null;
   const numbers = liveIndexes(record).map(({ definition }) => definition.number);
   const gapAfter = (number, at) => ({
-    low: headOf2(number + 1),
-    high: at < numbers.length ? headOf2(numbers[at]) : ""
+    low: headOf3(number + 1),
+    high: at < numbers.length ? headOf3(numbers[at]) : ""
   });
   const ranges = [0, ...numbers].map(gapAfter).filter(({ low, high }) => low !== high);
   return { index: null, walk: { space: "entries", ranges, ...common } };
@@ -28386,8 +29280,15 @@ var COUNT_MAX2 = {
   tokenKeys: 16,
   revocations: 1e5
 };
-var NO_USER = errorResult("INVALID_ARGUMENT", "the first entry is a user: without one nobody could be let in");
-var STALE = errorResult("CONFLICT", "it has been changed meanwhile; look at it again");
+var PLURALS = {
+  users: "users",
+  roles: "roles",
+  tokenKeys: "keys for tokens",
+  revocations: "revoked tokens"
+};
+var NO_USER = errorResult("INVALID_ARGUMENT", "add a user before any role or token");
+var ABSENT = errorResult("CONFLICT", "there is no such user, role or token");
+var STALE = errorResult("CONFLICT", "the user, role or token has been changed meanwhile; try again");
 function applyChangeAccess(context) {
   return whereCatalogIs(context, (key, kind) => change(context, key, kind, censusOf(context) ?? EMPTY_CENSUS));
 }
@@ -28407,11 +29308,11 @@ function applyRemoveAccess(context) {
     const census = censusOf(context);
     const isNamed = command.valueEnd - command.valueStart === 4;
     if (known === null || census === null || !isNamed)
-      return errorResult("CONFLICT", "there is no such entry");
+      return ABSENT;
     if (revisionOf2(known).revision !== viewOf(command.value()).getUint32(0, true))
       return STALE;
     if (kind === "users" && census.users === 1) {
-      return errorResult("INVALID_ARGUMENT", "the last user stays: without one nobody could be let in");
+      return errorResult("INVALID_ARGUMENT", "the last user cannot be removed, because no login would be possible");
     }
     if (!context.hasRoom(FIXED_BYTES4, WRITES_MAX2))
       return null;
@@ -28431,10 +29332,10 @@ function change(context, key, kind, census) {
   const version = census.version + 1;
   const bytes = encodeAccessRecord(kind, withRevision(record, version, before?.id ?? version));
   if (bytes.length > ACCESS_RECORD_BYTES_MAX)
-    return errorResult("TOO_LARGE", "so many grants do not fit into an entry");
+    return errorResult("TOO_LARGE", "this user or role has too many grants; divide them among several roles");
   const count = census[kind] + (before === null ? 1 : 0);
   if (count > COUNT_MAX2[kind])
-    return errorResult("OVERLOADED", `there are ${census[kind]} of them already`);
+    return errorResult("OVERLOADED", `the database already has ${census[kind]} ${PLURALS[kind]}, which is the limit`);
   if (!context.hasRoom(FIXED_BYTES4 + bytes.length, WRITES_MAX2))
     return null;
   context.setSystem(key, bytes);
@@ -28707,6 +29608,192 @@ function passKey(cursor, bucket, key) {
   return 2 * NEIGHBOURS_MAX2;
 }
 
+// src/shard/store/key-gaps.ts
+var GAPS_MAX = 1024;
+var GAP_BYTES_MAX = 1024 * 1024;
+var YOUNG_MAX = 16;
+var KEYS_PER_LOOK = 4;
+var KEYS_PER_SAMPLE = 1021;
+var SAMPLES_MAX = 32;
+
+class KeyGaps {
+  count = 0;
+  skippedCount = 0;
+  #byteCount = 0;
+  #buckets = new Map;
+  #young = [];
+  #samples = [];
+  #sampleCount = 0;
+  get hasSkipped() {
+    return this.#sampleCount > 0;
+  }
+  noteSkipped(bucket, at) {
+    if (++this.skippedCount % KEYS_PER_SAMPLE !== 0)
+      return;
+    this.#samples[this.#sampleCount++ % SAMPLES_MAX] = { bucket, key: at.key.slice() };
+  }
+  takeSkipped() {
+    const keyCount = this.#sampleCount * KEYS_PER_SAMPLE / this.#samples.length;
+    this.#sampleCount = 0;
+    return this.#samples.splice(0).map((sample) => ({ ...sample, keyCount }));
+  }
+  endOf(bucket, key, at, isForward) {
+    const gaps = this.#buckets.get(bucket);
+    if (gaps === undefined)
+      return null;
+    let end = null;
+    for (let i = firstEndingAfter(gaps, key);i >= 0 && i < gaps.length; i += isForward ? 1 : -1) {
+      const gap = gaps[i];
+      const adjoins = end === null ? compareBytes(gap.low, key) <= 0 : equalBytes(end, isForward ? gap.low : gap.high);
+      if (!adjoins || isAbove(gap.stamp, at.stamp) || gap.nowMs > at.nowMs)
+        break;
+      gap.worth += 1;
+      end = isForward ? gap.high : gap.low;
+    }
+    return end;
+  }
+  add(bucket, found) {
+    const gaps = this.#buckets.getOrInsert(bucket, []);
+    let { low } = found;
+    for (let i = firstEndingAfter(gaps, low);compareBytes(low, found.high) < 0; low = gaps[i++].high) {
+      const next = gaps[i]?.low ?? found.high;
+      if (compareBytes(next, low) <= 0)
+        continue;
+      this.#splice(gaps, i, 0, [{ ...found, low, high: compareBytes(next, found.high) < 0 ? next : found.high }]);
+      this.#young.push({ bucket, low });
+    }
+    while (this.#young.length > YOUNG_MAX)
+      this.#joinOldest();
+    this.#keepLimits();
+  }
+  split(bucket, keyBytes, keyStart, keyEnd) {
+    const gaps = this.#buckets.get(bucket);
+    if (gaps === undefined)
+      return;
+    const key = keyBytes.subarray(keyStart, keyEnd);
+    const place = firstEndingAfter(gaps, key);
+    const gap = gaps[place];
+    if (gap === undefined || compareBytes(gap.low, key) > 0)
+      return;
+    const worth = gap.worth / 2;
+    const parts = [
+      { ...gap, worth, high: new Uint8Array(key) },
+      { ...gap, worth, low: successorOf(key) }
+    ];
+    this.#splice(gaps, place, 1, parts.filter(({ low, high }) => compareBytes(low, high) < 0));
+    this.#keepLimits();
+  }
+  fade() {
+    for (const [bucket, gaps] of this.#buckets) {
+      for (const gap of gaps)
+        gap.worth /= 2;
+      this.#splice(gaps, 0, gaps.length, gaps.filter(({ worth }) => worth >= NEIGHBOURS_MAX2));
+      if (gaps.length === 0)
+        this.#buckets.delete(bucket);
+    }
+  }
+  clear() {
+    this.#buckets.clear();
+    this.count = this.#byteCount = 0;
+  }
+  #keepLimits() {
+    while (this.count > GAPS_MAX || this.#byteCount > GAP_BYTES_MAX)
+      this.fade();
+  }
+  #joinOldest() {
+    const { bucket, low } = this.#young.shift();
+    const gaps = this.#buckets.get(bucket) ?? [];
+    const place = firstEndingAfter(gaps, low);
+    const stamp = gaps[place]?.stamp;
+    for (const first of [place, place - 1]) {
+      const a = gaps[first];
+      const b = gaps[first + 1];
+      if (a === undefined || b === undefined || !equalBytes(a.high, b.low))
+        continue;
+      if (stamp === undefined || isAbove(laterStamp(a.stamp, b.stamp), stamp))
+        continue;
+      const nowMs = Math.max(a.nowMs, b.nowMs);
+      this.#splice(gaps, first, 2, [{ stamp, nowMs, low: a.low, high: b.high, worth: a.worth + b.worth }]);
+    }
+  }
+  #splice(gaps, place, count, added) {
+    this.count += added.length - count;
+    for (const { low, high } of added)
+      this.#byteCount += low.length + high.length;
+    for (const { low, high } of gaps.splice(place, count, ...added))
+      this.#byteCount -= low.length + high.length;
+  }
+}
+function firstEndingAfter(gaps, key) {
+  let low = 0;
+  let high = gaps.length;
+  while (low < high) {
+    const middle = low + high >>> 1;
+    if (compareBytes(gaps[middle].high, key) <= 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low;
+}
+
+class GapWalk {
+  key = EMPTY_BYTES;
+  #store;
+  #bucket;
+  #at;
+  #isForward = true;
+  #edge = null;
+  #deadCount = 0;
+  #hasLeapt = false;
+  constructor(store, bucket, at) {
+    this.#store = store;
+    this.#bucket = bucket;
+    this.#at = at;
+  }
+  begin(edge, isForward) {
+    this.#edge = edge;
+    this.#isForward = isForward;
+    this.#deadCount = 0;
+    this.#hasLeapt = false;
+  }
+  isDead(newest) {
+    const { stamp, nowMs } = this.#at;
+    return !isAbove(stampOf(newest), stamp) && !isVisible(newest.kind, newest.expiryMs, nowMs);
+  }
+  pass(key, isDead) {
+    if (!isDead) {
+      this.end();
+      return null;
+    }
+    const { gaps } = this.#store;
+    if (this.key.length !== key.length)
+      this.key = new Uint8Array(key.length);
+    this.key.set(key);
+    if (!this.#hasLeapt)
+      gaps.noteSkipped(this.#bucket, this);
+    this.#edge ??= this.#isForward ? key.slice() : successorOf(key);
+    if (this.#deadCount++ % KEYS_PER_LOOK !== 0 || gaps.count === 0)
+      return null;
+    const end = gaps.endOf(this.#bucket, key, this.#at, this.#isForward);
+    this.#hasLeapt ||= end !== null;
+    return end;
+  }
+  end() {
+    const edge = this.#edge;
+    if (edge === null)
+      return;
+    if (this.#deadCount >= NEIGHBOURS_MAX2) {
+      const { gaps, lastStamp } = this.#store;
+      const stamp = isAbove(this.#at.stamp, lastStamp) ? lastStamp : this.#at.stamp;
+      const low = new Uint8Array(this.#isForward ? edge : this.key);
+      const high = this.#isForward ? successorOf(this.key) : new Uint8Array(edge);
+      gaps.add(this.#bucket, { stamp, nowMs: this.#at.nowMs, low, high, worth: this.#deadCount });
+    }
+    this.begin(null, this.#isForward);
+  }
+}
+
 // src/shard/past/version-walk.ts
 class VersionWalk {
   cursor;
@@ -28715,23 +29802,27 @@ class VersionWalk {
   isOnKey = false;
   #range;
   #isReverse;
+  #gaps;
   #hasBegun = false;
-  constructor(store, range, isReverse) {
+  #gapEnd = null;
+  constructor(store, range, isReverse, visibleAt = null) {
     store.undecided.checkBucket(range.bucket);
     this.#range = range;
     this.#isReverse = isReverse;
     this.cursor = store.cursor(range);
+    this.#gaps = visibleAt && new GapWalk(store, range.bucket, visibleAt);
+    this.#gaps?.begin(isReverse ? range.high : range.low, !isReverse);
   }
   nextKey() {
     const { cursor } = this;
     const { bucket, low, high } = this.#range;
     if (this.#isReverse) {
-      const before = this.#hasBegun ? this.key : high;
+      const before = this.#gapEnd ?? (this.#hasBegun ? this.key : high);
       cursor.seekBefore(before === null ? bucket + 1 : bucket, before ?? EMPTY_BYTES);
-    } else if (this.#hasBegun)
+    } else if (this.#hasBegun && this.#gapEnd === null)
       this.#passKey();
     else
-      this.#seek(low);
+      this.#seek(this.#gapEnd ?? low);
     this.#hasBegun = true;
     if (!cursor.valid || cursor.bucket !== bucket)
       return false;
@@ -28742,6 +29833,7 @@ class VersionWalk {
     this.isOnKey = true;
     if (this.#isReverse)
       this.#seek(this.key);
+    this.#gapEnd = this.#gaps?.pass(this.key, this.#gaps.isDead(cursor)) ?? null;
     return true;
   }
   descendTo(stamp, isPinned) {
@@ -28757,6 +29849,7 @@ class VersionWalk {
     return false;
   }
   [Symbol.dispose]() {
+    this.#gaps?.end();
     this.cursor[Symbol.dispose]();
   }
   #passKey() {
@@ -29043,7 +30136,8 @@ function versionAt(store, bucket, key, { stamp, isPinned }) {
 }
 function scan3(store, bucket, query) {
   const { prefix, lower, upper, stamp, since, isPinned, keysOnly } = query;
-  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse);
+  const visibleAt = since === null ? { stamp, nowMs: stampMs(stamp) } : null;
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse, visibleAt);
   const page = new FillingPage(query);
   let passed = null;
   while (walk.nextKey()) {
@@ -29086,7 +30180,7 @@ function difference2(walk, from, to, keysOnly) {
   };
 }
 function count7(store, bucket, { prefix, lower, upper, stamp, isPinned }) {
-  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false);
+  using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false, { stamp, nowMs: stampMs(stamp) });
   let found = 0;
   while (walk.nextKey()) {
     if (walk.descendTo(stamp, isPinned) && isVisibleAt(walk.cursor, stamp))
@@ -29636,6 +30730,7 @@ class ShardIterator {
   #at;
   #ended;
   #cursor;
+  #gaps;
   #state;
   #isForward = true;
   #isDisposed = false;
@@ -29648,6 +30743,7 @@ class ShardIterator {
     this.#range = range;
     this.#at = at;
     this.#ended = ended;
+    this.#gaps = new GapWalk(store, range.bucket, at);
     store.undecided.checkBucket(range.bucket);
     this.#cursor = store.cursor(range);
     this.#state = store.state();
@@ -29676,7 +30772,7 @@ class ShardIterator {
     this.#refresh();
     this.#isForward = true;
     this.#cursor.seek(this.#range.bucket, this.#range.low);
-    this.#findVisibleForward();
+    this.#findVisibleForward(this.#range.low);
   }
   last() {
     this.#refresh();
@@ -29686,7 +30782,7 @@ class ShardIterator {
       this.#cursor.seekBefore(bucket + 1, EMPTY_BYTES);
     else
       this.#cursor.seekBefore(bucket, high);
-    this.#findVisibleBack();
+    this.#findVisibleBack(high);
   }
   seek(key) {
     this.#refresh();
@@ -29715,13 +30811,14 @@ class ShardIterator {
     assert(this.isPaused, "only a paused move is resumed");
     const isNew = this.#refresh();
     if (this.#isForward) {
+      const from = successorOf(this.#key);
       if (isNew)
-        this.#cursor.seek(this.#range.bucket, successorOf(this.#key));
-      this.#findVisibleForward();
+        this.#cursor.seek(this.#range.bucket, from);
+      this.#findVisibleForward(from);
     } else {
       if (isNew)
         this.#cursor.seekBefore(this.#range.bucket, this.#key);
-      this.#findVisibleBack();
+      this.#findVisibleBack(this.#key.slice());
     }
   }
   [Symbol.dispose]() {
@@ -29743,28 +30840,33 @@ class ShardIterator {
     this.#state = this.#store.state();
     return true;
   }
-  #findVisibleForward() {
+  #findVisibleForward(from = null) {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, high } = this.#range;
     this.#value = null;
     this.valid = false;
     this.isPaused = false;
+    this.#gaps.begin(from, true);
     let passedCount = 0;
     while (cursor.valid && cursor.bucket === bucket && (high === null || compareBytes(cursor.key, high) < 0)) {
       this.#keepKey(cursor.key);
-      if (this.#toMoment(stamp) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
+      const hasLater = compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0;
+      if ((!hasLater || this.#toMoment(stamp)) && isVisible(cursor.kind, cursor.expiryMs, nowMs)) {
         this.#takeVersion();
         this.valid = true;
-        return;
+        break;
       }
-      this.#passKey();
-      passedCount += 1;
-      if (passedCount >= this.#passedMax) {
-        this.isPaused = true;
-        return;
-      }
+      const gapEnd = this.#gaps.pass(this.#key, !hasLater);
+      if (gapEnd === null)
+        this.#passKey();
+      else
+        cursor.seek(bucket, gapEnd);
+      this.isPaused = ++passedCount >= this.#passedMax;
+      if (this.isPaused)
+        break;
     }
+    this.#gaps.end();
   }
   #toMoment(stamp) {
     const cursor = this.#cursor;
@@ -29787,23 +30889,27 @@ class ShardIterator {
       return;
     cursor.seek(this.#range.bucket, successorOf(this.#key));
   }
-  #findVisibleBack() {
+  #findVisibleBack(from = null) {
     const cursor = this.#cursor;
     const { stamp, nowMs } = this.#at;
     const { bucket, low } = this.#range;
     this.valid = false;
     this.isPaused = false;
+    this.#gaps.begin(from, false);
     let passedCount = 0;
     while (cursor.valid && cursor.bucket === bucket && compareBytes(cursor.key, low) >= 0) {
       this.#keepKey(cursor.key);
       let isSeen = false;
+      let mayHaveLater = false;
       for (let count = 0;this.#isOnKey(); cursor.previous()) {
         count += 1;
         if (count > NEIGHBOURS_MAX2) {
           isSeen = this.#takeFromNewest();
+          mayHaveLater = isAbove(this.#store.lastStamp, stamp);
           break;
         }
-        if (compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0)
+        mayHaveLater = compareStamps(cursor.stampHigh, cursor.stampLow, stamp.high, stamp.low) > 0;
+        if (mayHaveLater)
           continue;
         isSeen = isVisible(cursor.kind, cursor.expiryMs, nowMs);
         if (!isSeen)
@@ -29811,16 +30917,17 @@ class ShardIterator {
         this.#takeVersion();
         this.#value = cursor.value;
       }
-      if (isSeen) {
-        this.valid = true;
-        return;
-      }
-      passedCount += 1;
-      if (passedCount >= this.#passedMax) {
-        this.isPaused = true;
-        return;
-      }
+      this.valid = isSeen;
+      if (isSeen)
+        break;
+      const gapEnd = this.#gaps.pass(this.#key, !mayHaveLater);
+      if (gapEnd !== null)
+        cursor.seekBefore(bucket, gapEnd);
+      this.isPaused = ++passedCount >= this.#passedMax;
+      if (this.isPaused)
+        break;
     }
+    this.#gaps.end();
   }
   #takeFromNewest() {
     const cursor = this.#cursor;
@@ -29900,21 +31007,16 @@ function readKeys2(context, keys) {
   return found;
 }
 function countRanges({ store, nowMs }, ranges) {
-  using cursor = store.cursor();
   const counts = [];
   let keysLeft = RANGE_KEYS_MAX;
   for (const { bucket, low, high, count: expected } of ranges) {
-    store.undecided.checkBucket(bucket);
+    using walk = new VersionWalk(store, { bucket, prefix: EMPTY_BYTES, low, high }, false, { stamp: MAX_STAMP, nowMs });
     let count = 0;
-    cursor.seek(bucket, low);
-    while (count <= expected && cursor.valid && cursor.bucket === bucket) {
-      if (high !== null && compareBytes(cursor.key, high) >= 0)
-        break;
+    while (count <= expected && walk.nextKey()) {
       if (--keysLeft < 0)
         return [LONG_RANGES];
-      if (isVisible(cursor.kind, cursor.expiryMs, nowMs))
+      if (isVisible(walk.cursor.kind, walk.cursor.expiryMs, nowMs))
         count += 1;
-      passKey(cursor, bucket, cursor.key.slice());
     }
     counts.push(integerResult(count));
   }
@@ -30105,8 +31207,8 @@ function epochOf(context) {
 }
 
 // src/keys/changing-value.ts
-var PAGE_BYTES3 = 8 * 1024;
-var ZEROS2 = new Uint8Array(PAGE_BYTES3);
+var PAGE_BYTES2 = 8 * 1024;
+var ZEROS2 = new Uint8Array(PAGE_BYTES2);
 
 class ChangingValue {
   #byteCount;
@@ -30118,18 +31220,18 @@ class ChangingValue {
     this.#isOwn = isOwn;
   }
   static of(bytes, start, end) {
-    if (start === 0 && end === bytes.length && end > 0 && end <= PAGE_BYTES3)
+    if (start === 0 && end === bytes.length && end > 0 && end <= PAGE_BYTES2)
       return new ChangingValue(end, [bytes], [false]);
     const pages = [];
-    for (let at = start;at < end; at += PAGE_BYTES3)
-      pages.push(bytes.subarray(at, Math.min(end, at + PAGE_BYTES3)));
+    for (let at = start;at < end; at += PAGE_BYTES2)
+      pages.push(bytes.subarray(at, Math.min(end, at + PAGE_BYTES2)));
     return new ChangingValue(end - start, pages, new Array(pages.length).fill(false));
   }
   get byteCount() {
     return this.#byteCount;
   }
   byteAt(offset) {
-    return this.#pages[Math.floor(offset / PAGE_BYTES3)][offset % PAGE_BYTES3];
+    return this.#pages[Math.floor(offset / PAGE_BYTES2)][offset % PAGE_BYTES2];
   }
   share() {
     this.#isOwn.fill(false);
@@ -30141,9 +31243,9 @@ class ChangingValue {
       this.#grow(until);
     let from = start;
     for (let at = offset;at < until; ) {
-      const place = at % PAGE_BYTES3;
-      const count = Math.min(until - at, PAGE_BYTES3 - place);
-      copyBytes(bytes, from, from + count, this.#ownPage(Math.floor(at / PAGE_BYTES3)), place);
+      const place = at % PAGE_BYTES2;
+      const count = Math.min(until - at, PAGE_BYTES2 - place);
+      copyBytes(bytes, from, from + count, this.#ownPage(Math.floor(at / PAGE_BYTES2)), place);
       from += count;
       at += count;
     }
@@ -30163,15 +31265,15 @@ class ChangingValue {
   }
   copyTo(target, offset) {
     for (let i = 0;i < this.#pages.length; i++) {
-      const start = i * PAGE_BYTES3;
-      copyBytes(this.#pages[i], 0, Math.min(PAGE_BYTES3, this.#byteCount - start), target, offset + start);
+      const start = i * PAGE_BYTES2;
+      copyBytes(this.#pages[i], 0, Math.min(PAGE_BYTES2, this.#byteCount - start), target, offset + start);
     }
   }
   #grow(byteCount) {
     const last = this.#pages.length - 1;
-    const pageCount = Math.ceil(byteCount / PAGE_BYTES3);
+    const pageCount = Math.ceil(byteCount / PAGE_BYTES2);
     if (last >= 0)
-      this.#ownPage(last, pageCount - 1 > last ? PAGE_BYTES3 : byteCount - last * PAGE_BYTES3);
+      this.#ownPage(last, pageCount - 1 > last ? PAGE_BYTES2 : byteCount - last * PAGE_BYTES2);
     while (this.#pages.length < pageCount) {
       this.#pages.push(ZEROS2);
       this.#isOwn.push(false);
@@ -30182,8 +31284,8 @@ class ChangingValue {
     const page = this.#pages[index];
     if (this.#isOwn[index] === true && page.length >= leastBytes)
       return page;
-    const usedBytes = Math.min(PAGE_BYTES3, this.#byteCount - index * PAGE_BYTES3);
-    const roomBytes = Math.min(PAGE_BYTES3, Math.max(leastBytes, 2 * usedBytes));
+    const usedBytes = Math.min(PAGE_BYTES2, this.#byteCount - index * PAGE_BYTES2);
+    const roomBytes = Math.min(PAGE_BYTES2, Math.max(leastBytes, 2 * usedBytes));
     const own = new Uint8Array(roomBytes);
     copyBytes(page, 0, Math.min(page.length, usedBytes), own, 0);
     this.#pages[index] = own;
@@ -30727,14 +31829,14 @@ function findInFeed(store, bucket, key, nowMs) {
     return null;
   return READER5.over(store.valueBytes, store.valueStart, store.valueEnd);
 }
-function headOf3(store, bucket) {
+function headOf4(store, bucket) {
   return findInFeed(store, bucket, HEAD_KEY, 0)?.u64() ?? 0;
 }
 function epochOf2({ high, low }) {
   return (high ^ low) >>> 0;
 }
 var EXAMINED_MAX2 = 1024;
-var PAGE_BYTES4 = 256 * 1024;
+var PAGE_BYTES3 = 256 * 1024;
 var NO_FEED = errorResult("INVALID_ARGUMENT", "the bucket cannot be watched: its setting `changes` is off");
 var GONE = errorResult("HISTORY_GONE", "the next changes are no longer kept; read the keys again and watch from now");
 function readFeed(store, read, nowMs) {
@@ -30742,16 +31844,16 @@ function readFeed(store, read, nowMs) {
   if (setting === undefined || setting.changesMs === 0)
     return NO_FEED;
   const { bucket, prefix, isExact, withPrevious } = read;
-  const head = headOf3(store, bucket);
+  const head = headOf4(store, bucket);
   let through = read.after ?? head;
   const last = Math.min(head, through + EXAMINED_MAX2);
   const apart = (part) => {
     const found = findInFeed(store, bucket, changeKey(through, part), nowMs);
-    willCopy(found?.remaining ?? 0, PAGE_BYTES4);
+    willCopy(found?.remaining ?? 0, PAGE_BYTES3);
     return found?.raw(found.remaining).slice();
   };
   const changes = [];
-  for (let byteCount = 0;through < last && byteCount < PAGE_BYTES4; ) {
+  for (let byteCount = 0;through < last && byteCount < PAGE_BYTES3; ) {
     through += 1;
     const found = findInFeed(store, bucket, changeKey(through, ChangePart.record), nowMs);
     if (found === null)
@@ -30799,7 +31901,7 @@ class FeedWriter {
     const keys = isExpiry ? [{ key: command.key(), version: null, mayHaveTimer: true }] : versions.map(touchedKey);
     if (keys.length === 0)
       return;
-    const head = headOf3(store, bucket);
+    const head = headOf4(store, bucket);
     const isRecorded = head > 0 && store.stampHigh === command.stampHigh && store.stampLow === command.stampLow;
     if (!isRecorded)
       yield* this.#writeChanges(bucket, this.buckets.get(bucket), head, keys);
@@ -31452,7 +32554,6 @@ function applyDropPages(context) {
     return null;
   for (const { space, key } of pages)
     context.set(space, key, null, 0);
-  context.store.pages.droppedCount += pages.length;
   return OK;
 }
 
@@ -32269,7 +33370,6 @@ class CommandContext {
     return this.store.write(this.#versionOfKey().setValue(bytes, start, end, expiryMs));
   }
   remove() {
-    this.store.hasEvicted ||= this.command.type === CommandType.evict;
     return this.store.write(this.#versionOfKey().setTombstone());
   }
   overwrite(isPresent, offset, bytes, start, end) {
@@ -34003,7 +35103,6 @@ class OpenVersions {
 // src/shard/store/page-counts.ts
 class PageCounts {
   mayExist = false;
-  droppedCount = 0;
   #state;
   constructor(state, tree) {
     this.#state = state;
@@ -34121,6 +35220,19 @@ class Pins {
       else
         this.#firstEndMs = Math.min(this.#firstEndMs, pin.untilMs);
     }
+  }
+  leftAt(ms) {
+    if (ms < this.#firstEndMs)
+      return this;
+    const left = new Pins(this.#clock, this.#limits, () => {
+      return;
+    });
+    for (const pin of this.#all())
+      if (pin.untilMs > ms)
+        left.set(pin);
+    for (const [bucket, stamp] of this.#fenced)
+      left.noteFence(bucket, stamp);
+    return left;
   }
   keepOnlyDurable() {
     for (const pin of this.#all())
@@ -34322,7 +35434,7 @@ var RECEIPT_BYTES_MAX = 32 * 1024 * 1024;
 var AGE_MS_MAX = 60000;
 var PAUSE_MS_MAX2 = 1000;
 var OBJECT_BYTES = 256;
-var PAGE_BYTES5 = 256 * 1024;
+var PAGE_BYTES4 = 256 * 1024;
 var ENCODED_OK = encodeWhole(RESULT, OK);
 
 class ReceiptRun {
@@ -34408,7 +35520,7 @@ class Receipts {
     const lengthAt = results.reserve(4);
     encodeResult(asAnswered(command, result), results);
     results.patchU32(lengthAt, results.length - lengthAt - 4);
-    if (results.length >= PAGE_BYTES5)
+    if (results.length >= PAGE_BYTES4)
       this.#splitRun();
   }
   note(command, isWritten) {
@@ -34448,7 +35560,7 @@ class Receipts {
       for (const [number, { answers, past }] of outcomesOf2(run, wanted))
         found.set(number, { answers: [...found.get(number)?.answers ?? [], ...answers], past });
     const outcomes = [];
-    for (let byteCount = 0;outcomes.length < numbers.length && byteCount < PAGE_BYTES5; ) {
+    for (let byteCount = 0;outcomes.length < numbers.length && byteCount < PAGE_BYTES4; ) {
       const outcome = found.get(numbers[outcomes.length]) ?? null;
       outcomes.push(outcome);
       for (const answer of outcome?.answers ?? [])
@@ -34478,7 +35590,7 @@ class Receipts {
     if (this.#results.length > 0) {
       run.results = slabCopy(this.#results.written());
       run.byteCount += run.results.length;
-      this.#results.reset(2 * PAGE_BYTES5);
+      this.#results.reset(2 * PAGE_BYTES4);
     }
     const runs = this.#epochs.get(run.epoch);
     if (runs === undefined)
@@ -34580,12 +35692,12 @@ class VersionStore {
   pins;
   receipts;
   pages;
+  gaps = new KeyGaps;
   settings = new AppliedSettings;
   places;
   undecided;
   longBytes;
   onWrite = null;
-  hasEvicted = false;
   kind = VersionKind.tombstone;
   stampHigh = 0;
   stampLow = 0;
@@ -34662,8 +35774,8 @@ class VersionStore {
   holdReadPoint() {
     return this.readPoints.take(this.lastStamp);
   }
-  holdsFenced(bucket) {
-    return this.pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
+  holdsFenced(bucket, pins = this.pins) {
+    return pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
   }
   observe(bucket, observer) {
     this.writeOpen();
@@ -34707,6 +35819,8 @@ class VersionStore {
       return true;
     }
     this.onWrite?.(version);
+    if (this.gaps.count > 0)
+      this.#splitGap(version);
     if (this.#open.count > 0) {
       if (version.pages === null && !this.hasRoom(version.byteCount, 1))
         return false;
@@ -34716,6 +35830,10 @@ class VersionStore {
     if (observers !== undefined)
       return this.#writeObserved(version, observers);
     return version.pages !== null && this.#keepOpen(version) || this.#active.insert(version);
+  }
+  #splitGap({ kind, bucket, keyBytes, keyStart, keyEnd }) {
+    if (kind !== VersionKind.tombstone)
+      this.gaps.split(bucket, keyBytes, keyStart, keyEnd);
   }
   #observersOf(bucket) {
     const own = this.#observers.get(bucket);
@@ -34768,6 +35886,8 @@ class VersionStore {
     this.insertTogether(() => writes.write());
   }
   insertDeferred(version) {
+    if (this.gaps.count > 0)
+      this.#splitGap(version);
     assert(this.#active.insert(version), "deferred versions have room");
   }
   byteAt(offset) {
@@ -34825,7 +35945,7 @@ class VersionStore {
       return false;
     this.#rotatedStamp = laterStamp(this.#active.newestStamp, this.#rotatedStamp);
     this.places?.freeze(frozen);
-    this.pages.droppedCount = 0;
+    this.gaps.fade();
     this.#active = this.arenas.active;
     this.#keep();
     return true;
@@ -35047,6 +36167,7 @@ function replay(env, options, parts, configurations) {
       stampLow: applier.stampLow,
       configuration: applier.configuration
     }),
+    appliedStamp: () => store.lastStamp,
     wantsLogBack: () => false,
     arenaFlushed: () => {
       return;
@@ -35972,13 +37093,14 @@ class Generation {
     const { env, options, reads, reply, written, failed } = host;
     this.parts = parts;
     this.#host = host;
-    this.figures = new PublishedFigures(parts, host.meters, env, options.shard);
     this.maintenance = new Maintenance(context, state, env, options, {
       position: () => this.securePosition(),
+      appliedStamp: () => stampOf(parts.applier),
       wantsLogBack: () => log.wantedBackIndex > tree.flushed.index && log.wantedBackIndex <= this.machine.appliedIndex,
       arenaFlushed: (arena) => this.#arenaFlushed(arena),
       damaged: (cause) => quarantine.note(cause)
     });
+    this.figures = new PublishedFigures(parts, this.maintenance.reclaimer, host.meters, env, options.shard);
     this.#scrubber = new Scrubber({ tree, log, quarantine, ledgers: parts.applier.modules.digests.scrubbed }, env, {
       bytesPerSecond: options.scrubBytesPerSecond,
       intervalMs: options.scrubIntervalMs,
@@ -36086,7 +37208,8 @@ class Generation {
     reply({ type: "logWhole" });
   }
   noteRepaired(ranges) {
-    const { state, tree, applier } = this.parts;
+    const { state, store, tree, applier } = this.parts;
+    store.gaps.clear();
     applier.modules.digests.repaired(ranges);
     this.#host.repaired();
     this.#publishDamage();
@@ -36095,14 +37218,32 @@ class Generation {
     this.#releaseLog();
   }
   tidy(untilMs) {
-    const hasTime = () => this.#host.env.clock.wallMs() < untilMs;
+    const leftMs = () => untilMs - this.#host.env.clock.wallMs();
+    const hasTime = () => leftMs() > 0;
+    const { log, tree, appliedIndex: replayedIndex } = this.parts;
+    const freesSegment = log.sealedSegments.some(({ entries }) => entries.lastIndex > tree.flushed.index && entries.lastIndex <= replayedIndex);
     if (hasTime())
-      this.maintenance.flushAll(hasTime);
+      this.maintenance.flushAll(hasTime, freesSegment);
     this.#releaseLog();
     if (hasTime())
-      this.parts.log.endInShortSegment();
+      log.endInShortSegment();
     while (hasTime() && this.stepLog(false))
       ;
+    this.maintenance.compactOverdue(leftMs);
+  }
+  recordClose() {
+    const { env, options } = this.#host;
+    const { hardState, log, tree, generation } = this.parts;
+    if (!log.hasKnownEnd)
+      return;
+    const tables = tree.liveTables.map(({ record }) => record.number);
+    caught(() => hardState.saveClose({
+      ...closedTables(env.disk, dataDirectory(options.directory, generation), tables),
+      ...log.extent,
+      dataGeneration: generation,
+      flushedIndex: tree.flushed.index,
+      birthShardCount: options.birthShardCount ?? 0
+    }));
   }
   close() {
     this.quarantineEnd.abort();
@@ -38124,6 +39265,12 @@ function answerMoveRead(store, read, nowMs) {
   const next = isOfPages ? walk.pages() : walk.keys();
   return { kind: "bytes", bytes: encodeWhole(MOVED_PAGE, { batches: walk.batches.list(), next }) };
 }
+function isWritten(store, bucket) {
+  store.undecided.checkBucket(bucket);
+  using cursor = store.cursor();
+  cursor.seek(bucket, EMPTY_BYTES);
+  return cursor.valid && cursor.bucket === bucket || headOf4(store, bucket) > 0;
+}
 
 class RoundWalk {
   batches;
@@ -38438,8 +39585,7 @@ function answerRead(parts, read, nowMs) {
       return get2(store, { ...read, isStamped: read.type === "stamped" }, nowMs, valueBytesMax);
     case "page": {
       store.undecided.checkBucket(read.bucket);
-      using cursor = store.cursor();
-      return page(cursor, read, nowMs);
+      return page(store, read, nowMs);
     }
     case "pages":
       return readPages(store, read, nowMs, valueBytesMax);
@@ -38453,6 +39599,8 @@ function answerRead(parts, read, nowMs) {
       return answerBackupRead(store, read, nowMs);
     case "move":
       return answerMoveRead(store, read, nowMs);
+    case "written":
+      return integerResult(Number(isWritten(store, read.bucket)));
     case "scan":
       return beginScan(store, read, nowMs);
     case "past":
@@ -38520,20 +39668,24 @@ function foundString(store, { metadataOnly, query, isStamped }) {
     return stampedResult(store, value);
   return { kind: "version", valueBytes: store.valueEnd - store.valueStart, expiryMs: store.expiryMs, value };
 }
-function page(cursor, request, nowMs) {
+function page(store, request, nowMs) {
   const { bucket, after, examineMax, bytesMax, pattern, mode, only } = request;
   const prefix = pattern === null ? EMPTY_BYTES : globPrefix(pattern);
   const keys = [];
   const isListing = mode === "keys";
   let [matchCount, keyBytes, valueBytes, expiring, ttlSumMs] = [0, 0, 0, 0, 0];
   let last = null;
+  using cursor = store.cursor();
   const found = cursor.newestKeys(bucket, prefix, firstBehind(after, prefix));
   for (let left = examineMax;found.valid && left > 0; left--) {
     if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax)
       break;
     if (isListing || left === 1)
       last = found.key.slice();
-    const isWanted = isVisible(found.kind, found.expiryMs, nowMs) && (!only || typeName(found.kind) === only);
+    const isLive = isVisible(found.kind, found.expiryMs, nowMs);
+    if (!isLive)
+      store.gaps.noteSkipped(bucket, found);
+    const isWanted = isLive && (!only || typeName(found.kind) === only);
     if (isWanted && (pattern === null || globMatches(pattern, found.key))) {
       matchCount += 1;
       keyBytes += found.keyBytes;
@@ -38569,9 +39721,8 @@ function sample2(store, bucket, random, nowMs) {
   return chosen(sampledPage(store, bucket, place, nowMs).keys, random) ?? beginSample(store, bucket, place, nowMs);
 }
 function sampledPage(store, bucket, after, nowMs) {
-  using cursor = store.cursor();
   const request = { bucket, after, pattern: null, examineMax: SAMPLE_KEYS_MAX, bytesMax: SAMPLE_BYTES_MAX };
-  return page(cursor, { type: "page", mode: "keys", ...request }, nowMs);
+  return page(store, { type: "page", mode: "keys", ...request }, nowMs);
 }
 function chosen(keys, random) {
   const key = keys[random.below(Math.max(1, keys.length))];
@@ -38982,7 +40133,7 @@ class Shard {
         return this.#reply({
           type: "stats",
           requestId: request.requestId,
-          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex)
+          stats: statsOf(this.#data.parts, this.#data.machine.appliedIndex, this.#data.maintenance.reclaimer.figures)
         });
       case "listen":
         this.#data.parts.applier.changes.tap.listen(request.interest, request.nowMs);
@@ -39088,6 +40239,8 @@ class Shard {
     this.#exchange.close();
     if (!isReplaced)
       this.#data.tidy(this.#tidyUntilMs);
+    if (!isReplaced)
+      this.#data.recordClose();
     this.#data.close();
     this.#data.parts.hardState.close();
     this.#isStopped = true;
@@ -39286,7 +40439,7 @@ function hashOf3(start) {
 }
 
 // src/indexing/searchable-text.ts
-var REMEMBERED_CODES2 = 12544;
+var REMEMBERED_CODES2 = 55296;
 var COMPOSED_CODE_MIN = 1792;
 var PLAIN_BUT_FOR_CASE = /^[-. 0-9A-Za-z]*$/;
 var CHARACTER_GARBAGE_BYTES = 48;
@@ -39295,8 +40448,8 @@ var JAMO = /[\u1100-\u1112][\u1161-\u1175][\u11a8-\u11c2]?|[\uac00-\ud7a3][\u11a
 var rules2;
 var REMEMBERED2 = new Array(REMEMBERED_CODES2);
 function plainForm(text, before = "", readsSymbols = true) {
-  if (before === "" && PLAIN_BUT_FOR_CASE.test(text))
-    return text.toLowerCase();
+  if (PLAIN_BUT_FOR_CASE.test(text) && (before === "" || PLAIN_BUT_FOR_CASE.test(before)))
+    return before + text.toLowerCase();
   let plain = before;
   let isSimple = before === "";
   for (let at = 0;at < text.length; at++) {
@@ -39351,6 +40504,9 @@ function readRules2() {
 // src/indexing/searchable-words.ts
 var UNSPACED_LENGTH_MAX = 16;
 var PIECE_LENGTH = 2048;
+var SEEN_PIECES_MAX = 512;
+var SEEN_WORDS_MAX = 1024;
+var SKIPPED_GARBAGE_BYTES = 16;
 var LENGTH_BEFORE = 8;
 var LENGTH_AFTER = 2 * WORD_BYTES_MAX + 8;
 var UNSPACED = /[\u0e00-\u0eff\u1000-\u109f\u1100-\u11ff\u1780-\u17ff\u3005-\u9fff\uac00-\ud7ff\uf900-\ufaff\ud82c\ud840-\ud8bf]/y;
@@ -39361,31 +40517,45 @@ var ARTICLE = /^(?:[\u0648\u0628\u0643\u0641]?\u0627\u0644|\u0644\u0644)(?=.{3})
 var NASAL = /\u0919\u094D(?=[\u0915-\u0918])|\u091E\u094D(?=[\u091A-\u091D])|\u0923\u094D(?=[\u091F-\u0922])|\u0928\u094D(?=[\u091F-\u0922\u0924-\u0927])|\u092E\u094D(?=[\u092A-\u092D])/g;
 var ASCII2 = /^[ -~]*$/;
 var ANUSVARA = "\u0902";
-function* searchableWords(text) {
+var UNSPACED_UNITS = new Uint8Array(65536);
+function* searchableWords(text, skipsRepeats = false) {
+  const seenWords = skipsRepeats ? new Set : null;
+  const seenPieces = new Map;
   let plain = "";
   let from = 0;
   for (let start = 0;start < text.length; ) {
     const end = start + PIECE_LENGTH + Number(isLowSurrogate(text.charCodeAt(start + PIECE_LENGTH)));
-    plain = plainForm(text.slice(start, end), plain);
+    const piece = text.slice(start, end);
+    start = end;
+    const name = skipsRepeats && end < text.length ? `${from},${plain.length},${plain}${piece}` : null;
+    noteAllocated(2 * (name?.length ?? 0));
+    if (name !== null && seenPieces.has(name)) {
+      [plain, from] = seenPieces.get(name);
+      continue;
+    }
+    plain = plainForm(piece, plain);
     const to = end >= text.length ? plain.length : Math.max(from, plain.length - LENGTH_AFTER);
-    yield wordsBetween2(plain, from, to);
+    yield wordsBetween2(plain, from, to, seenWords);
     from = Math.min(to, LENGTH_BEFORE);
     plain = plain.slice(to - from);
-    start = end;
+    if (name !== null && seenPieces.size < SEEN_PIECES_MAX)
+      seenPieces.set(name, [plain, from]);
   }
 }
 function distinctSearchableWords(text, countMax) {
   const words = new Set;
   const plain = text.length <= PIECE_LENGTH ? plainForm(text) : null;
-  for (const some of plain === null ? searchableWords(text) : [wordsBetween2(plain, 0, plain.length)])
+  for (const some of plain === null ? searchableWords(text, true) : [wordsBetween2(plain, 0, plain.length, null)])
     for (const word of some)
       if (words.add(word).size >= countMax)
         return [...words];
   return [...words];
 }
-function wordsBetween2(plain, from, to) {
+function wordsBetween2(plain, from, to, seen) {
   const values = [];
   const isAscii = ASCII2.test(plain);
+  if (seen !== null)
+    noteAllocated(SKIPPED_GARBAGE_BYTES * (to - from));
   let before = kindAt(plain, from - 1);
   let joined = "";
   let offset = 0;
@@ -39402,6 +40572,13 @@ function wordsBetween2(plain, from, to) {
       offset = 0;
     }
     const word = kind === "spaced" ? joined.slice(offset, offset + WORD_BYTES_MAX) : wordAt2(plain, at, beginsPart);
+    if (seen !== null && kind === "unspaced" && beginsPart) {
+      const end = endOfPart(plain, at, plain.length);
+      if (end <= to && plain[end] !== "+" && repeats(seen, ` ${plain.slice(at, end)}`))
+        at = end - 1;
+    }
+    if (seen !== null && repeats(seen, word))
+      continue;
     noteAllocated(WORD_GARBAGE_BYTES + 8 * word.length);
     if (isAscii) {
       values.push(`${TAGS.string}${word}\x00`);
@@ -39413,6 +40590,13 @@ function wordsBetween2(plain, from, to) {
       values.push(`${startOf4(word.replace(ARTICLE, ""))}\x00`);
   }
   return values;
+}
+function repeats(seen, text) {
+  if (seen.has(text))
+    return true;
+  if (seen.size < SEEN_WORDS_MAX)
+    seen.add(text);
+  return false;
 }
 function wordAt2(plain, start, beginsPart) {
   const isSpaced = kindAt(plain, start) === "spaced";
@@ -39457,7 +40641,9 @@ function kindAt(plain, at) {
   const code = at >= 0 && at < plain.length ? plain.charCodeAt(at) : 0;
   if (code < 3584)
     return code < 48 ? "gap" : "spaced";
-  return isAt2(UNSPACED, plain, isLowSurrogate(code) ? at - 1 : at) ? "unspaced" : "spaced";
+  const unit = isLowSurrogate(code) && at > 0 ? plain.charCodeAt(at - 1) : code;
+  UNSPACED_UNITS[unit] ||= isAt2(UNSPACED, String.fromCharCode(unit), 0) ? 1 : 2;
+  return UNSPACED_UNITS[unit] === 1 ? "unspaced" : "spaced";
 }
 function isAt2(pattern, plain, at) {
   pattern.lastIndex = at;
@@ -39877,7 +41063,7 @@ function auditStep(rows, index, { pass, from, visitsMax }) {
     if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES3 - 1)], key, entryKey, budget))
       fault("stale", key);
   };
-  const ranges = (pass === "entries" ? [headOf2(index.number)] : index.prefixes).map(rangeOfPrefix);
+  const ranges = (pass === "entries" ? [headOf3(index.number)] : index.prefixes).map(rangeOfPrefix);
   const walk = { space: pass === "entries" ? pass : "values", ranges, isReverse: false, from };
   const reached = walkStep(rows, walk, budget, pass === "entries" ? visitEntry : visitValue);
   return { counts, faultyKey, reached };
@@ -41200,7 +42386,7 @@ var kernel_default = {
 };
 
 // src/modules/search/vectors/kernel.ts
-var PAGE_BYTES6 = 65536;
+var PAGE_BYTES5 = 65536;
 var kernelModule = null;
 var exactKernel = null;
 var operands = new Float32Array(0);
@@ -41213,7 +42399,7 @@ function exactDistance(metric, a, b) {
   exactKernel ??= newKernel();
   const width = Math.ceil(a.byteLength / 8) * 2;
   if (operands.length < 2 * width) {
-    exactKernel.memory.grow(Math.ceil((2 * width - operands.length) * 4 / PAGE_BYTES6));
+    exactKernel.memory.grow(Math.ceil((2 * width - operands.length) * 4 / PAGE_BYTES5));
     operands = new Float32Array(exactKernel.memory.buffer);
     operandBytes = new Uint8Array(operands.buffer);
   }
@@ -41235,7 +42421,7 @@ var BATCH_SLOTS = 256;
 var DISTANCES_AT = BATCH_SLOTS * 4;
 var PROBE_AT = DISTANCES_AT + BATCH_SLOTS * 8;
 var HEADER_BYTES9 = 16;
-var MEMORY_BYTES_MAX = 2 ** 32 - PAGE_BYTES6;
+var MEMORY_BYTES_MAX = 2 ** 32 - PAGE_BYTES5;
 var SCALE_MIN = 2 ** -126;
 
 class QuantizedVectors {
@@ -41263,11 +42449,11 @@ class QuantizedVectors {
     return Math.floor((MEMORY_BYTES_MAX - this.#firstRow) / this.#rowBytes);
   }
   bytesFor(capacity) {
-    return Math.ceil(this.#rowAt(capacity) / PAGE_BYTES6) * PAGE_BYTES6;
+    return Math.ceil(this.#rowAt(capacity) / PAGE_BYTES5) * PAGE_BYTES5;
   }
   grow(capacity) {
     const { memory } = this.#kernel;
-    memory.grow((this.bytesFor(capacity) - memory.buffer.byteLength) / PAGE_BYTES6);
+    memory.grow((this.bytesFor(capacity) - memory.buffer.byteLength) / PAGE_BYTES5);
     const { buffer } = memory;
     this.slots = new Int32Array(buffer, 0, BATCH_SLOTS);
     this.distances = new Float64Array(buffer, DISTANCES_AT, BATCH_SLOTS);
@@ -42564,7 +43750,7 @@ var ENTRY2 = record({
 var PROVED = record({ head: HEAD3, entries: list(ENTRY2, 14) });
 
 // src/modules/integrity/shard/trie-slots.ts
-var NONE3 = 0;
+var NONE2 = 0;
 var WORDS2 = HASH_BYTES2 / 4;
 var LINKS = 3;
 var BRANCH_WORDS = LINKS + WORDS2;
@@ -42577,14 +43763,14 @@ class TrieSlots {
   pages = [];
   keyCount = 0;
   #unused = 1;
-  #freeLeaf = NONE3;
-  #freeBranch = NONE3;
+  #freeLeaf = NONE2;
+  #freeBranch = NONE2;
   #dropped = [];
   get byteCount() {
     return this.pages.length * PAGE_SLOTS * SLOT_BYTES2;
   }
   takeLeaf() {
-    while (this.#freeLeaf === NONE3)
+    while (this.#freeLeaf === NONE2)
       this.#refill();
     const leaf = this.#freeLeaf;
     this.#freeLeaf = this.pages[~leaf >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~leaf & IN_PAGE)];
@@ -42592,7 +43778,7 @@ class TrieSlots {
     return leaf;
   }
   takeBranch() {
-    while (this.#freeBranch === NONE3)
+    while (this.#freeBranch === NONE2)
       this.#refill();
     const branch = this.#freeBranch;
     this.#freeBranch = this.link(branch, 0);
@@ -42605,18 +43791,18 @@ class TrieSlots {
   }
   drop(root, keyCount) {
     this.keyCount -= keyCount;
-    if (root !== NONE3)
+    if (root !== NONE2)
       this.#dropped.push(root);
     if (this.keyCount > 0)
       return;
     this.pages.length = 0;
     this.#dropped.length = 0;
     this.#unused = 1;
-    this.#freeLeaf = NONE3;
-    this.#freeBranch = NONE3;
+    this.#freeLeaf = NONE2;
+    this.#freeBranch = NONE2;
   }
   touch(node) {
-    if (node === NONE3)
+    if (node === NONE2)
       return 0;
     return node > 0 ? this.link(node, 2) : this.pages[~node >>> PAGE_SHIFT].leaves[2 * WORDS2 * (~node & IN_PAGE)];
   }
@@ -42688,7 +43874,7 @@ class StateTrie {
   count = 0;
   staleCount = 0;
   #slots;
-  #root = NONE3;
+  #root = NONE2;
   #trailLength = 0;
   #nextPart = 0;
   #queues = new Map;
@@ -42696,7 +43882,7 @@ class StateTrie {
     this.#slots = slots;
   }
   get earliestExpiryMs() {
-    return this.#root === NONE3 ? NEVER2 : this.#slots.expiryOf(this.#root);
+    return this.#root === NONE2 ? NEVER2 : this.#slots.expiryOf(this.#root);
   }
   put(key, stored, expiryMs) {
     sha256(key, GIVEN_KEY);
@@ -42775,7 +43961,7 @@ class StateTrie {
   pathOf(key) {
     sha256(key, GIVEN_KEY);
     const nearest = this.#descend();
-    if (nearest === NONE3)
+    if (nearest === NONE2)
       return { path: [], neighbour: null };
     const difference = this.#firstDifference(nearest);
     const path = [];
@@ -42811,7 +43997,7 @@ class StateTrie {
     return node;
   }
   #firstDifference(leaf) {
-    if (leaf === NONE3)
+    if (leaf === NONE2)
       return 0;
     const { leaves } = this.#slots.pages[~leaf >>> PAGE_SHIFT];
     for (let i = 0;i < WORDS2; i++) {
@@ -42833,14 +44019,14 @@ class StateTrie {
     this.count -= 1;
   }
   #insert(leaf, depth) {
-    if (this.#root === NONE3) {
+    if (this.#root === NONE2) {
       this.#root = leaf;
       return;
     }
     while (this.#trailLength > 0 && this.#depthOf(TRAIL[this.#trailLength - 1]) > depth)
       this.#trailLength -= 1;
-    const parent = this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1];
-    const sibling = parent === NONE3 ? this.#root : this.#slots.link(parent, bitAt2(GIVEN, 0, this.#depthOf(parent)));
+    const parent = this.#trailLength === 0 ? NONE2 : TRAIL[this.#trailLength - 1];
+    const sibling = parent === NONE2 ? this.#root : this.#slots.link(parent, bitAt2(GIVEN, 0, this.#depthOf(parent)));
     const branch = this.#slots.takeBranch();
     const side = bitAt2(GIVEN, 0, depth);
     this.#slots.setLink(branch, side, leaf);
@@ -42854,12 +44040,12 @@ class StateTrie {
   #remove(leaf) {
     this.#freeLeaf(leaf);
     if (this.#trailLength === 0) {
-      this.#root = NONE3;
+      this.#root = NONE2;
       return;
     }
     const branch = TRAIL[--this.#trailLength];
     const sibling = this.#slots.link(branch, this.#slots.link(branch, 0) === leaf ? 1 : 0);
-    this.#replaceChild(this.#trailLength === 0 ? NONE3 : TRAIL[this.#trailLength - 1], branch, sibling);
+    this.#replaceChild(this.#trailLength === 0 ? NONE2 : TRAIL[this.#trailLength - 1], branch, sibling);
     if (this.#isStale(branch))
       this.staleCount -= 1;
     this.#slots.free(branch);
@@ -42869,7 +44055,7 @@ class StateTrie {
       this.#raiseExpiry();
   }
   #replaceChild(parent, child, replacement) {
-    if (parent === NONE3)
+    if (parent === NONE2)
       this.#root = replacement;
     else
       this.#slots.setLink(parent, this.#slots.link(parent, 0) === child ? 0 : 1, replacement);
@@ -42916,7 +44102,7 @@ class StateTrie {
     this.#hash(node, top);
   }
   #hash(node, top) {
-    if (node === NONE3)
+    if (node === NONE2)
       return copyHash(ZEROS3, 0, OUTPUT, 0);
     if (node < 0) {
       const { leaves } = this.#slots.pages[~node >>> PAGE_SHIFT];
@@ -43466,6 +44652,7 @@ var VISITS_MAX = 16384;
 var PAGE_BYTES_MAX5 = 256 * 1024;
 var SLOT_BITS2 = 7;
 var SAMPLE_KEYS = { min: 32, max: 512 };
+var NEAREST_SHARE = { ofSlots: 1 / 32, ofSample: 1 / 8 };
 var PAGE4 = new ByteWriter;
 
 class CacheTally {
@@ -43493,7 +44680,7 @@ class CacheTally {
     try {
       if (!store.find(bucket, keyBytes, keyStart, keyEnd, keyHash) || store.kind === VersionKind.tombstone)
         return;
-      old.byteCount = keyEnd - keyStart + valueBytesOf(store);
+      old.byteCount = keyEnd - keyStart + valueBytesOf2(store);
     } catch (cause) {
       if (!(cause instanceof EnvelopeError))
         throw cause;
@@ -43512,9 +44699,10 @@ class CacheTally {
     if ((keyHash & this.#mask) === 0)
       this.#sample.delete(keyHash >>> 0);
     if (kind !== VersionKind.tombstone)
-      this.#add(version, keyHash, keyEnd - keyStart + valueBytesOf(version));
+      this.#add(version, keyHash, keyEnd - keyStart + valueBytesOf2(version));
   }
-  report({ from, keysMax }, nowMs) {
+  report(read, nowMs) {
+    const { from, keysMax } = read;
     this.#nowMs = Math.max(this.#nowMs, nowMs);
     if (this.#uncounted !== null)
       this.#count(this.#uncounted);
@@ -43530,7 +44718,7 @@ class CacheTally {
     const isCounted = this.#uncounted === null;
     const pinned = this.onlyExpiring ? this.#lasting : { byteCount: 0, keyCount: 0 };
     const none = { sample: EMPTY_BYTES, keys: EMPTY_BYTES, next: from };
-    return { isCounted, size, pinned, ...isCounted && keysMax > 0 ? this.#page(from, keysMax) : none };
+    return { isCounted, size, pinned, ...isCounted && keysMax > 0 ? this.#page(read) : none };
   }
   #count(from) {
     this.isSpoiled = true;
@@ -43544,7 +44732,9 @@ class CacheTally {
     this.#uncounted = found.valid ? found.key.slice() : null;
     this.isSpoiled = false;
   }
-  #page(from, keysMax) {
+  #page({ from, keysMax, onlyNearest }) {
+    const sample = this.#encodeSample();
+    const isNearest = onlyNearest ? this.#nearestTest() : null;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
     const keys = PAGE4;
@@ -43555,6 +44745,8 @@ class CacheTally {
         break;
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found))
         continue;
+      if (isNearest !== null && !isNearest(found))
+        continue;
       keyCount += 1;
       keys.blob(found.key);
       keys.u32(found.stampHigh);
@@ -43562,7 +44754,29 @@ class CacheTally {
       keys.u32(found.valueBytes);
     }
     const next = found.valid ? found.key.slice() : null;
-    return { sample: this.#encodeSample(), keys: keys.written(), next };
+    return { sample, keys: keys.written(), next };
+  }
+  #nearestTest() {
+    const lastDueMs = this.#lastNearSlot();
+    const sampled = this.#sample.values().filter((version) => slotOf2(version) <= lastDueMs);
+    const expiries = Float64Array.from(sampled, ({ expiryMs }) => expiryMs).sort();
+    const lastExpiryMs = expiries[Math.floor(NEAREST_SHARE.ofSample * this.#sample.size)] ?? Infinity;
+    return (version) => version.expiryMs <= lastExpiryMs && slotOf2(version) <= lastDueMs;
+  }
+  #lastNearSlot() {
+    const wanted = { byteCount: 0, keyCount: 0 };
+    for (const { byteCount, keyCount } of this.#slots.values()) {
+      wanted.byteCount += NEAREST_SHARE.ofSlots * byteCount;
+      wanted.keyCount += NEAREST_SHARE.ofSlots * keyCount;
+    }
+    for (const dueMs of Float64Array.from(this.#slots.keys()).sort()) {
+      const { byteCount, keyCount } = this.#slots.get(dueMs);
+      wanted.byteCount -= byteCount;
+      wanted.keyCount -= keyCount;
+      if (wanted.byteCount < 0 || wanted.keyCount < 0)
+        return dueMs;
+    }
+    return Infinity;
   }
   #encodeSample() {
     const sample = new ByteWriter(SAMPLE_KEYS.max * SAMPLED_KEY_BYTES);
@@ -43611,7 +44825,7 @@ function slotOf2({ stampHigh, stampLow, expiryMs }) {
   const widthMs = 2 ** Math.max(0, Math.floor(Math.log2(lifeMs)) - SLOT_BITS2);
   return Math.floor(expiryMs / widthMs) * widthMs;
 }
-function valueBytesOf(version) {
+function valueBytesOf2(version) {
   const { kind, valueStart, valueEnd } = version;
   return isCollection(kind) ? collectionBytes(version.valueBytes, valueStart) : valueEnd - valueStart;
 }
