@@ -4905,7 +4905,7 @@ var STATS = record({
   deadBytes: u64,
   snapshotHeldBytes: u64,
   historyHeldBytes: u64,
-  quorumHeldBytes: u64,
+  purgeHeldBytes: u64,
   skippedKeys: u64,
   writeDelayMicros: u64,
   stallCount: u64,
@@ -6874,7 +6874,7 @@ var STORAGE_FIGURES = [
   "deadBytes",
   "snapshotHeldBytes",
   "historyHeldBytes",
-  "quorumHeldBytes",
+  "purgeHeldBytes",
   "writeDelayMicros",
   "stallCount",
   "bloomChecks",
@@ -7046,7 +7046,7 @@ function shownDead(dead, { tableBytes, valueFileBytes, valueBytesLive }) {
     deadBytes: shown(dead.deadBytes) + Math.max(0, valueFileBytes - valueBytesLive),
     snapshotHeldBytes: shown(dead.snapshotHeldBytes),
     historyHeldBytes: shown(dead.historyHeldBytes),
-    quorumHeldBytes: shown(dead.quorumHeldBytes)
+    purgeHeldBytes: shown(dead.purgeHeldBytes)
   };
 }
 function statsOf(parts, appliedIndex, dead) {
@@ -11090,7 +11090,7 @@ var EARLY_FLUSH = { factor: 2, bytesMin: 64 * 1024, busyShare: 1 / 8 };
 var SKIP_BYTES = 64;
 var FLUSH_BYTES = 8 * 1024 * 1024;
 var STOP_TABLES_MAX = 32;
-var NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, quorumHeldBytes: 0 };
+var NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, purgeHeldBytes: 0 };
 
 class Reclaimer {
   figures = NO_DEAD_BYTES;
@@ -11260,7 +11260,7 @@ class Survey {
           this.nextExpiryMs = ms;
       if (probe.quorumEndMs > nowMs || fateOf(probe, withoutHolds) !== "keep")
         continue;
-      figures.quorumHeldBytes += probe.byteCount;
+      figures.purgeHeldBytes += probe.byteCount;
       figures.deadBytes += probe.byteCount;
     }
     const tally = (outlook) => new DeadTally().add(table, probes, outlook);

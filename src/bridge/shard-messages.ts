@@ -113,7 +113,7 @@ export const STATS = record({
   deadBytes: u64,
   snapshotHeldBytes: u64,
   historyHeldBytes: u64,
-  quorumHeldBytes: u64,
+  purgeHeldBytes: u64,
   /** Deleted and expired keys that scans have passed one by one. */
   skippedKeys: u64,
   writeDelayMicros: u64,

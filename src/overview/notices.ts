@@ -28,8 +28,8 @@ const HOLDS = [
     "The space returns when the period of the history has passed. To free it sooner, shorten the period.",
   ],
   [
-    "quorumHeldBytes",
-    "the delay of quorum buckets",
+    "purgeHeldBytes",
+    "the purge delay of quorum buckets",
     "The space returns a day after a sweep has reached every owner. Start or remove members that are down.",
   ],
 ] as const;

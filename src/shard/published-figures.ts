@@ -100,7 +100,7 @@ function shownDead(dead: DeadFigures, { tableBytes, valueFileBytes, valueBytesLi
     deadBytes: shown(dead.deadBytes) + Math.max(0, valueFileBytes - valueBytesLive),
     snapshotHeldBytes: shown(dead.snapshotHeldBytes),
     historyHeldBytes: shown(dead.historyHeldBytes),
-    quorumHeldBytes: shown(dead.quorumHeldBytes),
+    purgeHeldBytes: shown(dead.purgeHeldBytes),
   };
 }
 

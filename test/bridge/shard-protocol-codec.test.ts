@@ -230,7 +230,7 @@ const stats: fc.Arbitrary<ShardStats> = fc.record({
   deadBytes: safe,
   snapshotHeldBytes: safe,
   historyHeldBytes: safe,
-  quorumHeldBytes: safe,
+  purgeHeldBytes: safe,
   skippedKeys: safe,
   writeDelayMicros: safe,
   stallCount: safe,

@@ -63,9 +63,9 @@ test("the expired values of a quorum bucket count as held", async () => {
   await using node = await observed();
   await node.db.buckets.create("carts", { consistency: "quorum" });
   await node.fill("carts", { ttlMs: 240_000 });
-  expect(await node.figure("quorum_held_bytes")).toBe(0);
+  expect(await node.figure("purge_held_bytes")).toBe(0);
   node.time.pass(240_000);
-  await node.awaitFigure("quorum_held_bytes", (bytes) => bytes > 0.9 * DATA_BYTES);
+  await node.awaitFigure("purge_held_bytes", (bytes) => bytes > 0.9 * DATA_BYTES);
 });
 
 test("polls skip the finished jobs of a queue only once", async () => {

@@ -163,7 +163,7 @@ function withWait(figures, ranMs: number, waitedMs: number) {
   return figures;
 }
 
-test.each(["snapshot", "history", "quorum"])(
+test.each(["snapshot", "history", "purge"])(
   "much space that is held (%s) gives a notice, and changes no check",
   (holder) => {
     const now = figuresAt(1000);

@@ -259,7 +259,7 @@ export const STORAGE_FIGURES = [
   "deadBytes",
   "snapshotHeldBytes",
   "historyHeldBytes",
-  "quorumHeldBytes",
+  "purgeHeldBytes",
   "writeDelayMicros",
   "stallCount",
   "bloomChecks",

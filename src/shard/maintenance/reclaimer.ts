@@ -49,7 +49,7 @@ const FLUSH_BYTES = 8 * 1024 * 1024;
 const STOP_TABLES_MAX = 32;
 
 /** Estimates for tables and the values to which they point. The dead bytes include the held ones. */
-const NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, quorumHeldBytes: 0 };
+const NO_DEAD_BYTES = { deadBytes: 0, snapshotHeldBytes: 0, historyHeldBytes: 0, purgeHeldBytes: 0 };
 export type DeadFigures = Readonly<typeof NO_DEAD_BYTES>;
 
 interface ReclaimerParts {
@@ -244,7 +244,7 @@ class Survey {
       for (const ms of [probe.expiryMs, probe.quorumEndMs])
         if (ms > nowMs && ms < this.nextExpiryMs) this.nextExpiryMs = ms;
       if (probe.quorumEndMs > nowMs || fateOf(probe, withoutHolds) !== "keep") continue;
-      figures.quorumHeldBytes += probe.byteCount;
+      figures.purgeHeldBytes += probe.byteCount;
       figures.deadBytes += probe.byteCount;
     }
     const tally = (outlook: Outlook): DeadTally => new DeadTally().add(table, probes, outlook);
