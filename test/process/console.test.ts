@@ -94,9 +94,13 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
   });
 
   test("updates move nothing and keep no memory", async () => {
-    await page.evaluate(() => {
+    await page.evaluate(async () => {
+      const top = document.querySelector("main .card");
       window.shifts = [];
-      window.topHeights = new Set([document.querySelector("main .card").clientHeight]);
+      window.topHeights = new Set([top.clientHeight]);
+      // Shifts are reported late. So the height is noted in each frame, and an earlier change is painted first.
+      new ResizeObserver(() => window.topHeights.add(top.clientHeight)).observe(top);
+      for (let frame = 0; frame < 2; frame++) await new Promise(requestAnimationFrame);
       window.observer = new PerformanceObserver((list) => {
         // A finding at the top of the page may come or go. Digits of a figure may move within their cell.
         window.topHeights.add(document.querySelector("main .card").clientHeight);
