@@ -1,7 +1,10 @@
-/** The compiled program in an empty folder, without node_modules: a node with threads, a cluster, the command line. */
+/**
+ * The compiled program in an empty folder, without node_modules: a node with threads, a cluster, the command line.
+ * The test builds the program, unless `EDB_PROGRAM` names one that has its licences beside it.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { connect } from "../../src/client.ts";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { expectExamplesToRun } from "./examples.ts";
@@ -9,13 +12,15 @@ import { expectCommandsToWork } from "./features.ts";
 import { link, removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
 
 const ENVIRONMENT = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
+const GIVEN = process.env["EDB_PROGRAM"];
+const BUILT = resolve(ROOT, GIVEN || "dist/envelopedb");
 const running = [];
 let folder;
 
 beforeAll(() => {
-  succeed([process.execPath, "run", "build"], ROOT);
+  if (!GIVEN) succeed([process.execPath, "run", "build"], ROOT);
   folder = temporaryProject();
-  copyFileSync(join(ROOT, "dist/envelopedb"), join(folder, "envelopedb"));
+  copyFileSync(BUILT, join(folder, "envelopedb"));
 });
 
 afterAll(async () => {
@@ -80,7 +85,7 @@ test("a cluster says how it is reached from there, and serves the examples", asy
 
 test("it has the libraries of all commands, and their licences are beside it", async () => {
   await expectCommandsToWork([join(folder, "envelopedb")], temporaryProject());
-  const licences = readFileSync(join(ROOT, "dist/envelopedb.LICENSES"), "utf8");
+  const licences = readFileSync(`${BUILT}.LICENSES`, "utf8");
   for (const name of ["ink", "pino", "preact", "uplot", "@connectrpc/connect"])
     expect(licences).toContain(`\n${name} `);
 });
