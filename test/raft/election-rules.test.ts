@@ -1,7 +1,4 @@
-/**
- * The rules of terms, votes and silence. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of terms, votes and silence. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import { logIndex, type NodeId, type Term, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
@@ -9,19 +6,19 @@ import { append, leader, member, replies, tell, work } from "./support/hand-fed.
 import { Durable, Member } from "./support/member.ts";
 
 describe("elections", () => {
-  test("1: two leaders in one term stop the process", () => {
+  test("election safety: two leaders in one term stop the process", () => {
     const one = leader(3);
     expect(() => tell(one, append(one.raft.term, [0, 0], []))).toThrow("one leader a term");
   });
 
-  test("6: a vote leaves only when it is on disk", () => {
+  test("durable vote: a vote leaves only when it is on disk", () => {
     const voter = member(3);
     expect(tell(voter, { type: "vote", term: 1, lastIndex: 0, lastTerm: 0 })).toEqual([]);
     voter.persist();
     expect(work(voter).messages).toMatchObject([{ type: "voteReply", to: 2, granted: true }]);
   });
 
-  test("6: a candidate asks, and counts itself, only when its vote is on disk", () => {
+  test("durable vote: a candidate asks, and counts itself, only when its vote is on disk", () => {
     const candidate = member(1);
     candidate.raft.campaign();
     expect(work(candidate).hardState).toEqual({ term: 1 as Term, vote: 1 as NodeId });
@@ -30,7 +27,7 @@ describe("elections", () => {
     expect(candidate.raft.role).toBe("leader");
   });
 
-  test("6: a report of an older hard state releases nothing", () => {
+  test("durable vote: a report of an older hard state releases nothing", () => {
     const voter = member(3);
     tell(voter, { type: "voteReply", term: 5, granted: false });
     tell(voter, { type: "vote", term: 5, lastIndex: 0, lastTerm: 0 });
@@ -40,7 +37,7 @@ describe("elections", () => {
     expect(work(voter).messages).toMatchObject([{ type: "voteReply", granted: true }]);
   });
 
-  test("8: stepping down saves the new term", () => {
+  test("durable term: stepping down saves the new term", () => {
     const one = leader(3);
     one.raft.step({ type: "heartbeatReply", from: 2, to: 1, term: 9, readRound: 0, lastIndex: 0 } as never);
     const ready = work(one);
@@ -49,7 +46,7 @@ describe("elections", () => {
     expect(one.raft.role).toBe("follower");
   });
 
-  test("17: a vote counts once, however often it arrives", () => {
+  test("one vote a term: a vote counts once, however often it arrives", () => {
     const candidate = member(5, {}, { preVote: false });
     candidate.raft.campaign();
     candidate.collect();
@@ -60,7 +57,7 @@ describe("elections", () => {
     expect(candidate.raft.role).toBe("leader");
   });
 
-  test("17: a voter votes once a term, and again for the same candidate", () => {
+  test("one vote a term: a voter votes once a term, and again for the same candidate", () => {
     const voter = member(3, { term: 4, vote: 2 });
     expect(tell(voter, { type: "vote", from: 3, term: 4, lastIndex: 9, lastTerm: 3 })).toMatchObject([
       { granted: false },
@@ -70,7 +67,7 @@ describe("elections", () => {
     ]);
   });
 
-  test("18: a vote needs a log with everything the voter has", () => {
+  test("election restriction: a vote needs a log with everything the voter has", () => {
     const cases = [
       { lastIndex: 2, lastTerm: 3, granted: false },
       { lastIndex: 9, lastTerm: 2, granted: false },
@@ -87,7 +84,7 @@ describe("elections", () => {
     }
   });
 
-  test("19: a refused vote does not delay the voter's own campaign", () => {
+  test("election liveness: a refused vote does not delay the voter's own campaign", () => {
     const ticksToCampaign = (disturbed: boolean): number => {
       const voter = member(3, { term: 2, log: [2, 2] });
       for (let ticks = 1; ticks < 40; ticks++) {
@@ -101,7 +98,7 @@ describe("elections", () => {
     expect(ticksToCampaign(true)).toBe(ticksToCampaign(false));
   });
 
-  test("20: a pre-vote raises no term, neither the asker's nor the voter's", () => {
+  test("pre-vote: a pre-vote raises no term, neither the asker's nor the voter's", () => {
     const one = member(3, { term: 4 });
     expect(tell(one, { type: "preVote", term: 5, lastIndex: 0, lastTerm: 0 })).toMatchObject([
       { granted: true, term: 5 },
@@ -113,7 +110,7 @@ describe("elections", () => {
     expect(one.raft.term as number).toBe(4);
   });
 
-  test("22: who hears a leader is not drawn into a higher term by a candidate", () => {
+  test("no disruption: who hears a leader is not drawn into a higher term by a candidate", () => {
     const follower = member(3, { term: 1 });
     tell(follower, append(1, [0, 0], []));
     expect(tell(follower, { type: "vote", from: 3, term: 7, lastIndex: 9, lastTerm: 6 })).toEqual([]);
@@ -123,14 +120,14 @@ describe("elections", () => {
     expect(follower.raft.term as number).toBe(7);
   });
 
-  test("22: a stranger's answer and a misaddressed message are ignored", () => {
+  test("no disruption: a stranger's answer and a misaddressed message are ignored", () => {
     const one = member(3);
     expect(tell(one, { type: "voteReply", from: 9, term: 7, granted: false })).toEqual([]);
     expect(tell(one, { type: "vote", to: 3, term: 7, lastIndex: 9, lastTerm: 6 })).toEqual([]);
     expect(one.raft.term as number).toBe(0);
   });
 
-  test("21: a leader that hears from no quorum steps down, one that does stays", () => {
+  test("check quorum: a leader that hears from no quorum steps down, one that does stays", () => {
     const lonely = leader(3);
     const busy = leader(3);
     for (let i = 0; i < 40; i++) {
@@ -167,7 +164,7 @@ describe("elections", () => {
     expect(candidate.raft.term as number).toBe(1);
   });
 
-  test("45: a member with damage does not campaign, not even when it is asked to, but votes", () => {
+  test("damaged member: a member with damage does not campaign, not even when it is asked to, but votes", () => {
     const damaged = member(3, { term: 1 });
     damaged.raft.restrain({ mayCampaign: false, mayVote: true });
     for (let ticks = 0; ticks < 60; ticks++) damaged.raft.tick();
@@ -184,7 +181,7 @@ describe("elections", () => {
     expect(damaged.raft.role).toBe("follower");
   });
 
-  test("45: one that is not sure of its log's end does not vote either, nor for itself", () => {
+  test("damaged member: one that is not sure of its log's end does not vote either, nor for itself", () => {
     const unsure = member(3, { term: 1 });
     unsure.raft.restrain({ mayCampaign: true, mayVote: false });
     expect(tell(unsure, { type: "preVote", term: 2, lastIndex: 0, lastTerm: 0 })).toMatchObject([{ granted: false }]);
@@ -195,7 +192,7 @@ describe("elections", () => {
     expect([unsure.raft.role, unsure.raft.vote as number]).toEqual(["follower", 0]);
   });
 
-  test("45: one that has lost the end of its log votes by where it ended", () => {
+  test("damaged member: one that has lost the end of its log votes by where it ended", () => {
     const poorer = member(3, { term: 7, log: [1, 1] });
     const lostEnd = { lastIndex: logIndex(6), lastTerm: term(5) };
     poorer.raft.restrain({ mayCampaign: false, mayVote: true, lostEnd });
@@ -207,7 +204,7 @@ describe("elections", () => {
     expect(asks(3, 6)).toMatchObject([{ granted: true }]);
   });
 
-  test("45: a leader that finds damage goes on leading", () => {
+  test("damaged member: a leader that finds damage goes on leading", () => {
     const one = leader(3);
     one.raft.restrain({ mayCampaign: false, mayVote: true });
     expect(one.raft.role).toBe("leader");

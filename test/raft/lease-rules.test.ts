@@ -1,7 +1,4 @@
-/**
- * The rules of leases. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of leases. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId } from "../../src/core/ids.ts";
 import { accepted, append, leader, member, replies, tell, work } from "./support/hand-fed.ts";
@@ -23,7 +20,7 @@ function answer(one: Member, round: number, from = 2): void {
 }
 
 describe("leases", () => {
-  test("26: a lease runs from the sending of a round that a majority has answered, not from the answer", () => {
+  test("lease safety: a lease runs from the sending of a round that a majority has answered, not from the answer", () => {
     const one = leader(3, {}, LEASE);
     tell(one, accepted(1, 1));
     const round = beat(one, 1000);
@@ -35,7 +32,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1100)).toBeNull();
   });
 
-  test("26: it takes a majority", () => {
+  test("lease safety: it takes a majority", () => {
     const one = leader(5, {}, LEASE);
     tell(one, accepted(1, 1));
     tell(one, accepted(1, 1, 3));
@@ -48,7 +45,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1000)).toBe(1 as LogIndex);
   });
 
-  test("26: an answer to an older round does not renew it", () => {
+  test("lease safety: an answer to an older round does not renew it", () => {
     const one = leader(3, {}, LEASE);
     tell(one, accepted(1, 1));
     const first = beat(one, 1000);
@@ -58,7 +55,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1100)).toBeNull();
   });
 
-  test("23: no lease before a commit in the term", () => {
+  test("confirmed leadership: no lease before a commit in the term", () => {
     const one = leader(3, { term: 1, log: [1, 1], commit: 2 }, LEASE);
     answer(one, beat(one, 1000));
     expect(one.raft.leaseIndex(1000)).toBeNull();
@@ -66,7 +63,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1000)).toBe(3 as LogIndex);
   });
 
-  test("26: whoever begins to hand over has no lease any more in that term", () => {
+  test("lease safety: whoever begins to hand over has no lease any more in that term", () => {
     const one = leader(3, {}, LEASE);
     tell(one, accepted(1, 1));
     answer(one, beat(one, 1000));
@@ -83,7 +80,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1010)).toBeNull();
   });
 
-  test("26: a transfer that is off before the successor was told costs the lease nothing", () => {
+  test("lease safety: a transfer that is off before the successor was told costs the lease nothing", () => {
     const one = leader(3, {}, LEASE);
     tell(one, accepted(1, 1));
     one.raft.transferLeadership(3 as NodeId);
@@ -95,7 +92,7 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1010)).toBe(1 as LogIndex);
   });
 
-  test("26: a leader that steps down has none, and a group without leases never", () => {
+  test("lease safety: a leader that steps down has none, and a group without leases never", () => {
     const one = leader(3, {}, LEASE);
     tell(one, accepted(1, 1));
     answer(one, beat(one, 1000));
@@ -107,7 +104,7 @@ describe("leases", () => {
     expect(other.raft.leaseIndex(1000)).toBeNull();
   });
 
-  test("26: a promise binds its maker, too", () => {
+  test("lease safety: a promise binds its maker, too", () => {
     const voter = member(3, { term: 1 }, LEASE);
     tell(voter, append(1, [0, 0], []));
     voter.raft.campaign();

@@ -1,7 +1,4 @@
-/**
- * The rules of configurations. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of configurations. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId, Term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
@@ -32,7 +29,7 @@ function stranger(): Member {
 }
 
 describe("membership", () => {
-  test("30: nothing changes before an entry of the leader's term is committed", () => {
+  test("membership safety: nothing changes before an entry of the leader's term is committed", () => {
     const one = leader(3, { term: 1, log: [1, 1], commit: 2 });
     expect(change(one, [1, 2, 3, 4])).toBe("notReady");
     tell(one, accepted(2, 2));
@@ -42,7 +39,7 @@ describe("membership", () => {
     expect(change(member(3), [1, 2])).toBe("notLeader");
   });
 
-  test("31: one change at a time, from its append to its commit", () => {
+  test("single change: one change at a time, from its append to its commit", () => {
     const one = settledLeader();
     expect(change(one, [1, 2, 3, 4])).toBe("2@1");
     expect(change(one, [1, 2, 3])).toBe("pending");
@@ -54,7 +51,7 @@ describe("membership", () => {
     expect(change(one, [1, 2, 3])).toBe("3@1");
   });
 
-  test("31: a change is of one voter, leaves one, and names nobody twice; learners change as they please", () => {
+  test("single change: a change is of one voter, leaves one, and names nobody twice; learners change as they please", () => {
     const one = settledLeader();
     for (const [ids, learners] of [
       [[1, 2, 3, 4, 5], []],
@@ -69,7 +66,7 @@ describe("membership", () => {
     expect(change(one, [1, 2], [3, 4, 5])).toBe("2@1");
   });
 
-  test("32: a configuration counts from append, for the leader that appends it and for the follower", () => {
+  test("latest configuration: a configuration counts from append, for the leader that appends it and for the follower", () => {
     const one = settledLeader();
     change(one, [1, 2, 3, 4]);
     one.collect();
@@ -82,7 +79,7 @@ describe("membership", () => {
     expect(voters(follower)).toEqual([1, 2, 3, 4]);
   });
 
-  test("32: and is rolled back with its entry, in the middle of the log and through several", () => {
+  test("latest configuration: and is rolled back with its entry, in the middle of the log and through several", () => {
     const follower = member(3, { term: 1 });
     tell(follower, append(1, [0, 0], [entry(1, 1), changeEntry(2, 1, [1, 2, 3, 4]), entry(3, 1)]));
     tell(follower, append(1, [3, 1], [changeEntry(4, 1, [1, 2, 3, 4, 5])]));
@@ -93,14 +90,14 @@ describe("membership", () => {
     expect(voters(follower)).toEqual([1, 2, 3]);
   });
 
-  test("32: a restart finds the configuration of the log's end", () => {
+  test("latest configuration: a restart finds the configuration of the log's end", () => {
     const durable = new Durable();
     durable.entries = [entry(1, 1), changeEntry(2, 1, [1, 2]), entry(3, 1), changeEntry(4, 1, [1, 2, 3], [4])];
     const again = new Member(1, [1], {}, durable, new Random(1));
     expect([voters(again), again.raft.configuration.learners.map(Number)]).toEqual([[1, 2, 3], [4]]);
   });
 
-  test("34: learners get everything and count for nothing: commits, reads, the quorum of a leader", () => {
+  test("learners: learners get everything and count for nothing: commits, reads, the quorum of a leader", () => {
     const one = settledLeader();
     change(one, [1, 2, 3], [4, 5, 6]);
     const sent = replies(work(one).messages, "append");
@@ -128,7 +125,7 @@ describe("membership", () => {
     expect(one.raft.role).toBe("follower");
   });
 
-  test("34: a learner does not campaign, but votes for whoever asks: it may be a voter by then", () => {
+  test("learners: a learner does not campaign, but votes for whoever asks: it may be a voter by then", () => {
     const learner = member(3, { term: 1 });
     tell(learner, append(1, [0, 0], [changeEntry(1, 1, [2, 3], [1])], 1));
     learner.persist();
@@ -143,7 +140,7 @@ describe("membership", () => {
     expect(learner.raft.role).toBe("follower");
   });
 
-  test("34: a vote of a learner or a stranger counts for nothing", () => {
+  test("learners: a vote of a learner or a stranger counts for nothing", () => {
     const durable = new Durable();
     durable.entries = [changeEntry(1, 1, [1, 2, 3], [4])];
     const candidate = new Member(1, [1], { preVote: false }, durable, new Random(1));
@@ -156,7 +153,7 @@ describe("membership", () => {
     expect(candidate.raft.role).toBe("leader");
   });
 
-  test("35: a removed leader leads until that is committed, without its own vote, and steps down then", () => {
+  test("leader removal: a removed leader leads until that is committed, without its own vote, and steps down then", () => {
     const one = settledLeader();
     change(one, [2, 3]);
     one.collect();
@@ -172,7 +169,7 @@ describe("membership", () => {
     expect(one.raft.role).toBe("follower");
   });
 
-  test("35: who may be the only one with the entry that removes it still campaigns, until it knows it committed", () => {
+  test("leader removal: who may be the only one with the entry that removes it still campaigns, until it knows it committed", () => {
     const durable = new Durable();
     durable.term = 1;
     durable.entries = [entry(1, 1), changeEntry(2, 1, [2])];
@@ -191,7 +188,7 @@ describe("membership", () => {
     expect([removed.raft.role, removed.raft.commitIndex as number]).toEqual(["follower", 3]);
   });
 
-  test("22: who is in no configuration never campaigns, and takes entries, votes and news from anybody", () => {
+  test("no disruption: who is in no configuration never campaigns, and takes entries, votes and news from anybody", () => {
     const one = stranger();
     for (let ticks = 0; ticks < 40; ticks++) one.raft.tick();
     one.raft.campaign();
@@ -205,7 +202,7 @@ describe("membership", () => {
     expect([one.raft.commitIndex as number, voters(one)]).toEqual([2, [7]]);
   });
 
-  test("22: a removed voter is asked nothing, and its answers do not disturb", () => {
+  test("no disruption: a removed voter is asked nothing, and its answers do not disturb", () => {
     const one = settledLeader();
     change(one, [1, 2]);
     expect(replies(work(one).messages, "append").map(({ to }) => to as number)).toEqual([2]);
@@ -256,7 +253,7 @@ describe("membership", () => {
     expect(beats).toMatchObject([{ commitIndex: 0 }]);
   });
 
-  test("26: a lease does not outlive the voters whose promises it was made of", () => {
+  test("lease safety: a lease does not outlive the voters whose promises it was made of", () => {
     const one = leader(3, {}, { leaseMs: 100 });
     tell(one, accepted(1, 1));
     for (let ticks = 0; ticks < 3; ticks++) one.raft.tick();
@@ -311,7 +308,7 @@ describe("membership", () => {
     expect(one.raft.commitIndex as number).toBe(2);
   });
 
-  test("25: reads that wait for others when a leader becomes the only voter wait no longer", () => {
+  test("pending reads: reads that wait for others when a leader becomes the only voter wait no longer", () => {
     const one = leader(2);
     tell(one, accepted(1, 1));
     one.raft.readIndex(4);
@@ -360,7 +357,7 @@ describe("a member that was removed", () => {
     isTransfer: true,
   });
 
-  test("46: has nothing then, and neither votes nor campaigns, though it once could, in another life neither", () => {
+  test("discarded log: has nothing then, and neither votes nor campaigns, though it once could, in another life neither", () => {
     const one = partedAt(7, 3);
     one.restart();
     expect([one.raft.lastIndex, one.raft.commitIndex, one.raft.term].map(Number)).toEqual([0, 0, 3]);
@@ -377,7 +374,7 @@ describe("a member that was removed", () => {
     expect(one.raft.role).toBe("follower");
   });
 
-  test("46: votes again once its log has everything that it has ever acknowledged", () => {
+  test("discarded log: votes again once its log has everything that it has ever acknowledged", () => {
     const one = partedAt(7, 3);
     const entries = [1, 1, 2, 2, 3, 3].map((term, i) => entry(i + 1, term));
     tell(one, append(4, [0, 0], entries));

@@ -1,6 +1,7 @@
 /**
  * With any faults of network, disks and processes, Raft's invariants hold after every single step, and without faults there is
- * progress. The judge checks numbers 1–5, 11 and 14 of the project's list of Raft properties (docs), and 6, 7, 10, 23, 26, 32.
+ * progress. The judge checks the five safety properties of Figure 3 in the Raft paper, the commit rule, a monotonic
+ * commit index, durable votes and acknowledgements, reads by round and by lease, and the use of the latest configuration.
  */
 import { describe, expect, test } from "bun:test";
 import type { RaftOptions } from "../../src/raft/ready.ts";

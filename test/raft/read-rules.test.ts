@@ -1,7 +1,4 @@
-/**
- * The rules of linearizable reads. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of linearizable reads. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId } from "../../src/core/ids.ts";
 import { accepted, leader, member, replies, tell, work } from "./support/hand-fed.ts";
@@ -11,7 +8,7 @@ describe("reads", () => {
   const answer = (round: number, from = 2) =>
     ({ type: "heartbeatReply", from, to: 1, term: 1, readRound: round, lastIndex: 0 }) as const;
 
-  test("23: no read index before a commit in the term", () => {
+  test("confirmed leadership: no read index before a commit in the term", () => {
     const one = leader(3);
     expect(one.raft.readIndex(1)).toBe("notReady");
     tell(one, accepted(1, 1));
@@ -19,7 +16,7 @@ describe("reads", () => {
     expect(member(3).raft.readIndex(1)).toBe("notLeader");
   });
 
-  test("23: only a round sent after the question confirms it", () => {
+  test("confirmed leadership: only a round sent after the question confirms it", () => {
     const one = leader(3);
     tell(one, accepted(1, 1));
     one.raft.readIndex(7);
@@ -36,7 +33,7 @@ describe("reads", () => {
     ]);
   });
 
-  test("23: a new leader does not count the rounds of the one before", () => {
+  test("confirmed leadership: a new leader does not count the rounds of the one before", () => {
     const follower = member(3, { term: 1 });
     tell(follower, { type: "heartbeat", term: 1, commitIndex: 0, readRound: 50, releaseIndex: 1 });
     tell(follower, { type: "heartbeat", from: 3, term: 2, commitIndex: 0, readRound: 3, releaseIndex: 1 });
@@ -44,7 +41,7 @@ describe("reads", () => {
     expect(work(follower).messages).toMatchObject([{ term: 2, readRound: 3 }]);
   });
 
-  test("24: a read's index is never below what was committed when it was asked", () => {
+  test("read index: a read's index is never below what was committed when it was asked", () => {
     const one = leader(3);
     tell(one, accepted(1, 1));
     proposal(one, "a");
@@ -57,7 +54,7 @@ describe("reads", () => {
     expect(work(one).readStates).toEqual([{ context: 1, index: 2 as LogIndex }]);
   });
 
-  test("25: reads pending when the leadership ends fail", () => {
+  test("pending reads: reads pending when the leadership ends fail", () => {
     const one = leader(3);
     tell(one, accepted(1, 1));
     one.raft.readIndex(1);
@@ -68,7 +65,7 @@ describe("reads", () => {
     expect(one.raft.readIndex(3)).toBe("notLeader");
   });
 
-  test("25: and are named in Ready", () => {
+  test("pending reads: and are named in Ready", () => {
     const one = leader(3);
     tell(one, accepted(1, 1));
     one.raft.readIndex(1);

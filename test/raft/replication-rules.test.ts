@@ -1,7 +1,4 @@
-/**
- * The rules of log and commit, and the limits. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of log and commit, and the limits. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex } from "../../src/core/ids.ts";
 import type { Append, RaftMessage } from "../../src/raft/messages.ts";
@@ -9,14 +6,14 @@ import { accepted, append, entry, leader, member, replies, tell, terms, work } f
 import { proposal } from "./support/member.ts";
 
 describe("replication", () => {
-  test("2: a leader only appends: what a leader of an older term sends leaves its log alone", () => {
+  test("leader append-only: a leader only appends: what a leader of an older term sends leaves its log alone", () => {
     const one = leader(3, { term: 2, log: [1, 2, 2] });
     const before = terms(one);
     expect(tell(one, append(2, [1, 1], [entry(2, 1)]))).toMatchObject([{ type: "heartbeatReply", term: 3 }]);
     expect([one.raft.role, terms(one)]).toEqual(["leader", before]);
   });
 
-  test("4: whoever lacks a committed entry finds no majority among those who have it", () => {
+  test("leader completeness: whoever lacks a committed entry finds no majority among those who have it", () => {
     // 2@2 is on the disks of two voters of three, and committed; the third knows of nothing.
     const votes = [member(3, { term: 2, log: [1, 2], commit: 2 }), member(3, { term: 2, log: [1, 2] })].map((voter) => {
       for (let ticks = 0; ticks < 10; ticks++) voter.raft.tick();
@@ -29,7 +26,7 @@ describe("replication", () => {
     for (const messages of votes) expect(replies(messages, "voteReply")).toMatchObject([{ granted: false }]);
   });
 
-  test("3: an append behind an unknown entry is refused with a place to look", () => {
+  test("log matching: an append behind an unknown entry is refused with a place to look", () => {
     const follower = member(3, { term: 3, log: [1, 1, 2, 2] });
     expect(tell(follower, append(3, [9, 3], []))).toMatchObject([
       { rejected: true, matchIndex: 9, hintIndex: 4, hintTerm: 2 },
@@ -68,7 +65,7 @@ describe("replication", () => {
     expect(terms(follower)).toEqual([1, 1, 1, 2, 3, 3, 3]);
   });
 
-  test("7: what is not on disk is not acknowledged", () => {
+  test("durable acknowledgement: what is not on disk is not acknowledged", () => {
     const follower = member(3, { term: 1, log: [1] });
     expect(tell(follower, append(1, [1, 1], [entry(2, 1)]))).toMatchObject([{ matchIndex: 1, hintIndex: 2 }]);
     expect(tell(follower, append(1, [2, 1], [entry(3, 1)]))).toEqual([]);
@@ -78,7 +75,7 @@ describe("replication", () => {
     expect(work(follower).messages).toMatchObject([{ matchIndex: 3 }]);
   });
 
-  test("12: a follower commits no further than the last entry the leader has just confirmed", () => {
+  test("commit rule: a follower commits no further than the last entry the leader has just confirmed", () => {
     const follower = member(3, { term: 2, log: [1, 1, 1, 2] });
     tell(follower, append(3, [2, 1], [], 4));
     expect(follower.raft.commitIndex as number).toBe(2);
@@ -100,7 +97,7 @@ describe("replication", () => {
     expect(late.commitIndex as number).toBe(4);
   });
 
-  test("13: an old append does not cut off what a later one brought", () => {
+  test("reordered messages: an old append does not cut off what a later one brought", () => {
     const follower = member(3, { term: 1, log: [1] });
     tell(follower, append(1, [1, 1], [entry(2, 1), entry(3, 1)]));
     tell(follower, append(1, [1, 1], [entry(2, 1)]));
@@ -111,13 +108,13 @@ describe("replication", () => {
     expect(follower.pending.filter(({ kind }) => kind === "entries")).toHaveLength(1);
   });
 
-  test("14: a conflict with a committed entry stops the process and leaves it alone", () => {
+  test("state machine safety: a conflict with a committed entry stops the process and leaves it alone", () => {
     const follower = member(3, { term: 1, log: [1, 1], commit: 2 });
     tell(follower, append(2, [1, 1], [entry(2, 2)]));
     expect(terms(follower)).toEqual([1, 1]);
   });
 
-  test("15: replies out of order never lower a match index", () => {
+  test("reordered messages: replies out of order never lower a match index", () => {
     const one = leader(3);
     for (const text of ["a", "b", "c"]) proposal(one, text);
     one.collect();
@@ -133,7 +130,7 @@ describe("replication", () => {
     expect(replies(work(one).messages, "append")).toMatchObject([{ previousIndex: 4 }, { previousIndex: 4 }]);
   });
 
-  test("15: a late refusal of what has been acknowledged since is ignored", () => {
+  test("reordered messages: a late refusal of what has been acknowledged since is ignored", () => {
     const one = leader(3);
     tell(one, accepted(1, 1));
     for (const text of ["a", "b", "c"]) proposal(one, text);
@@ -144,7 +141,7 @@ describe("replication", () => {
     expect(replies(tell(one, { ...refusal, matchIndex: 3 }), "append")).toMatchObject([{ previousIndex: 2 }]);
   });
 
-  test("16: replies of an older term are ignored", () => {
+  test("stale terms: replies of an older term are ignored", () => {
     const one = leader(3, { term: 4, log: [1] });
     const before = one.raft.commitIndex;
     tell(one, accepted(4, 2));
@@ -169,7 +166,7 @@ describe("replication", () => {
 });
 
 describe("commit", () => {
-  test("9: a leader counts itself only after its own sync", () => {
+  test("durable commit: a leader counts itself only after its own sync", () => {
     const one = leader(3);
     proposal(one, "a");
     one.collect();
@@ -179,7 +176,7 @@ describe("commit", () => {
     expect(one.raft.commitIndex as number).toBe(2);
   });
 
-  test("9: a single voter, too", () => {
+  test("durable commit: a single voter, too", () => {
     const one = leader(1);
     expect(one.raft.commitIndex as number).toBe(1);
     proposal(one, "a");
@@ -189,7 +186,7 @@ describe("commit", () => {
     expect(one.raft.commitIndex as number).toBe(2);
   });
 
-  test("9: followers alone are a majority", () => {
+  test("durable commit: followers alone are a majority", () => {
     const one = leader(3);
     proposal(one, "a");
     one.collect();
@@ -198,7 +195,7 @@ describe("commit", () => {
     expect(one.raft.commitIndex as number).toBe(2);
   });
 
-  test("10: an older term's entry is committed only behind one of this term", () => {
+  test("commit rule: an older term's entry is committed only behind one of this term", () => {
     const one = leader(3, { term: 2, log: [1, 2] });
     tell(one, accepted(3, 2));
     expect(one.raft.commitIndex as number).toBe(0);
@@ -206,7 +203,7 @@ describe("commit", () => {
     expect(one.raft.commitIndex as number).toBe(3);
   });
 
-  test("11: the commit index never falls", () => {
+  test("monotonic commit: the commit index never falls", () => {
     const follower = member(3, { term: 1, log: [1, 1, 1] });
     tell(follower, append(1, [3, 1], [], 3));
     tell(follower, append(1, [3, 1], [], 1));
@@ -222,7 +219,7 @@ describe("commit", () => {
 });
 
 describe("limits", () => {
-  test("48: the uncommitted log is bounded, and opens again with the commit", () => {
+  test("bounded log: the uncommitted log is bounded, and opens again with the commit", () => {
     const one = leader(3, {}, { uncommittedBytesMax: 10 });
     tell(one, accepted(1, 1));
     expect(proposal(one, "12345678")).toBe("2@1");
@@ -235,7 +232,7 @@ describe("limits", () => {
     expect(proposal(member(3), "x")).toBe("notLeader");
   });
 
-  test("48: an entry larger than the bound may go alone", () => {
+  test("bounded log: an entry larger than the bound may go alone", () => {
     const one = leader(3, {}, { uncommittedBytesMax: 10 });
     tell(one, accepted(1, 1));
     expect(proposal(one, "x".repeat(100))).toBe("2@1");
@@ -286,7 +283,7 @@ describe("limits", () => {
     expect(work(one).reads).toHaveLength(1);
   });
 
-  test("3: entries from the disk that are not this log's any more are sent to nobody", () => {
+  test("log matching: entries from the disk that are not this log's any more are sent to nobody", () => {
     const one = leader(2, { term: 1, log: [1, 1, 1] });
     const refusal = { rejected: true, matchIndex: 3, hintIndex: 0, hintTerm: 0, readRound: 0 };
     tell(one, { type: "appendReply", term: 2, ...refusal });

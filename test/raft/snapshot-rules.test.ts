@@ -1,7 +1,4 @@
-/**
- * The rules of snapshots, as the core sees them. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of snapshots, as the core sees them. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId, Term } from "../../src/core/ids.ts";
 import { accepted, append, entry, leader, member, replies, tell, work } from "./support/hand-fed.ts";
@@ -51,7 +48,7 @@ function leaderWithoutBeginning(): Member {
 }
 
 describe("a leader whose log does not reach back far enough", () => {
-  test("38: wants a snapshot for whom it cannot send what comes next, once, and sends no entries meanwhile", () => {
+  test("log compaction: wants a snapshot for whom it cannot send what comes next, once, and sends no entries meanwhile", () => {
     const one = leaderWithoutBeginning();
     expect(work(one).snapshotsWanted).toEqual([three]);
     proposal(one, "y");
@@ -75,7 +72,7 @@ describe("a leader whose log does not reach back far enough", () => {
     }
   });
 
-  test("39: the offer carries index, term and configuration, and is repeated while it is needed", () => {
+  test("snapshot metadata: the offer carries index, term and configuration, and is repeated while it is needed", () => {
     const one = leaderWithoutBeginning();
     one.collect();
     const snapshot = snapshotAt(3, 1);
@@ -137,7 +134,7 @@ describe("a leader whose log does not reach back far enough", () => {
     expect(work(one).snapshotsWanted).toEqual([three]);
   });
 
-  test("38: what is not committed is never let go of", () => {
+  test("log compaction: what is not committed is never let go of", () => {
     const one = leader(3);
     proposal(one, "x");
     one.collect();
@@ -175,7 +172,7 @@ describe("a leader whose log does not reach back far enough", () => {
 });
 
 describe("a follower that is offered a snapshot", () => {
-  test("40: an older one is ignored: it has that already", () => {
+  test("stale snapshot: an older one is ignored: it has that already", () => {
     const follower = member(3, { term: 1, log: [1, 1, 1], commit: 3 });
     expect(tell(follower, offer(1, 2, 1))).toMatchObject([{ type: "appendReply", rejected: false, matchIndex: 3 }]);
     expect([follower.offer, follower.raft.startInstall()]).toEqual([null, false]);
@@ -205,7 +202,7 @@ describe("a follower that is offered a snapshot", () => {
     expect(work(follower).install).toMatchObject({ id: 8, index: 9 });
   });
 
-  test("39: installs index, term and configuration, and answers with that match", () => {
+  test("snapshot metadata: installs index, term and configuration, and answers with that match", () => {
     const follower = member(3, { term: 2, vote: 2, log: [1, 1] });
     tell(follower, { type: "installSnapshot", term: 2, snapshot: snapshotAt(5, 2, [2, 3, 4]) });
     expect(follower.startInstall()).toBe(true);
@@ -220,7 +217,7 @@ describe("a follower that is offered a snapshot", () => {
     expect([raft.lastIndex as number, raft.commitIndex as number]).toEqual([6, 6]);
   });
 
-  test("7: nothing that was acknowledged is lost: from the start of an installation on no entries are taken", () => {
+  test("durable acknowledgement: nothing that was acknowledged is lost: from the start of an installation on no entries are taken", () => {
     const follower = member(3, { term: 2, log: [1] });
     tell(follower, offer(2, 5, 2));
     tell(follower, append(2, [1, 1], [entry(2, 2)]));
@@ -231,7 +228,7 @@ describe("a follower that is offered a snapshot", () => {
     expect(follower.raft.lastIndex as number).toBe(5);
   });
 
-  test("41: nothing more is written to a log that is about to be replaced", () => {
+  test("log replacement: nothing more is written to a log that is about to be replaced", () => {
     const follower = member(3, { term: 2, log: [1] });
     tell(follower, offer(2, 5, 2));
     follower.raft.step({ from: 2, to: 1, ...append(2, [1, 1], [entry(2, 2)]) } as never);
@@ -241,7 +238,7 @@ describe("a follower that is offered a snapshot", () => {
     expect(work(follower).entries).toMatchObject([{ index: 2 }]);
   });
 
-  test("7: and none is begun that would cost an entry the log has by then", () => {
+  test("durable acknowledgement: and none is begun that would cost an entry the log has by then", () => {
     const follower = member(3, { term: 2, log: [1] });
     tell(follower, offer(2, 3, 2));
     tell(follower, append(2, [1, 1], [entry(2, 2), entry(3, 2), entry(4, 2)]));
@@ -249,7 +246,7 @@ describe("a follower that is offered a snapshot", () => {
     expect(follower.raft.lastIndex as number).toBe(4);
   });
 
-  test("41: entries that conflict with it are gone with the log, whatever the disk says of them later", () => {
+  test("log replacement: entries that conflict with it are gone with the log, whatever the disk says of them later", () => {
     const follower = member(3, { term: 2, log: [1, 1, 1, 1, 1, 1] });
     tell(follower, offer(2, 5, 2));
     expect(follower.startInstall()).toBe(true);

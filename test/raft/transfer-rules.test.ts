@@ -1,7 +1,4 @@
-/**
- * The rules of handing over a leadership. Each on a core fed by hand; a number in front of
- * a promise is its place in the list of Raft properties the project keeps (docs).
- */
+/** The rules of handing over a leadership. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId } from "../../src/core/ids.ts";
 import { accepted, append, leader, member, replies, tell, work } from "./support/hand-fed.ts";
@@ -44,7 +41,7 @@ describe("transfer", () => {
     expect(told(reading)).toBe(1);
   });
 
-  test("49: a transfer that times out resumes proposals", () => {
+  test("leader transfer: a transfer that times out resumes proposals", () => {
     const one = leader(3);
     one.raft.transferLeadership(two);
     expect(proposal(one, "a")).toBe("transferring");
@@ -55,7 +52,7 @@ describe("transfer", () => {
     expect([one.raft.isTransferring, proposal(one, "a")]).toEqual([false, "2@1"]);
   });
 
-  test("22: only the leader that is heard makes a voter campaign", () => {
+  test("no disruption: only the leader that is heard makes a voter campaign", () => {
     const voter = member(3, { term: 1 });
     tell(voter, append(1, [0, 0], []));
     tell(voter, { type: "timeoutNow", from: 3, term: 1 });
@@ -64,7 +61,7 @@ describe("transfer", () => {
     expect([voter.raft.role, voter.raft.term as number]).toEqual(["candidate", 2]);
   });
 
-  test("22: a promise to a leader outlives its term, unless the leader takes it back", () => {
+  test("no disruption: a promise to a leader outlives its term, unless the leader takes it back", () => {
     const votes = (isTransfer: boolean): boolean[] => {
       const voter = member(3, { term: 1 });
       tell(voter, append(1, [0, 0], []));
@@ -77,7 +74,7 @@ describe("transfer", () => {
     expect([votes(false), votes(true)]).toEqual([[false], [true]]);
   });
 
-  test("18: a transfer asks for votes like any other candidate: the log decides", () => {
+  test("election restriction: a transfer asks for votes like any other candidate: the log decides", () => {
     const voter = member(3, { term: 1, log: [1, 1] });
     tell(voter, { type: "vote", term: 2, lastIndex: 1, lastTerm: 1, isTransfer: true });
     voter.persist();

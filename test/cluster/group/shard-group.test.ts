@@ -132,7 +132,7 @@ test("a read that waits for its own write is given up when another leads: its in
   expect(reader.said).toEqual(["2:UNAVAILABLE"]);
 });
 
-test("48: a write that Raft does not take for want of commits is answered in time, and may yet be executed", () => {
+test("bounded log: a write that Raft does not take for want of commits is answered in time, and may yet be executed", () => {
   const leading = new LeadingGroup({ uncommittedBytesMax: 1000 });
   const { group, clock } = leading;
   const waiter = recorder();
@@ -261,7 +261,7 @@ test("a change of members goes behind the open entry: the places of its writes h
   }
 });
 
-test("24: a read waits until everything that was committed when it came is applied", () => {
+test("read index: a read waits until everything that was committed when it came is applied", () => {
   const leading = new LeadingGroup();
   const { group, requests } = leading;
   const [writer, reader] = [recorder(), recorder()];

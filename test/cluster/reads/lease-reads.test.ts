@@ -53,7 +53,7 @@ test("without a lease a read in that mode takes a round", () => {
   expect(waiter.said).toEqual(["1:nil"]);
 });
 
-test("26: a clock that stands still while the machine is suspended gives no lease", () => {
+test("lease safety: a clock that stands still while the machine is suspended gives no lease", () => {
   const { waiter, get, leading } = onLease();
   Object.assign(leading.clock, { missesSuspension: true });
   expect(get("lease", 1)).toBe(false);
@@ -64,7 +64,7 @@ test("26: a clock that stands still while the machine is suspended gives no leas
   expect(waiter.said).toEqual(["1:nil"]);
 });
 
-test("26: a lease that ends while the read is made answers nobody; a round does", () => {
+test("lease safety: a lease that ends while the read is made answers nobody; a round does", () => {
   const { waiter, get, leading } = onLease();
   // The clock is read before and after: in between the process stands still.
   const monotonicMs = leading.clock.monotonicMs.bind(leading.clock);
@@ -79,7 +79,7 @@ test("26: a lease that ends while the read is made answers nobody; a round does"
   expect(waiter.said).toEqual(["1:nil"]);
 });
 
-test("26: a read that the shard has to answer is looked at again when it has", () => {
+test("lease safety: a read that the shard has to answer is looked at again when it has", () => {
   for (const late of [false, true]) {
     const { waiter, get, leading } = onLease();
     leading.noteTables();
@@ -168,7 +168,7 @@ test("a read at the shard is proven by the lease of a later read from memory", (
   expect(waiter.said).toEqual(["2:nil", "1:integer"]);
 });
 
-test("26: a leader that hands over has no lease", () => {
+test("lease safety: a leader that hands over has no lease", () => {
   const { get, leading } = onLease();
   expect(get("lease", 1)).toBe(true);
   leading.group.succession.handOver(() => true);
@@ -223,7 +223,7 @@ test("a connection says how its reads are answered", () => {
   expect(waiter.said).toEqual(["1:nil", "2:nil", "3:nil"]);
 });
 
-test("26: a lease is shorter than the ticks of a voter's promise, whatever the settings", () => {
+test("lease safety: a lease is shorter than the ticks of a voter's promise, whatever the settings", () => {
   for (const [heartbeatMs, electionMs] of [
     [150, 300],
     [100, 150],

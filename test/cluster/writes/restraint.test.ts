@@ -5,7 +5,7 @@ import { LeadingGroup } from "../leading-group.ts";
 
 const TICKS = 60;
 
-test("45: with damage it does not campaign, until that is gone", () => {
+test("damaged member: with damage it does not campaign, until that is gone", () => {
   const leading = stepDown(new LeadingGroup());
   leading.damage(1);
   expect(campaigns(leading)).toBe(false);
@@ -13,7 +13,7 @@ test("45: with damage it does not campaign, until that is gone", () => {
   expect(campaigns(leading)).toBe(true);
 });
 
-test("45: with damage it votes", () => {
+test("damaged member: with damage it votes", () => {
   const leading = stepDown(new LeadingGroup());
   leading.damage(1);
   for (let ticks = 0; ticks < TICKS; ticks++) leading.tick();
