@@ -1,14 +1,14 @@
 /** Queries of real data on three nodes with four shards, whose indexes were built during writes and a failover. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { connect, type Database, DuplicateError } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { endurance } from "../scale.ts";
+import { OUTSIDE_FILES } from "../outside-files.ts";
 
-const CITIES = join(import.meta.dir, "../../../shared/data/cities.jsonl.gz");
+const CITIES = OUTSIDE_FILES.cities;
 const LOADED_TOGETHER = 2000;
 const TIMEOUT_MS = 720_000;
 

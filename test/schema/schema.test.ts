@@ -1,7 +1,6 @@
 /** The interpreter agrees with the JSON Schema Test Suite, with ajv and with JavaScript's own patterns. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { Type } from "@sinclair/typebox";
 import Ajv from "ajv/dist/2020";
 import { z } from "zod";
@@ -12,9 +11,10 @@ import { compilePattern } from "../../src/schema/pattern.ts";
 import { CheckRun } from "../../src/schema/run.ts";
 import { Schema } from "../../src/schema/schema.ts";
 import { scaled } from "../scale.ts";
+import { OUTSIDE_FILES } from "../outside-files.ts";
 
 const SEED = Number(process.env["SEED"] ?? 41);
-const SUITE = join(import.meta.dir, "../../../shared/data/vectors/json-schema-2020-12.tgz");
+const SUITE = OUTSIDE_FILES.jsonSchemaSuite;
 const BY_NAME = /(remote references|dynamic references|unevaluated\.\.\. keywords|vocabularies) are not|only dialect/;
 
 const schemaOf = (schema: unknown) => new Schema(JSON.stringify(schema));

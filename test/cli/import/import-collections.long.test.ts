@@ -1,6 +1,6 @@
 /** Collections through exports and RDB files: round trips, small limits, damage, and resuming. */
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SessionWriter } from "../../../src/cli/load/session-writer.ts";
@@ -189,11 +189,16 @@ test("an import that stops inside a list resumes before the list", async () => {
   expect(resumed).toMatchObject({ code: 0, err: expect.stringContaining("resuming after 3 keys") });
 });
 
-const SHARED = join(import.meta.dir, "../../../../shared/inputs/two-databases.rdb");
+/** Redis 7.0.15 wrote this RDB file. It has the key `greeting` in the databases 0 and 2. */
+const TWO_DATABASES = Buffer.from(
+  "UkVESVMwMDEw+glyZWRpcy12ZXIGNy4wLjE1+gpyZWRpcy1iaXRzwED6BWN0aW1lwunkLmv6CHVzZWQtbWVtwjB2" +
+    "DwD6CGFvZi1iYXNlwAD+APsBAAAIZ3JlZXRpbmcFaGVsbG/+AvsBAAAIZ3JlZXRpbmcFb3RoZXL/RnmYdR014p8=",
+  "base64",
+);
 
-test.skipIf(!existsSync(SHARED))("two databases stay apart", async () => {
+test("two databases stay apart", async () => {
   await using target = await serve();
-  expect((await target.cli("import", written("two.rdb", readFileSync(SHARED)))).code).toBe(0);
+  expect((await target.cli("import", written("two.rdb", TWO_DATABASES))).code).toBe(0);
   expect([
     await target.ask("GET", "greeting"),
     await target.ask("SELECT", "2"),

@@ -10,9 +10,10 @@ import { Random } from "../../../src/core/random.ts";
 import { ELECTION_MS, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 import { PROGRAM } from "../../program.ts";
+import { OUTSIDE_FILES } from "../../outside-files.ts";
 
 const TEST_MS_MAX = 300_000;
-const CITIES = join(import.meta.dir, "../../../../shared/data/cities.jsonl.gz");
+const CITIES = OUTSIDE_FILES.cities;
 const RECORDS = 10_000;
 const READ_TOGETHER = 500;
 

@@ -1,13 +1,10 @@
-/**
- * The published test data of etcd-io/raft (Apache-2.0), where it is at hand: an archive in the directory that the environment
- * names, or in `../shared/data/vectors` beside the repository.
- */
+/** Reads the published test data of etcd-io/raft. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { OUTSIDE_FILES } from "../../outside-files.ts";
 
-const DIRECTORY = process.env["ENVELOPEDB_TEST_VECTORS"] ?? join(import.meta.dir, "../../../../shared/data/vectors");
-const ARCHIVE = join(DIRECTORY, "etcd-raft-testdata.tgz");
+const ARCHIVE = OUTSIDE_FILES.etcdRaft;
 
 /** The files of these names, by name; null without the archive. */
 export function etcdVectors(names: readonly string[]): ReadonlyMap<string, string> | null {

@@ -1,7 +1,6 @@
 /** The checker calls good histories good and bad ones bad. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { Random } from "../../../src/core/random.ts";
 import {
   checkLinearizable,
@@ -11,10 +10,10 @@ import {
   type Verdict,
 } from "../../../src/sim/checks/linearizability.ts";
 import { newSeed } from "../../seed.ts";
+import { OUTSIDE_FILES } from "../../outside-files.ts";
 
 const STEPS_MAX = 5_000_000;
-/** Labelled histories of another project, beside the checkout or at the path in the environment; skipped if missing. */
-const VECTORS = process.env["ENVELOPEDB_TEST_VECTORS"] ?? join(import.meta.dir, "../../../../shared/data/vectors");
+const { porcupineHistories: HISTORIES, porcupineLabels: LABELS } = OUTSIDE_FILES;
 
 type RegisterInput = { kind: "read" } | { kind: "write"; value: string } | { kind: "cas"; from: string; to: string };
 
@@ -129,8 +128,8 @@ test("the verdict is that of trying every order", () => {
 });
 
 async function labelledFiles(): Promise<{ name: string; text: string; good: boolean }[]> {
-  const labels = JSON.parse(readFileSync(join(VECTORS, "porcupine-labels.json"), "utf8")) as Record<string, boolean>;
-  const archive = new Bun.Archive(readFileSync(join(VECTORS, "porcupine-test_data.tgz")));
+  const labels = JSON.parse(readFileSync(LABELS, "utf8")) as Record<string, boolean>;
+  const archive = new Bun.Archive(readFileSync(HISTORIES));
   const texts = new Map<string, string>();
   for (const [path, file] of await archive.files()) texts.set(fileName(path), await file.text());
   return Object.entries(labels).map(([name, good]) => {
@@ -218,7 +217,7 @@ function verdictOfKeys(histories: readonly Operation<TextInput, string>[][]): Ve
   return "linearizable";
 }
 
-test.skipIf(!existsSync(VECTORS))("the labelled histories of the porcupine project get their verdicts", async () => {
+test.skipIf(!existsSync(LABELS))("the labelled histories of the porcupine project get their verdicts", async () => {
   const wrong: string[] = [];
   const files = await labelledFiles();
   expect(files.length).toBe(108);
