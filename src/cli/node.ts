@@ -35,6 +35,8 @@ interface Failure {
 
 export interface NodeCommand extends GivenSettings {
   readonly exitWithParent: boolean;
+  /** Whether the node takes the lead of the first shard before it reports that it is ready. */
+  readonly lead: boolean;
   /** Null unless the node is a member of the cluster on this machine. */
   readonly member: LocalMember | null;
 }
@@ -75,10 +77,11 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const letGo = holdProcess();
   const node = await startWarm(settings, log, command.exitWithParent, stop);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
+  const ended = endOf(node, stop);
+  if (command.lead) await Promise.race([ended, node.takeFirstLead(stop)]);
   const { shards, workers } = node.settings;
   const shape = `each node runs ${showCount(shards, "shard")} and ${showCount(Math.min(workers, shards), "worker")}\n`;
   tell(`${command.exitWithParent ? shape : ""}${settings.id} ready on ${node.clientAddress}\n`, log);
-  const ended = endOf(node, stop);
   if (
     cleared !== null &&
     others.length > 0 &&

@@ -122,7 +122,7 @@ function failure(cause: unknown): number {
   return cause.code === "CONFIG" || cause.code === "INVALID_ARGUMENT" ? EXIT_USAGE : EXIT_FAILED;
 }
 
-type NodeFlags = Record<string, string> & Partial<LocalMember> & { exitWithParent?: true; config?: string };
+type NodeFlags = Record<string, string> & Partial<LocalMember> & { exitWithParent?: true; lead?: true; config?: string };
 
 function addNode(parent: Command): void {
   const command = parent.command("node").description("run one node in this process");
@@ -142,19 +142,20 @@ function addNode(parent: Command): void {
     .option("--nodes <count>", `with a port: members of the cluster (default: ${NODES})`, wholeNumber(1, 99))
     .option("--base-port <port>", `with a port: that of the first member (default: ${FIRST_PORT})`, PORT)
     .addOption(new Option("--exit-with-parent").hideHelp())
+    .addOption(new Option("--lead").hideHelp())
     .addOption(new Option("--memory-shares <count>").argParser(wholeNumber(1, 99)).hideHelp())
     .argument("[port]", "run the member with this client port of what `cluster` starts: 9001 is n1", PORT)
     .action(async (port: number | undefined, options: NodeFlags) => {
       const { precompiled } = await import("../env/precompiled.ts");
       const { runNode } = precompiled<typeof import("./node.ts")>("node") ?? (await import("./node.ts"));
-      const { exitWithParent = false, config, clear, nodes, basePort, ...flags } = options;
+      const { exitWithParent = false, lead = false, config, clear, nodes, basePort, ...flags } = options;
       if (port === undefined && (clear ?? nodes ?? basePort) !== undefined) {
         throw new EnvelopeError("CONFIG", "--clear, --nodes and --base-port need a member's port: node 9001 --clear");
       }
       const cluster = { clear: clear ?? false, nodes: nodes ?? NODES, basePort: basePort ?? FIRST_PORT };
       const member = port === undefined ? null : { port, ...cluster };
       const configFile = config ?? process.env["ENVELOPEDB_CONFIG"] ?? null;
-      exitCode = await runNode({ flags, configFile, exitWithParent, member });
+      exitCode = await runNode({ flags, configFile, exitWithParent, lead, member });
     });
 }
 

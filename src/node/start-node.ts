@@ -7,6 +7,7 @@ import { type NodeSettings, settingsForShards } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { ReservingNetwork } from "../env/network/reserving-network.ts";
+import { takeFirstLead } from "./first-lead.ts";
 import { firstUserOf } from "./node-access.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
 import { NodeLogs } from "./node-logs.ts";
@@ -25,6 +26,8 @@ export interface RunningNode {
   readonly redisClusterAddress: string | null;
   stop(): Promise<void>;
   status(): NodeStatus;
+  /** Tries to become the leader of the first shard. */
+  takeFirstLead(stop: AbortSignal): Promise<void>;
   /** Checks at once for new certificates; null if this node has none. */
   readonly renewCertificates: (() => void) | null;
   /** Runs once after a shard has failed or a worker has died: the process should end. */
@@ -96,6 +99,7 @@ export async function startNode(
     httpAddress: ports.addresses.http ?? "",
     redisClusterAddress: ports.addresses.redisCluster ?? null,
     status: ports.status,
+    takeFirstLead: (stop) => takeFirstLead(core, stop),
     renewCertificates: networks.renewCertificates,
     onFailure: (run) => core.onFailure(({ message }) => run(message)),
     onShutdown: ports.onShutdown,

@@ -129,7 +129,8 @@ class NodeProcess {
     const tls = certificates === null ? [] : [...certificateFlags(certificates, place.id), ...TLS_EVERYWHERE];
     const passed = NODE_OPTIONS.flatMap((name) => (name in options ? [flagOf(name), String(options[name])] : []));
     this.flags = [...nodeFlags(place, all), ...tls, ...passed];
-    this.#child = Bun.spawn(ownProcess(["node", ...this.flags, "--exit-with-parent"]), {
+    const lead = place === all[0] ? ["--lead"] : [];
+    this.#child = Bun.spawn(ownProcess(["node", ...this.flags, ...lead, "--exit-with-parent"]), {
       stdin: "pipe",
       stdout: "pipe",
       stderr: "pipe",

@@ -13,7 +13,7 @@ test("three processes make a cluster, a death is reported and survived, and all 
   const cluster = spawnMain(["cluster", "--data", directory.path, "--base-port", String(base)], PATIENT);
   const out = follow(cluster.stdout);
   const err = follow(cluster.stderr);
-  await out.until(/leaders: shard 0 n\d/);
+  expect((await out.until(/leaders: shard 0 (n\d)/))[1]).toBe("n1");
   const cli = (node: number, line: string) => runMain(["cli", "--target", `127.0.0.1:${base + node - 1}`, "-c", line]);
   expect(await cli(1, 'SET user:1 {"name": "Alice"}')).toMatchObject({ code: 0, out: "OK\n" });
   const [, pid = ""] = await out.until(/n3 .* (\d+)\n/);
