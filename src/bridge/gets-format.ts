@@ -16,8 +16,6 @@ import { NIL, type Result, ValueInPlace } from "../record/result.ts";
 import { decodeResult, encodeResult } from "../record/result-format.ts";
 import type { FoundVersion } from "../record/version.ts";
 
-/** Most keys of a request: enough to use all outstanding loads of a core several times. */
-export const GETS_MAX = 64;
 /** A value of this length is the tail of its reply. */
 export const TAIL_BYTES_MIN = 16 * 1024;
 

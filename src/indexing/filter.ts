@@ -1,33 +1,9 @@
-/** The filter and the order of a query, as plain values that travel to the shards. Any thread. */
+/** Applies the filter and the order of a query to a document. Any thread. */
 import { unreachable } from "../core/assert.ts";
 import { type Field, hasWords } from "./definition.ts";
 import type { Document } from "./json-document.ts";
+import type { Filter, OrderField, Within } from "./query-types.ts";
 import { cutValue, type Interval, isWithin, unionOf } from "./value-format.ts";
-
-export type Filter =
-  | { readonly kind: "all" | "any"; readonly of: readonly Filter[] }
-  | { readonly kind: "not"; readonly of: Filter }
-  | Within
-  /** One of the field's texts contains the needle. For the type `text`, both are in the form of `wordsOf`. */
-  | { readonly kind: "contains"; readonly field: Field; readonly needle: string };
-
-/** One of the field's values lies in one of the intervals. */
-export interface Within {
-  readonly kind: "within";
-  readonly field: Field;
-  readonly intervals: readonly Interval[];
-}
-
-/** One field of an order. Of several values the first in the direction of the query counts. */
-export interface OrderField {
-  readonly field: Field;
-  /** Only values in these count; null: all do. */
-  readonly intervals: readonly Interval[] | null;
-  /** Stands for the value of a document that has none; null leaves such a document out. */
-  readonly absent: string | null;
-  /** A document is left out if the value that counts begins with this tag. */
-  readonly exceptTag?: string;
-}
 
 export const EVERYTHING: Filter = { kind: "all", of: [] };
 

@@ -3,6 +3,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import { willCopy } from "../core/read-meter.ts";
 import type { Field } from "./definition.ts";
 import type { Document } from "./json-document.ts";
+import type { Group } from "./query-types.ts";
 import { OBJECT } from "./value-format.ts";
 
 const GROUPS_MAX = 10_000;
@@ -10,8 +11,6 @@ const GROUPS_MAX = 10_000;
 const GROUP_BYTES_MAX = 1024 * 1024;
 /** A group in an answer, besides its value. */
 const OVERHEAD_BYTES = 16;
-
-export type Group = readonly [value: string, count: number];
 
 export class Groups {
   readonly #counts = new Map<string, number>();

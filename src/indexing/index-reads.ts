@@ -2,8 +2,7 @@
 import type { AuditAnswer, AuditStep } from "./audit.ts";
 import type { IndexDefinition } from "./definition.ts";
 import type { GraphAnswer, GraphStep, NearestRequest, WalkAnswer, WalkStep } from "./nearest-step.ts";
-import type { QueryAnswer, QueryStep } from "./query-step.ts";
-import type { TypeSample } from "./type-sample.ts";
+import type { QueryAnswer, QueryStep, TypeSample } from "./query-types.ts";
 import type { IndexState, ShardIndex, UpkeepStep } from "./upkeep-format.ts";
 
 export type IndexQuery =

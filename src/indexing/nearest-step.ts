@@ -1,5 +1,5 @@
 /** The steps of a search for the nearest vectors, as plain values that travel to the shards. Any thread. */
-import type { Filter } from "./filter.ts";
+import type { Filter } from "./query-types.ts";
 import type { HitFields } from "./hash-document.ts";
 import type { Range } from "./rows.ts";
 

@@ -25,10 +25,10 @@ import {
   quoted,
 } from "./definition.ts";
 import { type IndexPart, partsOf, strayMark, tagOf } from "./entry-format.ts";
-import { type Filter, hasSearch, type OrderField, type Within } from "./filter.ts";
+import { hasSearch } from "./filter.ts";
+import type { Filter, Grouping, OrderField, Plan, Within } from "./query-types.ts";
 import type { HitFields } from "./hash-document.ts";
 import type { PageRequest } from "./query-run.ts";
-import type { Grouping, Plan } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
 import { type Marks, marksOf } from "./search-words.ts";
 import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";

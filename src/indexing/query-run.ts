@@ -4,9 +4,10 @@
  */
 import { byteString } from "../core/bytes/bytes.ts";
 import { WIDE } from "./entry-format.ts";
-import { comesBefore, type OrderField } from "./filter.ts";
-import { type Group, Groups } from "./groups.ts";
-import { type Hit, type Plan, type QueryAnswer, type QueryStep, sortHits } from "./query-step.ts";
+import { comesBefore } from "./filter.ts";
+import type { Group, Hit, OrderField, Plan, QueryAnswer, QueryStep } from "./query-types.ts";
+import { Groups } from "./groups.ts";
+import { sortHits } from "./query-step.ts";
 import { type Range, rangeOfPrefix } from "./rows.ts";
 
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */

@@ -4,96 +4,20 @@
  */
 import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { willCopy } from "../core/read-meter.ts";
-import { covers, type Field, hasWords } from "./definition.ts";
+import { covers, hasWords } from "./definition.ts";
 import { HAS_WIDE, HEAD_BYTES, isLaterEntry, isOnlyEntry, keyStartOf, lacksMarks } from "./entry-format.ts";
-import { comesBefore, conditionCount, type Filter, matches, type OrderField, sortedBy } from "./filter.ts";
-import { type Group, Groups } from "./groups.ts";
-import { type HitFields, hitValue, queriedDocumentAt } from "./hash-document.ts";
+import { comesBefore, conditionCount, matches, sortedBy } from "./filter.ts";
+import { Groups } from "./groups.ts";
+import { hitValue, queriedDocumentAt } from "./hash-document.ts";
 import type { Document } from "./json-document.ts";
+import type { Hit, OrderField, Plan, QueryAnswer, QueryStep } from "./query-types.ts";
 import { Budget, detached, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
-import type { Marks } from "./search-words.ts";
 import { endOf, endOfValue, MISSING, WHOLE_BYTES_MAX } from "./value-format.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;
 /** Testing so many conditions costs about as much as parsing a document. */
 const CONDITIONS_PER_PARSE = 8;
-
-/** How a query finds and sorts its documents. */
-export interface Plan {
-  /** The number of the index, and the head of the part that is walked. 0 and empty for a walk over the keys. */
-  readonly number: number;
-  readonly head: string;
-  readonly ranges: readonly Range[];
-  /** The order of the part, by which a document with several entries is taken at only one of them. */
-  readonly walked: readonly OrderField[];
-  /** The order of the result; null if it is that of the walk. */
-  readonly sorted: readonly OrderField[] | null;
-  readonly isReverse: boolean;
-  readonly filter: Filter;
-  /** Every document in the ranges matches the filter. */
-  readonly isExact: boolean;
-  /** Only keys with one of these are found. */
-  readonly prefixes: readonly string[];
-  /** Present if the documents are hashes. */
-  readonly hashFields?: HitFields | undefined;
-  /** The entries of the documents that sort by a value of another type than the part has, and their order. */
-  readonly strays?: { readonly range: Range; readonly sorted: readonly OrderField[] } | undefined;
-  /** The marks of the terms that every match has in the part's field of words. */
-  readonly marks?: Marks | undefined;
-  /** Present if each range by itself is in the order `sorted`. A build that ignores it finds the same hits. */
-  readonly merge?: Merge | undefined;
-  /** Present if the matches are counted by the values of a field. */
-  readonly grouping?: Grouping | undefined;
-}
-
-export interface Merge {
-  /** For each range, where the sorted value begins in its entries. */
-  readonly starts: readonly number[];
-  /** The key follows that value, as it does in a position. */
-  readonly isLastField: boolean;
-}
-
-export interface Grouping {
-  readonly field: Field;
-  /** The place of the field in the part, if the only entry of a document is enough to count it; otherwise -1. */
-  readonly at: number;
-}
-
-export interface QueryStep {
-  readonly plan: Plan;
-  readonly from: string | null;
-  /** Only hits between these positions are wanted; null is no bound. */
-  readonly after: string | null;
-  readonly before: string | null;
-  /** The step returns the first so many hits. With 0 it only counts. */
-  readonly limit: number;
-  readonly keysOnly: boolean;
-  readonly visitsMax: number;
-}
-
-export interface Hit {
-  readonly position: string;
-  readonly key: Uint8Array;
-  /** Empty if only keys are wanted. */
-  readonly value: Uint8Array;
-  readonly expiryMs: number;
-}
-
-export interface QueryAnswer {
-  /** In the order of the result. */
-  readonly hits: readonly Hit[];
-  readonly matchCount: number;
-  /** The `from` of the next step; null at the end. */
-  readonly reached: string | null;
-  /** The part has wide documents, which need a walk of their own. Only a first step tells. */
-  readonly hasWide: boolean;
-  /** The same for the strays of the plan. */
-  readonly hasStrays?: boolean;
-  readonly groups?: readonly Group[];
-  /** How often a count has read a value again, at a further word of its text. */
-  readonly repeatCount?: number;
-}
 
 /** An entry whose key the query may return. */
 interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {

@@ -4,7 +4,8 @@
  */
 import { byteString, utf8 } from "../core/bytes/bytes.ts";
 import type { Field } from "./definition.ts";
-import { type Filter, within } from "./filter.ts";
+import { within } from "./filter.ts";
+import type { Filter } from "./query-types.ts";
 import type { Term } from "./searchable-words.ts";
 import { intervalOf, pointOf, stringStart, stringValue } from "./value-format.ts";
 

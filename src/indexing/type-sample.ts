@@ -5,6 +5,7 @@
 import { type IndexDefinition, type IndexField, quoted } from "./definition.ts";
 import { ENTRIES_MAX, tagOf } from "./entry-format.ts";
 import { documentOf } from "./json-document.ts";
+import type { TypeSample } from "./query-types.ts";
 import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
 import { OBJECT, TAGS } from "./value-format.ts";
 
@@ -15,9 +16,6 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
   [TAGS.string]: "a string",
   [OBJECT]: "an object",
 };
-
-/** For each field of the index, the first byte of its value in each sampled document that has one. */
-export type TypeSample = readonly string[];
 
 /** Reads the first and the last keys that the index covers in a shard. */
 export function sampleTypes(rows: Rows, { fields, prefixes }: IndexDefinition, visitsMax: number): TypeSample {

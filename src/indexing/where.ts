@@ -9,7 +9,8 @@
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { isRawNumber } from "../core/text/exact-json.ts";
 import { type Field, hasWords, isRecord, quoted } from "./definition.ts";
-import { EVERYTHING, type Filter, type Within, within } from "./filter.ts";
+import { EVERYTHING, within } from "./filter.ts";
+import type { Filter, Within } from "./query-types.ts";
 import { distinctWords } from "./search-words.ts";
 import { signConditions, termConditions } from "./searchable-conditions.ts";
 import { searchableTerms, type Term } from "./searchable-words.ts";

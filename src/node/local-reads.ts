@@ -15,7 +15,7 @@ import { caught, EnvelopeError } from "../core/errors.ts";
 import { isUnready } from "../indexing/index-reads.ts";
 import { planQuery, RACE_VISITS_FIRST } from "../indexing/planner.ts";
 import { runQuery, type ShardStep } from "../indexing/query-run.ts";
-import type { QueryAnswer } from "../indexing/query-step.ts";
+import type { QueryAnswer } from "../indexing/query-types.ts";
 import { type Found, foundOf } from "../modules/search/ports/queries.ts";
 import {
   DirectMoment,

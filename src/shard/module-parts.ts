@@ -3,7 +3,7 @@ import type { ShardStats, SystemChange } from "../bridge/shard-protocol.ts";
 import { assert } from "../core/assert.ts";
 import { type PartClass, partIn } from "../core/parts.ts";
 import type { Unready } from "../indexing/index-reads.ts";
-import type { QueryAnswer, QueryStep } from "../indexing/query-step.ts";
+import type { QueryAnswer, QueryStep } from "../indexing/query-types.ts";
 import { CommandType } from "../record/command-format.ts";
 import type { Result } from "../record/result.ts";
 import type { CommandContext } from "./command-context.ts";

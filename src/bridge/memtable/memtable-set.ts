@@ -38,10 +38,11 @@
 import { commandBytesWithin } from "../../core/arena-bytes.ts";
 import { assert } from "../../core/assert.ts";
 import type { TwoWayCursor, VersionCursor } from "../../record/version.ts";
-import { GETS_MAX } from "../gets-format.ts";
 import { MemtableReader } from "./memtable-reader.ts";
 import type { SharedState } from "../shared-state.ts";
 
+/** The most keys that are looked up together: enough to use all outstanding loads of a core several times. */
+export const GETS_MAX = 64;
 /** Temporary memory for `warm`. */
 const MISSING = new Int32Array(GETS_MAX);
 const NODES = new Int32Array(GETS_MAX);

@@ -15,7 +15,8 @@
  * leader may have been elected meanwhile.
  */
 
-import { GETS_MAX, TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";
+import { TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";
+import { GETS_MAX } from "../../bridge/memtable/memtable-set.ts";
 import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
 import type { ReadRequest, ShardReply } from "../../bridge/shard-protocol.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";

@@ -8,9 +8,9 @@ import {
   encodeOtherAnswer,
   encodeSameAnswer,
   encodeValue,
-  GETS_MAX,
   WantedKey,
 } from "../../bridge/gets-format.ts";
+import { GETS_MAX } from "../../bridge/memtable/memtable-set.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

@@ -6,7 +6,7 @@ import type { EnvelopeError } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../../../indexing/planner.ts";
 import { type Page, runQuery, type ShardStep } from "../../../indexing/query-run.ts";
-import type { Plan, QueryAnswer } from "../../../indexing/query-step.ts";
+import type { Plan, QueryAnswer } from "../../../indexing/query-types.ts";
 import { jsonOfValue } from "../../../indexing/value-format.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";

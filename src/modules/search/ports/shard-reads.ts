@@ -8,7 +8,8 @@ import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts"
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { runAll, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../../indexing/definition.ts";
-import { type Filter, hasSearch } from "../../../indexing/filter.ts";
+import { hasSearch } from "../../../indexing/filter.ts";
+import type { Filter } from "../../../indexing/query-types.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { Actor, Task } from "../../../server/admin/actor.ts";
 import { pagedKeys, untilShare } from "../../../server/scan/key-walk.ts";

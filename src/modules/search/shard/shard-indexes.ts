@@ -11,7 +11,8 @@ import { SYSTEM_BUCKET } from "../../../core/ids.ts";
 import { auditStep, violationIn } from "../../../indexing/audit.ts";
 import type { KeyedDocument } from "../../../indexing/entry-format.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
-import { type QueryAnswer, type QueryStep, queryStep } from "../../../indexing/query-step.ts";
+import { queryStep } from "../../../indexing/query-step.ts";
+import type { QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
 import { sampleTypes } from "../../../indexing/type-sample.ts";
 import {
   afterStep,

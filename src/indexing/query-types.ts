@@ -1,0 +1,112 @@
+/** The filter, plan, steps and answers of a query, as plain values that travel to the shards and back. Any thread. */
+import type { Field } from "./definition.ts";
+import type { HitFields } from "./hash-document.ts";
+import type { Range } from "./rows.ts";
+import type { Marks } from "./search-words.ts";
+import type { Interval } from "./value-format.ts";
+
+export type Filter =
+  | { readonly kind: "all" | "any"; readonly of: readonly Filter[] }
+  | { readonly kind: "not"; readonly of: Filter }
+  | Within
+  /** One of the field's texts contains the needle. For the type `text`, both are in the form of `wordsOf`. */
+  | { readonly kind: "contains"; readonly field: Field; readonly needle: string };
+
+/** One of the field's values lies in one of the intervals. */
+export interface Within {
+  readonly kind: "within";
+  readonly field: Field;
+  readonly intervals: readonly Interval[];
+}
+
+/** One field of an order. Of several values the first in the direction of the query counts. */
+export interface OrderField {
+  readonly field: Field;
+  /** Only values in these count; null: all do. */
+  readonly intervals: readonly Interval[] | null;
+  /** Stands for the value of a document that has none; null leaves such a document out. */
+  readonly absent: string | null;
+  /** A document is left out if the value that counts begins with this tag. */
+  readonly exceptTag?: string;
+}
+
+/** How a query finds and sorts its documents. */
+export interface Plan {
+  /** The number of the index, and the head of the part that is walked. 0 and empty for a walk over the keys. */
+  readonly number: number;
+  readonly head: string;
+  readonly ranges: readonly Range[];
+  /** The order of the part, by which a document with several entries is taken at only one of them. */
+  readonly walked: readonly OrderField[];
+  /** The order of the result; null if it is that of the walk. */
+  readonly sorted: readonly OrderField[] | null;
+  readonly isReverse: boolean;
+  readonly filter: Filter;
+  /** Every document in the ranges matches the filter. */
+  readonly isExact: boolean;
+  /** Only keys with one of these are found. */
+  readonly prefixes: readonly string[];
+  /** Present if the documents are hashes. */
+  readonly hashFields?: HitFields | undefined;
+  /** The entries of the documents that sort by a value of another type than the part has, and their order. */
+  readonly strays?: { readonly range: Range; readonly sorted: readonly OrderField[] } | undefined;
+  /** The marks of the terms that every match has in the part's field of words. */
+  readonly marks?: Marks | undefined;
+  /** Present if each range by itself is in the order `sorted`. A build that ignores it finds the same hits. */
+  readonly merge?: Merge | undefined;
+  /** Present if the matches are counted by the values of a field. */
+  readonly grouping?: Grouping | undefined;
+}
+
+export interface Merge {
+  /** For each range, where the sorted value begins in its entries. */
+  readonly starts: readonly number[];
+  /** The key follows that value, as it does in a position. */
+  readonly isLastField: boolean;
+}
+
+export interface Grouping {
+  readonly field: Field;
+  /** The place of the field in the part, if the only entry of a document is enough to count it; otherwise -1. */
+  readonly at: number;
+}
+
+export interface QueryStep {
+  readonly plan: Plan;
+  readonly from: string | null;
+  /** Only hits between these positions are wanted; null is no bound. */
+  readonly after: string | null;
+  readonly before: string | null;
+  /** The step returns the first so many hits. With 0 it only counts. */
+  readonly limit: number;
+  readonly keysOnly: boolean;
+  readonly visitsMax: number;
+}
+
+export interface Hit {
+  readonly position: string;
+  readonly key: Uint8Array;
+  /** Empty if only keys are wanted. */
+  readonly value: Uint8Array;
+  readonly expiryMs: number;
+}
+
+export interface QueryAnswer {
+  /** In the order of the result. */
+  readonly hits: readonly Hit[];
+  readonly matchCount: number;
+  /** The `from` of the next step; null at the end. */
+  readonly reached: string | null;
+  /** The part has wide documents, which need a walk of their own. Only a first step tells. */
+  readonly hasWide: boolean;
+  /** The same for the strays of the plan. */
+  readonly hasStrays?: boolean;
+  readonly groups?: readonly Group[];
+  /** How often a count has read a value again, at a further word of its text. */
+  readonly repeatCount?: number;
+}
+
+export type Group = readonly [value: string, count: number];
+
+/** For each field of the index, the first byte of its value in each sampled document that has one. */
+export type TypeSample = readonly string[];
