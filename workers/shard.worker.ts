@@ -12,7 +12,7 @@ import { startCollecting } from "../src/env/threads/thread-garbage.ts";
 import { moduleLogs } from "../src/env/module-log.ts";
 import { Compactors } from "../src/shard/maintenance/compactors.ts";
 import type { ShardOptions } from "../src/shard/shard-options.ts";
-import { BlockCache } from "../src/storage/table/block-cache.ts";
+import { BlockCache } from "../src/engine/sstable/block-cache.ts";
 import { runWorker } from "../src/shard/worker-loop.ts";
 import { assert } from "../src/core/assert.ts";
 import { modulesOfThread } from "../src/node/shard-modules.ts";

@@ -8,7 +8,7 @@ import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { isVisible, type VersionCursor } from "../../src/record/version.ts";
 import { recover } from "../../src/shard/recovery.ts";
-import { BlockCache } from "../../src/storage/table/block-cache.ts";
+import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
 import type { VersionStore } from "../../src/shard/store/version-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
 import type { BenchReader, StoreOptions } from "./bench-store.ts";

@@ -20,7 +20,7 @@ import { compactorThreads } from "../../src/node/compactor-threads.ts";
 import { CompactorState } from "../../src/shard/maintenance/compactor-protocol.ts";
 import { Compactors } from "../../src/shard/maintenance/compactors.ts";
 import { Shard } from "../../src/shard/shard.ts";
-import { BlockCache } from "../../src/storage/table/block-cache.ts";
+import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
 import type { BenchStore, StoreOptions } from "./bench-store.ts";
 import { BENCH_BUCKET, benchDisk, benchOptions, benchSettings, LOG } from "./envelope-settings.ts";
 import { SHARD_MODULES } from "../../src/node/shard-modules.ts";

@@ -1,7 +1,7 @@
 /** The memtable, and a ring with both ends on one thread. */
-import { MemtableReader } from "../../src/bridge/memtable/memtable-reader.ts";
-import { MemtableWriter } from "../../src/bridge/memtable/memtable.ts";
-import { NewVersion } from "../../src/bridge/memtable/new-version.ts";
+import { MemtableReader } from "../../src/engine/memtable/memtable-reader.ts";
+import { MemtableWriter } from "../../src/engine/memtable/memtable.ts";
+import { NewVersion } from "../../src/engine/memtable/new-version.ts";
 import { createRing, RingConsumer, RingProducer } from "../../src/bridge/ring.ts";
 import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";

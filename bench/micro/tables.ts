@@ -1,6 +1,6 @@
 /** Tables in the page cache, without syncs: one run with all keys, and three above it with a tenth of them each. */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { logIndex, shardId, term } from "../../src/core/ids.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
@@ -11,11 +11,11 @@ import { NO_CONFIGURATION } from "../../src/record/logged-configuration.ts";
 import { keyRange } from "../../src/shard/store/key-range.ts";
 import { ShardIterator } from "../../src/shard/reads/shard-iterator.ts";
 import { VersionStore } from "../../src/shard/store/version-store.ts";
-import { BlockCache } from "../../src/storage/table/block-cache.ts";
-import type { Job } from "../../src/storage/compaction/job.ts";
-import { LookUpBatch } from "../../src/storage/look-up-batch.ts";
-import { Tree } from "../../src/storage/tree.ts";
-import { KEEP_ALL } from "../../test/storage/support/versions.ts";
+import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
+import type { Job } from "../../src/engine/lsm/compaction/job.ts";
+import { LookUpBatch } from "../../src/engine/lsm/look-up-batch.ts";
+import { Tree } from "../../src/engine/lsm/tree.ts";
+import { KEEP_ALL } from "../../test/engine/support/versions.ts";
 import { benchDisk } from "../engine/envelope-settings.ts";
 import { scratchDirectory } from "../support/processes.ts";
 import { BenchMemtable, walk } from "./bridge.ts";

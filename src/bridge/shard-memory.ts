@@ -1,6 +1,6 @@
 /** The memory shared by main and a shard. Main allocates it before the shard opens; it lives as long as both. */
 import { assert } from "../core/assert.ts";
-import { ARENA_COUNT_MAX, STATE_BYTES } from "./shared-state.ts";
+import { ARENA_COUNT_MAX, STATE_BYTES } from "../engine/memtable/shared-state.ts";
 import { METERS_BYTES } from "./shard-meters.ts";
 
 export interface ShardMemory {

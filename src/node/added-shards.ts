@@ -15,7 +15,7 @@ const BLOCKS_SHARE = 1 / 32;
 const FILLED_BYTES_MIN = 256 * 1024;
 /** A shard begins with a segment of its log, and prepares the next. */
 const SEGMENTS_OF_SHARD = 2;
-/** Clients' writes are refused with less free space than this (log/disk-room.ts). */
+/** Clients' writes are refused with less free space than this (engine/wal/disk-room.ts). */
 const RESERVE_SEGMENTS = 3;
 
 /**

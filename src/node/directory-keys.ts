@@ -15,7 +15,7 @@ import {
   newDataKey,
 } from "../env/encryption/keyring-format.ts";
 import { loadKey } from "../env/encryption/master-key.ts";
-import { replaceFile } from "../log/replace-file.ts";
+import { replaceFile } from "../engine/wal/replace-file.ts";
 
 /** The settings that say where the master key comes from. */
 export interface KeySettings {

@@ -22,7 +22,7 @@ import { type NodeSettings, parseSetting, scopeOf, settingDocs } from "./config.
 import { join } from "node:path";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import type { Disk } from "../env/disk.ts";
-import { replaceFile } from "../log/replace-file.ts";
+import { replaceFile } from "../engine/wal/replace-file.ts";
 
 export interface SettingsHome extends Pick<Environment, "disk" | "log"> {
   readonly catalog: Pick<SettingsCatalog, "values" | "change" | "onChange">;

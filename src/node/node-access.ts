@@ -17,7 +17,7 @@ import { MemoryAppendFile, MemoryDisk } from "../env/disk/memory-disk.ts";
 import { openAppendFile } from "../env/disk/real-append-file.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { realPasswords } from "../env/real-passwords.ts";
-import { replaceFile } from "../log/replace-file.ts";
+import { replaceFile } from "../engine/wal/replace-file.ts";
 import type { UserRecord } from "../record/system/access-format.ts";
 import { Access } from "../server/access/access.ts";
 import { AuditLog, RecordedAct } from "../server/access/audit-log.ts";

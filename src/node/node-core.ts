@@ -26,7 +26,7 @@ import { NodeGate } from "../env/disk/node-gate.ts";
 import { type RunningShards, shardsInWorkers, shardsOnThisThread, WorkerGroup } from "./node-shards.ts";
 import { poolBytes } from "./resource-plan.ts";
 import { type ThreadCode, threadCode } from "./thread-code.ts";
-import { leadershipReserveBytes } from "../log/disk-room.ts";
+import { leadershipReserveBytes } from "../engine/wal/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
 import { parseDuration } from "../core/text/units.ts";

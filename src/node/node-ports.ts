@@ -22,7 +22,7 @@ import type { HttpPort } from "../server/http-port.ts";
 import type { ToldAddress } from "../server/messages/sentinel-places.ts";
 import { Drain } from "../server/port/drain.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
-import { DIRECT_FILES_MAX } from "../storage/table/direct-files.ts";
+import { DIRECT_FILES_MAX } from "../engine/sstable/direct-files.ts";
 import { hostname } from "node:os";
 import { itemsOf } from "../core/settings/setting-types.ts";
 import { PORT_MODULES } from "./port-modules.ts";

@@ -2,11 +2,11 @@
  * Runs a node's shards: on this thread with a direct link, or in workers with rings. Both open the same shard on the
  * same directory, so a node may change between them at any restart.
  */
-import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
+import { MemtableSet } from "../engine/memtable/memtable-set.ts";
 import type { CompactorEnd, HeldDirectory } from "../bridge/worker-data.ts";
 import { createShardMemory, type ShardMemory } from "../bridge/shard-memory.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
-import { SharedState } from "../bridge/shared-state.ts";
+import { SharedState } from "../engine/memtable/shared-state.ts";
 import type { Identity } from "../cluster/members/identity.ts";
 import { DirectLink } from "../cluster/link/direct-link.ts";
 import { ShardWorker } from "../cluster/link/ring-link.ts";
@@ -22,9 +22,9 @@ import { LOCAL_SHARD, shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
 import { newThreadName } from "../env/threads/system-thread.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
-import { logSpareBytes } from "../log/disk-room.ts";
+import { logSpareBytes } from "../engine/wal/disk-room.ts";
 import type { Shard } from "../shard/shard.ts";
-import type { ValueOptions } from "../storage/tree-options.ts";
+import type { ValueOptions } from "../engine/tree-options.ts";
 import type { GraphOptions, ShardOptions } from "../shard/shard-options.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
 import { SPARE_THREADS, type ThreadCode } from "./thread-code.ts";

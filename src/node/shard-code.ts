@@ -2,5 +2,5 @@
 // biome-ignore-all lint/performance/noBarrelFile: one import loads all of them
 export { Compactors } from "../shard/maintenance/compactors.ts";
 export { Shard } from "../shard/shard.ts";
-export { BlockCache } from "../storage/table/block-cache.ts";
+export { BlockCache } from "../engine/sstable/block-cache.ts";
 export { modulesOfThread } from "./shard-modules.ts";

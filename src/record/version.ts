@@ -11,7 +11,7 @@ import type { CollectionType } from "../core/key-types.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
 /**
- * A `pointer` occurs only in tables: its value is the place of the real value (storage/values/value-pointer-format.ts).
+ * A `pointer` occurs only in tables: its value is the place of the real value (engine/value-log/value-pointer-format.ts).
  * The value of a collection is its head (collections/head-format.ts). Tables use bits 2 to 4 for their own flags.
  */
 const COLLECTION_KINDS = { hash: 0x21, list: 0x41, set: 0x61, zset: 0x81, stream: 0xa1 } as const;
@@ -67,7 +67,7 @@ export interface VersionCursor {
   next(): void;
   /**
    * Skips forward over many versions of the current key. It skips only to a version above the stamp, and never over a
-   * cut mark (storage/table/retention.ts). The caller takes the last steps with `next`. See `leapAtTimes`.
+   * cut mark (engine/sstable/retention.ts). The caller takes the last steps with `next`. See `leapAtTimes`.
    */
   leap?(stamp: Stamp): void;
 }

@@ -3,11 +3,11 @@
  * trace in the others, so only the manifest or the record of a clean close can tell.
  */
 import { caught, EnvelopeError } from "../core/errors.ts";
-import { type LastClose, tablesChecksum } from "../storage/close-record.ts";
-import type { TableRecord } from "../storage/manifest-format.ts";
-import { Manifest } from "../storage/manifest.ts";
-import { readTableFile } from "../storage/table/table-file.ts";
-import { tableName } from "../storage/table/table-format.ts";
+import { type LastClose, tablesChecksum } from "../engine/lsm/close-record.ts";
+import type { TableRecord } from "../engine/manifest-format.ts";
+import { Manifest } from "../engine/lsm/manifest.ts";
+import { readTableFile } from "../engine/sstable/table-file.ts";
+import { tableName } from "../engine/sstable/table-format.ts";
 import { withFile } from "../tools/check.ts";
 import type { OldLog } from "./old-log.ts";
 import type { OldShard, TableChoice } from "./old-tables.ts";

@@ -2,10 +2,10 @@
 import { compareBytes, concatBytes, EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { isAbove, type Stamp } from "../core/stamp.ts";
-import { BUCKET_BYTES } from "../storage/table/block-format.ts";
-import { bloomHas } from "../storage/table/bloom.ts";
-import { tableKeyOf } from "../storage/table/key-ranges.ts";
-import { PROLOGUE_BYTES, type TableHeader } from "../storage/table/table-format.ts";
+import { BUCKET_BYTES } from "../engine/sstable/block-format.ts";
+import { bloomHas } from "../engine/sstable/bloom.ts";
+import { tableKeyOf } from "../engine/sstable/key-ranges.ts";
+import { PROLOGUE_BYTES, type TableHeader } from "../engine/sstable/table-format.ts";
 
 /** The table keys from `low` up to, and without, `high`. */
 export interface Span {

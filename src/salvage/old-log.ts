@@ -6,8 +6,8 @@
 import { viewOf } from "../core/bytes/bytes.ts";
 import { corruption, EnvelopeError } from "../core/errors.ts";
 import type { DiskFile } from "../env/disk.ts";
-import { segmentPath, sortLogFiles } from "../log/log-files.ts";
-import { type SegmentPart, walkSegment } from "../log/segments/segment-walk.ts";
+import { segmentPath, sortLogFiles } from "../engine/wal/log-files.ts";
+import { type SegmentPart, walkSegment } from "../engine/wal/segments/segment-walk.ts";
 import { CommandReader } from "../record/command-format.ts";
 import {
   decodeEntries,
@@ -17,9 +17,14 @@ import {
   entryIndex,
   entryKind,
 } from "../record/entry-format.ts";
-import { blockBehind, GROUP_HEADER_BYTES } from "../record/group-format.ts";
-import { decodeSegmentHeader, possibleSeeds, SEGMENT_HEADER_BYTES, segmentChecksum } from "../record/segment-format.ts";
-import { readRange } from "../storage/table/table-file.ts";
+import { blockBehind, GROUP_HEADER_BYTES } from "../engine/wal/group-format.ts";
+import {
+  decodeSegmentHeader,
+  possibleSeeds,
+  SEGMENT_HEADER_BYTES,
+  segmentChecksum,
+} from "../engine/wal/segment-format.ts";
+import { readRange } from "../engine/sstable/table-file.ts";
 import { decoded, withFile } from "../tools/check.ts";
 import { isSuspect } from "../tools/verify-log.ts";
 import { readable } from "./old-table.ts";

@@ -13,13 +13,13 @@ import {
   QuarantineKind,
   type QuarantineRecord,
   quarantinedName,
-} from "../log/recovery/quarantine-format.ts";
+} from "../engine/wal/recovery/quarantine-format.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
 import { blocksOf } from "../shard/repair/quarantine-records.ts";
-import { tableKeyOf } from "../storage/table/key-ranges.ts";
-import { mayHaveBucket, type TableContents } from "../storage/table/table-contents.ts";
-import { tableName } from "../storage/table/table-format.ts";
-import { ValuePointer, valueFileOfNumber, valueFileOfSegment } from "../storage/values/value-pointer-format.ts";
+import { tableKeyOf } from "../engine/sstable/key-ranges.ts";
+import { mayHaveBucket, type TableContents } from "../engine/sstable/table-contents.ts";
+import { tableName } from "../engine/sstable/table-format.ts";
+import { ValuePointer, valueFileOfNumber, valueFileOfSegment } from "../engine/value-log/value-pointer-format.ts";
 import { decoded, withFile } from "../tools/check.ts";
 import { ALL_KEYS, type Gaps, isInSpan, keyAfter, overlapOf, type Span, spanOfBucket } from "./gaps.ts";
 import { OldTable, readable } from "./old-table.ts";

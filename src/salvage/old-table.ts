@@ -12,12 +12,12 @@ import { crc32Range } from "../core/bytes/crc32.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import type { FileNumber } from "../core/ids.ts";
 import type { DiskFile } from "../env/disk.ts";
-import { BlockCursor } from "../storage/table/block-cursor.ts";
-import { BlockPlace, mayBeginBody } from "../storage/table/block-format.ts";
-import { CHECKSUM_BYTES, mayBeginPacked } from "../storage/table/stored-block-format.ts";
-import { openStoredBlock } from "../storage/table/stored-block.ts";
-import type { BlockSpan } from "../storage/table/table.ts";
-import { readRange, readTableBlock, readTableFooter, readTableHeader } from "../storage/table/table-file.ts";
+import { BlockCursor } from "../engine/sstable/block-cursor.ts";
+import { BlockPlace, mayBeginBody } from "../engine/sstable/block-format.ts";
+import { CHECKSUM_BYTES, mayBeginPacked } from "../engine/sstable/stored-block-format.ts";
+import { openStoredBlock } from "../engine/sstable/stored-block.ts";
+import type { BlockSpan } from "../engine/sstable/table.ts";
+import { readRange, readTableBlock, readTableFooter, readTableHeader } from "../engine/sstable/table-file.ts";
 import {
   anchorOf,
   blockSeed,
@@ -25,8 +25,8 @@ import {
   type TableFooter,
   type TableHeader,
   tableSeed,
-} from "../storage/table/table-format.ts";
-import type { TreeIdentity } from "../storage/tree-options.ts";
+} from "../engine/sstable/table-format.ts";
+import type { TreeIdentity } from "../engine/tree-options.ts";
 import { ALL_KEYS, keyAfter, type Span } from "./gaps.ts";
 
 /** After damage, the search for the next block tries so many places, each with blocks of up to this length. */

@@ -10,22 +10,22 @@ import type { FileNumber } from "../core/ids.ts";
 import { MAX_STAMP, stampOf } from "../core/stamp.ts";
 import type { DiskFile } from "../env/disk.ts";
 import { type VersionCursor, VersionKind } from "../record/version.ts";
-import { MergeCursor } from "../storage/cursors/merge-cursor.ts";
+import { MergeCursor } from "../engine/lsm/cursors/merge-cursor.ts";
 import {
   decodeEdit,
   type FlushedPosition,
   FrameKind,
   ManifestVersion,
   type TableRecord,
-} from "../storage/manifest-format.ts";
-import { Manifest, storageFiles } from "../storage/manifest.ts";
-import { BlockVersion } from "../storage/table/block-cursor.ts";
-import { BlockPlace } from "../storage/table/block-format.ts";
-import { tableName } from "../storage/table/table-format.ts";
-import type { ShardFiles } from "../storage/close-record.ts";
-import { findValueFile } from "../storage/values/value-file-names.ts";
-import { valueInFile } from "../storage/values/value-file.ts";
-import { ValuePointer } from "../storage/values/value-pointer-format.ts";
+} from "../engine/manifest-format.ts";
+import { Manifest, storageFiles } from "../engine/lsm/manifest.ts";
+import { BlockVersion } from "../engine/sstable/block-cursor.ts";
+import { BlockPlace } from "../engine/sstable/block-format.ts";
+import { tableName } from "../engine/sstable/table-format.ts";
+import type { ShardFiles } from "../engine/lsm/close-record.ts";
+import { findValueFile } from "../engine/value-log/value-file-names.ts";
+import { valueInFile } from "../engine/value-log/value-file.ts";
+import { ValuePointer } from "../engine/value-log/value-pointer-format.ts";
 import { withFile } from "../tools/check.ts";
 import { walkManifest } from "../tools/manifest-walk.ts";
 import { ALL_KEYS, type Gaps, type OldPlace, overlapOf, type PlacedVersion, type Span } from "./gaps.ts";

@@ -27,7 +27,7 @@ import { RealClock } from "../env/real-clock.ts";
 import { settingsFrom } from "../node/config.ts";
 import { createDataKey, findDataKey } from "../node/directory-keys.ts";
 import { shardOptions } from "../node/node-shards.ts";
-import { BlockCache } from "../storage/table/block-cache.ts";
+import { BlockCache } from "../engine/sstable/block-cache.ts";
 import { Buckets, type Gathered } from "./buckets.ts";
 import { type GatheredShard, gatherShard } from "./gather.ts";
 import { NewShard } from "./new-shard.ts";

@@ -27,7 +27,7 @@ import { LIMITS_KEY } from "../record/system/limits-format.ts";
 import { CENSUS_KEY, encodeCensus, encodeMemberRecord, MEMBER_PREFIX } from "../record/system/member-format.ts";
 import { encodeRingPart, RING_KEY } from "../record/system/ring-format.ts";
 import { SCHEMA_PREFIX } from "../record/system/schema-format.ts";
-import { tableKeyOf } from "../storage/table/key-ranges.ts";
+import { tableKeyOf } from "../engine/sstable/key-ranges.ts";
 import type { Buckets, Gathered } from "./buckets.ts";
 import { type GatheredShard, recordIn, recordsUnder } from "./gather.ts";
 import type { Span } from "./gaps.ts";

@@ -2,9 +2,9 @@
  * A shard without a log, in a directory of the salvage: tables, one memtable and the engine's applier. Nothing in it
  * is stored before `flush`.
  */
-import { NewVersion } from "../bridge/memtable/new-version.ts";
+import { NewVersion } from "../engine/memtable/new-version.ts";
 import { createShardMemory } from "../bridge/shard-memory.ts";
-import { SharedState } from "../bridge/shared-state.ts";
+import { SharedState } from "../engine/memtable/shared-state.ts";
 import { assert } from "../core/assert.ts";
 import { EMPTY_BYTES, equalBytes, viewOf } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
@@ -22,12 +22,12 @@ import type { ShardEnvironment, ShardOptions } from "../shard/shard-options.ts";
 import { Fences } from "../shard/store/fences.ts";
 import type { ShardVersion } from "../shard/store/open-versions.ts";
 import { VersionStore } from "../shard/store/version-store.ts";
-import { LAST_LEVEL } from "../storage/layout.ts";
-import type { FlushedPosition, TableRecord } from "../storage/manifest-format.ts";
-import { Manifest } from "../storage/manifest.ts";
-import { tableName } from "../storage/table/table-format.ts";
-import { TableWriter } from "../storage/table/table-writer.ts";
-import { Tree } from "../storage/tree.ts";
+import { LAST_LEVEL } from "../engine/lsm/layout.ts";
+import type { FlushedPosition, TableRecord } from "../engine/manifest-format.ts";
+import { Manifest } from "../engine/lsm/manifest.ts";
+import { tableName } from "../engine/sstable/table-format.ts";
+import { TableWriter } from "../engine/sstable/table-writer.ts";
+import { Tree } from "../engine/lsm/tree.ts";
 import { SHARD_MODULES } from "../node/shard-modules.ts";
 
 /** Salvage has no quarantine, so damage that a command meets is thrown. */

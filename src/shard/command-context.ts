@@ -13,7 +13,7 @@ import type { EnvelopeError } from "../core/errors.ts";
 import { type BucketId, SYSTEM_BUCKET } from "../core/ids.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
-import { NewVersion } from "../bridge/memtable/new-version.ts";
+import { NewVersion } from "../engine/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
 import { CommandReader, MODIFIER_BULK, MODIFIER_FIELD_EXPIRY } from "../record/command-format.ts";
 import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";

@@ -10,7 +10,7 @@
  * command runs again, on unchanged keys. Therefore only repeatable writes may go ahead. A version that must appear
  * together with its key is written by the command itself (`CommandContext.set`), so it is staged too. Shard thread.
  */
-import { NewVersion } from "../bridge/memtable/new-version.ts";
+import { NewVersion } from "../engine/memtable/new-version.ts";
 import { assert } from "../core/assert.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type CompanionKind, companionId, pageSpaceOf } from "../core/companions.ts";

@@ -1,7 +1,7 @@
 /**
  * One generation of a shard's data at work: connects its log, state machine, flushes, scrubber and quarantine, decides
  * which segments the log may release, and publishes room and damage to main. An installed snapshot replaces the whole
- * object (storage/shard-directories.ts). Shard thread.
+ * object (engine/lsm/shard-directories.ts). Shard thread.
  */
 import { noteWork } from "../core/bytes/allocation.ts";
 import { at } from "../core/assert.ts";
@@ -10,16 +10,16 @@ import type { LogIndex, Term } from "../core/ids.ts";
 import { stampOf } from "../core/stamp.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { entryIndex, longValueBytes } from "../record/entry-format.ts";
-import type { FlushedPosition } from "../storage/manifest-format.ts";
-import { closedTables } from "../storage/close-record.ts";
-import { dataDirectory } from "../storage/shard-directories.ts";
-import type { KeyRange } from "../storage/table/key-ranges.ts";
+import type { FlushedPosition } from "../engine/manifest-format.ts";
+import { closedTables } from "../engine/lsm/close-record.ts";
+import { dataDirectory } from "../engine/lsm/shard-directories.ts";
+import type { KeyRange } from "../engine/sstable/key-ranges.ts";
 import type { FileClearing } from "./maintenance/file-clearing.ts";
 import { GroupCommit } from "./group-commit.ts";
-import type { Segment } from "../log/segments/segment.ts";
+import type { Segment } from "../engine/wal/segments/segment.ts";
 import type { ShardMeters } from "../bridge/shard-meters.ts";
 import { PublishedFigures } from "./published-figures.ts";
-import { setAsideNames } from "../log/recovery/damaged-log.ts";
+import { setAsideNames } from "../engine/wal/recovery/damaged-log.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { damageCount, type Recovered } from "./recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "./shard-options.ts";

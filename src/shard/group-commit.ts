@@ -10,7 +10,7 @@ import type { LogIndex, Term } from "../core/ids.ts";
 import { RepeatedLine } from "../core/text/repeated-line.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
-import type { Log } from "../log/log.ts";
+import type { Log } from "../engine/wal/log.ts";
 import { OS_DECIDES, SYNC } from "../core/durability.ts";
 import { entryDurability, entryIndex } from "../record/entry-format.ts";
 

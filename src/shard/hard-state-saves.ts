@@ -6,7 +6,7 @@
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import { isDiskFull } from "../core/errors.ts";
 import type { Clock } from "../env/clock.ts";
-import type { HardStateFile } from "../log/hard-state-file.ts";
+import type { HardStateFile } from "../engine/wal/hard-state-file.ts";
 
 type SaveRequest = Extract<ShardRequest, { type: "saveHardState" }>;
 

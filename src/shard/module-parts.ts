@@ -9,8 +9,8 @@ import type { Result } from "../record/result.ts";
 import type { CommandContext } from "./command-context.ts";
 import type { CompanionWrites } from "./companion-writes.ts";
 import type { ReadOf } from "../bridge/read-request-format.ts";
-import type { SharedState } from "../bridge/shared-state.ts";
-import type { KeyRange } from "../storage/table/key-ranges.ts";
+import type { SharedState } from "../engine/memtable/shared-state.ts";
+import type { KeyRange } from "../engine/sstable/key-ranges.ts";
 import type { Quarantine } from "./repair/quarantine.ts";
 import type { Scrubbed } from "./repair/scrubber.ts";
 

@@ -1,22 +1,22 @@
 /**
  * Opens the log after a shard's tables. If the log is damaged and no other member has its content, the start is
  * refused. Otherwise the shard continues with the entries before the damage, or, if these end before the tables do,
- * with a new log after the tables. It is not a full member until the loss has been replaced (log/recovery/log-loss.ts).
+ * with a new log after the tables. It is not a full member until the loss has been replaced (engine/wal/recovery/log-loss.ts).
  * Shard thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
-import { hintPath, segmentPath } from "../log/log-files.ts";
-import { Log } from "../log/log.ts";
-import type { LogLoss } from "../log/recovery/log-loss.ts";
-import type { LogOptions } from "../log/log-options.ts";
-import { beginLogBehind } from "../log/recovery/log-origin.ts";
-import { provenEnd, setLogAside } from "../log/recovery/damaged-log.ts";
+import { hintPath, segmentPath } from "../engine/wal/log-files.ts";
+import { Log } from "../engine/wal/log.ts";
+import type { LogLoss } from "../engine/wal/recovery/log-loss.ts";
+import type { LogOptions } from "../engine/wal/log-options.ts";
+import { beginLogBehind } from "../engine/wal/recovery/log-origin.ts";
+import { provenEnd, setLogAside } from "../engine/wal/recovery/damaged-log.ts";
 import { decodeConfiguration } from "../record/configuration-format.ts";
-import type { FlushedPosition } from "../storage/manifest-format.ts";
-import { lastCloseOf } from "../storage/close-record.ts";
-import { obsoleteSegments } from "../storage/obsolete-segments.ts";
-import type { UnstartedTree } from "../storage/tree.ts";
+import type { FlushedPosition } from "../engine/manifest-format.ts";
+import { lastCloseOf } from "../engine/lsm/close-record.ts";
+import { obsoleteSegments } from "../engine/lsm/obsolete-segments.ts";
+import type { UnstartedTree } from "../engine/lsm/tree.ts";
 import type { ShardEnvironment } from "./shard-options.ts";
 
 /** Throws the error of a log without which the shard cannot continue. */

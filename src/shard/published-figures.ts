@@ -1,6 +1,6 @@
 /** The figures of a shard: those in shared memory (bridge/shard-meters.ts), and its statistics. Shard thread. */
 import { PLACE, type ShardMeters } from "../bridge/shard-meters.ts";
-import type { TreeStats } from "../storage/tree-stats.ts";
+import type { TreeStats } from "../engine/lsm/tree-stats.ts";
 import type { DeadFigures, Reclaimer } from "./maintenance/reclaimer.ts";
 import type { Recovered } from "./recovery.ts";
 import type { ShardEnvironment } from "./shard-options.ts";

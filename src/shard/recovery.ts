@@ -12,22 +12,22 @@ import { CATALOG_SHARD, type LogIndex, logIndex, SYSTEM_BUCKET, type Term, term 
 import { compareStamps, stampMilliseconds, type Stamp } from "../core/stamp.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import type { LostEnd, ShardBoot, SystemChange } from "../bridge/shard-protocol.ts";
-import { SharedState } from "../bridge/shared-state.ts";
+import { SharedState } from "../engine/memtable/shared-state.ts";
 import type { Logger } from "../env/environment.ts";
-import { HardStateFile } from "../log/hard-state-file.ts";
-import type { Log } from "../log/log.ts";
-import { LogLoss } from "../log/recovery/log-loss.ts";
+import { HardStateFile } from "../engine/wal/hard-state-file.ts";
+import type { Log } from "../engine/wal/log.ts";
+import { LogLoss } from "../engine/wal/recovery/log-loss.ts";
 import { openLog } from "./open-log.ts";
-import type { LogOptions } from "../log/log-options.ts";
+import type { LogOptions } from "../engine/wal/log-options.ts";
 import { CommandReader } from "../record/command-format.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, entryKind, entryTerm } from "../record/entry-format.ts";
 import { decodeLimits, LIMITS_KEY } from "../record/system/limits-format.ts";
 import { type LoggedConfiguration, loggedConfiguration } from "../record/logged-configuration.ts";
 import { isVisible } from "../record/version.ts";
-import type { BlockCache } from "../storage/table/block-cache.ts";
-import { currentGeneration, dataDirectory } from "../storage/shard-directories.ts";
-import { Tree, type UnstartedTree } from "../storage/tree.ts";
-import type { TreeOptions } from "../storage/tree-options.ts";
+import type { BlockCache } from "../engine/sstable/block-cache.ts";
+import { currentGeneration, dataDirectory } from "../engine/lsm/shard-directories.ts";
+import { Tree, type UnstartedTree } from "../engine/lsm/tree.ts";
+import type { TreeOptions } from "../engine/tree-options.ts";
 import { Applier } from "./apply/apply.ts";
 import { FENCE_PREFIX } from "../record/system/catalog-format.ts";
 import { CommandContext, type DamageRecords } from "./command-context.ts";
@@ -58,7 +58,7 @@ export interface Recovered {
   readonly quarantine: Quarantine;
   readonly lone: LoneMember;
   readonly blockCache: BlockCache;
-  /** The one in use (storage/shard-directories.ts). */
+  /** The one in use (engine/lsm/shard-directories.ts). */
   readonly generation: number;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;

@@ -1,11 +1,11 @@
 /** The options of a shard, and its access to the world. The defaults are in the configuration only. */
 import type { ShardId } from "../core/ids.ts";
-import type { LogOptions } from "../log/log-options.ts";
-import type { TreeOptions } from "../storage/tree-options.ts";
+import type { LogOptions } from "../engine/wal/log-options.ts";
+import type { TreeOptions } from "../engine/tree-options.ts";
 import type { Clock } from "../env/clock.ts";
 import type { DataKey, Disk } from "../env/disk.ts";
 import type { Logger } from "../env/environment.ts";
-import type { BlockCache } from "../storage/table/block-cache.ts";
+import type { BlockCache } from "../engine/sstable/block-cache.ts";
 import type { Compactors } from "./maintenance/compactors.ts";
 import type { HeldDirectory } from "../bridge/worker-data.ts";
 

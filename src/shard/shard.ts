@@ -18,7 +18,7 @@ import type { LogIndex, Term } from "../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../bridge/shard-protocol.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
 import { OK } from "../record/result.ts";
-import { dataDirectory, rootDataFiles, switchGeneration } from "../storage/shard-directories.ts";
+import { dataDirectory, rootDataFiles, switchGeneration } from "../engine/lsm/shard-directories.ts";
 import { FileClearing } from "./maintenance/file-clearing.ts";
 import { Generation, type GenerationHost } from "./generation.ts";
 import { HardStateSaves } from "./hard-state-saves.ts";

@@ -1,7 +1,7 @@
 /** The settings of a simulated node. Its limits are small, so that a short run reaches them. */
 import type { Identity } from "../cluster/members/identity.ts";
 import { SYNC } from "../core/durability.ts";
-import { leadershipReserveBytes } from "../log/disk-room.ts";
+import { leadershipReserveBytes } from "../engine/wal/disk-room.ts";
 import { SEGMENT_BYTES, VALUE_BYTES_MAX } from "./sim-shard.ts";
 import type { SimClusterShape } from "./weathers.ts";
 

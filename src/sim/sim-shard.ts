@@ -1,16 +1,16 @@
 /** The production shard of a simulated node, on the node's own thread, with small limits. */
 import { createShardMemory } from "../bridge/shard-memory.ts";
-import { MemtableSet } from "../bridge/memtable/memtable-set.ts";
+import { MemtableSet } from "../engine/memtable/memtable-set.ts";
 import type { ShardReply } from "../bridge/shard-protocol.ts";
-import { SharedState } from "../bridge/shared-state.ts";
+import { SharedState } from "../engine/memtable/shared-state.ts";
 import { DirectLink } from "../cluster/link/direct-link.ts";
 import type { Identity } from "../cluster/members/identity.ts";
 import type { ShardPort } from "../cluster/link/shard-port.ts";
 import { LOCAL_SHARD, shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
-import { logSpareBytes } from "../log/disk-room.ts";
+import { logSpareBytes } from "../engine/wal/disk-room.ts";
 import { Shard } from "../shard/shard.ts";
-import { BlockCache } from "../storage/table/block-cache.ts";
+import { BlockCache } from "../engine/sstable/block-cache.ts";
 import { type NodeLog, watchedLink } from "./checks/node-log.ts";
 import type { ShardModule } from "../shard/shard-module.ts";
 

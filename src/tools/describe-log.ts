@@ -13,8 +13,8 @@ import {
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
   segmentChecksum,
-} from "../record/segment-format.ts";
-import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
+} from "../engine/wal/segment-format.ts";
+import { decodeHardState, hardStateIdentity } from "../engine/wal/hard-state-format.ts";
 import {
   decodeHintHeader,
   decodeHintKeys,
@@ -23,13 +23,13 @@ import {
   HINT_HEADER_BYTES,
   HINT_TERM_RUN_BYTES,
   hintEntryAt,
-} from "../log/segments/hint-format.ts";
-import { readSection } from "../log/segments/hint-reader.ts";
-import { decodeQuarantine, QuarantineKind } from "../log/recovery/quarantine-format.ts";
-import type { ScannedGroup } from "../log/segments/segment-scan.ts";
-import { walkSegment } from "../log/segments/segment-walk.ts";
+} from "../engine/wal/segments/hint-format.ts";
+import { readSection } from "../engine/wal/segments/hint-reader.ts";
+import { decodeQuarantine, QuarantineKind } from "../engine/wal/recovery/quarantine-format.ts";
+import type { ScannedGroup } from "../engine/wal/segments/segment-scan.ts";
+import { walkSegment } from "../engine/wal/segments/segment-walk.ts";
 import { decoded } from "./check.ts";
-import type { LogIdentity } from "../log/log-options.ts";
+import type { LogIdentity } from "../engine/wal/log-options.ts";
 
 const COMMAND_NAMES = namesOf(CommandType);
 const ENTRY_NAMES = namesOf(EntryKind);

@@ -12,8 +12,8 @@ import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import type { DiskFile } from "../env/disk.ts";
 import { CommandReader } from "../record/command-format.ts";
 import { VersionKind } from "../record/version.ts";
-import { BlockCursor } from "../storage/table/block-cursor.ts";
-import { BUCKET_BYTES, restartCount, tableKeyBucket } from "../storage/table/block-format.ts";
+import { BlockCursor } from "../engine/sstable/block-cursor.ts";
+import { BUCKET_BYTES, restartCount, tableKeyBucket } from "../engine/sstable/block-format.ts";
 import {
   decodeEdit,
   decodeSnapshot,
@@ -23,12 +23,12 @@ import {
   snapshotIdentity,
   type TableRecord,
   type ValueFileChange,
-} from "../storage/manifest-format.ts";
+} from "../engine/manifest-format.ts";
 import { isProven, walkManifest } from "./manifest-walk.ts";
-import { readTableBlock, readTableFile, type TableFile } from "../storage/table/table-file.ts";
-import { valueFileName } from "../storage/values/value-file-names.ts";
-import { ValuePointer } from "../storage/values/value-pointer-format.ts";
-import { readValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES } from "../storage/values/value-segment-format.ts";
+import { readTableBlock, readTableFile, type TableFile } from "../engine/sstable/table-file.ts";
+import { valueFileName } from "../engine/value-log/value-file-names.ts";
+import { ValuePointer } from "../engine/value-log/value-pointer-format.ts";
+import { readValueSegmentHeader, VALUE_SEGMENT_HEADER_BYTES } from "../engine/value-log/value-segment-format.ts";
 import { ownerFields } from "./describe-log.ts";
 
 type Position = Pick<ManifestEdit, "nextFileNumber" | "flushed">;

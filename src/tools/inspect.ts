@@ -13,8 +13,8 @@ import { decodeBucketEntry } from "../record/system/catalog-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { describeHardState, describeHint, describeQuarantine, describeSegment } from "./describe-log.ts";
 import { describeManifest, describeTable, describeValueSegment, nameOf } from "./describe-tables.ts";
-import { decodeGenerationPointer } from "../storage/generation-format.ts";
-import { decodeSnapshotDescription } from "../storage/snapshot-format.ts";
+import { decodeGenerationPointer } from "../engine/lsm/generation-format.ts";
+import { decodeSnapshotDescription } from "../engine/lsm/snapshot-format.ts";
 import { withFile } from "./check.ts";
 
 export interface InspectOptions {

@@ -2,7 +2,7 @@
  * Iterates over the frames of a manifest and continues after damage at the next complete frame. For the offline tools.
  * A start uses `manifest.ts`, which stops at the first break. Pure.
  */
-import { decodeFrame, FRAME_ALIGNMENT, type Frame } from "../storage/manifest-format.ts";
+import { decodeFrame, FRAME_ALIGNMENT, type Frame } from "../engine/manifest-format.ts";
 import type { FileNumber } from "../core/ids.ts";
 
 export type ManifestPart =

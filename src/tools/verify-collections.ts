@@ -19,7 +19,7 @@ import {
 } from "../record/collections/page-format.ts";
 import { fenceKey } from "../record/system/catalog-format.ts";
 import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
-import type { Tree } from "../storage/tree.ts";
+import type { Tree } from "../engine/lsm/tree.ts";
 import type { Check } from "./check.ts";
 
 /** The first collections with a fault are named, and the others counted. */

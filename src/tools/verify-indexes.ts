@@ -12,7 +12,7 @@ import { bucketOfKey, decodeIndexes } from "../indexing/upkeep-format.ts";
 import { pageKey } from "../record/collections/page-format.ts";
 import { isVisible } from "../record/version.ts";
 import { storedHash } from "../record/collections/stored-hash.ts";
-import type { Tree } from "../storage/tree.ts";
+import type { Tree } from "../engine/lsm/tree.ts";
 import type { Check } from "./check.ts";
 
 const CUT_BY_FLUSH = "the tables may end inside a write; start the node, run FLUSH, stop it and verify again";

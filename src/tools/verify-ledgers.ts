@@ -10,7 +10,7 @@ import { MAX_STAMP, stampOf } from "../core/stamp.ts";
 import { LedgerAudit, type LedgerSource, ledgerSize, valueIn } from "../record/ledger/ledger-audit.ts";
 import { SETTINGS_PREFIX, type ShardSettings, settingsIn } from "../record/system/bucket-settings-format.ts";
 import { fenceKey } from "../record/system/catalog-format.ts";
-import type { Tree } from "../storage/tree.ts";
+import type { Tree } from "../engine/lsm/tree.ts";
 import type { Check } from "./check.ts";
 
 export const AFTER_CRASH = "after a crash, start and stop the node once, so that its log reaches the tables";

@@ -7,14 +7,14 @@ import { corruption } from "../core/errors.ts";
 import type { ValueFileId } from "../core/ids.ts";
 import type { DiskFile } from "../env/disk.ts";
 import { VersionKind } from "../record/version.ts";
-import { BlockCursor } from "../storage/table/block-cursor.ts";
-import type { Manifest } from "../storage/manifest.ts";
-import type { TableRecord } from "../storage/manifest-format.ts";
-import { readTableBlock, readTableFile, type TableFile } from "../storage/table/table-file.ts";
-import type { TreeIdentity } from "../storage/tree-options.ts";
-import { checkInFile, describeValueFile } from "../storage/values/value-file.ts";
-import { findValueFile, valueFileOfName } from "../storage/values/value-file-names.ts";
-import { ValuePointer } from "../storage/values/value-pointer-format.ts";
+import { BlockCursor } from "../engine/sstable/block-cursor.ts";
+import type { Manifest } from "../engine/lsm/manifest.ts";
+import type { TableRecord } from "../engine/manifest-format.ts";
+import { readTableBlock, readTableFile, type TableFile } from "../engine/sstable/table-file.ts";
+import type { TreeIdentity } from "../engine/tree-options.ts";
+import { checkInFile, describeValueFile } from "../engine/value-log/value-file.ts";
+import { findValueFile, valueFileOfName } from "../engine/value-log/value-file-names.ts";
+import { ValuePointer } from "../engine/value-log/value-pointer-format.ts";
 import { type Check, withFile } from "./check.ts";
 
 export function verifyValueFiles(check: Check, directory: string, manifest: Manifest, identity: TreeIdentity): void {

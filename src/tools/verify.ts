@@ -9,11 +9,11 @@ import { DAY_FILE, recordsOf } from "../core/reports/day-format.ts";
 import type { FindingVisitor } from "../core/reports/file-report.ts";
 import { LOCAL_DIRECTORY, shardDirectory, shardId } from "../core/ids.ts";
 import type { Disk } from "../env/disk.ts";
-import { decodeHardState, hardStateIdentity } from "../log/hard-state-format.ts";
-import { hardStatePaths } from "../log/hard-state-file.ts";
-import { sortLogFiles } from "../log/log-files.ts";
-import type { LogIdentity } from "../log/log-options.ts";
-import { decodeQuarantine, quarantinedName } from "../log/recovery/quarantine-format.ts";
+import { decodeHardState, hardStateIdentity } from "../engine/wal/hard-state-format.ts";
+import { hardStatePaths } from "../engine/wal/hard-state-file.ts";
+import { sortLogFiles } from "../engine/wal/log-files.ts";
+import type { LogIdentity } from "../engine/wal/log-options.ts";
+import { decodeQuarantine, quarantinedName } from "../engine/wal/recovery/quarantine-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { verifyLog } from "./verify-log.ts";
 import {
@@ -22,10 +22,10 @@ import {
   isDirectoryName,
   isGraphFile,
   rootDataFiles,
-} from "../storage/shard-directories.ts";
-import { SNAPSHOT_DESCRIPTION_NAME } from "../storage/snapshot-format.ts";
-import type { TreeOptions } from "../storage/tree-options.ts";
-import { Tree } from "../storage/tree.ts";
+} from "../engine/lsm/shard-directories.ts";
+import { SNAPSHOT_DESCRIPTION_NAME } from "../engine/lsm/snapshot-format.ts";
+import type { TreeOptions } from "../engine/tree-options.ts";
+import { Tree } from "../engine/lsm/tree.ts";
 import { verifyCollections } from "./verify-collections.ts";
 import { verifyIndexes } from "./verify-indexes.ts";
 import { verifyTables } from "./verify-tables.ts";

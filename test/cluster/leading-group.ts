@@ -3,9 +3,9 @@
  * groups.
  */
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
-import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
+import { MemtableSet } from "../../src/engine/memtable/memtable-set.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import { Backlog } from "../../src/cluster/backlog.ts";
 import { Catalog } from "../../src/cluster/catalog/catalog.ts";
 import { ClusterTime } from "../../src/cluster/peers/cluster-time.ts";

@@ -12,10 +12,10 @@ import { encodeRead } from "../../src/bridge/read-request-format.ts";
 import { Feature } from "../../src/cluster/api/features.ts";
 import { encodeIdentity, encodeSigningSecret, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
 import { encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
-import { encodeHardState } from "../../src/log/hard-state-format.ts";
-import { encodeHintHeader } from "../../src/log/segments/hint-format.ts";
-import { encodeLogLoss } from "../../src/log/recovery/log-loss-format.ts";
-import { encodeQuarantine, QuarantineKind } from "../../src/log/recovery/quarantine-format.ts";
+import { encodeHardState } from "../../src/engine/wal/hard-state-format.ts";
+import { encodeHintHeader } from "../../src/engine/wal/segments/hint-format.ts";
+import { encodeLogLoss } from "../../src/engine/wal/recovery/log-loss-format.ts";
+import { encodeQuarantine, QuarantineKind } from "../../src/engine/wal/recovery/quarantine-format.ts";
 import {
   CommandType,
   MODIFIER_BULK,
@@ -28,20 +28,20 @@ import {
   MODIFIER_XX,
 } from "../../src/record/command-format.ts";
 import { EntryKind } from "../../src/record/entry-format.ts";
-import { encodeGroupHeader, GROUP_HEADER_BYTES, GroupHeader } from "../../src/record/group-format.ts";
+import { encodeGroupHeader, GROUP_HEADER_BYTES, GroupHeader } from "../../src/engine/wal/group-format.ts";
 import { encodeResult } from "../../src/record/result-format.ts";
-import { encodeSegmentHeader } from "../../src/record/segment-format.ts";
+import { encodeSegmentHeader } from "../../src/engine/wal/segment-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../../src/record/system/ring-format.ts";
-import { encodeGenerationPointer } from "../../src/storage/generation-format.ts";
-import { encodeFrame, encodeSnapshot, FrameKind } from "../../src/storage/manifest-format.ts";
-import { encodeSnapshotDescription } from "../../src/storage/snapshot-format.ts";
+import { encodeGenerationPointer } from "../../src/engine/lsm/generation-format.ts";
+import { encodeFrame, encodeSnapshot, FrameKind } from "../../src/engine/manifest-format.ts";
+import { encodeSnapshotDescription } from "../../src/engine/lsm/snapshot-format.ts";
 import {
   encodeTableFooter,
   encodeTableHeader,
   FOOTER_FIXED_BYTES,
   PROLOGUE_BYTES,
-} from "../../src/storage/table/table-format.ts";
-import { encodeValueSegmentHeader } from "../../src/storage/values/value-segment-format.ts";
+} from "../../src/engine/sstable/table-format.ts";
+import { encodeValueSegmentHeader } from "../../src/engine/value-log/value-segment-format.ts";
 import { beginFrame, FrameType } from "../../src/wire/peer-frame-format.ts";
 import { codeIn, ROOT, rowsIn, sectionOf, textOf } from "./pages.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Random } from "../../src/core/random.ts";
 import { open, salvage } from "../../src/embedded.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
-import { decodeHardState, encodeHardState, hardStateIdentity } from "../../src/log/hard-state-format.ts";
+import { decodeHardState, encodeHardState, hardStateIdentity } from "../../src/engine/wal/hard-state-format.ts";
 import { verifyDirectory } from "../../src/tools/verify.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { directories, filesIn } from "../salvage/damage-case.ts";

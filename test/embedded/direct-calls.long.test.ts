@@ -6,7 +6,7 @@ import { z } from "zod";
 import { BucketUsage } from "../../src/cluster/writes/bucket-usage.ts";
 import { Router } from "../../src/cluster/router.ts";
 import { SYSTEM_BUCKET } from "../../src/core/ids.ts";
-import { Log } from "../../src/log/log.ts";
+import { Log } from "../../src/engine/wal/log.ts";
 import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult, type Result } from "../../src/record/result.ts";

@@ -14,7 +14,7 @@ import { serve } from "../cli/import/served-database.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { newSeed } from "../seed.ts";
 import { StoppedTables } from "../shard/stopped-tables.ts";
-import type { PlainVersion } from "../storage/support/versions.ts";
+import type { PlainVersion } from "../engine/support/versions.ts";
 import { tamper } from "./compare/tampering.ts";
 import { endurance } from "../scale.ts";
 

@@ -30,7 +30,7 @@ import {
   entryCommandCount,
   sealEntry,
 } from "../../src/record/entry-format.ts";
-import { decodeGroupHeader, encodeGroupHeader, GroupHeader, groupBytesAt } from "../../src/record/group-format.ts";
+import { decodeGroupHeader, encodeGroupHeader, GroupHeader, groupBytesAt } from "../../src/engine/wal/group-format.ts";
 import { bitOffset, bitValue, encodeBit, encodeRange, rangeOffset } from "../../src/record/strings/part-format.ts";
 import { integerResult } from "../../src/record/result.ts";
 import {
@@ -41,7 +41,7 @@ import {
   sessionKey,
 } from "../../src/record/system/session-format.ts";
 import { decodeTransaction, encodeTransaction } from "../../src/record/transaction-format.ts";
-import { decodeSegmentHeader, encodeSegmentHeader, segmentChecksum } from "../../src/record/segment-format.ts";
+import { decodeSegmentHeader, encodeSegmentHeader, segmentChecksum } from "../../src/engine/wal/segment-format.ts";
 
 const GOLDEN = {
   put: "f5c9f14601000300341292010700cdab400000000600000005000000757365723a31416c696365",

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "../../src/core/bytes/crc32.ts";
-import { decodeHintHeader, HINT_HEADER_BYTES } from "../../src/log/segments/hint-format.ts";
+import { decodeHintHeader, HINT_HEADER_BYTES } from "../../src/engine/wal/segments/hint-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
 
 test("a hint of over a megabyte is whole, and its keys match their checksum", () => {

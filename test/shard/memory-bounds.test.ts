@@ -1,7 +1,7 @@
 /** Entries and the places of values do not pile up in the memory of a shard. */
 import { expect, test } from "bun:test";
 import { logIndex } from "../../src/core/ids.ts";
-import type { Log } from "../../src/log/log.ts";
+import type { Log } from "../../src/engine/wal/log.ts";
 import { PendingEntries } from "../../src/shard/apply/pending-entries.ts";
 import { ValuePlaces } from "../../src/shard/store/value-places.ts";
 import { Replica } from "./repair/replicas.ts";

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from "bun:test";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
+import { MemtableSet } from "../../src/engine/memtable/memtable-set.ts";
 import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import type { CompactorEnd } from "../../src/bridge/worker-data.ts";
 import { type RingLink, ShardWorker } from "../../src/cluster/link/ring-link.ts";
 import { compactorThreads } from "../../src/node/compactor-threads.ts";

@@ -3,7 +3,7 @@ import { copyFileSync, cpSync, readdirSync, rmSync, truncateSync } from "node:fs
 import { join } from "node:path";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { HeldSyncDisk } from "./held-sync-disk.ts";
 import { encodeEntry, KIB, put, ShardHarness, SILENT, type TestCommand, testOptions } from "./shard-harness.ts";

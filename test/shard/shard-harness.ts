@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
-import { SharedState, STATE_BYTES } from "../../src/bridge/shared-state.ts";
+import { MemtableSet } from "../../src/engine/memtable/memtable-set.ts";
+import { SharedState, STATE_BYTES } from "../../src/engine/memtable/shared-state.ts";
 import { createShardMemory, type ShardMemory } from "../../src/bridge/shard-memory.ts";
 import type { ReadRequest, ShardBoot, ShardReply, ShardRequest } from "../../src/bridge/shard-protocol.ts";
 import { EMPTY_BYTES, text, utf8, viewOf } from "../../src/core/bytes/bytes.ts";
@@ -31,7 +31,7 @@ import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../src/record/entry
 import type { Result } from "../../src/record/result.ts";
 import type { Compactors } from "../../src/shard/maintenance/compactors.ts";
 import { Reclaimer } from "../../src/shard/maintenance/reclaimer.ts";
-import { BlockCache } from "../../src/storage/table/block-cache.ts";
+import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
 import { Shard } from "../../src/shard/shard.ts";
 import type { ShardOptions } from "../../src/shard/shard-options.ts";
 import { SHARD_MODULES } from "../../src/node/shard-modules.ts";

@@ -4,8 +4,8 @@ import { addExtendedFloats, formatExtendedFloat, parseExtendedFloat } from "../.
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { logIndex } from "../../src/core/ids.ts";
 import { Random } from "../../src/core/random.ts";
-import { MemtableSet } from "../../src/bridge/memtable/memtable-set.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { MemtableSet } from "../../src/engine/memtable/memtable-set.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import { CommandType } from "../../src/record/command-format.ts";
 import { encodeBit, encodeRange } from "../../src/record/strings/part-format.ts";
 import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./store/separation-kit.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../src/core/ids.ts";
 import type { ReadRequest } from "../../src/bridge/shard-protocol.ts";
-import { SharedState } from "../../src/bridge/shared-state.ts";
+import { SharedState } from "../../src/engine/memtable/shared-state.ts";
 import type { DiskFile, OpenMode } from "../../src/env/disk.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { CommandType } from "../../src/record/command-format.ts";

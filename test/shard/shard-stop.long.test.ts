@@ -2,7 +2,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { logIndex } from "../../src/core/ids.ts";
-import { Log } from "../../src/log/log.ts";
+import { Log } from "../../src/engine/wal/log.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { KIB, put, ShardHarness, testOptions } from "./shard-harness.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { unfinishedPath } from "../../src/log/log-files.ts";
+import { unfinishedPath } from "../../src/engine/wal/log-files.ts";
 import { KIB, put, ShardHarness } from "./shard-harness.ts";
 
 test.each(["a pause", "a stop"])("spare segments are deleted after %s", (event) => {

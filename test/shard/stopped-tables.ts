@@ -1,9 +1,9 @@
 /** The versions in the tables of a stopped shard. `write` replaces the tables, so every checksum is valid afterwards. */
 import { readdirSync, rmSync } from "node:fs";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
-import type { TreeIdentity } from "../../src/storage/tree-options.ts";
-import { Tree } from "../../src/storage/tree.ts";
-import { ArrayCursor, KEEP_ALL, type PlainVersion, run, SMALL, walk } from "../storage/support/versions.ts";
+import type { TreeIdentity } from "../../src/engine/tree-options.ts";
+import { Tree } from "../../src/engine/lsm/tree.ts";
+import { ArrayCursor, KEEP_ALL, type PlainVersion, run, SMALL, walk } from "../engine/support/versions.ts";
 
 const OPTIONS = { ...SMALL, blockBytes: 4096, tableBytesMax: 2 ** 26 };
 

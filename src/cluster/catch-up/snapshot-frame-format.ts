@@ -5,7 +5,7 @@
  *
  *   snapshotAsk     u64 snapshot, u8 0                                               the description
  *                   u64 snapshot, u8 1, u32 file, u64 offset, u32 bytes              a piece of a described file
- *   snapshotGiven   u64 snapshot, u8 0, description                                  storage/snapshot-format.ts
+ *   snapshotGiven   u64 snapshot, u8 0, description                                  engine/lsm/snapshot-format.ts
  *                   u64 snapshot, u8 1, u32 file, u64 offset, bytes to the end       the piece
  *                   u64 snapshot, u8 2                                               the snapshot is gone
  *

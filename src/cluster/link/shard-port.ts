@@ -2,9 +2,9 @@
  * The main thread's access to one shard: the link to it and the shared memory. The composition decides whether the
  * shard runs in a worker behind rings or on this thread.
  */
-import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import type { ShardLink, ShardReply } from "../../bridge/shard-protocol.ts";
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 
 export interface ShardPort {
   readonly link: ShardLink;

@@ -6,7 +6,7 @@
  * Keys are hashed only when a read asks, so writes alone cost little. Main thread only.
  */
 
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { type Command, CommandType, type ByteRange } from "../../record/command-format.ts";

@@ -16,8 +16,8 @@
  */
 
 import { TAIL_BYTES_MIN, type ValuesResult, WantedKey } from "../../bridge/gets-format.ts";
-import { GETS_MAX } from "../../bridge/memtable/memtable-set.ts";
-import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
+import { GETS_MAX } from "../../engine/memtable/memtable-set.ts";
+import type { MemtableReader } from "../../engine/memtable/memtable-reader.ts";
 import type { ReadRequest, ShardReply } from "../../bridge/shard-protocol.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";

@@ -3,7 +3,7 @@
  * (`MemtableSet.warm`). The reads are reused and their keys lie in one array, so a read allocates nothing. Main thread
  * only.
  */
-import { GETS_MAX } from "../../bridge/memtable/memtable-set.ts";
+import { GETS_MAX } from "../../engine/memtable/memtable-set.ts";
 import { copyBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";

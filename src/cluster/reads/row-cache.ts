@@ -12,7 +12,7 @@
  *   set, one cache line    next way to replace · unused · 7 hashes · 7 rows (word offsets; 0: only seen)
  *   row                    bucket · kind · key bytes · value bytes · expiry low, high · key, value, padded to a word
  */
-import type { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
+import type { MemtableReader } from "../../engine/memtable/memtable-reader.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { copyOf } from "../../record/command-format.ts";

@@ -8,7 +8,7 @@
  *
  * Keys are hashed only when a read asks, so writes alone cost nothing. Main thread only.
  */
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { assert } from "../../core/assert.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";

@@ -5,7 +5,7 @@
  * commands change it (shard/store/open-versions.ts). The index entries of a long command count like copied bytes. Main
  * thread only.
  */
-import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import { bytesIn, type Command, CommandType } from "../../record/command-format.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import { readLockHead, WaitPolicy } from "../../record/system/commit-format.ts";

@@ -8,7 +8,7 @@
  * because the key may be absent. So it adds to the load of the shard, but makes no command wait for the memory that
  * other clients hold. Main thread only.
  */
-import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";

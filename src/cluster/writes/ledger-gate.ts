@@ -6,7 +6,7 @@
  * settings, and a leader accepts writes only after it has applied all earlier entries. Main thread only.
  */
 import { isLedger } from "../../core/bucket-kinds.ts";
-import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { APPEND_ONLY, NO_LEDGER } from "../../keys/strings/ledger.ts";

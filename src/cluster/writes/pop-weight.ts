@@ -4,7 +4,7 @@
  * a *poll*. At first it weighs all that it could get. Afterwards it weighs by its last reply, and by what has been
  * proposed for its keys since then. Main thread only.
  */
-import type { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { keyPositions } from "../../keys/collections/command.ts";

@@ -3,7 +3,7 @@
  * the next one waits in proportion to its size. The open entry gathers more meanwhile, and clients are paused only once
  * it is full. So writers slow down gradually, long before the shard would stall. Main thread only.
  */
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import type { Clock } from "../../env/clock.ts";
 
 const MIB = 1024 * 1024;

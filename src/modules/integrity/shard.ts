@@ -2,7 +2,7 @@
 import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { encodeAnswer } from "../../bridge/integrity-read-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { KeyRange } from "../../storage/table/key-ranges.ts";
+import type { KeyRange } from "../../engine/sstable/key-ranges.ts";
 import type { CommandContext } from "../../shard/command-context.ts";
 import { Ledgers } from "./shard/ledgers.ts";
 import { ShardStates } from "./shard/shard-states.ts";

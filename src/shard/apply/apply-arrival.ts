@@ -4,7 +4,7 @@
  * The rows of a round depend only on its pins, so every leader sends the same ones. A shard skips the rows up to its
  * position. A batch that is late, repeated or sent by a deposed leader therefore changes nothing. Shard thread.
  */
-import { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { NewVersion } from "../../engine/memtable/new-version.ts";
 import { assert, unreachable } from "../../core/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";

@@ -8,7 +8,7 @@
  *
  * Each function returns null if there is no room, and then has written nothing. Shard thread.
  */
-import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../engine/memtable/memtable.ts";
 import { readU32 } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { EnvelopeError } from "../../core/errors.ts";

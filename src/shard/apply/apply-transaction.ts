@@ -2,7 +2,7 @@
  * Applies a transaction within one shard and one bucket. It is one command of the log, so every replica has all of it
  * or nothing. All its versions get the command's stamp. Shard thread.
  */
-import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../engine/memtable/memtable.ts";
 import { assert } from "../../core/assert.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { keepScratch, withScratch } from "../../core/bytes/slab-bytes.ts";

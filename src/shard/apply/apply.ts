@@ -12,7 +12,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, SESSION_BUCKET, SYSTEM_BUCKET, type Term } from "../../core/ids.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { compareStamps, type Stamp, stampMilliseconds, ZERO_STAMP } from "../../core/stamp.ts";
-import { KEYS_AHEAD_MAX, KeysAhead } from "../../bridge/memtable/memtable.ts";
+import { KEYS_AHEAD_MAX, KeysAhead } from "../../engine/memtable/memtable.ts";
 import type { CommandResult } from "../../bridge/shard-protocol.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import {
@@ -40,7 +40,7 @@ import { applyChangeMoves } from "./apply-moves.ts";
 import { applyNameMaster } from "./apply-master.ts";
 import { applyChangeLayout } from "./apply-ring.ts";
 import { applyChangeSettings } from "./apply-cluster-settings.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
 import { applyChangeAccess, applyFoundAccess, applyRemoveAccess } from "./apply-access.ts";
 import { applyReportBackup } from "./apply-backup-run.ts";
 import {

@@ -13,7 +13,7 @@
  * earlier commands are repeated. Then everything is written, and the caller applies the command by itself. Shard
  * thread.
  */
-import { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { NewVersion } from "../../engine/memtable/new-version.ts";
 import { assert } from "../../core/assert.ts";
 import { byteString, copyBytes } from "../../core/bytes/bytes.ts";
 import { Scratch, scratchBytes } from "../../core/bytes/slab-bytes.ts";

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { LogIndex } from "../../core/ids.ts";
-import type { Log } from "../../log/log.ts";
+import type { Log } from "../../engine/wal/log.ts";
 
 const READ_BACK_BYTES = 1024 * 1024;
 

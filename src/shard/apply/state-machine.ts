@@ -8,7 +8,7 @@
  */
 import { type LogIndex, logIndex, type Term } from "../../core/ids.ts";
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
 import type { Maintenance } from "../maintenance/maintenance.ts";
 import { memtableTooSmall, type Recovered } from "../recovery.ts";
 import type { ReadRequests } from "../reads/read-requests.ts";

@@ -4,7 +4,7 @@
  * *horizon*, and walks again when that time has come. A key that a compaction drops before the walk reaches it is not
  * reported. Shard thread.
  */
-import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../engine/memtable/new-version.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
 import { isUserBucket } from "../../core/companions.ts";
 import { type Deadline, DeadlineHeap, NOT_IN_HEAP } from "../../core/deadline-heap.ts";

@@ -2,7 +2,7 @@
  * Collects the notices (record/notice-format.ts) that main has asked for. Only a leader with listeners has any. The tap
  * never influences what a command does. Shard thread.
  */
-import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../engine/memtable/new-version.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { stampMilliseconds, stampMs } from "../../core/stamp.ts";

@@ -2,7 +2,7 @@
  * Lists the keys that commands write, while clients wait for keys of this shard (cluster/waits/wait-queues.ts). Only a
  * leader with waiters has this list. It never influences what a command does. Shard thread.
  */
-import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../engine/memtable/new-version.ts";
 import { WriteEffect } from "../../bridge/shard-protocol.ts";
 import { isUserBucket } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";

@@ -11,9 +11,9 @@
 import { at } from "../../core/assert.ts";
 import { type EnvelopeError, isDiskFull } from "../../core/errors.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { dropRule, type FrozenRule } from "../../storage/compaction/job.ts";
-import type { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
-import type { Tree } from "../../storage/tree.ts";
+import { dropRule, type FrozenRule } from "../../engine/lsm/compaction/job.ts";
+import type { RewriteJob } from "../../engine/lsm/compaction/rewrite-job.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 import type { Compactors } from "./compactors.ts";
 import { type Progress, runHere, type RunningJob } from "./running-job.ts";
 import type { ShardEnvironment } from "../shard-options.ts";

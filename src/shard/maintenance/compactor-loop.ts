@@ -5,18 +5,18 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { collectIfDue, noteStored } from "../../core/bytes/allocation.ts";
-import { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
+import { MemtableReader } from "../../engine/memtable/memtable-reader.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { VersionCursor } from "../../record/version.ts";
-import { DirectFiles } from "../../storage/table/direct-files.ts";
-import { dropRule } from "../../storage/compaction/job.ts";
-import type { TableRecord } from "../../storage/manifest-format.ts";
-import { MergeCursor } from "../../storage/cursors/merge-cursor.ts";
-import { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
-import { RunCursor } from "../../storage/cursors/run-cursor.ts";
-import { Table } from "../../storage/table/table.ts";
-import { tableName } from "../../storage/table/table-format.ts";
+import { DirectFiles } from "../../engine/sstable/direct-files.ts";
+import { dropRule } from "../../engine/lsm/compaction/job.ts";
+import type { TableRecord } from "../../engine/manifest-format.ts";
+import { MergeCursor } from "../../engine/lsm/cursors/merge-cursor.ts";
+import { RewriteJob } from "../../engine/lsm/compaction/rewrite-job.ts";
+import { RunCursor } from "../../engine/lsm/cursors/run-cursor.ts";
+import { Table } from "../../engine/sstable/table.ts";
+import { tableName } from "../../engine/sstable/table-format.ts";
 import {
   type CompactorData,
   type CompactorOrder,

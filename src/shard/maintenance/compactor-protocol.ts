@@ -11,10 +11,10 @@ import type { MessagePort } from "node:worker_threads";
 import type { HeldDirectory } from "../../bridge/worker-data.ts";
 import type { DamagePlace, ErrorCode } from "../../core/errors.ts";
 import type { FileNumber } from "../../core/ids.ts";
-import type { FrozenRule } from "../../storage/compaction/job.ts";
-import type { TableRecord } from "../../storage/manifest-format.ts";
-import type { OlderRanges } from "../../storage/compaction/older-ranges.ts";
-import type { TreeIdentity, TreeOptions } from "../../storage/tree-options.ts";
+import type { FrozenRule } from "../../engine/lsm/compaction/job.ts";
+import type { TableRecord } from "../../engine/manifest-format.ts";
+import type { OlderRanges } from "../../engine/lsm/compaction/older-ranges.ts";
+import type { TreeIdentity, TreeOptions } from "../../engine/tree-options.ts";
 import type { DataKey } from "../../env/disk.ts";
 
 export const CompactorState = { idle: 0, taken: 1, dead: 2 } as const;

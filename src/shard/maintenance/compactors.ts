@@ -5,8 +5,8 @@
  */
 import type { CompactorEnd } from "../../bridge/worker-data.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { FrozenRule } from "../../storage/compaction/job.ts";
-import type { RewriteJob } from "../../storage/compaction/rewrite-job.ts";
+import type { FrozenRule } from "../../engine/lsm/compaction/job.ts";
+import type { RewriteJob } from "../../engine/lsm/compaction/rewrite-job.ts";
 import {
   type CompactorOrder,
   type CompactorReply,

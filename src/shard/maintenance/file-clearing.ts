@@ -5,7 +5,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Disk } from "../../env/disk.ts";
-import { removeGarbage } from "../../storage/garbage.ts";
+import { removeGarbage } from "../../engine/garbage.ts";
 
 interface Cleared {
   readonly directory: string;

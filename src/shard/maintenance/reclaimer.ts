@@ -1,6 +1,6 @@
 /**
  * Looks for dead bytes, and starts the work that frees them. A *pass* judges the sample of every table in bounded steps
- * (storage/compaction/dead-bytes.ts). Jobs know only what has been flushed, so the bytes may need up to three steps:
+ * (engine/lsm/compaction/dead-bytes.ts). Jobs know only what has been flushed, so the bytes may need up to three steps:
  *
  *   dead as of               needs
  *   the flushed position     a merge, which the pass gives to the tree
@@ -10,16 +10,16 @@
  * Passes follow writes, new tables and skipping reads. A shard without these looks again only while time can free
  * something. Shard thread.
  */
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { Random } from "../../core/random.ts";
 import { stampMs } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { VersionKind } from "../../record/version.ts";
-import { fateOf, type Outlook, planMerge, DeadTally } from "../../storage/compaction/dead-bytes.ts";
-import { type DropRule, dropRule, type FrozenRule } from "../../storage/compaction/job.ts";
-import type { Probe, Steps, VersionHead } from "../../storage/compaction/table-samples.ts";
-import type { Table } from "../../storage/table/table.ts";
+import { fateOf, type Outlook, planMerge, DeadTally } from "../../engine/lsm/compaction/dead-bytes.ts";
+import { type DropRule, dropRule, type FrozenRule } from "../../engine/lsm/compaction/job.ts";
+import type { Probe, Steps, VersionHead } from "../../engine/lsm/compaction/table-samples.ts";
+import type { Table } from "../../engine/sstable/table.ts";
 import type { Fences } from "../store/fences.ts";
 import { forecastRule } from "../store/keeping-rule.ts";
 import type { VersionStore } from "../store/version-store.ts";

@@ -1,7 +1,7 @@
 /** A running flush, compaction or collection, executed in steps on the shard's thread or by a compactor. */
 import type { Stamp } from "../../core/stamp.ts";
-import type { Job } from "../../storage/compaction/job.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import type { Job } from "../../engine/lsm/compaction/job.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
 
 /**
  * working  there is more to do here            waiting  it is being worked on elsewhere

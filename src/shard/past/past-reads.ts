@@ -16,7 +16,7 @@ import {
   leapAtTimes,
   type VersionCursor,
 } from "../../record/version.ts";
-import { isCutMark } from "../../storage/table/retention.ts";
+import { isCutMark } from "../../engine/sstable/retention.ts";
 import { meteredPages } from "../collection-versions.ts";
 import { FENCED, type Fences } from "../store/fences.ts";
 import { keyRange } from "../store/key-range.ts";

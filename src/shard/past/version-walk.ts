@@ -6,7 +6,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts
 import { EnvelopeError } from "../../core/errors.ts";
 import { compareStamps, type Stamp } from "../../core/stamp.ts";
 import { leapAtTimes, type TwoWayCursor } from "../../record/version.ts";
-import { isCutMark } from "../../storage/table/retention.ts";
+import { isCutMark } from "../../engine/sstable/retention.ts";
 import { GapWalk } from "../store/key-gaps.ts";
 import type { ReadPoint } from "../store/read-points.ts";
 import { type KeyRange, NEIGHBOURS_MAX } from "../store/key-range.ts";

@@ -28,7 +28,7 @@ import {
 } from "../../core/stamp.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { isVisible, keyTypeOf, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
-import { isCutMark } from "../../storage/table/retention.ts";
+import { isCutMark } from "../../engine/sstable/retention.ts";
 import { LedgerReader } from "./ledger-reader.ts";
 import { ledgerPage } from "./ledger-backup.ts";
 import { NEIGHBOURS_MAX } from "../store/key-range.ts";

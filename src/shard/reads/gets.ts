@@ -10,7 +10,7 @@ import {
   encodeValue,
   WantedKey,
 } from "../../bridge/gets-format.ts";
-import { GETS_MAX } from "../../bridge/memtable/memtable-set.ts";
+import { GETS_MAX } from "../../engine/memtable/memtable-set.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -20,7 +20,7 @@ import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import { isCollection, isVisible, VersionKind } from "../../record/version.ts";
-import { type BatchedKey, LookUpBatch } from "../../storage/look-up-batch.ts";
+import { type BatchedKey, LookUpBatch } from "../../engine/lsm/look-up-batch.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 /** A part ends with the value that reaches this size. */

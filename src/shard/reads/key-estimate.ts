@@ -17,10 +17,10 @@ import type { Stamp } from "../../core/stamp.ts";
 import { KEY_COUNTS, type KeyCount, meanMs } from "../../record/key-count.ts";
 import type { Result } from "../../record/result.ts";
 import { isVisible, type VersionCursor } from "../../record/version.ts";
-import { BlockCursor } from "../../storage/table/block-cursor.ts";
-import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../../storage/table/block-format.ts";
+import { BlockCursor } from "../../engine/sstable/block-cursor.ts";
+import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../../engine/sstable/block-format.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import type { Table } from "../../storage/table/table.ts";
+import type { Table } from "../../engine/sstable/table.ts";
 import type { VersionStore } from "../store/version-store.ts";
 
 /** Blocks that are read for one bucket. */

@@ -19,26 +19,26 @@ import { corruption, EnvelopeError } from "../../core/errors.ts";
 import { type LogIndex, logIndex, term } from "../../core/ids.ts";
 import type { InstallFile } from "../../bridge/shard-protocol.ts";
 import type { DiskFile } from "../../env/disk.ts";
-import { beginLogBehind } from "../../log/recovery/log-origin.ts";
-import type { LogIdentity } from "../../log/log-options.ts";
-import { replaceFile } from "../../log/replace-file.ts";
-import { FileChecksum } from "../../storage/file-checksum.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import { beginLogBehind } from "../../engine/wal/recovery/log-origin.ts";
+import type { LogIdentity } from "../../engine/wal/log-options.ts";
+import { replaceFile } from "../../engine/wal/replace-file.ts";
+import { FileChecksum } from "../../engine/lsm/file-checksum.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
 import {
   dataDirectory,
   generationNumbers,
   prepareSwitch,
   removeUnfinishedSwitch,
-} from "../../storage/shard-directories.ts";
+} from "../../engine/lsm/shard-directories.ts";
 import {
   decodeSnapshotDescription,
   SNAPSHOT_DESCRIPTION_NAME,
   type SnapshotDescription,
   type SnapshotFile,
-} from "../../storage/snapshot-format.ts";
-import type { UnstartedTree } from "../../storage/tree.ts";
-import { isLogSegment, stemOf } from "../../storage/values/value-pointer-format.ts";
-import { valueFileOfName } from "../../storage/values/value-file-names.ts";
+} from "../../engine/lsm/snapshot-format.ts";
+import type { UnstartedTree } from "../../engine/lsm/tree.ts";
+import { isLogSegment, stemOf } from "../../engine/value-log/value-pointer-format.ts";
+import { valueFileOfName } from "../../engine/value-log/value-file-names.ts";
 import type { SnapshotHome } from "./transfer-snapshots.ts";
 
 /** Bytes between two syncs of a file. */

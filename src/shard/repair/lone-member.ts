@@ -5,7 +5,7 @@
  * older versions: they become undecided, as on any replica (quarantine.ts). Shard thread.
  */
 import { LOCAL_SHARD, type LogIndex } from "../../core/ids.ts";
-import { QuarantineKind } from "../../log/recovery/quarantine-format.ts";
+import { QuarantineKind } from "../../engine/wal/recovery/quarantine-format.ts";
 import type { ShardOptions } from "../shard-options.ts";
 import type { Quarantine } from "./quarantine.ts";
 

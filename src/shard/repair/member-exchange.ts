@@ -12,7 +12,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { logIndex } from "../../core/ids.ts";
 import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
 import type { Generation, GenerationHost } from "../generation.ts";
 import { Installer, type PreparedGeneration } from "./installer.ts";
 import { RangeRepair } from "./range-repair.ts";

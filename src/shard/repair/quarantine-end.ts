@@ -9,11 +9,11 @@
  * refusal, like new damage, voids the round. Shard thread.
  */
 import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
-import type { QuarantineRecord } from "../../log/recovery/quarantine-format.ts";
-import type { KeyRange } from "../../storage/table/key-ranges.ts";
-import type { Retention } from "../../storage/table/retention.ts";
-import type { Table } from "../../storage/table/table.ts";
-import { TableRemains } from "../../storage/table/table-remains.ts";
+import type { QuarantineRecord } from "../../engine/wal/recovery/quarantine-format.ts";
+import type { KeyRange } from "../../engine/sstable/key-ranges.ts";
+import type { Retention } from "../../engine/sstable/retention.ts";
+import type { Table } from "../../engine/sstable/table.ts";
+import { TableRemains } from "../../engine/sstable/table-remains.ts";
 import type { Maintenance } from "../maintenance/maintenance.ts";
 import type { ShardEnvironment } from "../shard-options.ts";
 import type { Fences } from "../store/fences.ts";

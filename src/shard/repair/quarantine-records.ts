@@ -1,11 +1,15 @@
 /** Creates the records of a shard's quarantine. Shard thread. */
 import { EMPTY_BYTES, equalBytes } from "../../core/bytes/bytes.ts";
-import { QuarantineKind, type QuarantineRecord, type RefusedKeys } from "../../log/recovery/quarantine-format.ts";
-import type { Segment } from "../../log/segments/segment.ts";
-import type { KeyRange } from "../../storage/table/key-ranges.ts";
-import type { BlockSpan, Table } from "../../storage/table/table.ts";
-import type { ValueFile } from "../../storage/values/value-file.ts";
-import { isLogSegment, stemOf } from "../../storage/values/value-pointer-format.ts";
+import {
+  QuarantineKind,
+  type QuarantineRecord,
+  type RefusedKeys,
+} from "../../engine/wal/recovery/quarantine-format.ts";
+import type { Segment } from "../../engine/wal/segments/segment.ts";
+import type { KeyRange } from "../../engine/sstable/key-ranges.ts";
+import type { BlockSpan, Table } from "../../engine/sstable/table.ts";
+import type { ValueFile } from "../../engine/value-log/value-file.ts";
+import { isLogSegment, stemOf } from "../../engine/value-log/value-pointer-format.ts";
 
 /** The users of a damaged file. A segment may belong to the log and also to tables that point into it. */
 export interface Parts {

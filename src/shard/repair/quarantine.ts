@@ -40,8 +40,8 @@ import { laterStamp, type Stamp, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { Logger } from "../../env/environment.ts";
-import type { Log } from "../../log/log.ts";
-import type { LogIdentity } from "../../log/log-options.ts";
+import type { Log } from "../../engine/wal/log.ts";
+import type { LogIdentity } from "../../engine/wal/log-options.ts";
 import {
   decodeQuarantine,
   encodeQuarantine,
@@ -50,9 +50,9 @@ import {
   quarantinePath,
   type QuarantineRecord,
   type RefusedKeys,
-} from "../../log/recovery/quarantine-format.ts";
-import { replaceFile } from "../../log/replace-file.ts";
-import type { Segment } from "../../log/segments/segment.ts";
+} from "../../engine/wal/recovery/quarantine-format.ts";
+import { replaceFile } from "../../engine/wal/replace-file.ts";
+import type { Segment } from "../../engine/wal/segments/segment.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import {
   coversRange,
@@ -61,10 +61,10 @@ import {
   SESSION_RANGE,
   spanOf,
   tableKeyOf,
-} from "../../storage/table/key-ranges.ts";
-import { rangeOf, rangesOverlap } from "../../storage/compaction/older-ranges.ts";
-import type { Table } from "../../storage/table/table.ts";
-import type { Tree } from "../../storage/tree.ts";
+} from "../../engine/sstable/key-ranges.ts";
+import { rangeOf, rangesOverlap } from "../../engine/lsm/compaction/older-ranges.ts";
+import type { Table } from "../../engine/sstable/table.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 import type { UndecidedKeys } from "../store/undecided-keys.ts";
 import {
   blocksOf,

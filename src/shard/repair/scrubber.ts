@@ -12,12 +12,12 @@ import { corruption, EnvelopeError } from "../../core/errors.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Disk } from "../../env/disk.ts";
 import type { Logger } from "../../env/environment.ts";
-import type { Log } from "../../log/log.ts";
-import type { Segment } from "../../log/segments/segment.ts";
-import { scrubSegment } from "../../log/segments/segment-walk.ts";
-import type { Table } from "../../storage/table/table.ts";
-import { scrubTable } from "../../storage/table/table-scrub.ts";
-import type { Tree } from "../../storage/tree.ts";
+import type { Log } from "../../engine/wal/log.ts";
+import type { Segment } from "../../engine/wal/segments/segment.ts";
+import { scrubSegment } from "../../engine/wal/segments/segment-walk.ts";
+import type { Table } from "../../engine/sstable/table.ts";
+import { scrubTable } from "../../engine/sstable/table-scrub.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 import type { Quarantine } from "./quarantine.ts";
 
 export interface ScrubOptions {

@@ -18,21 +18,21 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { caught, corruption, EnvelopeError } from "../../core/errors.ts";
 import type { ShardReply } from "../../bridge/shard-protocol.ts";
 import type { Disk } from "../../env/disk.ts";
-import type { Log } from "../../log/log.ts";
+import type { Log } from "../../engine/wal/log.ts";
 import { errorResult } from "../../record/result.ts";
-import { FileChecksum } from "../../storage/file-checksum.ts";
-import type { FlushedPosition } from "../../storage/manifest-format.ts";
-import { snapshotDirectory, snapshotIds } from "../../storage/shard-directories.ts";
+import { FileChecksum } from "../../engine/lsm/file-checksum.ts";
+import type { FlushedPosition } from "../../engine/manifest-format.ts";
+import { snapshotDirectory, snapshotIds } from "../../engine/lsm/shard-directories.ts";
 import {
   encodeSnapshotDescription,
   SNAPSHOT_DESCRIPTION_NAME,
   type SnapshotFile,
-} from "../../storage/snapshot-format.ts";
-import type { Table } from "../../storage/table/table.ts";
-import { scrubTable } from "../../storage/table/table-scrub.ts";
-import type { Tree } from "../../storage/tree.ts";
-import type { TreeIdentity } from "../../storage/tree-options.ts";
-import { stemOf } from "../../storage/values/value-pointer-format.ts";
+} from "../../engine/lsm/snapshot-format.ts";
+import type { Table } from "../../engine/sstable/table.ts";
+import { scrubTable } from "../../engine/sstable/table-scrub.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
+import type { TreeIdentity } from "../../engine/tree-options.ts";
+import { stemOf } from "../../engine/value-log/value-pointer-format.ts";
 import type { FileClearing } from "../maintenance/file-clearing.ts";
 
 const SNAPSHOTS_MAX = 2;

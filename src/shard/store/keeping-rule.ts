@@ -1,6 +1,6 @@
 /** The rule of a flush or compaction: it keeps what read points, pins, receipts and histories need. Shard thread. */
 import { compareStamps, type Stamp, stampMilliseconds, stampMs } from "../../core/stamp.ts";
-import type { FrozenRule } from "../../storage/compaction/job.ts";
+import type { FrozenRule } from "../../engine/lsm/compaction/job.ts";
 import type { Pins } from "./pins.ts";
 import type { VersionStore } from "./version-store.ts";
 

@@ -3,7 +3,7 @@
  * the end of a batch of entries, so a thousand changes of one long value cost one copy. A replaced open version is
  * never written. Shard thread.
  */
-import { NewVersion } from "../../bridge/memtable/new-version.ts";
+import { NewVersion } from "../../engine/memtable/new-version.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import type { ChangingValue } from "../../keys/changing-value.ts";
 

@@ -1,8 +1,8 @@
 /** What a shard knows about its pages of collections without reading any. Shard thread. */
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
-import { tableKeyBucket } from "../../storage/table/block-format.ts";
-import type { Tree } from "../../storage/tree.ts";
+import { tableKeyBucket } from "../../engine/sstable/block-format.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 
 export class PageCounts {
   /** False only if no version lies in a space of pages. The leader's collector then has nothing to look at. */

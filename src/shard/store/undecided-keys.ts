@@ -7,10 +7,10 @@
  * While there are such keys, main does not read memtables itself, because it would not check this. The word that tells
  * it is stored before the applied index of the refused transaction is published. Shard thread.
  */
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { compareBytes } from "../../core/bytes/bytes.ts";
 import type { EnvelopeError } from "../../core/errors.ts";
-import { type KeyRange, tableKeyOf } from "../../storage/table/key-ranges.ts";
+import { type KeyRange, tableKeyOf } from "../../engine/sstable/key-ranges.ts";
 
 interface Undecided {
   readonly range: KeyRange;

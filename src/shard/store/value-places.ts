@@ -6,10 +6,10 @@
  */
 import type { LogIndex } from "../../core/ids.ts";
 import { compareStamps } from "../../core/stamp.ts";
-import type { EntryPlace, Log } from "../../log/log.ts";
+import type { EntryPlace, Log } from "../../engine/wal/log.ts";
 import type { CommandReader } from "../../record/command-format.ts";
-import type { ValueLocator } from "../../storage/compaction/separating-cursor.ts";
-import type { ValueOptions } from "../../storage/tree-options.ts";
+import type { ValueLocator } from "../../engine/lsm/compaction/separating-cursor.ts";
+import type { ValueOptions } from "../../engine/tree-options.ts";
 import { grown } from "../../core/bytes/bytes.ts";
 
 const PLACES_MIN = 64;

@@ -7,12 +7,12 @@
  * file, valid until arenas or tables change. A separate value is read only when `valueBytes` is used. A look-up throws
  * CORRUPTION at damage. Look-ups and plain writes allocate nothing. Shard thread.
  */
-import { ArenaPool } from "../../bridge/memtable/arena-pool.ts";
-import { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
-import { MemtableReader } from "../../bridge/memtable/memtable-reader.ts";
-import type { MemtableWriter } from "../../bridge/memtable/memtable.ts";
+import { ArenaPool } from "../../engine/memtable/arena-pool.ts";
+import { MemtableSet } from "../../engine/memtable/memtable-set.ts";
+import { MemtableReader } from "../../engine/memtable/memtable-reader.ts";
+import type { MemtableWriter } from "../../engine/memtable/memtable.ts";
 import type { ShardMemory } from "../../bridge/shard-memory.ts";
-import type { SharedState } from "../../bridge/shared-state.ts";
+import type { SharedState } from "../../engine/memtable/shared-state.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/assert.ts";
 import { isUserBucket } from "../../core/companions.ts";
@@ -20,9 +20,9 @@ import { caught } from "../../core/errors.ts";
 import { laterStamp, MAX_STAMP, type Stamp, stampMilliseconds, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import type { Clock } from "../../env/clock.ts";
 import { type FoundVersion, isVisible, type TwoWayCursor, VersionKind } from "../../record/version.ts";
-import type { KeyPrefix } from "../../storage/table/key-prefix.ts";
-import type { TreeCursor } from "../../storage/tree-cursor.ts";
-import type { Tree } from "../../storage/tree.ts";
+import type { KeyPrefix } from "../../engine/sstable/key-prefix.ts";
+import type { TreeCursor } from "../../engine/lsm/tree-cursor.ts";
+import type { Tree } from "../../engine/lsm/tree.ts";
 import { ChangingValue } from "../../keys/changing-value.ts";
 import type { FoundValue } from "../../keys/key-context.ts";
 import { AppliedSettings } from "./applied-settings.ts";

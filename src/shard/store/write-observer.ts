@@ -5,7 +5,7 @@
  * (recovery.ts). An observer must not write: a feature with versions of its own is a companion (companion-writes.ts).
  * Shard thread.
  */
-import type { NewVersion } from "../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../engine/memtable/new-version.ts";
 
 export interface WriteObserver {
   /** Whether it needs `isNew`, which costs a look-up for each write. */

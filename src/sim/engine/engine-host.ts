@@ -4,15 +4,15 @@
  * shard reports, or by a crash within a disk call. Any other exception is a violation.
  */
 import { createShardMemory, type ShardMemory } from "../../bridge/shard-memory.ts";
-import { SharedState } from "../../bridge/shared-state.ts";
+import { SharedState } from "../../engine/memtable/shared-state.ts";
 import type { ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { shardId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import { Shard } from "../../shard/shard.ts";
-import { BlockCache } from "../../storage/table/block-cache.ts";
+import { BlockCache } from "../../engine/sstable/block-cache.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
-import type { ValueOptions } from "../../storage/tree-options.ts";
+import type { ValueOptions } from "../../engine/tree-options.ts";
 import { type Scheduler, SimProcess } from "../world/scheduler.ts";
 import { SimClock } from "../world/sim-clock.ts";
 import { SimDisk, SimulatedCrash } from "../world/sim-disk.ts";

@@ -6,16 +6,16 @@
  *
  * It gets nothing that the engine could lose again, so its state can always be compared with the engine's model.
  */
-import { MemtableSet } from "../../bridge/memtable/memtable-set.ts";
+import { MemtableSet } from "../../engine/memtable/memtable-set.ts";
 import type { ReadRequest, ShardBoot, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
-import { SharedState } from "../../bridge/shared-state.ts";
+import { SharedState } from "../../engine/memtable/shared-state.ts";
 import { concatBytes } from "../../core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../core/ids.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Random } from "../../core/random.ts";
 import type { Result } from "../../record/result.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { decodeSnapshotDescription } from "../../storage/snapshot-format.ts";
+import { decodeSnapshotDescription } from "../../engine/lsm/snapshot-format.ts";
 import { ALL_KEYS, textOf } from "./engine-command.ts";
 import type { EngineHost } from "./engine-host.ts";
 import { judgeAround } from "./engine-model.ts";

@@ -1,10 +1,10 @@
 /** The row cache answers with what the shard would answer, or not at all. */
 import { expect, test } from "bun:test";
-import { ArenaPool } from "../../../src/bridge/memtable/arena-pool.ts";
-import { MemtableSet } from "../../../src/bridge/memtable/memtable-set.ts";
-import { NewVersion } from "../../../src/bridge/memtable/new-version.ts";
+import { ArenaPool } from "../../../src/engine/memtable/arena-pool.ts";
+import { MemtableSet } from "../../../src/engine/memtable/memtable-set.ts";
+import { NewVersion } from "../../../src/engine/memtable/new-version.ts";
 import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
-import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
 import { RowCache } from "../../../src/cluster/reads/row-cache.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";

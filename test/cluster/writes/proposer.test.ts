@@ -1,7 +1,7 @@
 /** What a batch promises: as much as the most careful of those who wrote into it asked for. */
 import { expect, test } from "bun:test";
 import { createShardMemory } from "../../../src/bridge/shard-memory.ts";
-import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
 import { Gathering } from "../../../src/cluster/writes/gathering.ts";
 import { PendingExtensions } from "../../../src/cluster/locks/pending-extensions.ts";
 import { Proposer } from "../../../src/cluster/writes/proposer.ts";

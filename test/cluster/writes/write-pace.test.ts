@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SharedState, STATE_BYTES } from "../../../src/bridge/shared-state.ts";
+import { SharedState, STATE_BYTES } from "../../../src/engine/memtable/shared-state.ts";
 import { WritePace } from "../../../src/cluster/writes/write-pace.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { promised, runCatching } from "../../../src/core/waiting.ts";
-import { replaceFile } from "../../../src/log/replace-file.ts";
+import { replaceFile } from "../../../src/engine/wal/replace-file.ts";
 import type { LiveSettings } from "../../../src/node/live-settings.ts";
 import { serveNode } from "./served-node.ts";
 import { DATA, liveSettings } from "./settings-home.ts";

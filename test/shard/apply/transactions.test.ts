@@ -1,7 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, SESSION_BUCKET } from "../../../src/core/ids.ts";
-import { MemtableWriter } from "../../../src/bridge/memtable/memtable.ts";
+import { MemtableWriter } from "../../../src/engine/memtable/memtable.ts";
 import { CommandType, MODIFIER_GET, MODIFIER_NX } from "../../../src/record/command-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { WantedKey } from "../../../src/bridge/gets-format.ts";
-import { GETS_MAX } from "../../../src/bridge/memtable/memtable-set.ts";
+import { GETS_MAX } from "../../../src/engine/memtable/memtable-set.ts";
 import { ShardGets } from "../../../src/cluster/reads/shard-gets.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";

@@ -8,7 +8,7 @@ import { decodeWhole, encodeWhole } from "../../../src/core/bytes/message-fields
 import { SET_BUCKET } from "../../../src/record/system/bucket-settings-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { PIN_MOMENT, RENEW_PINS } from "../../../src/record/system/pin-format.ts";
-import { EntryReader } from "../../../src/storage/table/block-format.ts";
+import { EntryReader } from "../../../src/engine/sstable/block-format.ts";
 import { newSeed } from "../../seed.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { COLLECTED, separated } from "../store/separation-kit.ts";

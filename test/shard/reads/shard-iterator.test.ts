@@ -7,7 +7,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { keyRange } from "../../../src/shard/store/key-range.ts";
 import type { ShardIterator } from "../../../src/shard/reads/shard-iterator.ts";
 import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
-import { MemoryDisk } from "../../storage/support/memory-disk.ts";
+import { MemoryDisk } from "../../engine/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness, testOptions } from "../shard-harness.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { scaled } from "../../scale.ts";

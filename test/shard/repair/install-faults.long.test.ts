@@ -4,7 +4,7 @@ import type { ShardReply } from "../../../src/bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
-import { decodeSnapshotDescription } from "../../../src/storage/snapshot-format.ts";
+import { decodeSnapshotDescription } from "../../../src/engine/lsm/snapshot-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
 
 const { tree, log } = testOptions("");

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { MessageChannel } from "node:worker_threads";
 import type { ShardReply } from "../../../src/bridge/shard-protocol.ts";
-import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";

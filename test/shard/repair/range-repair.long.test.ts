@@ -5,7 +5,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { tableKeyOf } from "../../../src/storage/table/key-ranges.ts";
+import { tableKeyOf } from "../../../src/engine/sstable/key-ranges.ts";
 import { BUCKET, command, i64, KIB, put, testOptions } from "../shard-harness.ts";
 import { repair, Replicas, ROOT } from "./replicas.ts";
 

@@ -11,7 +11,7 @@ export const PLANTED_REPAIR_BUGS: Readonly<Record<string, PlantedRepairBug>> = {
   "a repair leaves the member's own versions in the tables at the edges of the range": {
     changes: [
       {
-        file: "src/storage/range-replacement.ts",
+        file: "src/engine/lsm/range-replacement.ts",
         text: "source: new OutsideCursor(new RunCursor([table]), this.#ranges, this.#keptAfter),",
         replacement: "source: new RunCursor([table]),",
       },

@@ -9,7 +9,7 @@ import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import { readTableFile } from "../../../src/storage/table/table-file.ts";
+import { readTableFile } from "../../../src/engine/sstable/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
 import { IS_FULL_SCALE, scaled } from "../../scale.ts";

@@ -3,14 +3,14 @@
  * with an error by those who need it and by nobody else.
  */
 import { expect, test } from "bun:test";
-import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import type { Result } from "../../../src/record/result.ts";
 import type { ShardOptions } from "../../../src/shard/shard-options.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import { readTableFile } from "../../../src/storage/table/table-file.ts";
+import { readTableFile } from "../../../src/engine/sstable/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, u32, withoutSamples } from "../shard-harness.ts";
 import { longTest } from "../../scale.ts";
 

@@ -6,8 +6,8 @@ import { crc32 } from "../../../src/core/bytes/crc32.ts";
 import { concatBytes, text } from "../../../src/core/bytes/bytes.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import { decodeSnapshotDescription, type SnapshotDescription } from "../../../src/storage/snapshot-format.ts";
-import { Tree } from "../../../src/storage/tree.ts";
+import { decodeSnapshotDescription, type SnapshotDescription } from "../../../src/engine/lsm/snapshot-format.ts";
+import { Tree } from "../../../src/engine/lsm/tree.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
 
 const VALUES = { thresholdBytes: 100, collectBelow: 0.9, segmentBytes: 64 * KIB, hotKeyBytes: 0 };

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { SharedState } from "../../../src/bridge/shared-state.ts";
+import { SharedState } from "../../../src/engine/memtable/shared-state.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
-import { MemoryDisk } from "../../storage/support/memory-disk.ts";
+import { MemoryDisk } from "../../engine/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
 import { scaledEndurance } from "../../scale.ts";

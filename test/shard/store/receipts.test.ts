@@ -15,7 +15,7 @@ import { integerResult, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
-import { MemoryDisk } from "../../storage/support/memory-disk.ts";
+import { MemoryDisk } from "../../engine/support/memory-disk.ts";
 import { BUCKET, command, i64, put, ShardHarness } from "../shard-harness.ts";
 
 const ROUND = 9;

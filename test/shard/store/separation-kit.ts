@@ -1,6 +1,6 @@
 /** Shards whose values stay in the log, with segments so small that they come and go. */
 import type { ShardOptions } from "../../../src/shard/shard-options.ts";
-import type { ValueOptions } from "../../../src/storage/tree-options.ts";
+import type { ValueOptions } from "../../../src/engine/tree-options.ts";
 import { KIB, testOptions } from "../shard-harness.ts";
 
 export const EVERY_VALUE: ValueOptions = {

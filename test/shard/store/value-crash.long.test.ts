@@ -5,7 +5,7 @@ import { EnvelopeError } from "../../../src/core/errors.ts";
 import { Random } from "../../../src/core/random.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
-import type { ValueOptions } from "../../../src/storage/tree-options.ts";
+import type { ValueOptions } from "../../../src/engine/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";

@@ -5,7 +5,7 @@ import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
 import { CommandType, MODIFIER_NX } from "../../../src/record/command-format.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import type { ValueOptions } from "../../../src/storage/tree-options.ts";
+import type { ValueOptions } from "../../../src/engine/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { BUCKET, command, KIB, put, ShardHarness } from "../shard-harness.ts";
 

@@ -8,7 +8,7 @@ import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { recover } from "../../../src/shard/recovery.ts";
-import { BlockCache } from "../../../src/storage/table/block-cache.ts";
+import { BlockCache } from "../../../src/engine/sstable/block-cache.ts";
 import {
   BUCKET,
   command,

@@ -15,7 +15,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "the directory is not synced before the manifest names its tables": {
     changes: [
       {
-        file: "src/storage/manifest.ts",
+        file: "src/engine/lsm/manifest.ts",
         text: "if (change.added.length > 0) this.#guarded(() => this.#disk.syncDirectory(this.#directory));",
         replacement: "",
       },
@@ -26,7 +26,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "the directory is not synced when a segment gets its name": {
     changes: [
       {
-        file: "src/log/segments/segment-preparation.ts",
+        file: "src/engine/wal/segments/segment-preparation.ts",
         text: 'this.#prepared.disk.syncDirectory(this.#prepared.directory);\n      return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };',
         replacement:
           'return { header, block, file: this.#prepared.disk.open(this.#prepared.path, isDirect ? "writeDirect" : "write") };',
@@ -38,18 +38,22 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "records of a recycled segment's former life are read": {
     changes: [
       {
-        file: "src/record/group-format.ts",
+        file: "src/engine/wal/group-format.ts",
         text: "const checksum = crc32Range(bytes, offset + 8, offset + GROUP_HEADER_BYTES, seed);",
         replacement: "const checksum = crc32Range(bytes, offset + 8, offset + GROUP_HEADER_BYTES, 0 * seed);",
       },
       {
-        file: "src/record/group-format.ts",
+        file: "src/engine/wal/group-format.ts",
         text: "crc32Range(target, offset + 8, offset + GROUP_HEADER_BYTES, seed)",
         replacement: "crc32Range(target, offset + 8, offset + GROUP_HEADER_BYTES, 0 * seed)",
       },
-      { file: "src/record/group-format.ts", text: "into.segmentId === segmentId &&", replacement: "segmentId > 0 &&" },
       {
-        file: "src/log/segments/segment-scan.ts",
+        file: "src/engine/wal/group-format.ts",
+        text: "into.segmentId === segmentId &&",
+        replacement: "segmentId > 0 &&",
+      },
+      {
+        file: "src/engine/wal/segments/segment-scan.ts",
         text: "if (expected !== 0 && into.groupNumber !== expected) return false;",
         replacement: "if (expected !== 0) into.groupNumber = expected;",
       },
@@ -60,7 +64,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a tombstone is dropped while an older version lies deeper": {
     changes: [
       {
-        file: "src/storage/compaction/survivors.ts",
+        file: "src/engine/lsm/compaction/survivors.ts",
         text: 'return this.#olderElsewhere(tableKey, stampHigh, stampLow) ? "bury" : "drop";',
         replacement: 'return this.#olderElsewhere(tableKey, 0, 0) ? "bury" : "drop";',
       },
@@ -71,7 +75,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a segment that tables point into is let go": {
     changes: [
       {
-        file: "src/storage/values/value-files.ts",
+        file: "src/engine/value-log/value-files.ts",
         text: "const file = this.known(valueFileOfSegment(segmentId));\n    if (file === null)",
         replacement: "const file = null as ValueFile | null;\n    if (file === null)",
       },
@@ -82,7 +86,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a flush leaves the places of older values in memory": {
     changes: [
       {
-        file: "src/storage/tree-values.ts",
+        file: "src/engine/lsm/tree-values.ts",
         text: "if (written !== null) this.#hot?.forget(written);",
         replacement: "if (written !== null) return;",
       },
@@ -93,7 +97,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "blocks of different tables are kept under one number": {
     changes: [
       {
-        file: "src/storage/table/direct-blocks.ts",
+        file: "src/engine/sstable/direct-blocks.ts",
         text: "this.#cacheId = reading.cache?.takeTable() ?? 0;",
         replacement: "this.#cacheId = 0;",
       },
@@ -104,7 +108,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "the checksum of a block is not looked at": {
     changes: [
       {
-        file: "src/storage/table/stored-block.ts",
+        file: "src/engine/sstable/stored-block.ts",
         text: "if (blockChecksum(bytes, start, end, blockSeed(seed, block)) !== readU32(bytes, end - CHECKSUM_BYTES)) {",
         replacement: "if (blockChecksum(bytes, start, end, blockSeed(seed, block)) === -1) {",
       },
@@ -115,7 +119,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a table is published before it is synced": {
     changes: [
       {
-        file: "src/storage/table/table-writer.ts",
+        file: "src/engine/sstable/table-writer.ts",
         text: "file.sync();\n    this.#unsynced = 0;",
         replacement: "void file;",
       },
@@ -126,7 +130,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "durability is told before the sync": {
     changes: [
       {
-        file: "src/log/log.ts",
+        file: "src/engine/wal/log.ts",
         text: "this.#file.beginSync((failure) => this.#syncEnded(pending, failure));",
         replacement: "{ this.#syncEnded(pending, null); this.#file.beginSync(() => undefined); }",
       },
@@ -137,7 +141,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a flush trusts a sync that is still under way": {
     changes: [
       {
-        file: "src/log/log.ts",
+        file: "src/engine/wal/log.ts",
         text: "if (this.#weakPosition <= this.#syncedPosition) return;",
         replacement: "if (!this.#isInsecure) return;",
       },
@@ -149,7 +153,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "what the page cache shows after a failed sync is believed": {
     changes: [
       {
-        file: "src/log/recovery/recovery-plan.ts",
+        file: "src/engine/wal/recovery/recovery-plan.ts",
         text: "return Math.min(small, firstUnproven(segments, chain));",
         replacement: "return Number.POSITIVE_INFINITY; void small; void firstUnproven;",
       },
@@ -220,7 +224,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a snapshot leaves out the files that tables point into": {
     changes: [
       {
-        file: "src/storage/tree.ts",
+        file: "src/engine/lsm/tree.ts",
         text: "for (const id of this.#manifest.valueFiles.keys()) link(this.#values.files.of(id).path, nameOutsideLog(id));",
         replacement: "void nameOutsideLog;",
       },
@@ -242,12 +246,12 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
   "a hint is believed whatever its checksum": {
     changes: [
       {
-        file: "src/log/segments/hint-reader.ts",
+        file: "src/engine/wal/segments/hint-reader.ts",
         text: "return crc32(bytes) === checksum ? bytes : corruption(",
         replacement: "return checksum >= 0 ? bytes : corruption(",
       },
       {
-        file: "src/log/segments/hint-format.ts",
+        file: "src/engine/wal/segments/hint-format.ts",
         text: "if (crc32(bytes.subarray(8, HINT_HEADER_BYTES)) !== view.getUint32(4, true)) {",
         replacement: "if (view.getUint32(4, true) < 0) {",
       },

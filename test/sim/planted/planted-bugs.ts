@@ -79,7 +79,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "acknowledge before the sync": {
     changes: [
       {
-        file: "src/log/log.ts",
+        file: "src/engine/wal/log.ts",
         text: "this.#file.beginSync((failure) => this.#syncEnded(pending, failure));",
         replacement: "{ this.#syncEnded(pending, null); this.#file.beginSync(() => undefined); }",
       },
@@ -120,7 +120,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "forget the vote and its term on restart": {
     changes: [
       {
-        file: "src/log/hard-state-file.ts",
+        file: "src/engine/wal/hard-state-file.ts",
         text: "const state = found.state ?? FIRST_STATE;",
         replacement: "const state = FIRST_STATE;",
       },
@@ -133,7 +133,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "forget only the vote on restart, without pre-vote": {
     changes: [
       {
-        file: "src/log/hard-state-file.ts",
+        file: "src/engine/wal/hard-state-file.ts",
         text: "const state = found.state ?? FIRST_STATE;",
         replacement: "const state = { ...(found.state ?? FIRST_STATE), vote: NO_NODE };",
       },
@@ -342,7 +342,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "damage inside the log is taken for a torn end": {
     changes: [
       {
-        file: "src/log/recovery/log-chain.ts",
+        file: "src/engine/wal/recovery/log-chain.ts",
         text: "throw damage(segments, cuts, place);",
         replacement: "damage(segments, cuts, place);",
       },
@@ -396,7 +396,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a damaged table is asked for ever whether it holds a fenced bucket": {
     changes: [
       {
-        file: "src/storage/compaction/fenced-remains.ts",
+        file: "src/engine/lsm/compaction/fenced-remains.ts",
         text: "table.damage === null && holdsPart(table, bucket)",
         replacement: "holdsPart(table, bucket)",
       },

@@ -15,7 +15,7 @@ export const PLANTED_PAST_BUGS = {
     ["src/shard/past/past-reads.ts", "isAbove(query.stamp, applied)", "false"],
   ),
   "a compaction forgets the history": bug(500, [
-    "src/storage/compaction/survivors.ts",
+    "src/engine/lsm/compaction/survivors.ts",
     "retention.histories?.get(bucket) ?? null",
     "null",
   ]),

@@ -7,7 +7,7 @@
  * The slot follows from a version's stamp and expiry, and is due in the last 1/128 of the key's life. Shard thread.
  */
 import { type CacheReport, SAMPLED_KEY_BYTES } from "../../../bridge/cache-read-format.ts";
-import type { NewVersion } from "../../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../../engine/memtable/new-version.ts";
 import type { ReadOf } from "../../../bridge/read-request-format.ts";
 import { ByteWriter } from "../../../core/bytes/byte-writer.ts";
 import { compareBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";

@@ -11,7 +11,7 @@
  */
 import { isState } from "../../../core/bucket-kinds.ts";
 import type { IntegrityAnswers, StateStatus } from "../../../bridge/integrity-read-format.ts";
-import type { SharedState } from "../../../bridge/shared-state.ts";
+import type { SharedState } from "../../../engine/memtable/shared-state.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
 import { sha256 } from "../../../core/bytes/sha256.ts";
@@ -19,8 +19,8 @@ import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { compareStamps, type Stamp, stampMilliseconds, stampMs, stampOf } from "../../../core/stamp.ts";
 import { errorResult, OK, type Result } from "../../../record/result.ts";
 import { PROVE, PROVED, type StateEntry, type StateTop } from "../../../record/system/prove-format.ts";
-import { rangesOverlap } from "../../../storage/compaction/older-ranges.ts";
-import { type KeyRange, tableKeyOf } from "../../../storage/table/key-ranges.ts";
+import { rangesOverlap } from "../../../engine/lsm/compaction/older-ranges.ts";
+import { type KeyRange, tableKeyOf } from "../../../engine/sstable/key-ranges.ts";
 import type { CommandContext } from "../../../shard/command-context.ts";
 import { FENCED } from "../../../shard/store/fences.ts";
 import type { Quarantine } from "../../../shard/repair/quarantine.ts";

@@ -9,7 +9,7 @@
  * its stamp. Keys that have expired by the last applied stamp may go earlier, because every later `prove` has a later
  * stamp. Shard thread.
  */
-import type { NewVersion } from "../../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../../engine/memtable/new-version.ts";
 import { copyBytes, EMPTY_BYTES, equalBytes, viewOf } from "../../../core/bytes/bytes.ts";
 import type { StateTop } from "../../../record/system/prove-format.ts";
 import { isVisible, VersionKind } from "../../../record/version.ts";

@@ -5,7 +5,7 @@
  * An entry has the stamp of its value, not that of the command. A two-phase commit brings an older stamp than the
  * commands before it, and could not remove an entry that a build had written with theirs. Shard thread.
  */
-import { NewVersion } from "../../../bridge/memtable/new-version.ts";
+import { NewVersion } from "../../../engine/memtable/new-version.ts";
 import { bytesOfString, byteString, EMPTY_BYTES, equalBytes } from "../../../core/bytes/bytes.ts";
 import { murmur3 } from "../../../core/bytes/murmur3.ts";
 import { COMPANIONS, companionId } from "../../../core/companions.ts";

@@ -4,7 +4,7 @@
  * Every replica has graphs of its own. Shard thread.
  */
 import { encodeIndexAnswer } from "../../../bridge/index-read-format.ts";
-import type { NewVersion } from "../../../bridge/memtable/new-version.ts";
+import type { NewVersion } from "../../../engine/memtable/new-version.ts";
 import { PLACE } from "../../../bridge/shard-meters.ts";
 import { bytesOfString, byteString } from "../../../core/bytes/bytes.ts";
 import { COMPANIONS, companionId, owningBucket } from "../../../core/companions.ts";
@@ -15,7 +15,7 @@ import type { IndexAnswers, NearestQuery } from "../../../indexing/index-reads.t
 import type { GraphStep, NearestRequest } from "../../../indexing/nearest-step.ts";
 import { Budget } from "../../../indexing/rows.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
-import { graphFileName, isGraphFile } from "../../../storage/shard-directories.ts";
+import { graphFileName, isGraphFile } from "../../../engine/lsm/shard-directories.ts";
 import { StoreRows } from "./store-rows.ts";
 import type { Recovered } from "../../../shard/recovery.ts";
 import type { ShardEnvironment, ShardOptions } from "../../../shard/shard-options.ts";

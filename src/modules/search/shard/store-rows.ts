@@ -14,7 +14,7 @@ import {
   type Version,
 } from "../../../indexing/rows.ts";
 import { isVisible, VersionKind } from "../../../record/version.ts";
-import { type BatchedKey, LookUpBatch } from "../../../storage/look-up-batch.ts";
+import { type BatchedKey, LookUpBatch } from "../../../engine/lsm/look-up-batch.ts";
 import { storedPage } from "../../../shard/collection-versions.ts";
 import { ShardIterator } from "../../../shard/reads/shard-iterator.ts";
 import type { VersionStore } from "../../../shard/store/version-store.ts";

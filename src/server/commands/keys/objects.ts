@@ -52,7 +52,7 @@ const NO_FREQUENCY =
   "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
 /**
- * A node and its version in a memtable (bridge/memtable/memtable-format.ts): a tower one high and a slot of the
+ * A node and its version in a memtable (engine/memtable/memtable-format.ts): a tower one high and a slot of the
  * directory.
  */
 const WORD_BYTES = 4;

@@ -1,0 +1,23 @@
+/** Opens a live table and the value files to which it points. One thread. */
+import type { Disk } from "../../env/disk.ts";
+import type { TableRecord } from "../manifest-format.ts";
+import { Table } from "../sstable/table.ts";
+import type { TableReading } from "../sstable/table-blocks.ts";
+import { tableName } from "../sstable/table-format.ts";
+import type { TreeIdentity } from "../tree-options.ts";
+import type { ValueFiles } from "../value-log/value-files.ts";
+
+/** Throws like `Table.open`, and MISSING_FILE or CORRUPTION if a file to which it points is missing. */
+export function openTable(
+  disk: Disk,
+  directory: string,
+  record: TableRecord,
+  identity: TreeIdentity,
+  reading: TableReading,
+  files: ValueFiles,
+  isLenient = false,
+): Table {
+  const table = Table.open(disk, `${directory}/${tableName(record.number)}`, record, identity, reading, isLenient);
+  table.valueFiles = files.all(record.references ?? []);
+  return table;
+}

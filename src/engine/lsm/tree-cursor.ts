@@ -1,0 +1,77 @@
+/**
+ * Iterates over all tables of a layout and over newer sources, which it takes over. It holds the tables until it is
+ * disposed. Separate values are read on demand; pointers stay internal to the storage. At a quarantined table the
+ * iteration fails (DamagedRunCursor). A version whose value is in a quarantined file can be skipped but not read. One
+ * thread.
+ */
+import { type TwoWayCursor, VersionKind } from "../../record/version.ts";
+import { DamagedRunCursor } from "./cursors/damaged-run-cursor.ts";
+import { type KeyPrefix, runsWithin } from "../sstable/key-prefix.ts";
+import type { Layout, Run } from "./layout.ts";
+import { TwoWayMergeCursor } from "./cursors/merge-cursor.ts";
+import { NewestKeys } from "./cursors/newest-keys.ts";
+import { RunCursor } from "./cursors/run-cursor.ts";
+import type { Table } from "../sstable/table.ts";
+import type { ValueFiles } from "../value-log/value-files.ts";
+import { ValuePointer } from "../value-log/value-pointer-format.ts";
+
+export class TreeCursor extends TwoWayMergeCursor implements Disposable {
+  #layout: Layout | null;
+  readonly #files: ValueFiles;
+  readonly #pointer = new ValuePointer();
+
+  constructor(
+    above: readonly TwoWayCursor[],
+    layout: Layout,
+    files: ValueFiles,
+    within: KeyPrefix | null,
+    damage: "none" | "fails" | "skipped",
+  ) {
+    const all = damage === "skipped" ? layout.runs.map((run) => run.filter((one) => !isDamaged(one))) : layout.runs;
+    const runs = within === null ? all : runsWithin(all, within);
+    const cursorOf = (run: Run): TwoWayCursor =>
+      damage === "fails" && run.some(isDamaged) ? new DamagedRunCursor(run) : new RunCursor(run);
+    super([...above, ...runs.map(cursorOf)]);
+    layout.retain();
+    this.#layout = layout;
+    this.#files = files;
+  }
+
+  /** Throws CORRUPTION. */
+  override get kind(): VersionKind {
+    const { kind } = this.top;
+    if (kind !== VersionKind.pointer) return kind;
+    if (this.#files.hasDamage) this.#files.requireSound(this.#pointer.read(super.value, 0).file);
+    return VersionKind.value;
+  }
+
+  /** Throws CORRUPTION. */
+  override get value(): Uint8Array {
+    const value = super.value;
+    return super.kind === VersionKind.pointer ? this.#files.read(this.#pointer.read(value, 0)) : value;
+  }
+
+  /** Visits the keys with the prefix from `first` on, in place of this cursor. Its moves throw CORRUPTION. */
+  newestKeys(bucket: number, prefix: Uint8Array, first: Uint8Array): NewestKeys {
+    for (const source of this.sources) source.seek(bucket, first);
+    return new NewestKeys(this.sources, bucket, prefix, (pointer) => {
+      const { file, valueBytes } = this.#pointer.read(pointer, 0);
+      if (this.#files.hasDamage) this.#files.requireSound(file);
+      return valueBytes;
+    });
+  }
+
+  copyValue(): Uint8Array {
+    const { top } = this;
+    return top.kind === VersionKind.pointer || top.copyValue === undefined ? this.value.slice() : top.copyValue();
+  }
+
+  [Symbol.dispose](): void {
+    this.#layout?.release();
+    this.#layout = null;
+  }
+}
+
+function isDamaged({ damage }: Table): boolean {
+  return damage !== null;
+}
