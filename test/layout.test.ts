@@ -142,7 +142,7 @@ const MODULE_LISTS = /^(src\/node\/((shard|port|http)-)?modules\.ts$|src\/sim\/|
 const MODULE_EXCEPTIONS: Record<string, string> = {
   "src/node/local-reads.ts": "it answers a query of an embedded database without a request",
   "src/node/node-recovery.ts": "it waits until the ring of quorum buckets has no lost member",
-  "src/salvage/": "it rebuilds the data of modules without a running shard",
+  "src/tools/salvage/": "it rebuilds the data of modules without a running shard",
 };
 
 /** They read and print replies, and run in a browser too. */
@@ -155,14 +155,14 @@ const BUILT = /^(lib\/threads|dist\/threads|packaging\/generated)\//;
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [
   {
     words: /\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b|\bprocess\.hrtime\b/,
-    except: ["src/backup/", "src/cli/", "src/client/", "src/proofs/verifier.ts"],
+    except: ["src/tools/backup/", "src/cli/", "src/client/", "src/proofs/verifier.ts"],
   },
   { words: /\bMath\.random\b/, except: [] },
   {
     words: /\b(setTimeout|setInterval|setImmediate)\b/,
-    except: ["src/backup/", "src/console/", "src/cli/", "src/client/"],
+    except: ["src/tools/backup/", "src/console/", "src/cli/", "src/client/"],
   },
-  { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/backup/", "src/cli/"] },
+  { words: /["'](node:)?fs(\/promises)?["']/, except: ["src/tools/backup/", "src/cli/"] },
   { words: /["'](node:)?(net|tls)["']/, except: ["src/cli/", "src/client/"] },
   { words: /\bBun\.(listen|connect|udpSocket)\b/, except: ["src/cli/"] },
   { words: /\bBun\.serve\b/, except: [] },

@@ -8,12 +8,12 @@ import type { FilePart, Finding } from "../core/reports/file-report.ts";
 import { visibleJson, visibleLines } from "../core/text/visible-text.ts";
 import type { KeySettings } from "../node/directory-keys.ts";
 import { diskForReading } from "./security/encryption.ts";
-import { inspectFile } from "../tools/inspect.ts";
+import { inspectFile } from "../tools/verify/inspect.ts";
 import { type CheckpointFlags, checkpointOf } from "./ledger/checkpoint-file.ts";
 import { ProgressLine } from "./progress.ts";
 import { typedCommand } from "./own-command.ts";
 import { lockForReading } from "../env/disk/directory-lock.ts";
-import { isShardDirectory, verifyDirectory, type VerifySummary } from "../tools/verify.ts";
+import { isShardDirectory, verifyDirectory, type VerifySummary } from "../tools/verify/verify.ts";
 import { writeSync } from "node:fs";
 
 export interface InspectFlags extends KeySettings {

@@ -3,8 +3,8 @@ import { EnvelopeError } from "../core/errors.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { keyAdvice, type KeySettings, masterKeyOf } from "../node/directory-keys.ts";
-import type { SalvageKind, SalvageOptions, SalvageSummary } from "../salvage/salvage-types.ts";
-import { salvage } from "../salvage/salvage.ts";
+import type { SalvageKind, SalvageOptions, SalvageSummary } from "../tools/salvage/salvage-types.ts";
+import { salvage } from "../tools/salvage/salvage.ts";
 import { ProgressLine } from "./progress.ts";
 
 export interface SalvageFlags extends KeySettings {

@@ -1,7 +1,7 @@
 /** The last day of all nodes, as samples for the charts and as unusual figures. */
 import { type DayFigure, MINUTE_MS } from "../core/reports/node-figures.ts";
-import { sumOf } from "../overview/latencies.ts";
-import { type Days, type Unusual, unusualIn } from "../overview/unusual.ts";
+import { sumOf } from "../core/reports/latencies.ts";
+import { type Days, type Unusual, unusualIn } from "../tools/diagnostics/unusual.ts";
 import { get } from "./api.ts";
 import type { Sample } from "./live.ts";
 import { useLoaded } from "./use-loaded.ts";

@@ -1,8 +1,8 @@
 /** The frame around every page: navigation, the health of the cluster, theme and user. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { otherConsoles } from "../overview/console-links.ts";
-import type { Figures } from "../overview/shard-rows.ts";
+import { otherConsoles } from "../tools/diagnostics/console-links.ts";
+import type { Figures } from "../tools/diagnostics/shard-rows.ts";
 import { link, useAddress } from "./address.ts";
 import { ApiError, type Session } from "./api.ts";
 import { useLive } from "./live.ts";

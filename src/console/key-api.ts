@@ -1,7 +1,7 @@
 /** Requests on keys. The console holds a key as its shown text (core/text/shown-bytes.ts) and sends it as base64url. */
 import type { CollectionType } from "../core/key-types.ts";
 import { showKey, typedKey } from "../core/text/shown-bytes.ts";
-import { type CallReply, type MemberSource, TYPE_VIEWS } from "../overview/member-pages.ts";
+import { type CallReply, type MemberSource, TYPE_VIEWS } from "../tools/diagnostics/member-pages.ts";
 import { ApiError, bucketPath, getLines, request, send } from "./api.ts";
 import { isGroup, type Level, readLevel } from "./key-levels.ts";
 

@@ -1,5 +1,5 @@
 /** Merges a finding that every node has into one. A figure that differs between the nodes is listed for each. */
-import type { Finding } from "../overview/finding.ts";
+import type { Finding } from "../tools/diagnostics/finding.ts";
 
 /** One without a severity is a notice. */
 export type NodeFinding = Omit<Finding, "severity"> & Partial<Pick<Finding, "severity">>;

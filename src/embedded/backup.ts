@@ -2,12 +2,12 @@
  * `db.backup`: the backup of the command line, with the rows read inside the process. So it needs no port and no login.
  * It is loaded at its first use. Main thread.
  */
-import { locationOf } from "../backup/location-of.ts";
-import { newBackupId, summaryOf } from "../backup/manifest-format.ts";
-import { scannedRows } from "../backup/parts.ts";
-import { ReportedRun } from "../backup/reported-run.ts";
-import { Repository } from "../backup/repository.ts";
-import { type BackupSource, type PinnedMoment, takeBackup } from "../backup/take-backup.ts";
+import { locationOf } from "../tools/backup/location-of.ts";
+import { newBackupId, summaryOf } from "../tools/backup/manifest-format.ts";
+import { scannedRows } from "../tools/backup/parts.ts";
+import { ReportedRun } from "../tools/backup/reported-run.ts";
+import { Repository } from "../tools/backup/repository.ts";
+import { type BackupSource, type PinnedMoment, takeBackup } from "../tools/backup/take-backup.ts";
 import { checkedText } from "../client/codec.ts";
 import { checkedList } from "../client/keys.ts";
 import { scanPages, wireScan } from "../client/scan.ts";

@@ -10,7 +10,7 @@ import { readInBackground, writeInBackground } from "../env/disk/background-file
 import { modeOfNewFile } from "../env/disk/private-files.ts";
 import type { Environment } from "../env/environment.ts";
 import { nullIfMissing, nullOn, reasonOf } from "../env/system-error.ts";
-import { perSecond, quantileMs, sumOf } from "../overview/latencies.ts";
+import { perSecond, quantileMs, sumOf } from "../core/reports/latencies.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 

@@ -2,7 +2,7 @@
 import { totalmem } from "node:os";
 import type { MemoryFigures } from "../core/reports/node-figures.ts";
 import { anonymousBytes, memoryLimit } from "../env/system-figures.ts";
-import { sumOf } from "../overview/latencies.ts";
+import { sumOf } from "../core/reports/latencies.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 

@@ -5,7 +5,7 @@ import { encodeIdentity } from "../../src/cluster/members/identity-format.ts";
 import { escapeBytes, type FilePart } from "../../src/core/reports/file-report.ts";
 import { nodeId } from "../../src/core/ids.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
-import { type Damage, inspectFile } from "../../src/tools/inspect.ts";
+import { type Damage, inspectFile } from "../../src/tools/verify/inspect.ts";
 import { runMain, temporaryDirectory } from "./run-main.ts";
 import { fillShard, filesOf, fingerprint, flipBit } from "./shard-directory.ts";
 import { longTest } from "../scale.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Finding } from "../../src/core/reports/file-report.ts";
 import { Random } from "../../src/core/random.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
-import { verifyDirectory } from "../../src/tools/verify.ts";
+import { verifyDirectory } from "../../src/tools/verify/verify.ts";
 import { KIB, put, ShardHarness } from "../shard/shard-harness.ts";
 import { newSeed } from "../seed.ts";
 

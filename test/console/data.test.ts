@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { historyOf, samplesOf } from "../../src/console/day.ts";
 import { isGroup, readLevel } from "../../src/console/key-levels.ts";
 import { Random } from "../../src/core/random.ts";
-import { daysAt, minutesOf } from "../overview/synthetic-day.ts";
+import { daysAt, minutesOf } from "../tools/diagnostics/synthetic-day.ts";
 import { newSeed } from "../seed.ts";
 
 const seed = newSeed();

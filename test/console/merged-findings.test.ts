@@ -1,7 +1,7 @@
 /** The findings that the console shows once for all nodes. */
 import { expect, test } from "bun:test";
 import { mergedFindings } from "../../src/console/merged-findings.ts";
-import { error, warning } from "../../src/overview/finding.ts";
+import { error, warning } from "../../src/tools/diagnostics/finding.ts";
 
 const NODES = ["n1", "n2", "a"];
 const fewFiles = (node: string) => warning(node, `${node} may open only 1,024 files.`, "Raise it to 65536.");

@@ -6,10 +6,10 @@ import { Random } from "../../src/core/random.ts";
 import { open, salvage } from "../../src/embedded.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { decodeHardState, encodeHardState, hardStateIdentity } from "../../src/engine/wal/hard-state-format.ts";
-import { verifyDirectory } from "../../src/tools/verify.ts";
+import { verifyDirectory } from "../../src/tools/verify/verify.ts";
 import { serve } from "../cli/import/served-database.ts";
-import { directories, filesIn } from "../salvage/damage-case.ts";
-import { SMALL } from "../salvage/sample-database.ts";
+import { directories, filesIn } from "../tools/salvage/damage-case.ts";
+import { SMALL } from "../tools/salvage/sample-database.ts";
 import { newSeed } from "../seed.ts";
 
 const OPTIONS = { ...SMALL, shards: 1, logLevel: "silent" } as const;

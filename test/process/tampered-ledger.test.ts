@@ -9,7 +9,7 @@ import { companionKindOf } from "../../src/core/companions.ts";
 import { Random } from "../../src/core/random.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
 import { blockKey, recordKey } from "../../src/record/ledger/ledger-format.ts";
-import { verifyDirectory } from "../../src/tools/verify.ts";
+import { verifyDirectory } from "../../src/tools/verify/verify.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { newSeed } from "../seed.ts";

@@ -6,8 +6,8 @@ import { ProgressLine } from "../progress.ts";
 import { homePath, printWarning } from "../surroundings.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { textTable } from "../text-table.ts";
-import type { S3Flags } from "../../backup/locations/s3-settings.ts";
-import { locationOf } from "../../backup/location-of.ts";
+import type { S3Flags } from "../../tools/backup/locations/s3-settings.ts";
+import { locationOf } from "../../tools/backup/location-of.ts";
 import { Archive } from "./archive.ts";
 import {
   type Backup,
@@ -17,15 +17,15 @@ import {
   type Span,
   stampTime,
   summaryOf,
-} from "../../backup/manifest-format.ts";
+} from "../../tools/backup/manifest-format.ts";
 import { Pin } from "./pin.ts";
 import { prune, type Pruned, type Retention } from "./prune.ts";
-import { chainFrom, orDamage, Repository } from "../../backup/repository.ts";
+import { chainFrom, orDamage, Repository } from "../../tools/backup/repository.ts";
 import { RestorePoint } from "./restore-point.ts";
 import { restore, type RestoreRequest } from "./restore.ts";
 import { Run, type Task } from "./run.ts";
 import { repeat, type Schedule } from "./schedule.ts";
-import { takeBackup } from "../../backup/take-backup.ts";
+import { takeBackup } from "../../tools/backup/take-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
 export interface CommonFlags extends S3Flags {

@@ -10,7 +10,7 @@ import { isQuorum } from "../../core/bucket-kinds.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
-import { LocationLock } from "../../backup/locations/location-lock.ts";
+import { LocationLock } from "../../tools/backup/locations/location-lock.ts";
 import {
   type Backup,
   encodeManifest,
@@ -21,15 +21,15 @@ import {
   type Span,
   stampMs,
   stampTime,
-} from "../../backup/manifest-format.ts";
-import { overlapped } from "../../backup/overlapped.ts";
-import { joinRows, splitIntoParts } from "../../backup/parts.ts";
+} from "../../tools/backup/manifest-format.ts";
+import { overlapped } from "../../tools/backup/overlapped.ts";
+import { joinRows, splitIntoParts } from "../../tools/backup/parts.ts";
 import { Pin } from "./pin.ts";
-import { orDamage } from "../../backup/repository.ts";
+import { orDamage } from "../../tools/backup/repository.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, clustersFor } from "../../backup/saved-buckets.ts";
-import { takeBackup } from "../../backup/take-backup.ts";
+import { bucketOfRow, bucketsIn, clustersFor } from "../../tools/backup/saved-buckets.ts";
+import { takeBackup } from "../../tools/backup/take-backup.ts";
 import { isPageSpace } from "../../core/companions.ts";
 
 type Content = Pick<Segment, "files" | "unlogged" | "hasCollections" | "clusters">;

@@ -4,8 +4,8 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { KeepFor } from "./schedule.ts";
-import { LocationLock } from "../../backup/locations/location-lock.ts";
-import type { ListedFile } from "../../backup/locations/location.ts";
+import { LocationLock } from "../../tools/backup/locations/location-lock.ts";
+import type { ListedFile } from "../../tools/backup/locations/location.ts";
 import {
   type Backup,
   backupName,
@@ -16,12 +16,12 @@ import {
   SHARED_NAME,
   spanOf,
   stampMs,
-} from "../../backup/manifest-format.ts";
-import { overlapped } from "../../backup/overlapped.ts";
-import { orDamage, type Repository } from "../../backup/repository.ts";
+} from "../../tools/backup/manifest-format.ts";
+import { overlapped } from "../../tools/backup/overlapped.ts";
+import { orDamage, type Repository } from "../../tools/backup/repository.ts";
 import { checkInterrupt } from "../../env/retries.ts";
 import type { Task } from "./run.ts";
-import { seriesOf } from "../../backup/take-backup.ts";
+import { seriesOf } from "../../tools/backup/take-backup.ts";
 
 /** A backup stays if either rule keeps it. Without rules all stay. The newest of a series always stays. */
 export interface Retention {

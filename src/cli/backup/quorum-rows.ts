@@ -3,7 +3,7 @@
  * the level QUORUM. They include every write that was confirmed at QUORUM or ALL before the scan began.
  */
 import { restOfScan, scanPages, wireScan } from "../../client/scan.ts";
-import { scannedRows } from "../../backup/parts.ts";
+import { scannedRows } from "../../tools/backup/parts.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import type { ScanRequest } from "../../wire/binary-request-format.ts";

@@ -3,7 +3,7 @@
  * `ifAbsent`, and perhaps of another kind. So an existing bucket is replaced in one step, and is never missing.
  */
 import { kindName } from "../../core/bucket-kinds.ts";
-import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import { plainCall, type RetryingCaller } from "../../client/transport/retrying-caller.ts";
 import { type BucketSettings, isSet, settingsWhere } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";

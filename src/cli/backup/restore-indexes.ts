@@ -1,5 +1,5 @@
 /** A backup has the definitions of indexes in its catalog, and none of their entries. A restore builds them again. */
-import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import { BucketIndexes } from "../../client/find/bucket-indexes.ts";
 import type { RetryingCaller } from "../../client/transport/retrying-caller.ts";
 import { EnvelopeError, type ErrorCode } from "../../core/errors.ts";

@@ -10,7 +10,7 @@ import type { Request } from "../resp/connection.ts";
 import { textsOf } from "../resp/reply.ts";
 import type { RestorePoint } from "./restore-point.ts";
 import type { Run } from "./run.ts";
-import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 
 const ROUND_RECORDS_MAX = 1024;
 

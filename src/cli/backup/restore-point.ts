@@ -11,9 +11,9 @@ import {
   stampMs,
   stampTime,
   type StoredFile,
-} from "../../backup/manifest-format.ts";
-import { overlapped } from "../../backup/overlapped.ts";
-import { chainFrom, type Repository } from "../../backup/repository.ts";
+} from "../../tools/backup/manifest-format.ts";
+import { overlapped } from "../../tools/backup/overlapped.ts";
+import { chainFrom, type Repository } from "../../tools/backup/repository.ts";
 import { isPageSpace, owningBucket } from "../../core/companions.ts";
 
 export interface RestoreMoment {

@@ -14,12 +14,12 @@ import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
-import { joinRows } from "../../backup/parts.ts";
+import { joinRows } from "../../tools/backup/parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
 import { checkInterrupt } from "../../env/retries.ts";
 import { loadLedger, withOrigins } from "./restore-ledger.ts";
 import type { Run } from "./run.ts";
-import { bucketOfRow, bucketsIn, type SavedBucket, seedOfSchemaRow } from "../../backup/saved-buckets.ts";
+import { bucketOfRow, bucketsIn, type SavedBucket, seedOfSchemaRow } from "../../tools/backup/saved-buckets.ts";
 import {
   addSchemas,
   applySettings,

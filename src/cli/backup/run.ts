@@ -1,7 +1,7 @@
 /** A run of the command line, which reaches its database over the network. */
-import type { Backup } from "../../backup/manifest-format.ts";
-import { ReportedRun, type RunFacts, type RunTask } from "../../backup/reported-run.ts";
-import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import type { Backup } from "../../tools/backup/manifest-format.ts";
+import { ReportedRun, type RunFacts, type RunTask } from "../../tools/backup/reported-run.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import type { Target } from "../../client/target.ts";
 import { outcomeOf } from "../../env/retries.ts";
 import type { ProgressLine } from "../progress.ts";

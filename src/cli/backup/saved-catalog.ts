@@ -10,7 +10,7 @@ import {
   showSettings,
   UNSET,
 } from "../../core/bucket-settings.ts";
-import type { SavedBucket } from "../../backup/saved-buckets.ts";
+import type { SavedBucket } from "../../tools/backup/saved-buckets.ts";
 import { equalBytes, text } from "../../core/bytes/bytes.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";

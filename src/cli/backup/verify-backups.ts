@@ -1,9 +1,9 @@
 /** `backup verify`: reads and decodes every file of the backups and of the archived log. It changes nothing. */
 import type { Row } from "../../core/reports/backup-row-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { fileName, partsOf, segmentName } from "../../backup/manifest-format.ts";
-import { overlapped } from "../../backup/overlapped.ts";
-import { orDamage } from "../../backup/repository.ts";
+import { fileName, partsOf, segmentName } from "../../tools/backup/manifest-format.ts";
+import { overlapped } from "../../tools/backup/overlapped.ts";
+import { orDamage } from "../../tools/backup/repository.ts";
 import { checkInterrupt } from "../../env/retries.ts";
 import type { Task } from "./run.ts";
 

@@ -5,11 +5,11 @@
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
-import { growthText, stallText } from "../../overview/growth-text.ts";
-import { MEMBERS_ADVICE } from "../../overview/notices.ts";
-import { stalledMove, startOrRemove } from "../../overview/quorum-findings.ts";
-import { HOLDER_TEXTS, phaseText, type RingView, ringOf } from "../../overview/ring-view.ts";
-import type { Figures } from "../../overview/shard-rows.ts";
+import { growthText, stallText } from "../../tools/diagnostics/growth-text.ts";
+import { MEMBERS_ADVICE } from "../../tools/diagnostics/notices.ts";
+import { stalledMove, startOrRemove } from "../../tools/diagnostics/quorum-findings.ts";
+import { HOLDER_TEXTS, phaseText, type RingView, ringOf } from "../../tools/diagnostics/ring-view.ts";
+import type { Figures } from "../../tools/diagnostics/shard-rows.ts";
 import { type Reply, replyText, textsOf } from "../resp/reply.ts";
 import { LOGIN_ADVICE, RespClient } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";

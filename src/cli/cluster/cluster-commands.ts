@@ -3,7 +3,7 @@
  * nodes (cluster-directories.ts).
  */
 import type { Command } from "commander";
-import { recoverySteps } from "../../overview/recovery-steps.ts";
+import { recoverySteps } from "../../tools/diagnostics/recovery-steps.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SHARDS_MAX } from "../../core/ids.ts";
 import type { GrowthFlags } from "./cluster-shards.ts";

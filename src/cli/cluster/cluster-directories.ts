@@ -5,7 +5,7 @@ import { holdProcess } from "../../env/disk/hold-process.ts";
 import { pinoLog } from "../../env/pino-log.ts";
 import { realEnvironment } from "../../env/real-environment.ts";
 import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from "../../node/node-recovery.ts";
-import { recoverySteps } from "../../overview/recovery-steps.ts";
+import { recoverySteps } from "../../tools/diagnostics/recovery-steps.ts";
 import { RING_FILE } from "../../record/system/ring-format.ts";
 import { settingsOf } from "../node-settings.ts";
 import { textTable } from "../text-table.ts";

@@ -4,9 +4,9 @@ import type { NodeFigures } from "../../core/reports/node-figures.ts";
 import type { RepairStart } from "../../core/reports/quorum-report.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
-import { sumOf } from "../../overview/latencies.ts";
-import { runningSweep } from "../../overview/ring-view.ts";
-import { type Figures, figuresOf } from "../../overview/shard-rows.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
+import { runningSweep } from "../../tools/diagnostics/ring-view.ts";
+import { type Figures, figuresOf } from "../../tools/diagnostics/shard-rows.ts";
 import { ProgressLine } from "../progress.ts";
 import { askJson, connectForAdmin } from "./cluster-admin.ts";
 

@@ -6,7 +6,7 @@ import { type GrowthPlan, type GrowthProgress, outcomeIn } from "../../core/repo
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleLines } from "../../core/text/visible-text.ts";
 import { outcomeOf } from "../../env/retries.ts";
-import { growthText } from "../../overview/growth-text.ts";
+import { growthText } from "../../tools/diagnostics/growth-text.ts";
 import { ProgressLine } from "../progress.ts";
 import { ClusterLink } from "../resp/cluster-link.ts";
 import { replyText } from "../resp/reply.ts";

@@ -1,14 +1,14 @@
-/** `doctor`: prints the checks of overview/diagnosis.ts for a running cluster. It changes nothing. */
+/** `doctor`: prints the checks of tools/diagnostics/diagnosis.ts for a running cluster. It changes nothing. */
 import { styleText } from "node:util";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
 import { outcomeOf } from "../../env/retries.ts";
-import { diagnose, statusOf } from "../../overview/diagnosis.ts";
-import { noticesIn, stalledGrowth } from "../../overview/notices.ts";
-import { type Figures, shardRows } from "../../overview/shard-rows.ts";
-import { type Days, type Unusual, unusualIn } from "../../overview/unusual.ts";
+import { diagnose, statusOf } from "../../tools/diagnostics/diagnosis.ts";
+import { noticesIn, stalledGrowth } from "../../tools/diagnostics/notices.ts";
+import { type Figures, shardRows } from "../../tools/diagnostics/shard-rows.ts";
+import { type Days, type Unusual, unusualIn } from "../../tools/diagnostics/unusual.ts";
 import { askGrowth, askJson } from "../cluster/cluster-admin.ts";
 import type { RespClient } from "../resp/resp-client.ts";
 import { connectForReports, printJson } from "./nodes.ts";

@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { escapeInvisible, visibleText } from "../../core/text/visible-text.ts";
-import { TYPE_VIEWS } from "../../overview/member-pages.ts";
+import { TYPE_VIEWS } from "../../tools/diagnostics/member-pages.ts";
 import { type KeyGroup, parentOf, type Survey, surveyKeys } from "./key-space.ts";
 import { type Line, List, moved, type Screen, type Size } from "./screen.ts";
 import { readShownKey } from "./shown-key.ts";

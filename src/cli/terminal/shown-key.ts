@@ -4,7 +4,13 @@ import { TooLargeError, WrongTypeError } from "../../client/errors.ts";
 import type { CollectionType } from "../../core/key-types.ts";
 import { showBytes, showMs } from "../../core/text/quantities.ts";
 import { showKey, showValue, textIn } from "../../core/text/shown-bytes.ts";
-import { type MemberSource, readMembers, showCollection, showMember, TYPE_VIEWS } from "../../overview/member-pages.ts";
+import {
+  type MemberSource,
+  readMembers,
+  showCollection,
+  showMember,
+  TYPE_VIEWS,
+} from "../../tools/diagnostics/member-pages.ts";
 
 /** A longer cell shifts the rest of its own row only. */
 const ALIGNED_CELLS_MAX = 32;

@@ -2,8 +2,8 @@
 import type { HotKey } from "../../core/reports/key-use-report.ts";
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import type { NamedLoad, NodeRow } from "../../overview/overview.ts";
-import type { ReplicaRow, ShardRow } from "../../overview/shard-rows.ts";
+import type { NamedLoad, NodeRow } from "../../tools/diagnostics/overview.ts";
+import type { ReplicaRow, ShardRow } from "../../tools/diagnostics/shard-rows.ts";
 import { type Column, List } from "./screen.ts";
 
 function figure<Row>(

@@ -5,7 +5,7 @@
 import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { showCount, showMs, showRate } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { isSilent, type Overview } from "../../overview/overview.ts";
+import { isSilent, type Overview } from "../../tools/diagnostics/overview.ts";
 import type { Line, Screen, Size } from "./screen.ts";
 import { hotKeyList, loadList, nodeList, replicaList, shardList } from "./top-lists.ts";
 

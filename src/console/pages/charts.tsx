@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { showBytes, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
-import type { NamedLoad } from "../../overview/overview.ts";
+import type { NamedLoad } from "../../tools/diagnostics/overview.ts";
 import type { PageProps } from "../address.ts";
 import { historyOf, useDay } from "../day.ts";
 import { Chart } from "../parts/chart.tsx";

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
 import { showBytes, showMs } from "../../core/text/quantities.ts";
 import { typedKey } from "../../core/text/shown-bytes.ts";
-import { showCollection } from "../../overview/member-pages.ts";
+import { showCollection } from "../../tools/diagnostics/member-pages.ts";
 import { link } from "../address.ts";
 import { ApiError, type Bucket, get, send } from "../api.ts";
 import { bytesOf, changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";

@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
-import { type MemberRow, readMembers, showMember, TYPE_VIEWS } from "../../overview/member-pages.ts";
+import { type MemberRow, readMembers, showMember, TYPE_VIEWS } from "../../tools/diagnostics/member-pages.ts";
 import { type KeyPlace, memberSource } from "../key-api.ts";
 import { Button } from "../parts/forms.tsx";
 import { whenLoaded } from "../parts/layout.tsx";

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
-import { showCollection } from "../../overview/member-pages.ts";
+import { showCollection } from "../../tools/diagnostics/member-pages.ts";
 import { link } from "../address.ts";
 import { type ListedKey, listLevel } from "../key-api.ts";
 import { type Group, isGroup, tupleLabel } from "../key-levels.ts";

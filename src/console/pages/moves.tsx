@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
-import { growthText } from "../../overview/growth-text.ts";
+import { growthText } from "../../tools/diagnostics/growth-text.ts";
 import { type Bucket, bucketPath, get, login, send } from "../api.ts";
 import { Check, Choice, DialogButton } from "../parts/forms.tsx";
 import { Bar, Card } from "../parts/layout.tsx";

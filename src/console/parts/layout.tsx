@@ -1,7 +1,7 @@
 /** The small parts of pages. Their sizes do not depend on the figures in them, so updates move nothing. */
 import type { ComponentChildren, VNode } from "preact";
 import { visibleLines, visibleText } from "../../core/text/visible-text.ts";
-import type { Finding } from "../../overview/finding.ts";
+import type { Finding } from "../../tools/diagnostics/finding.ts";
 import { ApiError } from "../api.ts";
 import type { Loaded } from "../use-loaded.ts";
 

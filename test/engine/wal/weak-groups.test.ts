@@ -6,12 +6,12 @@ import { logIndex } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Log } from "../../../src/engine/wal/log.ts";
 import { walkSegment } from "../../../src/engine/wal/segments/segment-walk.ts";
-import { verifyLog } from "../../../src/tools/verify-log.ts";
+import { verifyLog } from "../../../src/tools/verify/verify-log.ts";
 import { decodeGroupHeader, encodeGroupHeader, GroupHeader } from "../../../src/engine/wal/group-format.ts";
 import { decodeSegmentHeader, segmentChecksum } from "../../../src/engine/wal/segment-format.ts";
 import { append, contents, DIRECTORY, entriesOf, entryOf, openLog, optionsOf, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
-import { Check } from "../../../src/tools/check.ts";
+import { Check } from "../../../src/tools/verify/check.ts";
 import { longTest } from "../../scale.ts";
 
 const BLOCK = 4096;

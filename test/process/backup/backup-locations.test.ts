@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import S3rver from "s3rver";
-import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
+import { s3Settings } from "../../../src/tools/backup/locations/s3-settings.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { cli, contents, serve, type Served } from "../../cli/import/served-database.ts";

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { S3Location, s3Address } from "../../../src/backup/locations/s3-location.ts";
-import { sendToS3 } from "../../../src/backup/locations/s3-request.ts";
-import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
+import { S3Location, s3Address } from "../../../src/tools/backup/locations/s3-location.ts";
+import { sendToS3 } from "../../../src/tools/backup/locations/s3-request.ts";
+import { s3Settings } from "../../../src/tools/backup/locations/s3-settings.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { contents, serve, type Served } from "../../cli/import/served-database.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { s3Settings } from "../../../src/backup/locations/s3-settings.ts";
+import { s3Settings } from "../../../src/tools/backup/locations/s3-settings.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 
 const SOURCE = join(import.meta.dir, "../../../src");

@@ -1,7 +1,7 @@
 /** An index on hashes with pages, in a restore and in the offline check. */
 import { expect, test } from "bun:test";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
-import { verifyDirectory } from "../../../src/tools/verify.ts";
+import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { resultOf } from "../backup/backup-kit.ts";

@@ -5,7 +5,7 @@ import { connect } from "../../../src/client.ts";
 import { decodeIdentity, IDENTITY_FILE } from "../../../src/cluster/members/identity-format.ts";
 import { pageSpaceOf } from "../../../src/core/companions.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
-import { verifyDirectory } from "../../../src/tools/verify.ts";
+import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { type Served, serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { StoppedTables } from "../../shard/stopped-tables.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { runMain } from "../../cli/run-main.ts";
-import { writeDay } from "../../overview/synthetic-day.ts";
+import { writeDay } from "../../tools/diagnostics/synthetic-day.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 test("doctor names a step that the node has stored, and the tools know the file", async () => {

@@ -11,8 +11,8 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { CompactorState, WORD_BYTES } from "../../../src/shard/maintenance/compactor-protocol.ts";
 import { Compactors } from "../../../src/shard/maintenance/compactors.ts";
 import type { ShardOptions } from "../../../src/shard/shard-options.ts";
-import { inspectFile } from "../../../src/tools/inspect.ts";
-import { verifyDirectory } from "../../../src/tools/verify.ts";
+import { inspectFile } from "../../../src/tools/verify/inspect.ts";
+import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { BUCKET, KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
 
 const PIECE = 900;

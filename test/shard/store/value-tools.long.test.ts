@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { FilePart, Finding } from "../../../src/core/reports/file-report.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
-import { inspectFile } from "../../../src/tools/inspect.ts";
+import { inspectFile } from "../../../src/tools/verify/inspect.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
-import { verifyDirectory } from "../../../src/tools/verify.ts";
+import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { COLLECTED, EVERY_VALUE, separated } from "./separation-kit.ts";
 import { command, put, ShardHarness } from "../shard-harness.ts";
 

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { text } from "../../../../src/core/bytes/bytes.ts";
 import { MemoryDisk } from "../../../../src/env/disk/memory-disk.ts";
-import { Gaps } from "../../../../src/salvage/gaps.ts";
-import { chooseTables, OldVersions } from "../../../../src/salvage/old-tables.ts";
+import { Gaps } from "../../../../src/tools/salvage/gaps.ts";
+import { chooseTables, OldVersions } from "../../../../src/tools/salvage/old-tables.ts";
 import { Tree } from "../../../../src/engine/lsm/tree.ts";
 import { flush, IDENTITY, KEEP_ALL, position, put, readText, run, SMALL, tombstone } from "../../support/versions.ts";
 

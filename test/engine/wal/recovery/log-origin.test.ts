@@ -5,10 +5,10 @@ import { term } from "../../../../src/core/ids.ts";
 import { Random } from "../../../../src/core/random.ts";
 import type { Log } from "../../../../src/engine/wal/log.ts";
 import { beginLogBehind } from "../../../../src/engine/wal/recovery/log-origin.ts";
-import { verifyLog } from "../../../../src/tools/verify-log.ts";
+import { verifyLog } from "../../../../src/tools/verify/verify-log.ts";
 import { append, at, contents, DIRECTORY, drain, entriesOf, openLog, optionsOf, segmentFile } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
-import { Check } from "../../../../src/tools/check.ts";
+import { Check } from "../../../../src/tools/verify/check.ts";
 
 const SEGMENT = 7;
 const INDEX = 100;

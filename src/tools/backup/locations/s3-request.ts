@@ -1,0 +1,112 @@
+/**
+ * One HTTP request to S3, signed with AWS Signature Version 4. Bun's own client sends no checksum, and shows neither
+ * the progress of a transfer nor the status of an answer.
+ */
+import { createHash, createHmac } from "node:crypto";
+import { concatBytes, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { sha256Of } from "../manifest-format.ts";
+import type { S3Keys, S3Store } from "./s3-settings.ts";
+
+const CHUNK_BYTES = 64 * 1024;
+/**
+ * The kernel buffers this much of an upload. The progress of those bytes is invisible, so the timeout assumes that they
+ * leave at a low rate.
+ */
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
+const BUFFERED_BYTES_PER_MS = 32;
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "DELETE";
+  /** The bucket, a slash and the key, not escaped. */
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
+export interface S3Answer {
+  readonly status: number;
+  readonly body: Uint8Array;
+}
+
+/** Throws if the connection fails, or if no byte moves for `silenceMs`. */
+export async function sendToS3(settings: S3Store & S3Keys, request: S3Request, silenceMs: number): Promise<S3Answer> {
+  const { method, body = EMPTY_BYTES } = request;
+  const silence = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const moved = (sentBytes: number): void => {
+    if (silence.signal.aborted) return;
+    clearTimeout(timer);
+    const waitMs = silenceMs + Math.min(sentBytes, BUFFERED_BYTES_MAX) / BUFFERED_BYTES_PER_MS;
+    timer = setTimeout(() => silence.abort(Object.assign(new Error("no answer"), { code: "Timeout" })), waitMs);
+  };
+  const { url, headers } = signed(settings, request);
+  const upload = body.length <= CHUNK_BYTES ? (body as Uint8Array<ArrayBuffer>) : chunksOf(body, moved);
+  const options = { method, headers, signal: silence.signal, redirect: "manual", timeout: false } as const;
+  try {
+    moved(0);
+    const response = await fetch(url, method === "PUT" ? { ...options, body: upload } : options);
+    const chunks: Uint8Array[] = [];
+    moved(0);
+    for await (const chunk of response.body ?? []) {
+      moved(0);
+      chunks.push(chunk);
+    }
+    return { status: response.status, body: concatBytes(chunks) };
+  } finally {
+    clearTimeout(timer);
+    // A refusal may arrive before the upload has ended.
+    silence.abort();
+  }
+}
+
+function chunksOf(body: Uint8Array, onSent: (byteCount: number) => void): ReadableStream<Uint8Array> {
+  let at = 0;
+  const pull = (stream: ReadableStreamDefaultController<Uint8Array>): void => {
+    stream.enqueue(body.slice(at, at + CHUNK_BYTES));
+    at += CHUNK_BYTES;
+    onSent(at);
+    if (at >= body.length) stream.close();
+  };
+  return new ReadableStream({ pull }, { highWaterMark: 0 });
+}
+
+/** An upload carries two checksums, because some stores check only one, and buckets with Object Lock demand the MD5. */
+function signed(settings: S3Store & S3Keys, request: S3Request): { url: string; headers: Record<string, string> } {
+  const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = settings;
+  const { method, body = EMPTY_BYTES } = request;
+  const path = `${endpoint.pathname.replace(/\/+$/, "")}/${request.path.split("/").map(escaped).join("/")}`;
+  const pairs = Object.entries(request.query ?? {}).map(([name, value]) => `${name}=${escaped(value)}`);
+  const query = pairs.sort().join("&");
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const sha256 = sha256Of(body);
+  // The signature needs them in the order of their names.
+  const headers = {
+    ...(method === "PUT" && { "content-md5": createHash("md5").update(body).digest("base64") }),
+    host: endpoint.host,
+    "x-amz-content-sha256": sha256,
+    "x-amz-date": time,
+    ...(sessionToken !== "" && { "x-amz-security-token": sessionToken }),
+  };
+  const names = Object.keys(headers).join(";");
+  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
+  const canonical = [method, path, query, ...lines, "", names, sha256].join("\n");
+  const scope = [time.slice(0, 8), region, "s3", "aws4_request"];
+  const message = ["AWS4-HMAC-SHA256", time, scope.join("/"), sha256Of(canonical)].join("\n");
+  let signature: Buffer = Buffer.from(`AWS4${secretAccessKey}`);
+  for (const part of [...scope, message]) signature = createHmac("sha256", signature).update(part).digest();
+  const credential = [accessKeyId, ...scope].join("/");
+  return {
+    url: `${endpoint.origin}${path}${query === "" ? "" : `?${query}`}`,
+    headers: {
+      ...headers,
+      ...(method === "PUT" && { "content-length": String(body.length), "content-type": "application/octet-stream" }),
+      "accept-encoding": "identity",
+      authorization: `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature.toString("hex")}`,
+    },
+  };
+}
+
+/** Escapes as RFC 3986 demands, which reserves five more characters than `encodeURIComponent`. */
+function escaped(text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
+}

@@ -1,0 +1,362 @@
+/** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
+import { quarantineAdvice } from "../../core/reports/damage-advice.ts";
+import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
+import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
+import { busyThreads, emptyNodes } from "./capacity-findings.ts";
+import { error, type Finding, warning } from "./finding.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
+import { intervalOf, isSilent } from "./overview.ts";
+import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
+import { IF_REFUSED, recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
+import { type RingView, ringOf } from "./ring-view.ts";
+import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
+import { MORE_CORES, starvedShare, wasStarved } from "./starvation.ts";
+
+const SKEW_MS_MAX = 250;
+/** The limit for the mean time of a write to the log with its sync. */
+const SYNC_MS_MAX = 25;
+const SYNC_SAMPLES_MIN = 3;
+const OPEN_FILES_MIN = 4096;
+const USED_SHARE_MAX = 0.8;
+const FREE_BYTES_MIN = 1024 ** 3;
+const LAG_ENTRIES_MAX = 10_000;
+const UNEVEN_BYTES_MIN = 16 * 1024 * 1024;
+const UNEVEN_RATIO = 3;
+const CERTIFICATE_MS_MIN = 30 * 86_400_000;
+
+export interface CheckResult {
+  readonly check: string;
+  readonly status: "ok" | Finding["severity"];
+  readonly findings: readonly Finding[];
+}
+
+interface Evidence {
+  readonly earlier: Figures | null;
+  readonly figures: Figures;
+  /** Those that have answered. */
+  readonly nodes: readonly (NodeFigures & { readonly name: string })[];
+  readonly shards: readonly ShardRow[];
+  readonly orphans: readonly number[];
+  readonly ring: RingView | null;
+}
+
+const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>> = {
+  members,
+  replication,
+  "clock-skew": clockSkew,
+  "disk-speed": diskSpeed,
+  "disk-space": diskSpace,
+  storage,
+  "file-limits": fileLimits,
+  versions,
+  "leader-balance": leaderBalance,
+  "shard-balance": shardBalance,
+  capacity: ({ earlier, figures, shards, ring }) => [
+    ...busyThreads(earlier, figures),
+    ...emptyNodes(figures, shards, ring),
+  ],
+  certificates,
+};
+
+export function diagnose(earlier: Figures | null, figures: Figures): readonly CheckResult[] {
+  const nodes = figures.nodes.flatMap(({ name, report }) => (report === null ? [] : { ...report, name }));
+  const ring = ringOf(figures);
+  const shards = shardRows(figures);
+  const orphans = orphansOf(shards, nodes);
+  const evidence = { earlier, figures, nodes, shards, orphans, ring };
+  const drops = dropFindings(figures);
+  const checks = {
+    ...CHECKS,
+    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, orphans.length > 0) }),
+    ...(drops.length > 0 && { "dropped-buckets": () => drops }),
+    ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
+  };
+  return Object.entries(checks).map(([check, find]) => {
+    const findings = [...find(evidence)];
+    return { check, status: statusOf(findings), findings };
+  });
+}
+
+export function statusOf(findings: readonly Finding[]): CheckResult["status"] {
+  return findings.some(({ severity }) => severity === "error") ? "error" : findings.length > 0 ? "warning" : "ok";
+}
+
+/** The shards without a leader. A leader that has lost its majority counts as none, even before it has stepped down. */
+function orphansOf(shards: Evidence["shards"], nodes: Evidence["nodes"]): readonly number[] {
+  const isOrphan = ({ shard, leader }: ShardRow): boolean => {
+    const report = nodes.find(({ name }) => name === leader);
+    if (report === undefined) return leader === null;
+    const voters = report.shards[shard]?.voters ?? [];
+    const lostCount = report.peers.filter(({ name, connected }) => !connected && voters.includes(name)).length;
+    return lostCount > 0 && 2 * lostCount >= voters.length;
+  };
+  return shards.filter(isOrphan).map(({ shard }) => shard);
+}
+
+function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding> {
+  for (const { name, state } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
+    const silent = (advice: string): Finding => error(name, `${name} does not answer.`, advice);
+    if (orphans.length > 0) yield silent(START_OR_RECOVER);
+    else if (ring?.holders.some((holder) => holder.name === name)) yield silent(startOrRemove(name));
+    else if (state === "leaving")
+      yield warning(
+        name,
+        `${name} is being removed, and does not answer.`,
+        "The removal ends without it. To see the progress: envelopedb cluster status",
+      );
+    else
+      yield silent(
+        `Start it, or check the network. ${IF_REFUSED} If it is gone for good: envelopedb cluster remove ${name}`,
+      );
+  }
+  for (const { name, peers } of nodes) {
+    const lost = peers.filter((peer) => !peer.connected && nodes.some((node) => node.name === peer.name));
+    for (const peer of lost)
+      yield warning(name, `${name} cannot reach ${peer.name}.`, "Check firewalls and peer addresses between the two.");
+  }
+}
+
+const AWAIT_ELECTION =
+  "All members answer, so an election may be under way. Run doctor again. If the shards stay without a leader, read the logs of their replicas.";
+
+function* replication({ figures, shards, nodes, ring, orphans }: Evidence): Iterable<Finding> {
+  yield* differences(nodes);
+  if (orphans.length > 0) {
+    const doAllAnswer = figures.nodes.every(({ problem }) => !isSilent(problem));
+    yield error(
+      null,
+      `There is no leader of shard ${orphans.join(", ")}.`,
+      doAllAnswer
+        ? AWAIT_ELECTION
+        : [
+            "Bring back a majority of their replicas. If those are lost, see envelopedb cluster recover --help",
+            ...recoverySteps(ring !== null),
+            ...(ring === null ? [] : [`The quorum buckets are: ${ring.buckets.map(({ name }) => name).join(", ")}`]),
+          ].join("\n"),
+    );
+  }
+  if (shards.some(({ replicas }) => replicas.length === 2)) {
+    yield warning(
+      null,
+      "Shards with two replicas tolerate no failure.",
+      "Run at least three nodes, then: envelopedb cluster replicas 3",
+    );
+  }
+  for (const { shard, node, role, lagEntries } of shards.flatMap(({ replicas }) => replicas)) {
+    if (role === "unknown" || (lagEntries ?? 0) <= LAG_ENTRIES_MAX) continue;
+    yield warning(
+      node,
+      `${node} is ${showCount(lagEntries, "entry", "entries")} behind in shard ${shard}.`,
+      "Restart no other node until it has caught up. If the lag stays, check its disk and network.",
+    );
+  }
+}
+
+function* differences(nodes: Evidence["nodes"]): Iterable<Finding> {
+  const alarms = nodes.flatMap(({ shards }) => shards).filter(({ differing = [] }) => differing.length > 0);
+  for (const [shard, reports] of Map.groupBy(alarms, ({ shard }) => shard)) {
+    const names = [...new Set(reports.flatMap(({ differing = [] }) => differing))].sort();
+    yield error(
+      null,
+      `Replicas of shard ${shard} differ: ${names.join(", ")}.`,
+      "A minority is repaired automatically. To see the keys and whether there is a majority: envelopedb cluster check",
+    );
+  }
+  for (const { name, figures } of alarms.length > 0 ? [] : nodes) {
+    const count = figures["replica_differences"] ?? 0;
+    if (count === 0) continue;
+    yield warning(
+      name,
+      `Since its start, ${name} has found ${showCount(count, "difference")} between replicas, now resolved.`,
+      "Its log names the replicas that were wrong. Check their memory and disks, and who can write their files.",
+    );
+  }
+}
+
+/** Compares with the median clock, because the node that was asked may have the wrong one. */
+function* clockSkew({ figures }: Evidence): Iterable<Finding> {
+  const clocks = figures.nodes.filter(({ report }) => report !== null).sort((a, b) => a.clockAheadMs - b.clockAheadMs);
+  const median = clocks[clocks.length >> 1];
+  if (median === undefined) return;
+  for (const { name, clockAheadMs, roundTripMs } of clocks) {
+    const aheadMs = clockAheadMs - median.clockAheadMs;
+    if (Math.abs(aheadMs) <= SKEW_MS_MAX + (roundTripMs + median.roundTripMs) / 2) continue;
+    yield warning(
+      name,
+      `The clock of ${name} is ${showMs(Math.abs(aheadMs))} ${aheadMs > 0 ? "ahead of" : "behind"} that of ${median.name}.`,
+      "Keys may expire early or late. Run NTP on every machine: timedatectl set-ntp true",
+    );
+  }
+  const behindMs = Math.min(...clocks.map(({ report }) => report?.figures["clock_behind_ms"] ?? 0));
+  if (behindMs <= SKEW_MS_MAX) return;
+  yield warning(
+    null,
+    `The cluster time is ${showMs(behindMs)} ahead of every node's clock, because a clock was ahead and was set back.`,
+    "Keys may have expired early. The cluster time runs 1 % slower until it agrees again. Check NTP on every machine.",
+  );
+}
+
+/** The time of a write includes the waits of its thread for a core, so the disk of a starved node is not to blame. */
+function slowWrites(name: string, isStarved: boolean, evidence: string): Finding {
+  if (isStarved)
+    return warning(name, `${name} writes slowly because it lacks processor time: ${evidence}.`, MORE_CORES);
+  const advice = "Every write waits for this. Put the data directory on a local SSD that no other busy program uses.";
+  return warning(name, `The disk of ${name} is slow: ${evidence}.`, advice);
+}
+
+/** Judges the syncs between the two reports, or those since the start if there were too few. */
+function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
+  const stores = (node?: NodeFigures) => (node === undefined ? [] : storesOf(node));
+  const syncCount = (node?: NodeFigures): number => sumOf(stores(node), ({ syncTimes }) => syncTimes.count);
+  const meanMs = (field: "writeTimes" | "syncTimes", now: NodeFigures, before?: NodeFigures): number => {
+    const growth = (part: "sumMs" | "count"): number =>
+      sumOf(stores(now), (shard) => shard[field][part]) - sumOf(stores(before), (shard) => shard[field][part]);
+    return growth("count") < SYNC_SAMPLES_MIN ? 0 : growth("sumMs") / growth("count");
+  };
+  for (const node of nodes) {
+    const before = intervalOf(earlier, figures, node.name)?.before;
+    const since = syncCount(node) - syncCount(before) >= SYNC_SAMPLES_MIN ? before : undefined;
+    const ms = meanMs("writeTimes", node, since) + meanMs("syncTimes", node, since);
+    if (ms > SYNC_MS_MAX) {
+      const isStarved = since === undefined ? wasStarved(node, before) : starvedShare(node, since) !== null;
+      yield slowWrites(node.name, isStarved, `a synced write takes ${showMs(ms)} on average`);
+    } else if (stores(node).some(({ disk }) => disk === "slow")) {
+      const evidence = "a recent write, with its wait for the thread of the shard, took most of an election timeout";
+      yield slowWrites(node.name, wasStarved(node, before), evidence);
+    }
+  }
+}
+
+function* diskSpace({ nodes }: Evidence): Iterable<Finding> {
+  const advice = "Enlarge the disk or remove other files from it. Compaction needs free space too.";
+  for (const node of nodes) {
+    const { name, disk } = node;
+    const shards = storesOf(node);
+    const neededBytes = Math.max(
+      FREE_BYTES_MIN,
+      sumOf(shards, (shard) => shard.storage.tableBytes + shard.storage.valueFileBytes) / 4,
+    );
+    if (shards.some((shard) => shard.disk === "full")) yield error(name, `The disk of ${name} is full.`, advice);
+    else if (disk !== null && disk.freeBytes < neededBytes) {
+      yield warning(
+        name,
+        `The disk of ${name} has ${showBytes(disk.freeBytes)} free and should have ${showBytes(neededBytes)}.`,
+        advice,
+      );
+    }
+  }
+}
+
+function* storage({ nodes }: Evidence): Iterable<Finding> {
+  for (const node of nodes) {
+    const { name } = node;
+    const shards = storesOf(node);
+    const damaged = sumOf(shards, ({ quarantined }) => quarantined);
+    if (damaged > 0) {
+      yield error(
+        name,
+        `${name} has ${showCount(damaged, "damaged file")}.`,
+        `Check its disk. For each file, ${quarantineAdvice(false)}.`,
+      );
+    }
+    if (shards.some((shard) => shard.storage.writeDelayMicros > 0)) {
+      yield warning(
+        name,
+        `${name} delays writes because compaction is behind.`,
+        "Write less, use a faster disk, or raise the setting compactors if there are idle cores.",
+      );
+    }
+  }
+}
+
+function* fileLimits({ nodes }: Evidence): Iterable<Finding> {
+  for (const { name, openFiles, openFilesMax, connections } of nodes) {
+    if (openFilesMax !== null && (openFilesMax < OPEN_FILES_MIN || (openFiles ?? 0) > USED_SHARE_MAX * openFilesMax)) {
+      const limit = Math.max(65_536, 2 * openFilesMax);
+      yield warning(
+        name,
+        `${name} may open only ${showCount(openFilesMax, "file")}.`,
+        `Restart it after ulimit -n ${limit}, or with LimitNOFILE=${limit} under systemd.`,
+      );
+    } else if (connections.open > USED_SHARE_MAX * connections.max) {
+      yield warning(
+        name,
+        `${name} uses ${connections.open} of ${connections.max} connections.`,
+        "Raise the setting connectionsMax, or make the clients' pools smaller.",
+      );
+    }
+  }
+}
+
+function* versions({ figures }: Evidence): Iterable<Finding> {
+  const present = figures.nodes.filter(({ problem }) => !isSilent(problem));
+  const groups = Map.groupBy(present, ({ report }) =>
+    report === null ? "an older release" : `${report.version} with Bun ${report.bunVersion}`,
+  );
+  if (groups.size < 2) return;
+  const list = Array.from(groups, ([version, nodes]) => `${version} on ${nodes.map(({ name }) => name).join(", ")}`);
+  yield warning(
+    null,
+    `The nodes run different versions: ${list.join("; ")}.`,
+    "Finish the upgrade, one node at a time. New features stay off until all nodes have them.",
+  );
+}
+
+function* leaderBalance({ nodes, shards }: Evidence): Iterable<Finding> {
+  const led = Map.groupBy(shards, ({ leader }) => leader);
+  const countOf = (node: string): number => led.get(node)?.length ?? 0;
+  for (const { name } of nodes) {
+    const followers = (led.get(name) ?? []).flatMap(({ replicas }) =>
+      replicas.filter(({ role }) => role === "follower"),
+    );
+    const [idlest] = followers.sort((a, b) => countOf(a.node) - countOf(b.node));
+    if (idlest === undefined || countOf(name) - countOf(idlest.node) < 2) continue;
+    yield warning(
+      name,
+      `Leaders are unbalanced: ${name} leads ${showCount(countOf(name), "shard")}, ${idlest.node} leads ${countOf(idlest.node)}.`,
+      `They normally spread within a minute. If not: envelopedb cluster transfer ${idlest.shard} ${idlest.node}`,
+    );
+  }
+}
+
+function* shardBalance({ nodes, shards }: Evidence): Iterable<Finding> {
+  const [first, ...others] = shards
+    .flatMap(({ shard, bytes }) => (bytes === null ? [] : { shard, bytes }))
+    .sort((a, b) => b.bytes - a.bytes);
+  if (first === undefined || others.length === 0) return;
+  const meanBytes = sumOf(others, ({ bytes }) => bytes) / others.length;
+  // A flush shrinks data. So the others may be smaller by a memtable only because they were flushed first.
+  const flushed = nodes
+    .flatMap((node) => node.shards)
+    .find((one) => one.shard !== first.shard && one.storage.tableCount > 0);
+  if (first.bytes < UNEVEN_RATIO * meanBytes + Math.max(UNEVEN_BYTES_MIN, flushed?.storage.memtableBytesMax ?? 0))
+    return;
+  yield warning(
+    null,
+    `Shards are unbalanced: shard ${first.shard} holds ${showBytes(first.bytes)}, the others ${showBytes(meanBytes)} on average.`,
+    "Keys with the same {tag} share a shard: use more tags or none. Find large prefixes with envelopedb explore",
+  );
+}
+
+/** This check exists only if at least one node encrypts its files. */
+function* encryption({ nodes }: Evidence): Iterable<Finding> {
+  for (const { name, encryption: own } of nodes) {
+    if (own === undefined) {
+      const advice = "Stop it, convert its directory with envelopedb rekey, and start it with the key.";
+      yield warning(name, `${name} stores its data unencrypted, unlike other members.`, advice);
+    } else if (own.plainPorts.length > 0) {
+      const message = `${name} encrypts its files, but these ports have no TLS: ${own.plainPorts.join(", ")}.`;
+      yield warning(name, message, "Turn on tlsClient, tlsPeer and tlsHttp.");
+    }
+  }
+}
+
+function* certificates({ nodes }: Evidence): Iterable<Finding> {
+  const advice = "Replace the files of tlsCertificate and tlsKey. The node loads them without a restart.";
+  for (const { name, certificateExpiryMs, timeMs } of nodes) {
+    const leftMs = (certificateExpiryMs ?? Number.POSITIVE_INFINITY) - timeMs;
+    if (leftMs <= 0) yield error(name, `The certificate of ${name} has expired.`, advice);
+    else if (leftMs < CERTIFICATE_MS_MIN)
+      yield warning(name, `The certificate of ${name} expires in ${showMs(leftMs)}.`, advice);
+  }
+}

@@ -1,0 +1,295 @@
+/** Rates and findings, from the figures of a healthy cluster into which one fault at a time is put. */
+import { expect, test } from "bun:test";
+import { TopScreen } from "../../../src/cli/terminal/top-screen.ts";
+import { ElectionCounts } from "../../../src/cluster/group/group-state.ts";
+import { withSample } from "../../../src/console/live.ts";
+import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../../src/core/reports/node-figures.ts";
+import { diagnose } from "../../../src/tools/diagnostics/diagnosis.ts";
+import { growthText } from "../../../src/tools/diagnostics/growth-text.ts";
+import { noticesIn } from "../../../src/tools/diagnostics/notices.ts";
+import { overviewOf } from "../../../src/tools/diagnostics/overview.ts";
+
+const NAMES = ["n1", "n2", "n3"];
+const times = (count: number, ms: number) => ({
+  count,
+  sumMs: count * ms,
+  counts: LATENCY_BOUNDS_MS.map((bound) => (bound === ms ? count : 0)),
+});
+
+/** Each node serves 100 reads a second. */
+function figuresAt(seconds: number, leaders = NAMES) {
+  const reads = times(100 * seconds, 10);
+  const shardsOf = (name: string) =>
+    leaders.map((leader, shard) => ({
+      ...{ shard, leader, role: leader === name ? "leader" : "follower", term: 1, voters: NAMES, learners: [] },
+      ...{ readable: true, disk: "well", quarantined: 0, lags: [], levels: [] },
+      ...{ writeTimes: times(10 * seconds, 1), syncTimes: times(10 * seconds, 1) },
+      storage: Object.fromEntries(STORAGE_FIGURES.map((figure) => [figure, 0])),
+    }));
+  const reportOf = (name: string) => ({
+    ...{ version: "1.0.0", bunVersion: "1.4.4", timeMs: 0, uptimeMs: 1000 * seconds, cpuMs: 250 * seconds },
+    ...{ openFiles: 50, openFilesMax: 65_536, disk: { freeBytes: 1e11 }, connections: { open: 1, max: 100 } },
+    ...{
+      addresses: {},
+      peers: [],
+      errors: {},
+      figures: {},
+      totals: { read: reads, write: times(0, 1) },
+      shards: shardsOf(name),
+      threads: [],
+    },
+    operations: [{ protocol: "resp", command: "get", bucket: "shop", kind: "read", latencies: reads }],
+  });
+  const nodes = NAMES.map((name) => ({ name, problem: null, roundTripMs: 1, clockAheadMs: 0, report: reportOf(name) }));
+  return { node: "n1", nodes };
+}
+
+test("rates add up over nodes, without one that has restarted", () => {
+  const now = figuresAt(12);
+  expect(overviewOf(null, now).opsPerSecond).toBeNull();
+  now.nodes[2] = figuresAt(1).nodes[2];
+  expect(overviewOf(figuresAt(10), now)).toMatchObject({
+    ...{ health: "healthy", opsPerSecond: 200, readP50Ms: 7.5, writeP99Ms: null },
+    nodes: [{ cpu: 0.25, leads: 1 }, { opsPerSecond: 100 }, { opsPerSecond: null }],
+    buckets: [{ name: "shop", readsPerSecond: 200 }],
+  });
+});
+
+test("the history of the charts is bounded, and ascends after the clock was set back", () => {
+  let history = [];
+  for (let second = 0; second < 3600; second++) history = withSample(history, { timeMs: 1000 * second, values: {} });
+  expect(history.length).toBe(300);
+  expect(withSample(history, { timeMs: 5, values: {} }).length).toBe(1);
+});
+
+const findingsOf = (now): string[] =>
+  diagnose(figuresAt(999), now).flatMap(({ check, findings }) =>
+    findings.map(({ message, advice }) => `${check}: ${message} ${advice}`),
+  );
+
+test.each([
+  ["member", { report: null, problem: "timeout" }, /^members: n2 does not answer.*If it runs.*refuse/],
+  ["member", { report: null, problem: "timeout", state: "leaving" }, /^members: n2 is being removed.*cluster status$/],
+  ["member", { clockAheadMs: -900 }, /^clock-skew: .* n2 is 900 ms behind.*NTP/],
+  ["member", { report: null, problem: "outdated" }, /^versions: .*older release on n2/],
+  ["report", { version: "1.1.0" }, /^versions: .*1.0.0.* on n1, n3; 1.1.0.* on n2/],
+  ["report", { peers: [{ name: "n3", connected: false }] }, /^members: n2 cannot reach n3/],
+  ["report", { openFilesMax: 1024 }, /^file-limits: .*ulimit -n 65536/],
+  ["report", { openFiles: 60_000 }, /^file-limits: .*ulimit -n 131072/],
+  ["report", { disk: { freeBytes: 1e8 } }, /^disk-space: .*95.4 MiB free/],
+  ["report", { certificateExpiryMs: 86_400_000 }, /^certificates: .*in 1 d/],
+  ["shard", { syncTimes: { count: 10_000, sumMs: 12_000 } }, /^disk-speed: .*n2.*68.7 ms/],
+  ["shard", { disk: "slow" }, /^disk-speed: .*n2/],
+  ["shard", { disk: "full" }, /^disk-space: .*n2 is full/],
+  ["shard", { quarantined: 2 }, /^storage: n2 has 2 damaged files/],
+  ["shard", { readable: false }, /^replication: .*no leader of shard 1. All members answer/],
+  ["shard", { lags: [{ name: "n3", entries: 20_000 }] }, /^replication: n3 is 20,000 entries behind/],
+  ["storage", { tableBytes: 2 ** 30 }, /^shard-balance: .*shard 1 holds 1 GiB/],
+])("%s with %j gives one finding", (part, fault, finding) => {
+  const now = figuresAt(1000);
+  const member = now.nodes[1];
+  const shard = member.report.shards[1];
+  Object.assign({ member, report: member.report, shard, storage: shard.storage }[part], fault);
+  expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
+});
+
+test("a cluster time that is ahead of all clocks gives one finding", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) report.figures = { ...report.figures, clock_behind_ms: 3_600_000 };
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^clock-skew: The cluster time is .* ahead of every/)]);
+});
+
+test("an encrypted node draws warnings for plain members and for its ports without TLS", () => {
+  const now = figuresAt(1000);
+  Object.assign(now.nodes[0].report, { encryption: { plainPorts: [] } });
+  Object.assign(now.nodes[1].report, { encryption: { plainPorts: ["peer"] } });
+  expect(findingsOf(now)).toEqual([
+    expect.stringMatching(/^encryption: n2 .* no TLS: peer/),
+    expect.stringMatching(/^encryption: n3 stores its data unencrypted/),
+  ]);
+});
+
+test("a slow answer is no clock skew, and uneven leaders get a command", () => {
+  const now = figuresAt(1000);
+  Object.assign(now.nodes[1], { clockAheadMs: 400, roundTripMs: 800 });
+  expect(findingsOf(now)).toEqual([]);
+  expect(findingsOf(figuresAt(1000, ["n1", "n1", "n2"]))).toEqual([expect.stringMatching(/cluster transfer 0 n3$/)]);
+});
+
+/** Each shard has a worker, and those of n2 are busy for these shares of the time. */
+function capacityAdvice(cores: number, shares: number[]): string[] {
+  const [earlier, now] = [999, 1000].map((seconds) => {
+    const figures = figuresAt(seconds, NAMES.slice(0, shares.length));
+    const { report } = figures.nodes[1];
+    const threads = shares.map((share) => ({ rings: {}, cpuMs: 1000 * seconds * share }));
+    Object.assign(report, { cores, threads, cpuMs: threads.reduce((sum, one) => sum + one.cpuMs, report.cpuMs) });
+    for (const shard of report.shards) shard.thread = shard.shard;
+    return figures;
+  });
+  const { findings } = diagnose(earlier, now).find(({ check }) => check === "capacity");
+  return findings.map(({ message, advice }) => `${message} ${advice}`);
+}
+
+test("a busy thread beside an idle core gets the command that helps", () => {
+  expect(capacityAdvice(8, [0.95])).toEqual([expect.stringMatching(/shard 0 limits n2: it is 95 % .* shards 4$/)]);
+  expect(capacityAdvice(8, [0.1, 0.9])).toEqual([expect.stringMatching(/shard 1 limits .* Spread .* shards 2$/)]);
+  expect([capacityAdvice(8, [0.5]), capacityAdvice(2, [0.95]), capacityAdvice(4, [0.9, 0.9, 0.9])].flat()).toEqual([]);
+});
+
+test("a node without data is a finding only if there are too few replicas for it", () => {
+  const withFourth = (leaders: string[]) => {
+    const now = figuresAt(1000, leaders);
+    now.nodes.push({ ...now.nodes[2], name: "n4" });
+    return findingsOf(now);
+  };
+  expect(withFourth(["n1"])).toEqual([expect.stringMatching(/^capacity: n4 holds no data.* cluster shards 4$/)]);
+  expect(withFourth(["n1", "n2"])).toEqual([]);
+});
+
+test("the progress of a growth begins with the time left", () => {
+  const move = { bucket: "b", phase: "copying", round: 1, keysCopied: 1000, keysExpected: 4000 };
+  const progress = { shardCount: 4, wantedCount: 4, move, queued: ["c"], msLeft: 12_300, openTickets: [1] };
+  expect(growthText(progress)).toBe(
+    "Growing to 4 shards, about 12 s left: 'b' has copied 1,000 of about 4,000 keys; 1 bucket waiting.",
+  );
+});
+
+const noticesOf = (now, earlier = figuresAt(999)): string[] =>
+  noticesIn(earlier, now).map(({ topic, message, advice }) => `${topic}: ${message} ${advice}`);
+
+/** Sets the times for which the main thread of n2 has run, and has waited for a core. */
+function withWait(figures, ranMs: number, waitedMs: number) {
+  figures.nodes[1].report.mainThread = { ranMs, waitedMs };
+  return figures;
+}
+
+test.each(["snapshot", "history", "purge"])(
+  "much space that is held (%s) gives a notice, and changes no check",
+  (holder) => {
+    const now = figuresAt(1000);
+    for (const { report } of now.nodes) for (const { storage } of report.shards) storage.tableBytes = 1e8;
+    const { storage } = now.nodes[1].report.shards[0];
+    storage[`${holder}HeldBytes`] = 2e7;
+    expect(noticesOf(now)).toEqual([]);
+    storage[`${holder}HeldBytes`] = 9e7;
+    expect(noticesOf(now)).toEqual([expect.stringMatching(new RegExp(`^space: .* on n2 .*${holder}`))]);
+    expect(diagnose(figuresAt(999), now).flatMap(({ findings }) => findings)).toEqual([]);
+  },
+);
+
+test("frequent elections give one notice, and change no check", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) for (const shard of report.shards) shard.recentLeaderChanges = 4;
+  expect(noticesOf(now)).toEqual([]);
+  now.nodes[0].report.shards[2].recentLeaderChanges = 31;
+  now.nodes[1].report.shards[2].recentLeaderChanges = 30;
+  expect(noticesOf(now)).toEqual([expect.stringMatching(/^elections: .* shard 2 .* 31 .*electionMs/s)]);
+  expect(findingsOf(now)).toEqual([]);
+});
+
+test("memory without headroom gives a notice, and changes no check", () => {
+  const MIB = 2 ** 20;
+  const using = (plannedMib: number, usedMib: number, limitBytes: number | undefined, isPlanTooSmall = false) => {
+    const now = figuresAt(1000);
+    now.nodes[1].report.isPlanTooSmall = isPlanTooSmall;
+    now.nodes[1].report.memoryUse = { plannedBytes: plannedMib * MIB, anonymousBytes: usedMib * MIB, limitBytes };
+    expect(findingsOf(now)).toEqual([]);
+    return noticesOf(now);
+  };
+  expect(using(512, 500, 768 * MIB)).toEqual([]);
+  expect(using(768, 760, undefined)).toEqual([]);
+  expect(using(768, 100, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 plans .* at most 512MiB/)]);
+  expect(using(0, 700, 768 * MIB)).toEqual([expect.stringMatching(/^memory: n2 uses 700/)]);
+  expect(using(512, 500, undefined, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*\. Raise memoryBytes/)]);
+  expect(using(512, 700, 768 * MIB, true)).toEqual([expect.stringMatching(/^memory: n2 slows .*more memory, and/)]);
+});
+
+test("a stalled change of members gives one notice, and changes no check", () => {
+  const now = figuresAt(1000);
+  for (const { report } of now.nodes) report.stalls = [{ name: "n3", stall: "The removal of n3 has stalled." }];
+  expect(noticesOf(now)).toEqual([expect.stringMatching(/^progress: The removal of n3 .* not connected/)]);
+  expect(findingsOf(now)).toEqual([]);
+});
+
+test("the elections of older nodes are judged by their mean rate", () => {
+  const at = (seconds: number) => {
+    const now = figuresAt(seconds);
+    now.nodes[0].report.shards[0].leaderChanges = 31;
+    return noticesOf(now, null);
+  };
+  expect(at(420)).toEqual([expect.stringMatching(/^elections: .* shard 0 .* 30 /)]);
+  expect(at(86_400)).toEqual([]);
+});
+
+test("a node that waits for a core gives a notice, also among nodes that do not report their waits", () => {
+  const now = withWait(figuresAt(1000), 1_050, 1_800);
+  const earlier = withWait(figuresAt(999), 1_000, 1_000);
+  expect(noticesOf(now, earlier)).toEqual([expect.stringMatching(/^processor: n2 .* 80 % .* more cores/)]);
+  expect(diagnose(earlier, now).filter(({ status }) => status !== "ok")).toEqual([]);
+});
+
+test.each([
+  ["shares its cores with a few others", 1_400, 1_550],
+  ["is idle, and waits briefly", 1_001, 1_020],
+])("a node that %s gives no notice", (_, ranMs, waitedMs) => {
+  expect(noticesOf(withWait(figuresAt(1000), ranMs, waitedMs), withWait(figuresAt(999), 1_000, 1_000))).toEqual([]);
+});
+
+test.each([[{ syncTimes: { count: 10_000, sumMs: 12_000 } }], [{ disk: "slow" }]])(
+  "slow writes with %j on a starved node stay a warning, but not about the disk",
+  (fault) => {
+    const earlier = withWait(figuresAt(999), 1_000, 1_000);
+    const now = withWait(figuresAt(1000), 1_050, 1_800);
+    Object.assign(now.nodes[1].report.shards[1], fault);
+    const [check, ...others] = diagnose(earlier, now).filter(({ status }) => status !== "ok");
+    expect([check.check, check.status, others]).toEqual(["disk-speed", "warning", []]);
+    expect(JSON.stringify(check.findings)).toMatch(/processor.*more cores/);
+    expect(JSON.stringify(check.findings)).not.toContain("SSD");
+  },
+);
+
+test("starvation in the past explains a past slow write, but not syncs that are slow now", () => {
+  const earlier = withWait(figuresAt(999), 20_000, 600_000);
+  const adviceFor = (fault): string => {
+    const now = withWait(figuresAt(1000), 20_100, 600_001);
+    Object.assign(now.nodes[1].report.shards[1], fault);
+    expect(noticesOf(now, earlier)).toEqual([expect.stringMatching(/^processor: .*since its start/)]);
+    return diagnose(earlier, now).flatMap(({ findings }) => findings)[0].advice;
+  };
+  expect(adviceFor({ disk: "slow" })).not.toContain("SSD");
+  expect(adviceFor({ syncTimes: { count: 10_000, sumMs: 12_000 } })).toContain("SSD");
+});
+
+test.each([
+  ["member", { report: null, problem: "timeout" }, "n2 does not answer"],
+  ["shard", { disk: "slow" }, "the disk of n2 is slow"],
+  ["shard", { disk: "full" }, "the disk of n2 is full"],
+  ["shard", { quarantined: 2 }, "n2 has 2 damaged files"],
+  ["shard", { differing: ["n3"] }, "replicas of shard 1 differ"],
+  ["report", { quorum: { shard: null, damage: { lacking: [1] } } }, "n2 is refilling quorum buckets"],
+])("top says why %s with %j is degraded", (part, fault, reason) => {
+  const now = figuresAt(1000, ["n1", "n3"]);
+  const member = now.nodes[1];
+  Object.assign({ member, report: member.report, shard: member.report.shards[1] }[part], fault);
+  const view = overviewOf(figuresAt(999), { ...now, cluster: "c" });
+  expect(view).toMatchObject({ health: "degraded", reasons: [reason] });
+  expect(JSON.stringify(new TopScreen(view).lines({ columns: 80, rows: 24 }))).toContain(reason);
+});
+
+test("top names a starved processor instead of the disk, and shards without a leader", () => {
+  const now = withWait(figuresAt(1000), 20_000, 600_000);
+  expect(overviewOf(null, now)).toMatchObject({ health: "healthy", reasons: [] });
+  now.nodes[1].report.shards[0].disk = "slow";
+  now.nodes[1].report.shards[1].readable = false;
+  expect(overviewOf(null, now)).toMatchObject({
+    health: "unavailable",
+    reasons: ["no leader of shard 1", "n2 writes slowly because it lacks processor time"],
+  });
+});
+
+test("a node counts the new leaders of the last ten minutes, without the first that it saw", () => {
+  const counts = new ElectionCounts();
+  const log = { debug() {} };
+  for (let term = 1; term <= 8; term++) counts.watch({ term, role: "follower", leader: 1 }, 0, log, term * 60_000);
+  expect([8, 15.5, 30].map((minute) => counts.recentLeaderChanges(minute * 60_000))).toEqual([7, 3, 0]);
+});
