@@ -2,7 +2,7 @@
 import { MemtableReader } from "../../src/engine/memtable/memtable-reader.ts";
 import { MemtableWriter } from "../../src/engine/memtable/memtable.ts";
 import { NewVersion } from "../../src/engine/memtable/new-version.ts";
-import { createRing, RingConsumer, RingProducer } from "../../src/bridge/ring.ts";
+import { createRing, RingConsumer, RingProducer } from "../../src/bridge/ring-buffer.ts";
 import { EMPTY_BYTES } from "../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../src/core/bytes/murmur3.ts";
 import { Random } from "../../src/core/random.ts";

@@ -9,7 +9,7 @@
  */
 import { assert } from "../core/assert.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
-import { createRing, type IsLent, type Receive, RingConsumer, RingProducer } from "./ring.ts";
+import { createRing, type IsLent, type Receive, RingConsumer, RingProducer } from "./ring-buffer.ts";
 
 export interface RingPair {
   readonly requests: SharedArrayBuffer;

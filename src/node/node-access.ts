@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { isLoopback } from "../core/address.ts";
 import { runCatching } from "../core/waiting.ts";
-import { errorReply } from "../server/command/texts.ts";
+import { errorReply } from "../server/command-api/texts.ts";
 import type { NodeSettings } from "./config.ts";
 import { text, utf8 } from "../core/bytes/bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";

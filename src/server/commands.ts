@@ -1,8 +1,8 @@
 /** The list of the commands of the core. */
 import { COLLECTION_COMMANDS } from "../keys/collections/commands.ts";
 import { ENCODING_COMMAND } from "../keys/collections/encoding.ts";
-import { collectionCommands } from "./command/collection-command.ts";
-import { type CommandEntry, CommandTable, type KeyCommand, type Subcommand } from "./command/command-table.ts";
+import { collectionCommands } from "./command-api/collection-command.ts";
+import { type CommandEntry, CommandTable, type KeyCommand, type Subcommand } from "./command-api/command-table.ts";
 import { ACL_COMMANDS } from "./commands/admin/acl.ts";
 import { BACKUP_COMMANDS } from "./commands/admin/backup.ts";
 import { BIT_COMMANDS } from "./commands/strings/bits.ts";

@@ -15,7 +15,7 @@ import { runAll, type Waiting } from "../core/waiting.ts";
 import { INCOMPLETE } from "../keys/collections/collection.ts";
 import { CommandType } from "../record/command-format.ts";
 import { errorResult, integerResult, isError, type PageResult, type Result } from "../record/result.ts";
-import { ScanCursors } from "../server/command/scan-cursors.ts";
+import { ScanCursors } from "../server/command-api/scan-cursors.ts";
 import { scanPage } from "../server/commands/keys/scan.ts";
 import { walkKeys } from "../server/scan/key-walk.ts";
 import { errorsIn } from "./checks/client-errors.ts";

@@ -2,7 +2,7 @@
  * The largest example of each RESP command, by its claim (claims.ts). Commands before a semicolon only prepare it.
  * stored-data.ts describes the keys and the words with a dollar sign. An example that would destroy a key uses a copy.
  */
-import type { CommandInfo } from "../../src/server/command/command-info.ts";
+import type { CommandInfo } from "../../src/server/command-api/command-info.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import type { Examples } from "./claims.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";

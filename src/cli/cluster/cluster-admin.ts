@@ -17,7 +17,7 @@ import { textTable } from "../text-table.ts";
 
 const REPLY_TIMEOUT_MS = 60_000;
 
-/** The words of Redis's protocol for errors of such changes (server/command/texts.ts). */
+/** The words of Redis's protocol for errors of such changes (server/command-api/texts.ts). */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   ERR: "INVALID_ARGUMENT",
   UNKNOWN: "UNKNOWN_OUTCOME",

@@ -10,7 +10,7 @@ import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest, encodeShard, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
 import { IS_SPARE, type WorkerData, type WorkerShard } from "../../bridge/worker-data.ts";
-import { NOT_KEPT, ringFill } from "../../bridge/ring.ts";
+import { NOT_KEPT, ringFill } from "../../bridge/ring-buffer.ts";
 import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts";
 import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";

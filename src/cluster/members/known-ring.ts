@@ -20,7 +20,7 @@ import {
 } from "../../record/system/ring-format.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Identity } from "./identity.ts";
-import { Ring } from "./ring.ts";
+import { Ring } from "./token-ring.ts";
 
 /** One FLUSHALL may retire this many ids. */
 const DROPS_MAX = QUORUM_BUCKETS_MAX;

@@ -24,7 +24,7 @@ import { SET_BUCKET, settingsIn } from "../../record/system/bucket-settings-form
 import { FENCE_PREFIX } from "../../record/system/catalog-format.ts";
 import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import type { BucketSchema } from "../../record/system/schema-format.ts";
-import type { Schema } from "../../schema/schema.ts";
+import type { Schema } from "../../json-schema/schema.ts";
 
 const SHOWN_KEY_BYTES_MAX = 128;
 const RECENT_SCHEMAS_MAX = 16;
@@ -54,7 +54,7 @@ const COMPILED = new WeakMap<BucketSchema, Schema | EnvelopeError>();
 /** Throws INVALID_ARGUMENT or TOO_LARGE. */
 export function compiledSchema(json: string): Schema {
   // Most databases have no schema, and open sooner without the compiler.
-  const compiler = require("../../schema/schema.ts") as typeof import("../../schema/schema.ts");
+  const compiler = require("../../json-schema/schema.ts") as typeof import("../../json-schema/schema.ts");
   const schema = RECENT.get(json) ?? new compiler.Schema(json);
   RECENT.set(json, schema);
   if (RECENT.size > RECENT_SCHEMAS_MAX) RECENT.delete(RECENT.keys().next().value!);

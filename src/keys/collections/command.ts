@@ -22,7 +22,7 @@ export interface CollectionCommand {
   readonly summary: string;
   /**
    * Redis's flags, with `write` or `readonly`. A write with `denyoom` is refused above a quota. These four fields
-   * are explained in server/command/command-info.ts.
+   * are explained in server/command-api/command-info.ts.
    */
   readonly flags: string;
   readonly docs: string;

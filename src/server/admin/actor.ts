@@ -9,7 +9,7 @@ import { awaited, type Waiting } from "../../core/waiting.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { Principal } from "../access/principal.ts";
 import { NOT_RECORDED, type RecordedAct } from "../access/audit-log.ts";
-import { ADMIN_RIGHTS, type AdminOperation, meets } from "../command/command-rights.ts";
+import { ADMIN_RIGHTS, type AdminOperation, meets } from "../command-api/command-rights.ts";
 import type { Pace } from "../port/turn-shares.ts";
 
 /** An argument, or the reason why it could not be parsed. That error comes after those about rights and existence. */

@@ -20,7 +20,7 @@ import type { KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { awaited, catching, type Waiting } from "../../core/waiting.ts";
 import type { Retirement } from "../../record/system/retirement-format.ts";
 import { bucketDetails } from "../access/act-details.ts";
-import type { AdminOperation } from "../command/command-rights.ts";
+import type { AdminOperation } from "../command-api/command-rights.ts";
 import { act, type Actor, checkRight, isOperator, perform, query, type Task } from "./actor.ts";
 import { isBucketName, INVALID_BUCKET } from "../access/bucket-name.ts";
 import { countBucket } from "../scan/key-walk.ts";

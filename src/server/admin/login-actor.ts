@@ -11,11 +11,11 @@ import type { Principal } from "../access/principal.ts";
 import { type RecordedAct, UNRECORDED } from "../access/audit-log.ts";
 import type { Pace } from "../port/turn-shares.ts";
 import { type Actor, InUse, type Task } from "./actor.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
-import { type ReplyValue, replyLater, status } from "../command/replies.ts";
+import type { ConnectedClient } from "../command-api/command-client.ts";
+import { type ReplyValue, replyLater, status } from "../command-api/replies.ts";
 import { HARMLESS_NAME } from "../access/act-details.ts";
-import { rightHint } from "../command/command-rights.ts";
-import { FORBIDDEN_BUCKET } from "../command/texts.ts";
+import { rightHint } from "../command-api/command-rights.ts";
+import { FORBIDDEN_BUCKET } from "../command-api/texts.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {

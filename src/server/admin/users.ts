@@ -11,7 +11,7 @@ import { userDetails } from "../access/act-details.ts";
 import { ANYBODY } from "../access/principal.ts";
 import { BUILT_IN_ROLES, givenRoles, isDefaultLeftOpen, LEAVES_DEFAULT_OPEN } from "../access/roles.ts";
 import type { UserOptions } from "../access/user-options.ts";
-import type { AdminOperation } from "../command/command-rights.ts";
+import type { AdminOperation } from "../command-api/command-rights.ts";
 import { INVALID_NAME, isManageable, NO_MANAGER, putUserEntry, userNamed } from "./access-entries.ts";
 import { act, inquire, InUse, type Parsed, perform, query, type Task } from "./actor.ts";
 import type { LoginActor } from "./login-actor.ts";

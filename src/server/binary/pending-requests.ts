@@ -12,7 +12,7 @@ import type { BinaryReply, BinaryLimits } from "../../wire/binary-reply-format.t
 import { type ReplyForm, failure, readRetry } from "./replies.ts";
 import type { CompressionName, ErrorReply } from "../../wire/binary-messages.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { STOPPED_BEFORE_RESULT } from "../command/texts.ts";
+import { STOPPED_BEFORE_RESULT } from "../command-api/texts.ts";
 import type { Guard } from "./guard.ts";
 import type { TransactionAccount } from "../port/transaction-room.ts";
 import type { Pace } from "../port/turn-shares.ts";

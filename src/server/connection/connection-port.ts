@@ -6,7 +6,7 @@ import type { Connection, ConnectionHandler } from "../../env/network.ts";
 import type { PortIntake } from "../port/port-intake.ts";
 import type { PortOutput } from "../port/port-output.ts";
 import type { Taker } from "../port/underway.ts";
-import type { CommandPort } from "../command/command-client.ts";
+import type { CommandPort } from "../command-api/command-client.ts";
 
 /** A connection, as its port uses it. */
 export interface PortClient extends Taker {

@@ -21,7 +21,7 @@ import { ConnectionLogin, type LoginOwner } from "../access/connection-login.ts"
 import { type Arrival, type Sender, SHORT_BYTES } from "../port/arrivals.ts";
 import { UnderwayAccount } from "../port/underway.ts";
 import type { MemoryHolder } from "../port/client-memory.ts";
-import type { ListedClient, ShownClient, WaitingCommand } from "../command/command-client.ts";
+import type { ListedClient, ShownClient, WaitingCommand } from "../command-api/command-client.ts";
 import type { ConnectionPort, PortClient } from "./connection-port.ts";
 import { ConnectionShare } from "../port/connection-share.ts";
 import { FRAME_PROGRESS_BYTES, FrameWatch } from "./frame-watch.ts";

@@ -2,7 +2,7 @@
 import type { Bulk } from "../../cluster/commit/job.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import type { Result } from "../../record/result.ts";
-import type { ConnectedClient, Portions } from "../command/command-client.ts";
+import type { ConnectedClient, Portions } from "../command-api/command-client.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { type Waiter, waiterOf } from "../../cluster/api/request.ts";

@@ -15,14 +15,14 @@ import {
 } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import type { ConnectedClient, QueuedCommands, TransactionState } from "../command/command-client.ts";
+import type { ConnectedClient, QueuedCommands, TransactionState } from "../command-api/command-client.ts";
 import { CommandQueue, queueSelection } from "./command-queue.ts";
-import type { CommandInfo } from "../command/command-info.ts";
+import type { CommandInfo } from "../command-api/command-info.ts";
 import { EXECUTED_COMMAND_BYTES, type UnderwayAccount } from "../port/underway.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
-import type { WatchList } from "../command/watch-list.ts";
-import type { Invocation } from "../command/scripting.ts";
+import type { WatchList } from "../command-api/watch-list.ts";
+import type { Invocation } from "../command-api/scripting.ts";
 
 /** This bit marks the tags of replies within a transaction. It lies above the bits that a reply stream uses. */
 export const WITHIN_TRANSACTION = 0x4000_0000;

@@ -8,11 +8,11 @@ import { TIMED_OUT, type WaitEvents, type WaitingCall } from "../../cluster/wait
 import { replyBytes } from "../../record/collections/reply-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { argsOf } from "../command/collection-command.ts";
-import type { ConnectedClient, WaitingCommand } from "../command/command-client.ts";
-import { type CommandInfo, keysIn } from "../command/command-info.ts";
-import { judge } from "../command/command-rights.ts";
-import { ReplyShape, writeResult } from "../command/reply-shape.ts";
+import { argsOf } from "../command-api/collection-command.ts";
+import type { ConnectedClient, WaitingCommand } from "../command-api/command-client.ts";
+import { type CommandInfo, keysIn } from "../command-api/command-info.ts";
+import { judge } from "../command-api/command-rights.ts";
+import { ReplyShape, writeResult } from "../command-api/reply-shape.ts";
 
 /** The memory of an awaited key, here and at its leader, besides the copies of its bytes. */
 const KEY_BYTES = 1024;

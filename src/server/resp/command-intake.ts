@@ -16,7 +16,7 @@ import { assert, unreachable } from "../../core/assert.ts";
 import { run } from "../../core/waiting.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
-import { actBucket, actDetails, describeAct, fullName, isAct, judge } from "../command/command-rights.ts";
+import { actBucket, actDetails, describeAct, fullName, isAct, judge } from "../command-api/command-rights.ts";
 import { ANYBODY } from "../access/principal.ts";
 import type { RecordedAct } from "../access/audit-log.ts";
 import { ARGUMENT_BYTES, type UnderwayAccount } from "../port/underway.ts";
@@ -26,9 +26,9 @@ import { Redirects, TO_CONFIRM } from "./redirects.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
 import { ClientWait, type WaitingClient } from "./client-wait.ts";
-import { type CommandInfo, longKey, takesManyKeys, addsData, runsAsScript } from "../command/command-info.ts";
-import { chosenSubcommand, type CommandEntry, isNamed, subcommandProblem } from "../command/command-table.ts";
-import { quorumRefusal } from "../command/quorum-refusals.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData, runsAsScript } from "../command-api/command-info.ts";
+import { chosenSubcommand, type CommandEntry, isNamed, subcommandProblem } from "../command-api/command-table.ts";
+import { quorumRefusal } from "../command-api/quorum-refusals.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import {
@@ -43,7 +43,7 @@ import {
   unknownCommand,
   wrongArity,
   OUT_OF_MEMORY,
-} from "../command/texts.ts";
+} from "../command-api/texts.ts";
 import { hasArity } from "../../keys/command.ts";
 
 /** The bytes of an argument that count as work that leaves garbage, however long it is. */

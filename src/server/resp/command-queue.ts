@@ -6,12 +6,12 @@ import { catching, type Waiting } from "../../core/waiting.ts";
 import { TRANSACTION_KEYS_MAX } from "../../record/transaction-format.ts";
 import { copyBytes, copyWithRoom, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { RequestArguments } from "../../wire/request-arguments.ts";
-import type { ConnectedClient, QueuedCommands } from "../command/command-client.ts";
-import { type CommandInfo, runsAsScript } from "../command/command-info.ts";
+import type { ConnectedClient, QueuedCommands } from "../command-api/command-client.ts";
+import { type CommandInfo, runsAsScript } from "../command-api/command-info.ts";
 import { pastKeyCount } from "../commands/keys/read-past.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { bucketName, selectedName } from "../access/bucket-name.ts";
-import { status } from "../command/replies.ts";
+import { status } from "../command-api/replies.ts";
 import { replyOutcome, selectionProblem } from "../admin/login-actor.ts";
 
 const BYTES_AT_FIRST = 256;

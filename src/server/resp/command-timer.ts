@@ -5,7 +5,7 @@
 import { ANSWERING, type AnswerTimes } from "../../cluster/api/answer-times.ts";
 import type { OperationKind } from "../../core/reports/node-figures.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { CommandInfo } from "../command/command-info.ts";
+import type { CommandInfo } from "../command-api/command-info.ts";
 import type { Operations, RunTimer, TimedConnection } from "../monitor/operations.ts";
 import { shortened, type TimedRun } from "../monitor/timed-run.ts";
 

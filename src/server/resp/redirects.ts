@@ -13,8 +13,8 @@ import { isQuorum } from "../../core/bucket-kinds.ts";
 import { slotOf } from "../../core/token-table.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import { type CommandInfo, keysIn, scriptKeys } from "../command/command-info.ts";
-import { clusterDown, type SlotMap } from "../command/slot-map.ts";
+import { type CommandInfo, keysIn, scriptKeys } from "../command-api/command-info.ts";
+import { clusterDown, type SlotMap } from "../command-api/slot-map.ts";
 import type { WaitingClient } from "./client-wait.ts";
 import { SlotHolds } from "./slot-holds.ts";
 

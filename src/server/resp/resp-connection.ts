@@ -24,10 +24,10 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { BINARY_MAGIC } from "../../wire/binary-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { RespWriter } from "../../wire/resp-writer.ts";
-import { ValueReply } from "../command/row-command.ts";
+import { ValueReply } from "../command-api/row-command.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
-import type { ConnectedClient, ShownClient, ValueWrite } from "../command/command-client.ts";
+import type { ConnectedClient, ShownClient, ValueWrite } from "../command-api/command-client.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
 import type { Message } from "../messages/push.ts";
@@ -35,13 +35,13 @@ import type { Tracker } from "../messages/tracker.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
 import { CommandIntake } from "./command-intake.ts";
 import { PortConnection } from "../connection/port-connection.ts";
-import { ReplyShape } from "../command/reply-shape.ts";
+import { ReplyShape } from "../command-api/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
 import { MessageQueue } from "../messages/message-queue.ts";
 import { ReplyStream, SHAPE_LOOK_UP } from "./reply-stream.ts";
 import type { RespPort } from "./resp-port.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE, type ReadChoice, type Session } from "../port/session.ts";
-import { errorReply, noPermission, STOPPED_BEFORE_RESULT } from "../command/texts.ts";
+import { errorReply, noPermission, STOPPED_BEFORE_RESULT } from "../command-api/texts.ts";
 import { selectedName } from "../access/bucket-name.ts";
 
 /** Reads are gathered up to this expected size, so large values are read one by one. */

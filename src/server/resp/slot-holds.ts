@@ -11,9 +11,9 @@
  */
 import { slotOf } from "../../core/token-table.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
-import type { WaitingCommand } from "../command/command-client.ts";
+import type { WaitingCommand } from "../command-api/command-client.ts";
 import { Push } from "../messages/push.ts";
-import type { SlotHolder, SlotMap } from "../command/slot-map.ts";
+import type { SlotHolder, SlotMap } from "../command-api/slot-map.ts";
 import type { WaitingClient } from "./client-wait.ts";
 
 const Rank = { none: 0, replica: 1, master: 2 } as const;

@@ -13,9 +13,9 @@ import { assert } from "../../core/assert.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import type { Result } from "../../record/result.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
-import { errorReply } from "../command/texts.ts";
+import { errorReply } from "../command-api/texts.ts";
 import type { ReplyStream } from "./reply-stream.ts";
-import type { Step } from "../command/scripting.ts";
+import type { Step } from "../command-api/scripting.ts";
 
 /** Writes the reply to EXEC. */
 type Finish = (write: (reply: RespWriter) => void) => void;

@@ -11,7 +11,7 @@ import { NAMED_ROWS } from "../../keys/command-table.ts";
 import { ANY_VALUE_BYTES, finishQuery, parseCall, type Query, WordList } from "../../keys/query.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
+import type { ConnectedClient } from "../command-api/command-client.ts";
 
 /** In lower case, as the options of SCAN have it. */
 export const DOCUMENT_TYPE = "rejson-rl";

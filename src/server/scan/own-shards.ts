@@ -4,7 +4,7 @@
  */
 import type { Level } from "../../core/levels.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
-import type { ConnectedClient } from "../command/command-client.ts";
+import type { ConnectedClient } from "../command-api/command-client.ts";
 import type { PageResult } from "../../record/result.ts";
 import { type KeyWalk, walkKeys, walkShards } from "./key-walk.ts";
 

@@ -11,7 +11,7 @@ import { type ErrorCode, ERRORS } from "../../core/errors.ts";
 import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
-import { ScanCursors } from "../../server/command/scan-cursors.ts";
+import { ScanCursors } from "../../server/command-api/scan-cursors.ts";
 import { Scripts } from "../../modules/scripts/ports/scripts.ts";
 import type { Scheduler, SimProcess } from "../world/scheduler.ts";
 import { promiseOf, type Request } from "../requests.ts";

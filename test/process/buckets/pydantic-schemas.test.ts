@@ -1,7 +1,7 @@
 /** The schemas that pydantic emits are accepted, and judge values as their models do. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
-import { Schema } from "../../../src/schema/schema.ts";
+import { Schema } from "../../../src/json-schema/schema.ts";
 
 const MODELS = `
 import json, typing, pydantic

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { ALL_RIGHTS, type Grant, Right } from "../../../src/record/system/access-format.ts";
-import { fullName, isAct, judge } from "../../../src/server/command/command-rights.ts";
+import { fullName, isAct, judge } from "../../../src/server/command-api/command-rights.ts";
 import { ANYBODY, NOBODY, Principal } from "../../../src/server/access/principal.ts";
 import { BUILT_IN_ROLES, parseRights, rightsText } from "../../../src/server/access/roles.ts";
 import { commandTable } from "../../../src/server/commands.ts";

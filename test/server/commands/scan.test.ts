@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
 import { LeastHashes } from "../../../src/server/scan/hash-page.ts";
-import { ScanCursors } from "../../../src/server/command/scan-cursors.ts";
+import { ScanCursors } from "../../../src/server/command-api/scan-cursors.ts";
 import { FakeCoordinator } from "../fake-coordinator.ts";
 import { command, RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { scaled } from "../../scale.ts";

@@ -1,6 +1,6 @@
 /** A command that repeats the one before it in a pipeline skips checks. It must still be refused like any other. */
 import { afterEach, expect, test } from "bun:test";
-import { OUT_OF_MEMORY } from "../../../src/server/command/texts.ts";
+import { OUT_OF_MEMORY } from "../../../src/server/command-api/texts.ts";
 import { startClosedPort } from "../access/closed-port.ts";
 import { exchange, RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { until } from "../../until.ts";

@@ -4,7 +4,7 @@ function bug(weather: "quorum" | "moves", file: string, text: string, replacemen
   return {
     changes: [
       {
-        file: file === "ring" ? "src/cluster/members/ring.ts" : `src/modules/quorum/node/${file}.ts`,
+        file: file === "ring" ? "src/cluster/members/token-ring.ts" : `src/modules/quorum/node/${file}.ts`,
         text,
         replacement,
       },

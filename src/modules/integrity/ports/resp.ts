@@ -4,17 +4,17 @@ import { runCatching } from "../../../core/waiting.ts";
 import type { IntegrityReply, LedgerReplyBlock } from "../../../wire/binary-reply-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { unreachable } from "../../../core/assert.ts";
-import type { ConnectedClient } from "../../../server/command/command-client.ts";
-import { LOGIN } from "../../../server/command/command-rights.ts";
+import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
+import { LOGIN } from "../../../server/command-api/command-rights.ts";
 import {
   command,
   type CommandEntry,
   containerCommand,
   ONE_KEY,
   subcommand,
-} from "../../../server/command/command-table.ts";
-import { type ReplyValue, writeReply } from "../../../server/command/replies.ts";
-import { errorReply, SYNTAX } from "../../../server/command/texts.ts";
+} from "../../../server/command-api/command-table.ts";
+import { type ReplyValue, writeReply } from "../../../server/command-api/replies.ts";
+import { errorReply, SYNTAX } from "../../../server/command-api/texts.ts";
 import { answerIntegrity, type IntegrityQuestion, nonceFrom } from "./integrity-answers.ts";
 import { bytesIn } from "../../../server/port/value-bytes.ts";
 import { INTEGRITY_RIGHTS } from "../../../server/access/operation-rights.ts";

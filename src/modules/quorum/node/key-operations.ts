@@ -43,7 +43,7 @@ import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { type Ask, AskKind, encodeReservation } from "./replica-frame-format.ts";
-import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
+import type { Quorum, RingBucket } from "../../../cluster/members/token-ring.ts";
 import { CROWDED, ValueAccounts } from "./value-accounts.ts";
 
 const STRENGTHS: Readonly<Record<Level, number>> = { one: 0, local_quorum: 1, quorum: 2, all: 3 };

@@ -18,7 +18,7 @@ import { RING_FILE } from "../../../record/system/ring-format.ts";
 import { type Answer, type Question, whyNot } from "../../../cluster/link/shard-questions.ts";
 import type { SweepParts } from "./page-sweep.ts";
 import { pause } from "./quorum-host.ts";
-import type { RingBucket } from "../../../cluster/members/ring.ts";
+import type { RingBucket } from "../../../cluster/members/token-ring.ts";
 
 const RETRY_MS = 1_000;
 const SWEEP_POLL_MS = 250;

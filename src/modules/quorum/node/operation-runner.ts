@@ -14,7 +14,7 @@ import type { KnownRing } from "../../../cluster/members/known-ring.ts";
 import { type Poll, type PollContext, type Refusal, STALE } from "./poll.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaLinks } from "./replica-links.ts";
-import type { RingBucket } from "../../../cluster/members/ring.ts";
+import type { RingBucket } from "../../../cluster/members/token-ring.ts";
 import type { RingKeeper } from "./ring-keeper.ts";
 import type { LevelAccount } from "./value-accounts.ts";
 import { isQuorum } from "../../../core/bucket-kinds.ts";

@@ -16,7 +16,7 @@ import { ownedPage } from "./local-shard.ts";
 import { Operation, type OperationRunner } from "./operation-runner.ts";
 import { Poll } from "./poll.ts";
 import { type Ask, AskKind, type ReplicaScan, SCAN } from "./replica-frame-format.ts";
-import type { Quorum, RingBucket } from "../../../cluster/members/ring.ts";
+import type { Quorum, RingBucket } from "../../../cluster/members/token-ring.ts";
 import { ValueAccounts } from "./value-accounts.ts";
 
 /** After a page without a visible key, the next one examines at least this many keys. */

@@ -19,7 +19,7 @@ import type { HintParts } from "./hints.ts";
 import { PURGE_DELAY_MS, SKEW_MS_MAX } from "./quorum-host.ts";
 import type { Replica } from "./replica.ts";
 import { type Ask, AskKind, COMPARISON, HASHES, digestOf, versionHash } from "./replica-frame-format.ts";
-import type { Ring, RingBucket } from "../../../cluster/members/ring.ts";
+import type { Ring, RingBucket } from "../../../cluster/members/token-ring.ts";
 
 export type SweepParts = Omit<HintParts, "needsSweep"> & { readonly replica: Replica };
 

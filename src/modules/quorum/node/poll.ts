@@ -8,7 +8,7 @@ import { type ErrorResult, errorResult, type Result } from "../../../record/resu
 import type { Waiter } from "../../../cluster/api/request.ts";
 import { type ReplicaLinks, SILENT, UNREACHABLE } from "./replica-links.ts";
 import { type Ask, AskKind } from "./replica-frame-format.ts";
-import type { OwnerSet, Quorum } from "../../../cluster/members/ring.ts";
+import type { OwnerSet, Quorum } from "../../../cluster/members/token-ring.ts";
 
 /** The state of an owner in a poll. The order matters: `#shortSet` counts the owners from some state on. */
 const State = { failed: 0, unasked: 1, asked: 2, answered: 3 } as const;

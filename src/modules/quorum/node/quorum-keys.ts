@@ -44,7 +44,7 @@ import type { OperationRunner } from "./operation-runner.ts";
 import { PageOperation, type PageQuery } from "./page-operation.ts";
 import { SKEW_MS_MAX } from "./quorum-host.ts";
 import { SCAN } from "./replica-frame-format.ts";
-import { ALL_PARTITIONS } from "../../../cluster/members/ring.ts";
+import { ALL_PARTITIONS } from "../../../cluster/members/token-ring.ts";
 
 /** The keys of a command on many keys that are under way at once. */
 const PORTION_KEYS = 512;

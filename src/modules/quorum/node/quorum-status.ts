@@ -7,7 +7,7 @@ import {
   type RepairStart,
   SWEEP_TOPIC,
 } from "../../../core/reports/quorum-report.ts";
-import type { Ring } from "../../../cluster/members/ring.ts";
+import type { Ring } from "../../../cluster/members/token-ring.ts";
 import type { QuorumHost } from "./quorum-host.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 

@@ -34,7 +34,7 @@ import {
   SWEEP_PAGE,
   versionHash,
 } from "./replica-frame-format.ts";
-import { ALL_PARTITIONS, type Ring, type RingBucket } from "../../../cluster/members/ring.ts";
+import { ALL_PARTITIONS, type Ring, type RingBucket } from "../../../cluster/members/token-ring.ts";
 import { AskedAccount } from "./value-accounts.ts";
 
 /** The sender gets this node's ring before this answer, if that ring is the newer one. */

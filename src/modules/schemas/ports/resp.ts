@@ -3,10 +3,10 @@ import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bucketName } from "../../../server/access/bucket-name.ts";
 import { LoginActor, replyOutcome } from "../../../server/admin/login-actor.ts";
-import type { ConnectedClient } from "../../../server/command/command-client.ts";
-import { LOGIN } from "../../../server/command/command-rights.ts";
-import { subcommand } from "../../../server/command/command-table.ts";
-import { INVALID_BUCKET_NAME, SYNTAX } from "../../../server/command/texts.ts";
+import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
+import { LOGIN } from "../../../server/command-api/command-rights.ts";
+import { subcommand } from "../../../server/command-api/command-table.ts";
+import { INVALID_BUCKET_NAME, SYNTAX } from "../../../server/command-api/texts.ts";
 import { addSchema, checkValues, disableSchema, getSchema, listSchemas } from "./schemas.ts";
 
 /** The words after the name of the bucket. */

@@ -7,7 +7,7 @@ import { invalidArgument } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { type ErrorResult, orThrow, type Result } from "../../../record/result.ts";
 import { SchemaChange } from "../../../record/system/schema-format.ts";
-import type { Schema, Violation } from "../../../schema/schema.ts";
+import type { Schema, Violation } from "../../../json-schema/schema.ts";
 import { type Actor, NotFound, query } from "../../../server/admin/actor.ts";
 import { bucketAct, describeBucket, onBucket } from "../../../server/admin/buckets.ts";
 import { untilShare } from "../../../server/scan/key-walk.ts";

@@ -17,7 +17,7 @@ import { type Haste, KeyView } from "./key-view.ts";
 import { IN_PARTS } from "./listings.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
-import type { Job } from "../../../server/command/scripting.ts";
+import type { Job } from "../../../server/command-api/scripting.ts";
 
 /** A batch takes no further job after so many bytes of replies. */
 const OUTPUT_BYTES = 1024 * 1024;

@@ -11,7 +11,7 @@ import { SOURCE_BYTES_MAX } from "../lua/lexer.ts";
 import { rawText } from "../../../wire/resp-writer.ts";
 import { ANYBODY } from "../../../server/access/principal.ts";
 import { bytesOf, sha1Of } from "./conversions.ts";
-import type { Script, ScriptStore } from "../../../server/command/scripting.ts";
+import type { Script, ScriptStore } from "../../../server/command-api/scripting.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
 import type { Prototype } from "../lua/instructions.ts";
 

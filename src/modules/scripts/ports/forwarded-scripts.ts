@@ -11,7 +11,7 @@ import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts"
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../record/result.ts";
 import { RESULT } from "../../../record/result-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
-import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../../../server/command/scripting.ts";
+import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../../../server/command-api/scripting.ts";
 import { ABANDONED, type QueueOwner } from "./script-queue.ts";
 import { scriptSettingsOf } from "./remote-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";

@@ -29,7 +29,7 @@ import { Batch, declaredKeys, NO_MEMORY } from "./batch.ts";
 import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
-import type { Caller, Job } from "../../../server/command/scripting.ts";
+import type { Caller, Job } from "../../../server/command-api/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
 import { ScriptRoutes } from "../node.ts";
 

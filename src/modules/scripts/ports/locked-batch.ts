@@ -11,7 +11,7 @@ import type { Workspace } from "../../../keys/workspace.ts";
 import { OK, type Result } from "../../../record/result.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
 import { type Batch, declaredKeys } from "./batch.ts";
-import type { Job } from "../../../server/command/scripting.ts";
+import type { Job } from "../../../server/command-api/scripting.ts";
 
 export function lockedWork(keys: LockedWork["keys"], jobs: readonly Job[], newBatch: () => Batch): LockedWork {
   const runJobs = (workspace: Workspace): Result => {

@@ -15,7 +15,7 @@ import { rangeOf } from "../../../record/command-format.ts";
 import type { Result } from "../../../record/result.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
-import { errorReply } from "../../../server/command/texts.ts";
+import { errorReply } from "../../../server/command-api/texts.ts";
 import { bytesOf, errorTable, luaValue } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import type { ScriptProgram } from "./script-client.ts";

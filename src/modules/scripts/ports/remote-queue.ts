@@ -10,7 +10,7 @@ import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { NIL, type Result } from "../../../record/result.ts";
 import { ANYBODY, type Principal } from "../../../server/access/principal.ts";
-import type { Invocation, Job, Script } from "../../../server/command/scripting.ts";
+import type { Invocation, Job, Script } from "../../../server/command-api/scripting.ts";
 import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";

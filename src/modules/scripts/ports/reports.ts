@@ -5,7 +5,7 @@ import { spend } from "../lua/meter.ts";
 import type { Value } from "../lua/values.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
-import type { ConnectedClient, ReportingClient } from "../../../server/command/command-client.ts";
+import type { ConnectedClient, ReportingClient } from "../../../server/command-api/command-client.ts";
 import { valueOfReply } from "./conversions.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
 

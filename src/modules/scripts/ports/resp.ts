@@ -4,19 +4,19 @@
  */
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../../server/command/command-rights.ts";
-import type { ConnectedClient } from "../../../server/command/command-client.ts";
+import { LOGIN } from "../../../server/command-api/command-rights.ts";
+import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
 import {
   command,
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   subcommand,
-} from "../../../server/command/command-table.ts";
-import type { Invocation } from "../../../server/command/scripting.ts";
-import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../../server/command/texts.ts";
-import { reply, replyLater, replyWhenDone } from "../../../server/command/replies.ts";
-import { compile, stringAt, stringsIn, submit } from "../../../server/command/run-as-script.ts";
+} from "../../../server/command-api/command-table.ts";
+import type { Invocation } from "../../../server/command-api/scripting.ts";
+import { echo, keyTooLarge, NO_SCRIPT, NOT_AN_INTEGER, unknownForm } from "../../../server/command-api/texts.ts";
+import { reply, replyLater, replyWhenDone } from "../../../server/command-api/replies.ts";
+import { compile, stringAt, stringsIn, submit } from "../../../server/command-api/run-as-script.ts";
 import { hasFlushOption } from "../../../server/commands/admin/buckets.ts";
 
 const NOT_BUSY = "NOTBUSY No scripts in execution right now.";

@@ -12,9 +12,9 @@ import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { Clock } from "../../../env/clock.ts";
 import type { Logger } from "../../../env/environment.ts";
 import { WorkTimer } from "../../../server/port/work-timer.ts";
-import type { CommandPort } from "../../../server/command/command-client.ts";
-import type { CommandTable } from "../../../server/command/command-table.ts";
-import type { ScanCursors } from "../../../server/command/scan-cursors.ts";
+import type { CommandPort } from "../../../server/command-api/command-client.ts";
+import type { CommandTable } from "../../../server/command-api/command-table.ts";
+import type { ScanCursors } from "../../../server/command-api/scan-cursors.ts";
 import type { ClientPortSettings } from "../../../server/port/settings.ts";
 
 /** The interface of the node for scripts. */

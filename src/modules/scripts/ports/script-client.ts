@@ -20,14 +20,14 @@ import { encodeTransaction, type Transaction } from "../../../record/transaction
 import { BufferPool } from "../../../wire/buffer-pool.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { type RespVersion, RespWriter } from "../../../wire/resp-writer.ts";
-import type { CommandClient, Portions, ValueWrite } from "../../../server/command/command-client.ts";
-import { fieldOf, ReplyShape, writeResult } from "../../../server/command/reply-shape.ts";
+import type { CommandClient, Portions, ValueWrite } from "../../../server/command-api/command-client.ts";
+import { fieldOf, ReplyShape, writeResult } from "../../../server/command-api/reply-shape.ts";
 import { luaString, luaValue, statusTable, valueOfReply } from "./conversions.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import type { KeyView } from "./key-view.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import type { Program, Request } from "../lua/functions.ts";
-import type { Caller } from "../../../server/command/scripting.ts";
+import type { Caller } from "../../../server/command-api/scripting.ts";
 
 const POOL = new BufferPool();
 const WRITER = new RespWriter(POOL);

@@ -11,7 +11,7 @@
  */
 import type { Waiting } from "../../../core/waiting.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
-import type { Caller, Job } from "../../../server/command/scripting.ts";
+import type { Caller, Job } from "../../../server/command-api/scripting.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptRoutes } from "../node.ts";
 

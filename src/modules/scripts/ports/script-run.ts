@@ -9,13 +9,13 @@ import { OBJECT_BYTES } from "../lua/meter.ts";
 import { toText } from "../lua/numbers.ts";
 import { LuaTable } from "../lua/table.ts";
 import { StringBuilder, typeOf, type Value } from "../lua/values.ts";
-import { NO_SCRIPT } from "../../../server/command/texts.ts";
+import { NO_SCRIPT } from "../../../server/command-api/texts.ts";
 import { bytesOf, errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import { REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
-import type { Caller, Invocation, Script } from "../../../server/command/scripting.ts";
+import type { Caller, Invocation, Script } from "../../../server/command-api/scripting.ts";
 import type { CompiledScript } from "./cache.ts";
 
 /** The number of effects is limited, because they all run in one turn. */

@@ -12,7 +12,7 @@ import { forwardedJobs } from "./forwarded-scripts.ts";
 import { JobQueue } from "./job-queue.ts";
 import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
 import { isPortable, RemoteQueue } from "./remote-queue.ts";
-import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command/scripting.ts";
+import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command-api/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */

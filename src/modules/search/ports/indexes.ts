@@ -23,7 +23,7 @@ import { indexNamed } from "../../../indexing/planner.ts";
 import { typeWarning } from "../../../indexing/type-sample.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { act, isOperator, query, type Task } from "../../../server/admin/actor.ts";
-import type { AdminOperation } from "../../../server/command/command-rights.ts";
+import type { AdminOperation } from "../../../server/command-api/command-rights.ts";
 import { type Requester, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { type IndexChange, NodeIndexes } from "../node.ts";

@@ -3,7 +3,7 @@
  * vector index, and talks to it through a pair of rings. In the simulator, the graphs work between the shard's steps.
  */
 import { collectIfDue, noteWork } from "../../../core/bytes/allocation.ts";
-import { NOT_KEPT, RingProducer } from "../../../bridge/ring.ts";
+import { NOT_KEPT, RingProducer } from "../../../bridge/ring-buffer.ts";
 import { createRingPair, MainRingPort, WorkerRingPort } from "../../../bridge/ring-port.ts";
 import { ByteReader } from "../../../core/bytes/byte-reader.ts";
 import { messageOf } from "../../../core/errors.ts";

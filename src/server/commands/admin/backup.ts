@@ -12,19 +12,19 @@ import { stampDigits } from "../../../record/system/backup-runs-format.ts";
 import { LEASE_MS_MAX } from "../../../record/system/pin-format.ts";
 import { CommandType, rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import { restoreUsers } from "../../admin/restored-users.ts";
 import { listBackups, parseRun, pinBackup } from "../../admin/backups.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
 import {
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   keyCommand,
   subcommand,
-} from "../../command/command-table.ts";
-import { SYNTAX } from "../../command/texts.ts";
-import { status } from "../../command/replies.ts";
+} from "../../command-api/command-table.ts";
+import { SYNTAX } from "../../command-api/texts.ts";
+import { status } from "../../command-api/replies.ts";
 import { BUCKET_SETTINGS } from "../../../core/bucket-settings.ts";
 import { bucketName } from "../../access/bucket-name.ts";
 import { createBucket } from "../../admin/buckets.ts";

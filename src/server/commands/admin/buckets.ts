@@ -33,9 +33,9 @@ import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { type Audit, bucketDetails } from "../../access/act-details.ts";
 import { bucketRights } from "../../access/operation-rights.ts";
-import { ADMIN_RIGHTS, AUDITED, CLUSTER, LOGIN, meets } from "../../command/command-rights.ts";
+import { ADMIN_RIGHTS, AUDITED, CLUSTER, LOGIN, meets } from "../../command-api/command-rights.ts";
 import { bucketName, numberedBucket } from "../../access/bucket-name.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
 import {
   command,
   type CommandEntry,
@@ -43,9 +43,9 @@ import {
   containerCommand,
   subcommand,
   type Subcommand,
-} from "../../command/command-table.ts";
-import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX, NO_SUCH_DATABASE } from "../../command/texts.ts";
-import type { ReplyValue } from "../../command/replies.ts";
+} from "../../command-api/command-table.ts";
+import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX, NO_SUCH_DATABASE } from "../../command-api/texts.ts";
+import type { ReplyValue } from "../../command-api/replies.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { PageResult } from "../../../record/result.ts";
 import { walkKeys } from "../../scan/key-walk.ts";

@@ -6,14 +6,19 @@ import { globMatches } from "../../../core/text/glob.ts";
 import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
-import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
+import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import {
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command-api/command-table.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changesOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
-import { ACT_NOT_RECORDED, echo, noPermission } from "../../command/texts.ts";
-import { mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import { ACT_NOT_RECORDED, echo, noPermission } from "../../command-api/texts.ts";
+import { mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command-api/replies.ts";
 import { actorOf, errorText, replyOutcome } from "../../admin/login-actor.ts";
 import { alterBucket } from "../../admin/buckets.ts";
 import { UNSET } from "../../../core/bucket-settings.ts";

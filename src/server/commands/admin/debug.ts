@@ -1,9 +1,9 @@
 /** DEBUG: for tests of clients, and only where the setting `debugCommands` allows it. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, replyHelp, subcommand, type Subcommand } from "../../command/command-table.ts";
-import { NOT_AN_INTEGER, unknownForm } from "../../command/texts.ts";
+import { AUDITED, CLUSTER } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry, replyHelp, subcommand, type Subcommand } from "../../command-api/command-table.ts";
+import { NOT_AN_INTEGER, unknownForm } from "../../command-api/texts.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { hasArity } from "../../../keys/command.ts";

@@ -21,10 +21,10 @@ import {
   startGrowth,
 } from "../../admin/growth.ts";
 import { administer } from "../../admin/login-actor.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
-import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
-import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
+import { INVALID_BUCKET_NAME, NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
 
 const MOVE_SYNTAX = `${SYNTAX}: a move is SHARD <number>, SPREAD, SLOTS or CANCEL, and its options are FORGETPAST and NOWAIT`;
 

@@ -3,7 +3,7 @@
  * the names that settings files have, and under Redis's where Redis has one.
  */
 import { parseSettings } from "../../../core/bucket-settings.ts";
-import type { CommandPort } from "../../command/command-client.ts";
+import type { CommandPort } from "../../command-api/command-client.ts";
 import { shownFlags } from "../../messages/keyspace-notifications.ts";
 import { hostOf, portOf } from "../../access/access.ts";
 

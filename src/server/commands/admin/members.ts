@@ -13,13 +13,13 @@
  */
 import type { MemberStatus, ShardStatus } from "../../../cluster/health/status.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import { checkReplicas, listRoots } from "../../admin/comparisons.ts";
 import { addMember, removeMember, repairMembers, setReplicas, transferShard } from "../../admin/members.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
-import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
-import { type ReplyValue, reply } from "../../command/replies.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
+import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command-api/texts.ts";
+import { type ReplyValue, reply } from "../../command-api/replies.ts";
 import { administer } from "../../admin/login-actor.ts";
 
 // biome-ignore format: a table

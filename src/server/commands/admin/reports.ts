@@ -2,13 +2,18 @@
 import type { ClusterReport, Reports, SlowOperation } from "../../../core/reports/node-figures.ts";
 import { visibleJson } from "../../../core/text/visible-text.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import type { Principal } from "../../access/principal.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import {
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command-api/command-table.ts";
 import { visibleClusterFigures } from "../../monitor/metrics.ts";
-import { unknownForm } from "../../command/texts.ts";
-import { type ReplyValue, reply, replyLater } from "../../command/replies.ts";
+import { unknownForm } from "../../command-api/texts.ts";
+import { type ReplyValue, reply, replyLater } from "../../command-api/replies.ts";
 
 /** The cost of a report for the user's share of the node, in microseconds. */
 const REPORT_COST = 1000;

@@ -1,11 +1,11 @@
 /** Redis's commands about the server: replication, saving, shutdown. */
 import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
-import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
-import { reply, status, verbatim } from "../../command/replies.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
+import { reply, status, verbatim } from "../../command-api/replies.ts";
 
 const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "force", "abort"]);
 

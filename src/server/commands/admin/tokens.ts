@@ -11,11 +11,11 @@
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { ISSUE_AUDIT, REVOKE_AUDIT } from "../../access/act-details.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import { parseGrants } from "../../access/user-options.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
-import { SYNTAX, wrongArity } from "../../command/texts.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
+import { SYNTAX, wrongArity } from "../../command-api/texts.ts";
 import { issueToken, listTokens, revokeToken, revokeUserTokens, rotateTokenKey } from "../../admin/tokens.ts";
 import { administer } from "../../admin/login-actor.ts";
 

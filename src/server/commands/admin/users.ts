@@ -15,12 +15,12 @@
  */
 import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command-api/command-rights.ts";
 import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { hashesOf } from "../../access/password-checks.ts";
 import { ANYBODY } from "../../access/principal.ts";
 import { replicasOf } from "../../messages/sentinel-places.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
 import {
   command,
   type CommandEntry,
@@ -28,9 +28,9 @@ import {
   containerCommand,
   replyHelp,
   subcommand,
-} from "../../command/command-table.ts";
-import { SYNTAX, unknownSubcommand, wrongArity } from "../../command/texts.ts";
-import { type ReplyValue, reply } from "../../command/replies.ts";
+} from "../../command-api/command-table.ts";
+import { SYNTAX, unknownSubcommand, wrongArity } from "../../command-api/texts.ts";
+import { type ReplyValue, reply } from "../../command-api/replies.ts";
 import {
   BAD_SYNTAX,
   grantText,

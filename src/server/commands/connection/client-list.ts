@@ -3,8 +3,8 @@
  * Redis's are present, in its order. Fields without a meaning here have the values of an idle Redis.
  */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { CommandPort, ConnectedClient, ListedClient } from "../../command/command-client.ts";
-import { echo, SYNTAX } from "../../command/texts.ts";
+import type { CommandPort, ConnectedClient, ListedClient } from "../../command-api/command-client.ts";
+import { echo, SYNTAX } from "../../command-api/texts.ts";
 import { numberOfBucket } from "../../access/bucket-name.ts";
 import { ANYBODY } from "../../access/principal.ts";
 

@@ -1,12 +1,12 @@
 /** CLIENT: names and options of connections, and the list of them. */
 import { Right } from "../../../record/system/access-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED, CLUSTER, LOGIN } from "../../command/command-rights.ts";
+import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import { clientLines, describe, killFilter } from "./client-list.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, containerCommand, subcommand } from "../../command/command-table.ts";
-import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../../command/texts.ts";
-import { reply, verbatim } from "../../command/replies.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
+import { echo, NOT_AN_INTEGER, SYNTAX, unknownForm } from "../../command-api/texts.ts";
+import { reply, verbatim } from "../../command-api/replies.ts";
 import { TRACKING_SUBCOMMANDS } from "./tracking-subcommands.ts";
 
 const NAME_LENGTH_MAX = 1_024;

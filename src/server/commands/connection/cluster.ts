@@ -10,19 +10,19 @@ import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { portOf } from "../../access/access.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { LOGIN } from "../../command/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { LOGIN } from "../../command-api/command-rights.ts";
 import {
   command,
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   subcommand,
-} from "../../command/command-table.ts";
-import { mapOf, reply, type ReplyValue, verbatim } from "../../command/replies.ts";
-import { echo, errorReply } from "../../command/texts.ts";
+} from "../../command-api/command-table.ts";
+import { mapOf, reply, type ReplyValue, verbatim } from "../../command-api/replies.ts";
+import { echo, errorReply } from "../../command-api/texts.ts";
 import { LINEARIZABLE } from "../../port/session.ts";
-import type { SlotMap, SlotNode } from "../../command/slot-map.ts";
+import type { SlotMap, SlotNode } from "../../command-api/slot-map.ts";
 
 const NO_CLUSTER_MODE = "ERR This instance has cluster support disabled";
 const ID_BYTES = 20;

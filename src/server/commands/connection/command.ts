@@ -5,9 +5,9 @@
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandInfo, type CommandKeys, keysIn, scriptKeys } from "../../command/command-info.ts";
+import { LOGIN } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { type CommandInfo, type CommandKeys, keysIn, scriptKeys } from "../../command-api/command-info.ts";
 import {
   command,
   type CommandEntry,
@@ -15,9 +15,9 @@ import {
   helpLines,
   NO_KEYS,
   subcommand,
-} from "../../command/command-table.ts";
-import { SYNTAX } from "../../command/texts.ts";
-import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command/replies.ts";
+} from "../../command-api/command-table.ts";
+import { SYNTAX } from "../../command-api/texts.ts";
+import { mapOf, reply, type ReplyMap, type ReplyValue, setOf, status, writeReply } from "../../command-api/replies.ts";
 import { hasArity } from "../../../keys/command.ts";
 
 // biome-ignore format: a table

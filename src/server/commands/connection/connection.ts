@@ -1,11 +1,11 @@
 /** Commands about the connection itself: greetings, PING, ECHO, QUIT. */
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN, NO_LOGIN } from "../../command/command-rights.ts";
-import { type ConnectedClient, setLevels } from "../../command/command-client.ts";
-import { command, type CommandEntry } from "../../command/command-table.ts";
+import { LOGIN, NO_LOGIN } from "../../command-api/command-rights.ts";
+import { type ConnectedClient, setLevels } from "../../command-api/command-client.ts";
+import { command, type CommandEntry } from "../../command-api/command-table.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";
-import { wrongArity } from "../../command/texts.ts";
-import { reply, status } from "../../command/replies.ts";
+import { wrongArity } from "../../command-api/texts.ts";
+import { reply, status } from "../../command-api/replies.ts";
 
 /** The version of Redis that clients see, because some choose features by it. */
 export const REDIS_VERSION = "7.0.15";

@@ -13,13 +13,13 @@ import { awaited, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import { type LoginOutcome, tooManyLogins, withReason } from "../../access/access.ts";
-import { NO_LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry } from "../../command/command-table.ts";
-import { errorReply, SYNTAX, WRONG_PASSWORD } from "../../command/texts.ts";
+import { NO_LOGIN } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry } from "../../command-api/command-table.ts";
+import { errorReply, SYNTAX, WRONG_PASSWORD } from "../../command-api/texts.ts";
 import { nameProblem } from "./client.ts";
 import { REDIS_VERSION } from "./connection.ts";
-import { reply, replyLater, type ReplyMap, replyWhenDone } from "../../command/replies.ts";
+import { reply, replyLater, type ReplyMap, replyWhenDone } from "../../command-api/replies.ts";
 import { ANYBODY } from "../../access/principal.ts";
 
 // biome-ignore format: a table

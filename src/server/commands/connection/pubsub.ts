@@ -6,21 +6,21 @@ import { Right } from "../../../record/system/access-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { mayKnowOf } from "../../access/operation-rights.ts";
-import { LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient, ReportingClient } from "../../command/command-client.ts";
+import { LOGIN } from "../../command-api/command-rights.ts";
+import type { ConnectedClient, ReportingClient } from "../../command-api/command-client.ts";
 import {
   command,
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   subcommand,
-} from "../../command/command-table.ts";
+} from "../../command-api/command-table.ts";
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
-import { notificationRefusal } from "../../command/quorum-refusals.ts";
+import { notificationRefusal } from "../../command-api/quorum-refusals.ts";
 import { afterReceivers } from "../../messages/publisher-pace.ts";
-import { unknownForm } from "../../command/texts.ts";
-import { reply, replyLater } from "../../command/replies.ts";
+import { unknownForm } from "../../command-api/texts.ts";
+import { reply, replyLater } from "../../command-api/replies.ts";
 
 /**
  * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.

@@ -7,10 +7,15 @@ import { invalidArgument } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
-import { LOGIN } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { type CommandEntry, type CommandHandler, containerCommand, subcommand } from "../../command/command-table.ts";
-import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command/replies.ts";
+import { LOGIN } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import {
+  type CommandEntry,
+  type CommandHandler,
+  containerCommand,
+  subcommand,
+} from "../../command-api/command-table.ts";
+import { NULL_ARRAY, reply, type ReplyMap, type ReplyValue, status } from "../../command-api/replies.ts";
 import { type NodePlace, placesOf, SERVICE } from "../../messages/sentinel-places.ts";
 
 const NO_MASTER = "No such master with that name";

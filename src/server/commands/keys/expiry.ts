@@ -2,12 +2,12 @@
 import { I64_MAX, I64_MIN } from "../../../core/text/integer.ts";
 import { CommandType, MODIFIER_GT, MODIFIER_LT, MODIFIER_NX, MODIFIER_XX } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import { keyCommand, type KeyCommand, type KeyHandler } from "../../command/command-table.ts";
-import { rowCommand } from "../../command/row-command.ts";
-import { ReplyShape } from "../../command/reply-shape.ts";
-import { echo, invalidExpiry, NOT_AN_INTEGER } from "../../command/texts.ts";
+import { onKeys, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import { keyCommand, type KeyCommand, type KeyHandler } from "../../command-api/command-table.ts";
+import { rowCommand } from "../../command-api/row-command.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
+import { echo, invalidExpiry, NOT_AN_INTEGER } from "../../command-api/texts.ts";
 
 // biome-ignore format: a table
 export const EXPIRY_COMMANDS: readonly KeyCommand[] = [

@@ -18,8 +18,8 @@ import { type Result, ValueInPlace, type VersionResult } from "../../../record/r
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
-import type { CommandClient, Portions } from "../../command/command-client.ts";
-import { errorReply } from "../../command/texts.ts";
+import type { CommandClient, Portions } from "../../command-api/command-client.ts";
+import { errorReply } from "../../command-api/texts.ts";
 
 /** A command with more arguments is answered before the next one of its connection is taken. */
 export const ARGUMENTS_AT_ONCE = 1024;

@@ -11,12 +11,12 @@ import { rangeOf } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { TRANSACTION_MS_MAX } from "../../../wire/binary-format.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
-import { LOGIN, onKeys, READ_KEYS } from "../../command/command-rights.ts";
+import { LOGIN, onKeys, READ_KEYS } from "../../command-api/command-rights.ts";
 import { keyRights } from "../../access/operation-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, ONE_KEY } from "../../command/command-table.ts";
-import { errorOf, SYNTAX } from "../../command/texts.ts";
-import { replyLater, type ReplyValue, replyWhenDone } from "../../command/replies.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry, ONE_KEY } from "../../command-api/command-table.ts";
+import { errorOf, SYNTAX } from "../../command-api/texts.ts";
+import { replyLater, type ReplyValue, replyWhenDone } from "../../command-api/replies.ts";
 
 // biome-ignore format: a table
 export const INTERACTIVE_COMMANDS: readonly CommandEntry[] = [

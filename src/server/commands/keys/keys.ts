@@ -1,12 +1,12 @@
 /** Commands on several keys, and on keys without their values. */
 import { CommandType } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import { ALL_KEYS, keyCommand, type KeyCommand } from "../../command/command-table.ts";
+import { onKeys, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import { ALL_KEYS, keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
 import { GatherArray, GatherCount, GatherOk } from "./gather.ts";
-import { ReplyShape } from "../../command/reply-shape.ts";
-import { wrongArity } from "../../command/texts.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
+import { wrongArity } from "../../command-api/texts.ts";
 
 // biome-ignore format: a table
 export const KEY_COMMANDS: readonly KeyCommand[] = [

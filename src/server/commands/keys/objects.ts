@@ -3,13 +3,13 @@ import type { Result, VersionResult } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { ENCODING_COMMAND, stringEncoding } from "../../../keys/collections/encoding.ts";
 import { COLLECTIONS_FEATURE } from "../../../record/collections/call-format.ts";
-import { collectionCommand } from "../../command/collection-command.ts";
-import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import type { CommandKeys } from "../../command/command-info.ts";
-import { type CommandEntry, containerCommand, type KeyHandler, subcommand } from "../../command/command-table.ts";
-import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
-import { reply, replyLater, type ReplyValue, verbatim } from "../../command/replies.ts";
+import { collectionCommand } from "../../command-api/collection-command.ts";
+import { LOGIN, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import type { CommandKeys } from "../../command-api/command-info.ts";
+import { type CommandEntry, containerCommand, type KeyHandler, subcommand } from "../../command-api/command-table.ts";
+import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
+import { reply, replyLater, type ReplyValue, verbatim } from "../../command-api/replies.ts";
 
 const SECOND: CommandKeys = [2, 2, 1];
 

@@ -7,14 +7,14 @@ import { stampMs, stampOfNumber } from "../../../core/stamp.ts";
 import type { Result } from "../../../record/result.ts";
 import type { PastPoint } from "../../../wire/binary-request-format.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import type { KeyCommand } from "../../command/command-table.ts";
-import { errorOf, withGoneNamed, wrongArity } from "../../command/texts.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import type { KeyCommand } from "../../command-api/command-table.ts";
+import { errorOf, withGoneNamed, wrongArity } from "../../command-api/texts.ts";
 import { pagedKeys } from "../../scan/key-walk.ts";
 import { parsePoint, viewAt } from "../../scan/past-points.ts";
 import { ARGUMENTS_AT_ONCE } from "./gather.ts";
 import { pastClient } from "./past-client.ts";
-import { replyLater } from "../../command/replies.ts";
+import { replyLater } from "../../command-api/replies.ts";
 import { scanOptions } from "./scan.ts";
 
 const PAGE_BYTES = 64 * 1024;

@@ -10,18 +10,18 @@
  */
 import { LEVELS, parseLevel, unknownLevel } from "../../../core/levels.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN } from "../../command/command-rights.ts";
-import { type ConnectedClient, setLevels } from "../../command/command-client.ts";
-import { reply } from "../../command/replies.ts";
+import { LOGIN } from "../../command-api/command-rights.ts";
+import { type ConnectedClient, setLevels } from "../../command-api/command-client.ts";
+import { reply } from "../../command-api/replies.ts";
 import {
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   type KeyCommand,
   subcommand,
-} from "../../command/command-table.ts";
+} from "../../command-api/command-table.ts";
 import type { ReadChoice } from "../../port/session.ts";
-import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command/texts.ts";
+import { NOT_AN_INTEGER, SYNTAX, wrongArity } from "../../command-api/texts.ts";
 import { innerRequest, pastKindOf, readPast } from "./read-past.ts";
 
 const MODE_USAGE = "linearizable|lease|follower|stale <milliseconds>";

@@ -3,11 +3,11 @@ import { equalBytes } from "../../../core/bytes/bytes.ts";
 import { CommandType, MODIFIER_NX } from "../../../record/command-format.ts";
 import { type TransactionOperation, TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
-import { ReplyShape } from "../../command/reply-shape.ts";
-import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX, wrongArity, NO_SUCH_DATABASE } from "../../command/texts.ts";
+import { onKeys } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import { keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
+import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX, wrongArity, NO_SUCH_DATABASE } from "../../command-api/texts.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
 
 // biome-ignore format: a table

@@ -10,19 +10,19 @@ import { orThrow, type PageResult, type Result } from "../../../record/result.ts
 import { isTypeName } from "../../../record/version.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { errorText, replyOutcome } from "../../admin/login-actor.ts";
-import { onBucket } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, type CommandHandler } from "../../command/command-table.ts";
-import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { onBucket } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry, type CommandHandler } from "../../command-api/command-table.ts";
+import { errorOf, NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
 import { LeastHashes, REPLY_KEY_BYTES } from "../../scan/hash-page.ts";
 import { countBucket, onlyInRing, pagedKeys, walkShards } from "../../scan/key-walk.ts";
 import { countOwnKeys, type PageDone, scanOwnShards, walkOwnKeys } from "../../scan/own-shards.ts";
-import type { ScanCursors, ScanPosition } from "../../command/scan-cursors.ts";
+import type { ScanCursors, ScanPosition } from "../../command-api/scan-cursors.ts";
 import type { Pace } from "../../port/turn-shares.ts";
-import { replyLater } from "../../command/replies.ts";
+import { replyLater } from "../../command-api/replies.ts";
 import { runAll, runCatching, type Waiting } from "../../../core/waiting.ts";
 import { DOCUMENT_TYPE, documentsAmong } from "../../scan/documents.ts";
-import { runAsScript } from "../../command/run-as-script.ts";
+import { runAsScript } from "../../command-api/run-as-script.ts";
 
 // biome-ignore format: a table
 export const SCAN_COMMANDS: readonly CommandEntry[] = [

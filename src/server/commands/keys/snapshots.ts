@@ -3,10 +3,10 @@ import { type Stamp, stampMs, stampNumber, stampOfNumber, ZERO_STAMP } from "../
 import { errorResult, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
-import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry, containerCommand, ONE_KEY, subcommand } from "../../command/command-table.ts";
-import { errorOf, SYNTAX, withGoneNamed } from "../../command/texts.ts";
+import { ANY_RIGHT, LOGIN, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry, containerCommand, ONE_KEY, subcommand } from "../../command-api/command-table.ts";
+import { errorOf, SYNTAX, withGoneNamed } from "../../command-api/texts.ts";
 import {
   INVALID_LEASE,
   INVALID_TOKEN,
@@ -17,7 +17,7 @@ import {
   tokenOf,
   VERSIONS_OF_PAGE_MAX,
 } from "../../scan/past-points.ts";
-import { replyLater, type ReplyValue } from "../../command/replies.ts";
+import { replyLater, type ReplyValue } from "../../command-api/replies.ts";
 
 const LEASE_MS = 60_000;
 const VERSIONS_DEFAULT = 100;

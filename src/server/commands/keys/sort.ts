@@ -4,9 +4,9 @@
  */
 import { hasPatterns, sortPlanIn } from "../../../keys/collections/sort.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { argsOf } from "../../command/collection-command.ts";
-import type { CommandEntry, CommandHandler, KeyCommand } from "../../command/command-table.ts";
-import { runAsScript } from "../../command/run-as-script.ts";
+import { argsOf } from "../../command-api/collection-command.ts";
+import type { CommandEntry, CommandHandler, KeyCommand } from "../../command-api/command-table.ts";
+import { runAsScript } from "../../command-api/run-as-script.ts";
 
 /** The same commands, with other handlers for SORT and SORT_RO. */
 export function withSorting(commands: readonly KeyCommand[]): CommandEntry[] {

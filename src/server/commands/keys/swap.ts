@@ -11,11 +11,11 @@ import { CommandType, MODIFIER_PERSIST } from "../../../record/command-format.ts
 import { errorResult, orThrow, type Result, type ScanEntry } from "../../../record/result.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { AUDITED } from "../../command/command-rights.ts";
+import { AUDITED } from "../../command-api/command-rights.ts";
 import { bucketRights, keyRights } from "../../access/operation-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { command, type CommandEntry } from "../../command/command-table.ts";
-import { NO_SUCH_DATABASE } from "../../command/texts.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { command, type CommandEntry } from "../../command-api/command-table.ts";
+import { NO_SUCH_DATABASE } from "../../command-api/texts.ts";
 import { type Waiting, awaited } from "../../../core/waiting.ts";
 import { replyOutcome } from "../../admin/login-actor.ts";
 import { selectedName } from "../../access/bucket-name.ts";

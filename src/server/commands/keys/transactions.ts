@@ -4,14 +4,14 @@
  */
 import type { Result } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { LOGIN, READ_KEYS } from "../../command/command-rights.ts";
-import type { ConnectedClient } from "../../command/command-client.ts";
-import { ALL_KEYS, command, type CommandEntry } from "../../command/command-table.ts";
-import { errorOf, OUT_OF_MEMORY } from "../../command/texts.ts";
-import { WatchList } from "../../command/watch-list.ts";
-import { NULL_ARRAY, reply, replyWhenDone } from "../../command/replies.ts";
+import { LOGIN, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { ConnectedClient } from "../../command-api/command-client.ts";
+import { ALL_KEYS, command, type CommandEntry } from "../../command-api/command-table.ts";
+import { errorOf, OUT_OF_MEMORY } from "../../command-api/texts.ts";
+import { WatchList } from "../../command-api/watch-list.ts";
+import { NULL_ARRAY, reply, replyWhenDone } from "../../command-api/replies.ts";
 import { gather } from "../../../core/waiting.ts";
-import { addsData } from "../../command/command-info.ts";
+import { addsData } from "../../command-api/command-info.ts";
 
 // biome-ignore format: a table
 export const TRANSACTION_COMMANDS: readonly CommandEntry[] = [

@@ -1,15 +1,15 @@
 /** Commands on the bits of values. */
-import { ReplyShape } from "../../command/reply-shape.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
 import { TRANSACTION_OPERATIONS_MAX } from "../../../record/transaction-format.ts";
 import { CommandType } from "../../../record/command-format.ts";
 import { isCommandAgreed, NOT_UPGRADED_FOR_COMMAND } from "../../../keys/command-table.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { CommandClient } from "../../command/command-client.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
 import { BitCombination, encodeCombinedBits } from "../../../record/strings/bit-combination-format.ts";
-import { onKeys } from "../../command/command-rights.ts";
-import { replyFailure, rowCommand, rowHandler, rowNamed } from "../../command/row-command.ts";
-import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
-import { manyKeysAtOnce, SYNTAX } from "../../command/texts.ts";
+import { onKeys } from "../../command-api/command-rights.ts";
+import { replyFailure, rowCommand, rowHandler, rowNamed } from "../../command-api/row-command.ts";
+import { keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
+import { manyKeysAtOnce, SYNTAX } from "../../command-api/texts.ts";
 
 // biome-ignore format: a table
 export const BIT_COMMANDS: readonly KeyCommand[] = [

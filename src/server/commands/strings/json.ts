@@ -2,11 +2,11 @@
 import { conditionOfSet, pathReader } from "../../../keys/json/documents.ts";
 import { CommandType, MODIFIER_KEEPTTL } from "../../../record/command-format.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import { READ_KEYS } from "../../command/command-rights.ts";
-import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
-import { ReplyShape } from "../../command/reply-shape.ts";
-import { replyFailure, rowCommand, rowHandler } from "../../command/row-command.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import { READ_KEYS } from "../../command-api/command-rights.ts";
+import { keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
+import { replyFailure, rowCommand, rowHandler } from "../../command-api/row-command.ts";
 import { GatherValues } from "../keys/gather.ts";
 
 const setPath = rowHandler("json.set");

@@ -5,12 +5,12 @@
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { RespWriter } from "../../../wire/resp-writer.ts";
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
-import { READ_KEYS } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
+import { READ_KEYS } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import { keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
 import { GatherValues } from "../keys/gather.ts";
-import { NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
-import { writeReply } from "../../command/replies.ts";
+import { NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
+import { writeReply } from "../../command-api/replies.ts";
 
 // biome-ignore format: a table
 export const LCS_COMMANDS: readonly KeyCommand[] = [

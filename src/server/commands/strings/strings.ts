@@ -16,13 +16,13 @@ import {
 } from "../../../record/command-format.ts";
 import { errorResult, NIL } from "../../../record/result.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
-import { onKeys, READ_KEYS } from "../../command/command-rights.ts";
-import type { CommandClient } from "../../command/command-client.ts";
-import type { Need } from "../../command/command-info.ts";
-import { keyCommand, type KeyCommand } from "../../command/command-table.ts";
-import { replyFailure, rowCommand } from "../../command/row-command.ts";
-import { ReplyShape } from "../../command/reply-shape.ts";
-import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX } from "../../command/texts.ts";
+import { onKeys, READ_KEYS } from "../../command-api/command-rights.ts";
+import type { CommandClient } from "../../command-api/command-client.ts";
+import type { Need } from "../../command-api/command-info.ts";
+import { keyCommand, type KeyCommand } from "../../command-api/command-table.ts";
+import { replyFailure, rowCommand } from "../../command-api/row-command.ts";
+import { ReplyShape } from "../../command-api/reply-shape.ts";
+import { manyKeysAtOnce, NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
 import { absoluteExpiry, type ExpiryOption, isExpiryOption } from "../keys/expiry.ts";
 
 const EXPIRY = "EX <seconds>|PX <ms>|EXAT <unix-seconds>|PXAT <unix-ms>";

@@ -19,7 +19,7 @@ import { FIRST_BUCKET } from "../../port/session.ts";
 import type { TurnTaker } from "../../port/turn-shares.ts";
 import type { Exchange } from "../exchange.ts";
 import { codeOfDoubt, HttpError, thrown } from "../http-reply.ts";
-import { OVER_RATE } from "../../command/texts.ts";
+import { OVER_RATE } from "../../command-api/texts.ts";
 import { TOO_MANY_REQUESTS } from "../../binary/replies.ts";
 
 /** The cost in the units of connection-share.ts. */

@@ -5,7 +5,7 @@
 import { EnvelopeError } from "../../../core/errors.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { hostOf, type Identity } from "../../access/access.ts";
-import { ADMIN_RIGHTS, type AdminOperation, CLUSTER } from "../../command/command-rights.ts";
+import { ADMIN_RIGHTS, type AdminOperation, CLUSTER } from "../../command-api/command-rights.ts";
 import { Caller } from "./caller.ts";
 import { type CookieSession, CookieSessions, isSameSecret } from "../login/cookie-sessions.ts";
 import { type Exchange, GONE } from "../exchange.ts";

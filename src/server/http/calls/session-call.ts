@@ -20,7 +20,7 @@ import { mayWrite } from "../../binary/rights.ts";
 import { LONG_REPLY_BYTES } from "../../port/client-memory.ts";
 import type { PortClient } from "../../connection/connection-port.ts";
 import { ConnectionShare } from "../../port/connection-share.ts";
-import { errorReply } from "../../command/texts.ts";
+import { errorReply } from "../../command-api/texts.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import type { Pace, TurnTaker } from "../../port/turn-shares.ts";
 import { bytesIn } from "../../port/value-bytes.ts";

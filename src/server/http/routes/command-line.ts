@@ -5,7 +5,7 @@ import { EnvelopeError } from "../../../core/errors.ts";
 import { splitInline } from "../../../wire/inline.ts";
 import { RequestArguments } from "../../../wire/request-arguments.ts";
 import { INVALID_BUCKET, isBucketName } from "../../access/bucket-name.ts";
-import type { CommandInfo, CommandList } from "../../command/command-info.ts";
+import type { CommandInfo, CommandList } from "../../command-api/command-info.ts";
 import { FIRST_BUCKET } from "../../port/session.ts";
 import { HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";

@@ -3,7 +3,7 @@
  */
 import { expect, test } from "bun:test";
 import { MainRingPort, WorkerRingPort, createRingPair } from "../../src/bridge/ring-port.ts";
-import { createRing, NOT_KEPT, RingConsumer, RingProducer } from "../../src/bridge/ring.ts";
+import { createRing, NOT_KEPT, RingConsumer, RingProducer } from "../../src/bridge/ring-buffer.ts";
 import { Random } from "../../src/core/random.ts";
 import { scaledEndurance } from "../scale.ts";
 

@@ -7,9 +7,9 @@ import { z } from "zod";
 import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../src/core/errors.ts";
 import { Random } from "../../src/core/random.ts";
-import { compilePattern } from "../../src/schema/pattern.ts";
-import { CheckRun } from "../../src/schema/run.ts";
-import { Schema } from "../../src/schema/schema.ts";
+import { compilePattern } from "../../src/json-schema/pattern.ts";
+import { CheckRun } from "../../src/json-schema/run.ts";
+import { Schema } from "../../src/json-schema/schema.ts";
 import { scaled } from "../scale.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
 
