@@ -13,8 +13,8 @@ import { recoverCommits } from "../cluster/commit/recovery.ts";
 import { expiryBy } from "../cluster/routing/own-times.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { isUnready } from "../indexing/index-reads.ts";
-import { planQuery, RACE_VISITS_FIRST } from "../indexing/planner.ts";
-import { runQuery, type ShardStep } from "../indexing/query-run.ts";
+import { planQuery, RACE_VISITS_FIRST } from "../modules/search/query/planner.ts";
+import { runQuery, type ShardStep } from "../modules/search/query/query-run.ts";
 import type { QueryAnswer } from "../indexing/query-types.ts";
 import { type Found, foundOf } from "../modules/search/ports/queries.ts";
 import {

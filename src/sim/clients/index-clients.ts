@@ -11,7 +11,7 @@ import type { Coordinator } from "../../cluster/coordinator.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Waiting } from "../../core/waiting.ts";
-import { NO_CURSOR } from "../../indexing/planner.ts";
+import { NO_CURSOR } from "../../modules/search/query/planner.ts";
 import { type ErrorResult, isError, type Result } from "../../record/result.ts";
 import { UNRECORDED } from "../../server/access/audit-log.ts";
 import { ANYBODY } from "../../server/access/principal.ts";

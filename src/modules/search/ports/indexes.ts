@@ -19,8 +19,8 @@ import {
   showDefinition,
 } from "../../../indexing/definition.ts";
 import { isUnready } from "../../../indexing/index-reads.ts";
-import { indexNamed } from "../../../indexing/planner.ts";
-import { typeWarning } from "../../../indexing/type-sample.ts";
+import { indexNamed } from "../query/planner.ts";
+import { typeWarning } from "../query/type-sample.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { act, isOperator, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command-api/command-rights.ts";

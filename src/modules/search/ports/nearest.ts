@@ -25,8 +25,8 @@ import {
 import { type IndexPart, partsOf, VECTOR, WIDE } from "../../../indexing/entry-format.ts";
 import { type IndexAnswer, isUnready, type NearestQuery } from "../../../indexing/index-reads.ts";
 import { compareHits, type NearestRequest, type NearHit, type WalkStep } from "../../../indexing/nearest-step.ts";
-import { indexAdvice, LIMIT_MAX, planQuery, usableIndexes } from "../../../indexing/planner.ts";
-import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
+import { indexAdvice, LIMIT_MAX, planQuery, usableIndexes } from "../query/planner.ts";
+import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { readingTask } from "./queries.ts";

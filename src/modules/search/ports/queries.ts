@@ -4,8 +4,8 @@ import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { EnvelopeError } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
-import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../../../indexing/planner.ts";
-import { type Page, runQuery, type ShardStep } from "../../../indexing/query-run.ts";
+import { cursorAt, type IndexPlan, planQuery, type Query, RACE_VISITS_FIRST } from "../query/planner.ts";
+import { type Page, runQuery, type ShardStep } from "../query/query-run.ts";
 import type { Plan, QueryAnswer } from "../../../indexing/query-types.ts";
 import { jsonOfValue } from "../../../indexing/value-format.ts";
 import type { ScanEntry } from "../../../record/result.ts";
@@ -64,7 +64,7 @@ interface Run {
   excessRepeats: number;
 }
 
-/** One page. indexing/planner.ts checks the options. */
+/** One page. modules/search/query/planner.ts checks the options. */
 export function find(requester: Requester, options: unknown): Waiting<Found> {
   return performing(requester, readingTask(requester, "find"), function* (bucket) {
     return foundOf(yield* answer(requester, bucket, options, false), requester.actor.coordinator.partOf(NodeIndexes));

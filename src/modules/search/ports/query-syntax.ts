@@ -1,5 +1,5 @@
 /**
- * Translates a query of FT.SEARCH, in dialect 2 of Redis, into the option `where` (indexing/where.ts).
+ * Translates a query of FT.SEARCH, in dialect 2 of Redis, into the option `where` (modules/search/query/where.ts).
  *
  *   query   any [ => [KNN k @field $vector options…] [ => {$option: value; …} ] ]
  *   any     all | all | …
@@ -13,7 +13,7 @@
 import { text, viewOf } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { parseExact } from "../../../core/text/exact-json.ts";
-import { LIMIT_MAX } from "../../../indexing/planner.ts";
+import { LIMIT_MAX } from "../query/planner.ts";
 import { type IndexField, quoted } from "../../../indexing/definition.ts";
 
 const DEPTH_MAX = 64;

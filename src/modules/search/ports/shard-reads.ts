@@ -1,14 +1,14 @@
 /** What queries and the administration of indexes share: finding the bucket, and paced reads. Main thread only. */
 import { kindRefusal, supports } from "../../../core/bucket-kinds.ts";
 import type { IndexAnswer, IndexQuery, Unready } from "../../../indexing/index-reads.ts";
-import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
+import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { Feature } from "../../../cluster/api/features.ts";
 import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import { runAll, type Waiting } from "../../../core/waiting.ts";
 import { type IndexDefinition, quoted } from "../../../indexing/definition.ts";
-import { hasSearch } from "../../../indexing/filter.ts";
+import { hasSearch } from "../query/filter.ts";
 import type { Filter } from "../../../indexing/query-types.ts";
 import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { Actor, Task } from "../../../server/admin/actor.ts";

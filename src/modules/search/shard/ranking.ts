@@ -6,7 +6,7 @@
 import { bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { covers, type IndexField } from "../../../indexing/definition.ts";
 import { keyStartOf, VECTOR } from "../../../indexing/entry-format.ts";
-import { matches } from "../../../indexing/filter.ts";
+import { matches } from "../query/filter.ts";
 import { queriedDocumentAt, hitValue } from "../../../indexing/hash-document.ts";
 import {
   compareHits,
@@ -15,7 +15,7 @@ import {
   type WalkAnswer,
   type WalkStep,
 } from "../../../indexing/nearest-step.ts";
-import { PAGE_BYTES_MAX } from "../../../indexing/query-run.ts";
+import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { Budget, detached, type Rows, type Version, walkStep } from "../../../indexing/rows.ts";
 import { exactDistance } from "../vectors/kernel.ts";
 import { KEY_START } from "./shard-graph.ts";

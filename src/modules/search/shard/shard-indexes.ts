@@ -11,9 +11,9 @@ import { SYSTEM_BUCKET } from "../../../core/ids.ts";
 import { auditStep, violationIn } from "../../../indexing/audit.ts";
 import type { KeyedDocument } from "../../../indexing/entry-format.ts";
 import { documentOf } from "../../../indexing/json-document.ts";
-import { queryStep } from "../../../indexing/query-step.ts";
+import { queryStep } from "../query/query-step.ts";
 import type { QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
-import { sampleTypes } from "../../../indexing/type-sample.ts";
+import { sampleTypes } from "../query/type-sample.ts";
 import {
   afterStep,
   bucketOfKey,

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../../src/core/random.ts";
 import { parseDefinition } from "../../../../src/indexing/definition.ts";
-import { matches } from "../../../../src/indexing/filter.ts";
+import { matches } from "../../../../src/modules/search/query/filter.ts";
 import { documentOf } from "../../../../src/indexing/json-document.ts";
-import { planQuery } from "../../../../src/indexing/planner.ts";
+import { planQuery } from "../../../../src/modules/search/query/planner.ts";
 import { parseSearchQuery } from "../../../../src/modules/search/ports/query-syntax.ts";
 import { scaled } from "../../../scale.ts";
 

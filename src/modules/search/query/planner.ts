@@ -6,9 +6,9 @@
  * The planner has no statistics. A search may match one value or most of them, and so may the other conditions. So a
  * query with a search gets a *rival* for its best plan, and the two take turns until one has the page. Any thread.
  */
-import { bytesOfString, byteString } from "../core/bytes/bytes.ts";
-import { murmur3 } from "../core/bytes/murmur3.ts";
-import { EnvelopeError, invalidArgument } from "../core/errors.ts";
+import { bytesOfString, byteString } from "../../../core/bytes/bytes.ts";
+import { murmur3 } from "../../../core/bytes/murmur3.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import {
   commonPrefixes,
   countOf,
@@ -23,15 +23,23 @@ import {
   parsePrefixes,
   pathText,
   quoted,
-} from "./definition.ts";
-import { type IndexPart, partsOf, strayMark, tagOf } from "./entry-format.ts";
+} from "../../../indexing/definition.ts";
+import { type IndexPart, partsOf, strayMark, tagOf } from "../../../indexing/entry-format.ts";
 import { hasSearch } from "./filter.ts";
-import type { Filter, Grouping, OrderField, Plan, Within } from "./query-types.ts";
-import type { HitFields } from "./hash-document.ts";
+import type { Filter, Grouping, OrderField, Plan, Within } from "../../../indexing/query-types.ts";
+import type { HitFields } from "../../../indexing/hash-document.ts";
 import type { PageRequest } from "./query-run.ts";
-import { type Range, rangeOfPrefix } from "./rows.ts";
-import { type Marks, marksOf } from "./search-words.ts";
-import { ABOVE_ALL, cutInterval, type Interval, intervalOf, MISSING, TAGS, unionOf } from "./value-format.ts";
+import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
+import { type Marks, marksOf } from "../../../indexing/search-words.ts";
+import {
+  ABOVE_ALL,
+  cutInterval,
+  type Interval,
+  intervalOf,
+  MISSING,
+  TAGS,
+  unionOf,
+} from "../../../indexing/value-format.ts";
 import { conjunctsOf, isSameField, parseWhere, withFoldedConditions } from "./where.ts";
 
 export const LIMIT_MAX = 10_000;

@@ -1,21 +1,21 @@
 /** Every plan of a random query gives what a filter over all documents gives, in pages and in steps of any size. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
-import { bytesOfString, byteString, utf8 } from "../../src/core/bytes/bytes.ts";
-import { caught, EnvelopeError } from "../../src/core/errors.ts";
-import { auditStep, violationIn } from "../../src/indexing/audit.ts";
-import { parseDefinition } from "../../src/indexing/definition.ts";
-import { entriesOf, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../src/indexing/entry-format.ts";
-import { documentOf } from "../../src/indexing/json-document.ts";
-import { cursorAt, planQuery } from "../../src/indexing/planner.ts";
-import { runQuery } from "../../src/indexing/query-run.ts";
-import { queryStep } from "../../src/indexing/query-step.ts";
-import { jsonOfValue } from "../../src/indexing/value-format.ts";
-import { rangeOfPrefix } from "../../src/indexing/rows.ts";
-import { changesOfStep } from "../../src/modules/search/shard/upkeep.ts";
-import { newSeed } from "../seed.ts";
-import { longTest, scaled, scaledEndurance } from "../scale.ts";
+import { allocatedBytes } from "../../../../src/core/bytes/allocation.ts";
+import { bytesOfString, byteString, utf8 } from "../../../../src/core/bytes/bytes.ts";
+import { caught, EnvelopeError } from "../../../../src/core/errors.ts";
+import { auditStep, violationIn } from "../../../../src/indexing/audit.ts";
+import { parseDefinition } from "../../../../src/indexing/definition.ts";
+import { entriesOf, HAS_WIDE, isWide, keyStartOf, partsOf } from "../../../../src/indexing/entry-format.ts";
+import { documentOf } from "../../../../src/indexing/json-document.ts";
+import { cursorAt, planQuery } from "../../../../src/modules/search/query/planner.ts";
+import { runQuery } from "../../../../src/modules/search/query/query-run.ts";
+import { queryStep } from "../../../../src/modules/search/query/query-step.ts";
+import { jsonOfValue } from "../../../../src/indexing/value-format.ts";
+import { rangeOfPrefix } from "../../../../src/indexing/rows.ts";
+import { changesOfStep } from "../../../../src/modules/search/shard/upkeep.ts";
+import { newSeed } from "../../../seed.ts";
+import { longTest, scaled, scaledEndurance } from "../../../scale.ts";
 
 const LONG = "x".repeat(300);
 const INDEXES = [

@@ -2,17 +2,32 @@
  * One bounded step of a query in one shard. It walks entries or keys, and returns the documents that match. An entry
  * only points to a candidate: the value decides, so a stale entry gives no wrong hit. Any thread.
  */
-import { bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { willCopy } from "../core/read-meter.ts";
-import { covers, hasWords } from "./definition.ts";
-import { HAS_WIDE, HEAD_BYTES, isLaterEntry, isOnlyEntry, keyStartOf, lacksMarks } from "./entry-format.ts";
+import { bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { willCopy } from "../../../core/read-meter.ts";
+import { covers, hasWords } from "../../../indexing/definition.ts";
+import {
+  HAS_WIDE,
+  HEAD_BYTES,
+  isLaterEntry,
+  isOnlyEntry,
+  keyStartOf,
+  lacksMarks,
+} from "../../../indexing/entry-format.ts";
 import { comesBefore, conditionCount, matches, sortedBy } from "./filter.ts";
 import { Groups } from "./groups.ts";
-import { hitValue, queriedDocumentAt } from "./hash-document.ts";
-import type { Document } from "./json-document.ts";
-import type { Hit, OrderField, Plan, QueryAnswer, QueryStep } from "./query-types.ts";
-import { Budget, detached, type QueriedRows, type Range, type Version, type Walk, walkStep } from "./rows.ts";
-import { endOf, endOfValue, MISSING, WHOLE_BYTES_MAX } from "./value-format.ts";
+import { hitValue, queriedDocumentAt } from "../../../indexing/hash-document.ts";
+import type { Document } from "../../../indexing/json-document.ts";
+import type { Hit, OrderField, Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
+import {
+  Budget,
+  detached,
+  type QueriedRows,
+  type Range,
+  type Version,
+  type Walk,
+  walkStep,
+} from "../../../indexing/rows.ts";
+import { endOf, endOfValue, MISSING, WHOLE_BYTES_MAX } from "../../../indexing/value-format.ts";
 
 /** A step ends when its hits have so many bytes. */
 const HIT_BYTES_MAX = 512 * 1024;

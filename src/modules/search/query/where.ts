@@ -6,14 +6,14 @@
  *
  * Any thread.
  */
-import { EnvelopeError, invalidArgument } from "../core/errors.ts";
-import { isRawNumber } from "../core/text/exact-json.ts";
-import { type Field, hasWords, isRecord, quoted } from "./definition.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import { isRawNumber } from "../../../core/text/exact-json.ts";
+import { type Field, hasWords, isRecord, quoted } from "../../../indexing/definition.ts";
 import { EVERYTHING, within } from "./filter.ts";
-import type { Filter, Within } from "./query-types.ts";
-import { distinctWords } from "./search-words.ts";
+import type { Filter, Within } from "../../../indexing/query-types.ts";
+import { distinctWords } from "../../../indexing/search-words.ts";
 import { signConditions, termConditions } from "./searchable-conditions.ts";
-import { searchableTerms, type Term } from "./searchable-words.ts";
+import { searchableTerms, type Term } from "../../../indexing/searchable-words.ts";
 import {
   ABOVE_ALL,
   endOf,
@@ -29,7 +29,7 @@ import {
   TAGS,
   TRUE,
   wordsOf,
-} from "./value-format.ts";
+} from "../../../indexing/value-format.ts";
 
 const DEPTH_MAX = 32;
 /** Each condition is tested on each examined document. */

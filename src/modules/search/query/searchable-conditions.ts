@@ -2,12 +2,12 @@
  * The conditions of a search in a field of the type `searchable`. The stored words know neither their neighbours nor
  * signs. So for `256gb` and `c++` they only give the candidates, and a condition on the text decides. Any thread.
  */
-import { byteString, utf8 } from "../core/bytes/bytes.ts";
-import type { Field } from "./definition.ts";
+import { byteString, utf8 } from "../../../core/bytes/bytes.ts";
+import type { Field } from "../../../indexing/definition.ts";
 import { within } from "./filter.ts";
-import type { Filter } from "./query-types.ts";
-import type { Term } from "./searchable-words.ts";
-import { intervalOf, pointOf, stringStart, stringValue } from "./value-format.ts";
+import type { Filter } from "../../../indexing/query-types.ts";
+import type { Term } from "../../../indexing/searchable-words.ts";
+import { intervalOf, pointOf, stringStart, stringValue } from "../../../indexing/value-format.ts";
 
 /** A single letter with signs is a name of its own. */
 const SIGNED_LETTER = /(?<![\p{Script=Latin}\p{N}'’.-])([a-z])(\+\+|[#♯])/gu;

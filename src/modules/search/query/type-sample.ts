@@ -2,12 +2,12 @@
  * Finds the fields of an index in which most values have another type than it declares. A sample is read each time, so
  * the warning ends when the values are corrected. Any thread.
  */
-import { type IndexDefinition, type IndexField, quoted } from "./definition.ts";
-import { ENTRIES_MAX, tagOf } from "./entry-format.ts";
-import { documentOf } from "./json-document.ts";
-import type { TypeSample } from "./query-types.ts";
-import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "./rows.ts";
-import { OBJECT, TAGS } from "./value-format.ts";
+import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
+import { ENTRIES_MAX, tagOf } from "../../../indexing/entry-format.ts";
+import { documentOf } from "../../../indexing/json-document.ts";
+import type { TypeSample } from "../../../indexing/query-types.ts";
+import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "../../../indexing/rows.ts";
+import { OBJECT, TAGS } from "../../../indexing/value-format.ts";
 
 const VISITS_PER_END = 256;
 const TYPE_NAMES: Readonly<Record<string, string>> = {

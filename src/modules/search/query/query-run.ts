@@ -2,13 +2,13 @@
  * Runs a planned query over shards, and merges their steps into one page. It yields the steps that it needs next, and
  * keeps no more hits than the page has. Any thread.
  */
-import { byteString } from "../core/bytes/bytes.ts";
-import { WIDE } from "./entry-format.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
+import { WIDE } from "../../../indexing/entry-format.ts";
 import { comesBefore } from "./filter.ts";
-import type { Group, Hit, OrderField, Plan, QueryAnswer, QueryStep } from "./query-types.ts";
+import type { Group, Hit, OrderField, Plan, QueryAnswer, QueryStep } from "../../../indexing/query-types.ts";
 import { Groups } from "./groups.ts";
 import { sortHits } from "./query-step.ts";
-import { type Range, rangeOfPrefix } from "./rows.ts";
+import { type Range, rangeOfPrefix } from "../../../indexing/rows.ts";
 
 /** A page ends before its limit if its keys and values would exceed this. It has at least one hit. */
 export const PAGE_BYTES_MAX = 4 * 1024 * 1024;

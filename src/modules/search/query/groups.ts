@@ -1,10 +1,10 @@
 /** The counts of `countBy`, by the values of a field (value-format.ts), in a step or in a query. Any thread. */
-import { EnvelopeError } from "../core/errors.ts";
-import { willCopy } from "../core/read-meter.ts";
-import type { Field } from "./definition.ts";
-import type { Document } from "./json-document.ts";
-import type { Group } from "./query-types.ts";
-import { OBJECT } from "./value-format.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { willCopy } from "../../../core/read-meter.ts";
+import type { Field } from "../../../indexing/definition.ts";
+import type { Document } from "../../../indexing/json-document.ts";
+import type { Group } from "../../../indexing/query-types.ts";
+import { OBJECT } from "../../../indexing/value-format.ts";
 
 const GROUPS_MAX = 10_000;
 /** The values of all groups together. */

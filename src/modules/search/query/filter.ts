@@ -1,9 +1,9 @@
 /** Applies the filter and the order of a query to a document. Any thread. */
-import { unreachable } from "../core/assert.ts";
-import { type Field, hasWords } from "./definition.ts";
-import type { Document } from "./json-document.ts";
-import type { Filter, OrderField, Within } from "./query-types.ts";
-import { cutValue, type Interval, isWithin, unionOf } from "./value-format.ts";
+import { unreachable } from "../../../core/assert.ts";
+import { type Field, hasWords } from "../../../indexing/definition.ts";
+import type { Document } from "../../../indexing/json-document.ts";
+import type { Filter, OrderField, Within } from "../../../indexing/query-types.ts";
+import { cutValue, type Interval, isWithin, unionOf } from "../../../indexing/value-format.ts";
 
 export const EVERYTHING: Filter = { kind: "all", of: [] };
 
