@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { outdatedCopies } from "../packaging/version.ts";
-import { rowsIn, sectionOf } from "./docs/pages.ts";
+import { codeIn, rowsIn, sectionOf } from "./docs/pages.ts";
 import { PLANTED_REPAIR_BUGS } from "./shard/repair/repair-planted-bugs.ts";
 import { PLANTED_ENGINE_BUGS } from "./sim/planted/engine-planted-bugs.ts";
 import { PLANTED_BUGS } from "./sim/planted/planted-bugs.ts";
@@ -31,106 +31,87 @@ const ENV_INTERFACES = [
 ];
 
 /**
- * folder or root file → what it may import besides itself. `env-interfaces` means the files above, `env` all of it.
- * docs/internals/architecture.md has the same table.
+ * A folder or root file → what it may import besides itself. `env-interfaces` means the files above, `env` all of it.
+ * Each tool has its own row.
  */
-const ARROWS: Record<string, readonly string[]> = {
-  core: [],
-  env: ["core"],
-  indexing: ["core"],
-  record: ["indexing", "core"],
-  keys: ["record", "core"],
-  log: ["record", "core", "env-interfaces"],
-  storage: ["record", "log", "bridge", "core", "env-interfaces"],
-  raft: ["core"],
-  schema: ["core"],
-  proofs: [],
-  bridge: ["indexing", "record", "core"],
-  shard: ["indexing", "keys", "bridge", "record", "log", "storage", "core", "env-interfaces"],
-  wire: ["record", "core"],
-  cluster: ["schema", "indexing", "proofs", "keys", "raft", "bridge", "wire", "record", "core", "env-interfaces"],
+const ARROWS = listsOf({
+  core: "",
+  env: "core",
+  indexing: "core",
+  record: "indexing core",
+  keys: "record core",
+  // The engine imports only core, env and record.
+  engine: "record core env-interfaces",
+  raft: "core",
+  "json-schema": "core",
+  proofs: "",
+  bridge: "engine/memtable indexing record core",
+  shard: "indexing keys bridge record engine core env-interfaces",
+  wire: "record core",
+  // Of the engine, the cluster imports only the memtable.
+  cluster: "engine/memtable json-schema indexing proofs keys raft bridge wire record core env-interfaces",
   // The coordinator's own signature speaks of commands and results; ports and timers come from the environment.
-  server: ["schema", "indexing", "proofs", "cluster", "keys", "wire", "core", "record", "env-interfaces"],
+  server: "json-schema indexing proofs cluster keys wire core record env-interfaces",
   // Each layer of a module has the arrows of its layer in the core: see MODULE_LAYERS.
-  modules: ["shard", "cluster", "server"],
-  client: ["proofs", "wire", "core"],
-  "verify.ts": ["proofs"],
-  "client.ts": ["client"],
-  sim: [
-    "keys",
-    "indexing",
-    "proofs",
-    "core",
-    "env",
-    "record",
-    "log",
-    "storage",
-    "raft",
-    "bridge",
-    "shard",
-    "wire",
-    "cluster",
-    "server",
-    "client",
-    "node",
-  ],
+  modules: "shard cluster server",
+  client: "proofs wire core",
+  "verify.ts": "proofs",
+  "client.ts": "client",
+  sim: "keys indexing proofs core env record engine raft bridge shard wire cluster server client node",
   // The tools that look at files know every format on disk, and nothing that runs.
-  tools: ["indexing", "core", "record", "log", "storage", "cluster", "env-interfaces"],
-  salvage: [
-    "indexing",
-    "core",
-    "env",
-    "record",
-    "keys",
-    "log",
-    "storage",
-    "bridge",
-    "shard",
-    "cluster",
-    "server",
-    "node",
-    "tools",
-  ],
-  overview: ["core"],
-  console: ["proofs", "overview", "core", "cli-replies"],
-  backup: ["record", "core", "env"],
-  cli: [
-    "indexing",
-    "backup",
-    "proofs",
-    "overview",
-    "client",
-    "embedded",
-    "sim",
-    "node",
-    "tools",
-    "salvage",
-    "wire",
-    "record",
-    "core",
-    "env",
-  ],
+  "tools/verify": "indexing core record engine cluster env-interfaces",
+  "tools/salvage": "indexing core env record keys engine bridge shard cluster server node tools/verify",
+  "tools/diagnostics": "core",
+  "tools/backup": "record core env",
+  console: "proofs tools/diagnostics core cli-replies",
+  cli: "indexing proofs client embedded sim node tools wire record core env",
   // The composition of a node, and its settings.
-  node: [
-    "indexing",
-    "core",
-    "env",
-    "record",
-    "log",
-    "storage",
-    "raft",
-    "bridge",
-    "shard",
-    "wire",
-    "cluster",
-    "server",
-    "overview",
-  ],
-  embedded: ["indexing", "core", "env", "record", "wire", "cluster", "server", "client", "node", "backup"],
-  "embedded.ts": ["embedded", "salvage", "client.ts", "env"],
-  "main.ts": ["cli"],
-  workers: ["core", "env", "bridge", "shard", "storage", "sim", "node"],
-};
+  node: "indexing core env record engine raft bridge shard wire cluster server",
+  embedded: "indexing core env record wire cluster server client node tools/backup",
+  "embedded.ts": "embedded tools/salvage client.ts env",
+  "main.ts": "cli",
+  workers: "core env bridge shard engine sim node",
+});
+
+/**
+ * A folder → its subfolders, from the lowest layer to the highest. Each may import only the siblings before it. Files
+ * that lie directly in a folder hold its shared types, or connect its parts.
+ */
+const SUBFOLDERS = listsOf({
+  cli: "resp export security load cluster ledger bench terminal backup sim tune import prompt",
+  "cli/import": "sources",
+  client: "transport integrity collections find growth past schemas transaction",
+  cluster: `link api catalog members peers locks writes catch-up key-use reads group routing commit changes
+    waits moments interactive growth health compare`,
+  console: "parts pages",
+  core: "text bytes reports settings",
+  engine: "wal memtable value-log sstable lsm",
+  "engine/lsm": "cursors compaction",
+  "engine/wal": "segments recovery",
+  env: "threads encryption disk network",
+  keys: "strings collections json",
+  "keys/collections": "field-expiry sorted-sets streams",
+  modules: "search scripts integrity schemas quorum cache",
+  "modules/cache": "shard node",
+  "modules/integrity": "shard node ports",
+  "modules/quorum": "node",
+  "modules/schemas": "ports",
+  "modules/scripts": "lua ports",
+  "modules/scripts/lua": "library",
+  "modules/search": "query vectors shard ports",
+  record: "collections rdb ledger strings system",
+  server: "port access monitor messages command-api scan admin commands connection binary http resp grpc",
+  "server/commands": "connection admin keys strings",
+  "server/http": "login calls routes",
+  shard: "store maintenance past changes repair reads apply",
+  sim: "world changes bank checks engine clients collections faults",
+  tools: "diagnostics backup verify salvage",
+  "tools/backup": "locations",
+});
+
+function listsOf(table: Record<string, string>): Record<string, string[]> {
+  return Object.fromEntries(Object.entries(table).map(([name, words]) => [name, words.match(/\S+/g) ?? []]));
+}
 
 /** The first name in the folder of a module → the part of the core that it extends. Any other name is a library. */
 const MODULE_LAYERS: Record<string, string> = { shard: "shard", node: "cluster", ports: "server" };
@@ -226,8 +207,9 @@ function resolveFrom(path: string, target: string): string {
 
 /** `src/raft/x.ts` → `raft`, `src/main.ts` → `main.ts`, `workers/x.ts` → `workers`. */
 function partOf(path: string): string {
-  const [top = "", second = ""] = path.split("/");
-  return top === "src" ? second : top;
+  const [top = "", second = "", third = ""] = path.split("/");
+  if (top !== "src") return top;
+  return second === "tools" ? `tools/${third}` : second;
 }
 
 /** `src/modules/search/shard.ts` and `src/modules/search/shard/x.ts` → `shard`. */
@@ -241,7 +223,7 @@ function moduleOf(path: string): string | undefined {
 
 function arrowsInModule(path: string): readonly string[] {
   const part = MODULE_LAYERS[layerOf(path)];
-  return part === undefined ? ["core"] : [part, ...(ARROWS[part] ?? [])];
+  return part === undefined ? ["core", "indexing"] : [part, ...(ARROWS[part] ?? [])];
 }
 
 const importsOfModules = production.flatMap((path) =>
@@ -279,25 +261,25 @@ test("imports follow the arrows of the layout and no others", () => {
       if (to === from || to === "modules" || target.endsWith(".json") || BUILT.test(target)) continue;
       const viaInterface = allowed?.includes("env-interfaces") === true && ENV_INTERFACES.includes(target);
       const isReplyCode = allowed?.includes("cli-replies") === true && CLI_REPLIES.includes(target);
-      if (!viaInterface && !isReplyCode && allowed?.includes(to) !== true) strays.push(`${path} imports ${target}`);
+      const hasArrow = allowed?.some((part) => `${target}/`.startsWith(`src/${part}/`));
+      if (!viaInterface && !isReplyCode && !hasArrow) strays.push(`${path} imports ${target}`);
     }
   }
   expect(strays).toEqual([]);
 });
 
-test("the page about the architecture has the same arrows", () => {
-  const documented = rowsIn(sectionOf(ARCHITECTURE, "Folders")).map(([folder = "", , targets = ""]) => {
-    return [folder.replaceAll("`", ""), targets.split(", ").filter((target) => target !== "")];
-  });
-  expect(Object.fromEntries(documented)).toEqual(ARROWS);
+test("src has at most 22 folders, and the page about the architecture lists them", () => {
+  const folders = readdirSync(join(ROOT, "src")).filter((name) => !name.includes("."));
+  const documented = rowsIn(sectionOf(ARCHITECTURE, "Folders")).flatMap(([names = ""]) => codeIn(names));
+  expect(documented.sort()).toEqual(folders.sort());
+  expect(folders.length).toBeLessThanOrEqual(22);
 });
 
-/** The subfolders of src, the lower ones of each folder first, as the page about the architecture lists them. */
-const subfolders = rowsIn(sectionOf(ARCHITECTURE, "Subfolders")).map(
-  ([folder = ""]) => `src/${folder.replaceAll("`", "")}`,
+const subfolders = Object.entries(SUBFOLDERS).flatMap(([folder, names]) =>
+  names.map((name) => `src/${folder}/${name}`),
 );
 
-test("the page about the architecture lists every subfolder", () => {
+test("every subfolder has a place in the order of its siblings", () => {
   const present = new Set(production.map(dirname).filter((folder) => folder.split("/").length > 2));
   for (const folder of present) if (folder.split("/").length > 3) present.add(dirname(folder));
   expect(subfolders.toSorted()).toEqual([...present].sort());

@@ -9,7 +9,7 @@
  *
  * Here are the frequent messages; the others follow from the tables in shard-messages.ts. Byte fields of a decoded
  * message are views of the reader's bytes. The long fields of `append` and `values` come last, after all their lengths,
- * so that they can be *attached* to the message (ring.ts) instead of being copied into its writer.
+ * so that they can be *attached* to the message (ring-buffer.ts) instead of being copied into its writer.
  */
 import type { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";

@@ -11,8 +11,9 @@ import type { CollectionType } from "../core/key-types.ts";
 import { compareStamps, type Stamp } from "../core/stamp.ts";
 
 /**
- * A `pointer` occurs only in tables: its value is the place of the real value (engine/value-log/value-pointer-format.ts).
- * The value of a collection is its head (collections/head-format.ts). Tables use bits 2 to 4 for their own flags.
+ * A `pointer` occurs only in tables: its value is the place of the real value
+ * (engine/value-log/value-pointer-format.ts). The value of a collection is its head (collections/head-format.ts).
+ * Tables use bits 2 to 4 for their own flags.
  */
 const COLLECTION_KINDS = { hash: 0x21, list: 0x41, set: 0x61, zset: 0x81, stream: 0xa1 } as const;
 export const VersionKind = { value: 1, tombstone: 2, pointer: 3, ...COLLECTION_KINDS } as const;

@@ -1,8 +1,8 @@
 /**
  * Opens the log after a shard's tables. If the log is damaged and no other member has its content, the start is
  * refused. Otherwise the shard continues with the entries before the damage, or, if these end before the tables do,
- * with a new log after the tables. It is not a full member until the loss has been replaced (engine/wal/recovery/log-loss.ts).
- * Shard thread.
+ * with a new log after the tables. It is not a full member until the loss has been replaced
+ * (engine/wal/recovery/log-loss.ts). Shard thread.
  */
 import { EnvelopeError } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";

@@ -76,10 +76,10 @@ test("source files that the pages name are there", () => {
   expect(missing).toEqual([]);
 });
 
-test("files that the page about the architecture names are there", () => {
+test.each(["architecture", "code-map", "modules"])("the files that %s.md names exist", (page) => {
   const missing: string[] = [];
   let folder = "";
-  for (const name of codeIn(textOf("docs/internals/architecture.md")).filter((code) => /^[\w/-]+\.ts$/.test(code))) {
+  for (const name of codeIn(textOf(`docs/internals/${page}.md`)).filter((code) => /^[\w/-]+\.ts$/.test(code))) {
     // A name alone lies beside the file named before it.
     const path = name.includes("/") ? name : join(folder, name);
     folder = dirname(path);

@@ -461,5 +461,5 @@ test("a program that serves no port loads none of their code", () => {
   const unwanted =
     /\/src\/(modules\/(scripts\/(lua|ports)|\w+\/ports\/(resp|rest|grpc)\.ts)|server\/(resp|http|commands)\/)|open-socket|body-compression|node_modules\/(?!@msgpack)/;
   expect(loaded.filter((path) => unwanted.test(path))).toEqual([]);
-  expect(loaded.filter((path) => /\/src\/schema\/|login-guard|searchable-table/.test(path))).toEqual([]);
+  expect(loaded.filter((path) => /\/src\/json-schema\/|login-guard|searchable-table/.test(path))).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /**
- * Relates the record of a clean close (engine/wal/hard-state-format.ts) to the files of a shard. Every start of every release
- * begins a new manifest before it changes tables or appends to the log. So the record describes the shard until a newer
- * manifest exists, and a start need not erase it. Any thread.
+ * Relates the record of a clean close (engine/wal/hard-state-format.ts) to the files of a shard. Every start of every
+ * release begins a new manifest before it changes tables or appends to the log. So the record describes the shard until
+ * a newer manifest exists, and a start need not erase it. Any thread.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";

@@ -1,5 +1,5 @@
 /**
- * The tables of one shard: look-ups, iteration, flushes and compactions. All changes to the set of tables use
+ * The LSM tree of one shard: look-ups, iteration, flushes and compactions. All changes to the set of tables use
  * `#publish`: it opens the new tables (which proves that they can be read), makes the edit durable, and then replaces
  * the layout. Cursors and jobs continue with the layout with which they began.
  *

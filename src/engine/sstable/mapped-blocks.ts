@@ -1,8 +1,8 @@
 /**
- * The blocks of a table through a mapping, which the first read creates. A block's checksum is verified at its first
- * read, and the result is remembered (unless `checks` requires otherwise). An uncompressed block is read in the
- * mapping; a compressed one is unpacked into its own memory and cached. The kernel reads ahead, as a scan advises it
- * to. One thread.
+ * The blocks of an SSTable through a mapping, which the first read creates (`Bun.mmap` in env/disk/real-disk.ts). A
+ * block's checksum is verified at its first read, and the result is remembered (unless `checks` requires otherwise). An
+ * uncompressed block is read in the mapping; a compressed one is unpacked into its own memory and cached. The kernel
+ * reads ahead, as a scan advises it to. One thread.
  */
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { corruption } from "../../core/errors.ts";

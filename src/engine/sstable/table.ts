@@ -1,5 +1,5 @@
 /**
- * An open table: footer and header region are in memory; blocks are read through a mapping (mapped-blocks.ts) or
+ * An open SSTable: footer and header region are in memory; blocks are read through a mapping (mapped-blocks.ts) or
  * directly (direct-blocks.ts).
  *
  * Opening a table reads its header region and footer with ordinary reads, so that unreadable media is an error instead

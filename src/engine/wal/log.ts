@@ -1,7 +1,7 @@
 /**
- * The log of a shard: Raft's log, the write-ahead log and the data file of large values in one.
+ * The log of a shard: Raft's log, the write-ahead log (WAL) and the data file of large values in one.
  *
- *   stage    entries are copied into the group being gathered
+ *   stage    entries are appended to the group being gathered
  *   write    the group is written with one call and its sync begins; `synced` is called in order
  *   read     old entries, verified by their checksums
  *   release  segments that are not needed any more are deleted in the background

@@ -72,7 +72,7 @@ export const PLANTED_GROWTH_BUGS = {
   ),
   "SCAN continues across the switch": bug(
     100,
-    "server/command/scan-cursors",
+    "server/command-api/scan-cursors",
     "moves !== moveCount % MOVES_RANGE",
     "false",
   ),
