@@ -5,6 +5,7 @@ const SCALE = process.env["EDB_SCALE"] ?? "small";
 if (SCALE !== "small" && SCALE !== "full") throw new Error(`EDB_SCALE must be "small" or "full", not "${SCALE}"`);
 
 export const IS_FULL_SCALE: boolean = SCALE === "full";
+export const IS_ENDURANCE: boolean = process.env["EDB_ENDURANCE"] === "1";
 
 /** The number of seeds, inputs or rounds of a random test: a twentieth of `fullCount` at the small scale. */
 export function scaled(fullCount: number): number {
@@ -13,7 +14,12 @@ export function scaled(fullCount: number): number {
 
 /** The length of a load that is many times what its test needs: a fifth, unless `EDB_ENDURANCE` is 1, as at night. */
 export function endurance(fullCount: number): number {
-  return process.env["EDB_ENDURANCE"] === "1" ? fullCount : Math.ceil(fullCount / 5);
+  return IS_ENDURANCE ? fullCount : Math.ceil(fullCount / 5);
+}
+
+/** Costly rows of a matrix, which only the nightly run adds to the others. */
+export function nightly<Row>(...rows: Row[]): Row[] {
+  return IS_ENDURANCE ? rows : [];
 }
 
 /** `scaled` for costly seeds or rounds, of which the full scale runs only what `endurance` gives. */
