@@ -5,7 +5,7 @@
  *                             as JavaScript, the declarations, the web console, and the threads of bundled applications
  *   console   lib/console.json the web console alone
  *   kernel    src/modules/search/vectors/kernel.json, committed too: the WebAssembly that measures the distances of vectors
- *   program   dist/envelopedb the program with everything inside
+ *   program   dist/envelopedb the program with everything inside; with --native, dist/envelopedb-native in machine code
  *   client    dist/client/    the package @envelopedb/client, with its tarball in dist/: the client and the verifier alone
  *
  * Committed files contain no code of other packages. The program does, and has the licences beside it.
@@ -17,9 +17,22 @@ import { dts } from "rollup-plugin-dts";
 import manifest from "../package.json" with { type: "json" };
 import * as embedded from "../src/embedded.ts";
 import { licencesOf, packagesIn } from "./licences.ts";
+import { NATIVE_BUN_VERSION, runNativeCompiler } from "./native-compiler.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const NODE_THREADS = ["shard", "compactor", "graphs"];
+const PROGRAM_THREADS = [...NODE_THREADS, "sim"];
+
+/** The options that both executables share. */
+const EXECUTABLE = {
+  target: "bun",
+  // The debugger that ink loads on request needs a package that is not installed.
+  files: { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" },
+  // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
+  compile: { autoloadBunfig: false, autoloadDotenv: true },
+  // This leaves out the development build of React.
+  define: { "process.env.NODE_ENV": '"production"' },
+} as const;
 
 /** src/env/threads/thread-file.ts replaces the call by the UMD build of the library. */
 const INSTALLED_MSGPACK = `
@@ -151,26 +164,55 @@ async function buildKernel(out: string): Promise<void> {
   writeFileSync(out, `${JSON.stringify({ base64: Buffer.from(binary).toString("base64") }, null, 2)}\n`);
 }
 
-async function buildProgram(): Promise<void> {
+async function buildProgram(flags: readonly string[]): Promise<void> {
+  const unknown = flags.find((flag) => flag !== "--native");
+  if (unknown?.startsWith("--target")) fail("The build cannot target another platform. Run it on that platform.");
+  if (unknown !== undefined) fail(`The build has no option ${unknown}. Usage: bun run build [--native]`);
+  const isNative = flags.length > 0;
+  if (isNative && Bun.version !== NATIVE_BUN_VERSION) {
+    const advice = `Check the registry, or run this build with Bun ${NATIVE_BUN_VERSION}.`;
+    const failure = `Bun ${NATIVE_BUN_VERSION} for this platform could not be installed from the npm registry. ${advice}`;
+    process.exit(runNativeCompiler(process.argv.slice(1)) ?? fail(failure));
+  }
+  const outfile = join(ROOT, isNative ? "dist/envelopedb-native" : "dist/envelopedb");
+  const parts = await (isNative ? compileMachineCode(outfile) : compileBytecode(outfile));
+  writeFileSync(`${outfile}.LICENSES`, licencesOf(parts));
+  process.stdout.write(`${outfile}\n`);
+}
+
+async function compileBytecode(outfile: string): Promise<Bun.BuildOutput[]> {
   const parts: Bun.BuildOutput[] = [];
-  for (const name of [...NODE_THREADS, "sim"]) {
+  for (const name of PROGRAM_THREADS) {
     const naming = `${name}.thread.js`;
     parts.push(
       await bundle(`workers/${name}.worker.ts`, { target: "bun", outdir: join(ROOT, "dist/threads"), naming }),
     );
   }
-  // The debugger that ink loads on request needs a package that is not installed.
-  const files = { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" };
-  const outfile = join(ROOT, "dist/envelopedb");
-  // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
-  const compile = { outfile, autoloadBunfig: false };
+  const compile = { ...EXECUTABLE.compile, outfile };
   // With chunks of bytecode, a subcommand loads only its own code and parses none.
   const quick = { splitting: true, bytecode: true, minify: true };
-  // This leaves out the development build of React.
-  const define = { "process.env.NODE_ENV": '"production"' };
-  parts.push(await bundle("src/main.ts", { target: "bun", compile, files, define, plugins: [THREAD_FILES], ...quick }));
-  writeFileSync(`${outfile}.LICENSES`, licencesOf(parts));
-  process.stdout.write(`${outfile}\n`);
+  return [...parts, await bundle("src/main.ts", { ...EXECUTABLE, compile, plugins: [THREAD_FILES], ...quick })];
+}
+
+/** The threads are further entry points, which share the machine code. So their bundles are left empty. */
+async function compileMachineCode(outfile: string): Promise<Bun.BuildOutput[]> {
+  process.stderr.write("Compiling to machine code takes a few minutes.\n");
+  const entries = ["src/main.ts", ...PROGRAM_THREADS.map((name) => `workers/${name}.worker.ts`)];
+  const bundles = [...NODE_THREADS.map((name) => `lib/threads/${name}.thread.js`), "dist/threads/sim.thread.js"];
+  const files = {
+    ...EXECUTABLE.files,
+    ...Object.fromEntries(bundles.map((path) => [join(ROOT, path), ""])),
+    [Bun.resolveSync("./src/core/native-build.ts", ROOT)]: "export const IS_NATIVE: boolean = true;",
+  };
+  // Code from strings would be interpreted. Where it is forbidden, zod uses its compiled validators instead.
+  const compile = { ...EXECUTABLE.compile, outfile, aot: true, disallowCodeGenerationFromStrings: true };
+  const entrypoints = entries.map((entry) => join(ROOT, entry));
+  return [await Bun.build({ ...EXECUTABLE, entrypoints, root: ROOT, files, compile, format: "esm", metafile: true })];
+}
+
+function fail(message: string): never {
+  process.stderr.write(`${message}\n`);
+  process.exit(1);
 }
 
 /** Copies the files from lib/, so that both packages have the same client. */
@@ -204,7 +246,7 @@ const BUILDS: Readonly<Record<string, () => Promise<void>>> = {
   lib: () => buildLib(process.argv[3] ?? join(ROOT, "lib")),
   console: () => buildConsole(join(ROOT, "lib")),
   kernel: () => buildKernel(process.argv[3] ?? join(ROOT, "src/modules/search/vectors/kernel.json")),
-  program: buildProgram,
+  program: () => buildProgram(process.argv.slice(3)),
   client: buildClient,
 };
 

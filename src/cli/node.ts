@@ -5,6 +5,7 @@
  * stops when its standard input closes, and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
 import { showCount } from "../core/text/quantities.ts";
+import { IS_NATIVE } from "../core/native-build.ts";
 import { writeSync } from "node:fs";
 import type { Logger } from "../env/environment.ts";
 import { holdProcess } from "../env/disk/hold-process.ts";
@@ -131,7 +132,7 @@ async function startWarm(
   // Test runners set this variable. Their nodes serve few requests, so an early start matters more. A bundler would
   // replace `process.env.NODE_ENV` by its value at the time of the build.
   const { NODE_ENV } = process.env;
-  const warmsUp = settings.warmUp ?? NODE_ENV !== "test";
+  const warmsUp = settings.warmUp ?? (!IS_NATIVE && NODE_ENV !== "test");
   return await startNode(settings, environment, warmsUp ? { prepare } : {}).finally(endSpareThreads);
 }
 

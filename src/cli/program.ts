@@ -32,6 +32,7 @@ import { addTerminalViews } from "./terminal/commands.ts";
 import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
+import { IS_NATIVE } from "../core/native-build.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
 import type { ClusterOptions } from "./cluster/cluster.ts";
 import type { ClusterSimOptions, EngineSimOptions } from "./sim/sim.ts";
@@ -122,7 +123,8 @@ function failure(cause: unknown): number {
   return cause.code === "CONFIG" || cause.code === "INVALID_ARGUMENT" ? EXIT_USAGE : EXIT_FAILED;
 }
 
-type NodeFlags = Record<string, string> & Partial<LocalMember> & { exitWithParent?: true; lead?: true; config?: string };
+type NodeFlags = Record<string, string> &
+  Partial<LocalMember> & { exitWithParent?: true; lead?: true; config?: string };
 
 function addNode(parent: Command): void {
   const command = parent.command("node").description("run one node in this process");
@@ -355,6 +357,6 @@ function addVersion(parent: Command): void {
     .command("version")
     .description("print the version")
     .action(() => {
-      process.stdout.write(`envelopedb ${manifest.version} (bun ${Bun.version})\n`);
+      process.stdout.write(`envelopedb ${manifest.version} (bun ${Bun.version}${IS_NATIVE ? ", native" : ""})\n`);
     });
 }

@@ -5,8 +5,11 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+import { NATIVE_BUN_VERSION } from "../../packaging/native-compiler.ts";
 import { connect } from "../../src/client.ts";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
+import { SOURCE } from "../program.ts";
 import { expectExamplesToRun } from "./examples.ts";
 import { expectCommandsToWork } from "./features.ts";
 import { link, removeProjects, ROOT, run, succeed, temporaryProject } from "./installed-project.ts";
@@ -14,6 +17,7 @@ import { link, removeProjects, ROOT, run, succeed, temporaryProject } from "./in
 const ENVIRONMENT = { ...process.env, ENVELOPEDB_ELECTION_MS: "1500" };
 const GIVEN = process.env["EDB_PROGRAM"];
 const BUILT = resolve(ROOT, GIVEN || "dist/envelopedb");
+const IS_NATIVE = BUILT.endsWith("-native");
 const running = [];
 let folder;
 
@@ -51,6 +55,7 @@ test("a node has shards, compactors and graphs of vectors on threads of their ow
   const node = start(["node", "--data", "one", ...addresses, "--shards", "2", "--workers", "2", "--compactors", "1"]);
   await follow(node.stdout).until(/ready on /);
   expect(ask(base, "SET a 1")).toBe("OK");
+  expect(ask(base, "INFO server")).toContain(`envelopedb_native:${Number(IS_NATIVE)}`);
   expect(ask(base, "FLUSH")).toBe("OK");
   expect(ask(base, "GET a")).toBe("1");
   const call = { method: "POST", headers: { "content-type": "application/json" }, body: '{"bucket":"0","key":"YQ=="}' };
@@ -90,9 +95,19 @@ test("it has the libraries of all commands, and their licences are beside it", a
     expect(licences).toContain(`\n${name} `);
 });
 
-test("simulations run on threads too", () => {
-  const { code, out } = run(["./envelopedb", "sim", "cluster", "--seeds", "2", "--parallel"], folder);
-  expect({ code, out }).toMatchObject({ code: 0 });
+test("`version` says whether it is native, and --version prints the number alone", () => {
+  const { version } = manifest;
+  const runtime = IS_NATIVE ? `${NATIVE_BUN_VERSION}, native` : Bun.version;
+  expect(succeed(["./envelopedb", "version"], folder)).toBe(`envelopedb ${version} (bun ${runtime})\n`);
+  expect(succeed(["./envelopedb", "--version"], folder)).toBe(`${version}\n`);
+});
+
+test("simulations run on threads too, and machine code has the results of the source", () => {
+  const summaryOf = (program) =>
+    succeed([...program, "sim", "cluster", "--seeds", "2", "--parallel", "2"], folder).replace(/\d+\.\d /g, "");
+  const summary = summaryOf(["./envelopedb"]);
+  expect(summary).toContain(" 0 failures");
+  if (IS_NATIVE) expect(summary).toBe(summaryOf(SOURCE));
 });
 
 test("it runs no preload of a bunfig.toml in the current directory, and reads .env there", () => {

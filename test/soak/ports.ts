@@ -6,7 +6,7 @@ import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { connect, type Database, text } from "../../src/client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { ERRORS, type ErrorCode } from "../../src/core/errors.ts";
-import { MAIN } from "../process/test-cluster.ts";
+import { PROGRAM } from "../program.ts";
 import { Refusal, type Run } from "./run.ts";
 
 /** Longer than `requestTimeoutMs`, so that the node's own answer to a timeout is seen. */
@@ -119,7 +119,7 @@ export function anyPortStore(run: Run, bucket: string): Store {
 
 /** Runs a subcommand of this checkout, and returns its output. It throws unless the exit code is 0. */
 export async function tool(...args: string[]): Promise<string> {
-  const child = Bun.spawn([process.execPath, MAIN, ...args], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  const child = Bun.spawn([...PROGRAM, ...args], { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [out, err, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
   if (code !== 0) throw new Error(`envelopedb ${args.join(" ")} exited with ${code}:\n${out}${err}`);
   return out;

@@ -103,7 +103,7 @@ export const SETTINGS = {
   workers: { type: count(0, 256).optional(), topic: "machine", live: null, option: "open",
     help: "threads that host shards; 0: on the main thread (default: shards, but below the cores; at least 1)" },
   warmUp: { type: flag.optional(), topic: "machine", live: null, option: null,
-    help: "compile the hot paths before serving (default: true, unless NODE_ENV is test)" },
+    help: "compile the hot paths before serving (default: true, unless native or NODE_ENV is test)" },
   compactors: { type: count(0, 64).optional(), topic: "machine", live: null, option: "open",
     help: "threads that flush and compact; 0: the shards' threads do (default: none on two cores, else a quarter " +
       "of them, 1 to 4)" },

@@ -2,9 +2,10 @@
  * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its bytecode or
  * its source file. A bundler follows imports but not the file names of threads. So a bundled application contains each
  * thread as a text from lib/threads; a separate file would make `bun build --outfile` fail. The single program contains
- * each as a file.
+ * each as a file, and the native one as an entry point.
  */
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
+import { IS_NATIVE } from "../../core/native-build.ts";
 import { packageDirectory, precompiledFile } from "../precompiled.ts";
 
 type ThreadName = "shard" | "compactor" | "graphs" | "sim";
@@ -14,6 +15,7 @@ const blobs = new Map<ThreadName, URL>();
 
 /** `asset` is an import of the built file. Throws CONFIG in a bundle that was made without the asset. */
 export async function threadFile(name: ThreadName, asset: () => Promise<{ readonly default: string }>): Promise<URL> {
+  if (IS_NATIVE) return new URL(`../../../workers/${name}.worker.ts`, import.meta.url);
   const root = packageDirectory();
   if (root !== null) {
     const bundle = name === "sim" ? null : precompiledFile(name);

@@ -3,6 +3,7 @@
  * connect. So keys are only estimated unless the request names the section keyspace, and the section shards appears
  * only if it is named.
  */
+import { IS_NATIVE } from "../../../core/native-build.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { MemoryFigures } from "../../../core/reports/node-figures.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
@@ -94,6 +95,7 @@ function serverFields(port: CommandPort, { isClusterClient }: ReportingClient): 
     ["server_name", "envelopedb"],
     ["envelopedb_version", port.settings.version],
     ["bun_version", Bun.version],
+    ["envelopedb_native", IS_NATIVE ? 1 : 0],
     ["os", `${process.platform} ${process.arch}`],
     ["arch_bits", 64],
     ["process_id", process.pid],
