@@ -1,6 +1,6 @@
 /**
  * Reads of the past (read type 20), and the pages that answer them in a result of the kind `bytes`.
- * docs/internals/peer-protocol.md lists the fields. Any thread.
+ * Any thread.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import {
