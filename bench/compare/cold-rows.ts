@@ -1,6 +1,13 @@
 /** The rows of servers that have just started. Every round has a new process, whose code is not compiled yet. */
 import { untilIdle } from "../support/processes.ts";
-import { type Server, startClusterCommand, startFloor, startNodes } from "../support/servers.ts";
+import {
+  type Server,
+  startClusterCommand,
+  startEtcd,
+  startFloor,
+  startNodes,
+  startReplicatedValkey,
+} from "../support/servers.ts";
 import { takeTurns } from "../support/turns.ts";
 import {
   Contestant,
@@ -40,38 +47,34 @@ const FIRST: Suite = {
   },
 };
 
-/** Both rows share the rounds of the cluster. One compares it with single servers, and the other with the floor. */
-const FIRST_OF_CLUSTER: Suite<Row & { readonly isBesideFloor: boolean }> = {
-  rows: [
-    { name: "first-sets-cluster", work: "the same of `bun run cluster`", unit: "/s", goal: 0.6, isBesideFloor: false },
-    { name: "floor-first", work: "the same, beside three bare processes", unit: "/s", goal: 0.8, isBesideFloor: true },
-  ],
-  async *run(selected, plan) {
-    const singles = selected.some(({ isBesideFloor }) => !isBesideFloor) ? respPeers(plan, true) : [];
-    const floor = selected.some(({ isBesideFloor }) => isBesideFloor) ? floorPeers(plan) : [];
-    const { names, samples } = await firstSets([startClusterAtLeader, ...singles, ...floor], plan);
-    for (const row of selected) {
-      const isKept = (_: unknown, i: number): boolean => i === 0 || i > singles.length === row.isBesideFloor;
-      yield resultOf(row, names.filter(isKept), samples.filter(isKept));
-    }
-  },
-};
+/** The peers of a cluster, by their names in `--peers`. */
+const CLUSTER_PEERS = { "valkey-replicas": startReplicatedValkey, etcd: () => startEtcd(3), floor: startFloor };
 
-/** Its processes last for all rounds. It stands here as the counterpart of `floor-first`. */
-const WARM_CLUSTER: Suite = {
-  rows: [{ name: "floor-warm", work: `the same after ${WARM_SECONDS} s of load`, unit: "/s", goal: 0.8 }],
-  async *run([row], plan) {
-    using started = new DisposableStack();
-    const all: Contestant[] = [];
-    for (const start of [startClusterAtLeader, ...floorPeers(plan)])
-      all.push(started.use(new Contestant(await start(), USUAL, plan)));
-    // The floor has little code to compile.
-    for (const [i, one] of all.entries())
-      await one.run({ ...SETS, seconds: (i === 0 ? WARM_SECONDS : 2) * plan.seconds });
-    const samples = await takeTurns(all, plan.rounds, (one) => one.run({ ...SETS, seconds: plan.seconds }));
-    yield resultOf(row!, namesOf(all), samples);
+interface ClusterRow extends Row {
+  readonly peers: readonly (keyof typeof CLUSTER_PEERS)[];
+}
+
+const FIRST_OF_CLUSTER = clusterSuite(firstSets, [
+  {
+    name: "first-sets-cluster",
+    work: "the first 20,000 SETs of `bun run cluster`",
+    unit: "/s",
+    goal: 1,
+    peers: ["valkey-replicas"],
   },
-};
+  { name: "floor-first", work: "the first 20,000 SETs of `bun run cluster`", unit: "/s", goal: 0.8, peers: ["floor"] },
+]);
+
+const WARM_CLUSTER = clusterSuite(warmSets, [
+  {
+    name: "warm-sets-cluster",
+    work: `the same after ${WARM_SECONDS} s of load`,
+    unit: "/s",
+    goal: 1,
+    peers: ["valkey-replicas", "etcd"],
+  },
+  { name: "floor-warm", work: `the same after ${WARM_SECONDS} s of load`, unit: "/s", goal: 0.8, peers: ["floor"] },
+]);
 
 const YOUNG: Suite<ServerRow> = {
   rows: [youngRow("set", 1, 1.2), youngRow("set", 16, 1.6), youngRow("get", 1, 1), youngRow("get", 16, 1.1)],
@@ -93,7 +96,10 @@ const YOUNG: Suite<ServerRow> = {
 const RESTARTED: Suite<ServerRow> = {
   rows: [1, 16].map((depth) => ({
     name: `restart-get-${depth}`,
-    work: `GET of 10 M keys, ${depth} deep, the first ${RESTARTED_SECONDS} s after a restart`,
+    work:
+      depth > 1
+        ? `the same, ${depth} deep`
+        : `GET of 10 M keys, 1 deep, the first ${RESTARTED_SECONDS} s after a restart`,
     unit: "/s",
     goal: 0.6,
     traffic: { mix: "get", clients: 50, depth },
@@ -132,7 +138,7 @@ async function readFiles(directory: string): Promise<void> {
 }
 
 function youngRow(mix: "set" | "get", depth: number, goal: number): ServerRow {
-  const work = `${MIXES[mix].text}, ${depth} deep, after ${YOUNG_SECONDS} s of load`;
+  const work = depth > 1 ? `the same, ${depth} deep` : `${MIXES[mix].text}, 1 deep, after ${YOUNG_SECONDS} s of load`;
   return { name: `young-${mix}-${depth}`, work, unit: "/s", goal, traffic: standard({ mix, clients: 50, depth }) };
 }
 
@@ -142,8 +148,34 @@ async function startClusterAtLeader(): Promise<Server> {
   return { ...server, ports: server.ports.slice(0, 1) };
 }
 
-function floorPeers({ peers }: Plan): Start[] {
-  return peers.has("floor") ? [startFloor] : [];
+/** The rows share the rounds of the cluster, and differ in their peers. */
+function clusterSuite(measure: typeof firstSets, rows: readonly ClusterRow[]): Suite<ClusterRow> {
+  return {
+    rows,
+    async *run(selected, plan) {
+      const peers = selected.flatMap((row) => row.peers).filter((peer) => plan.peers.has(peer));
+      const { names, samples } = await measure(
+        [startClusterAtLeader, ...peers.map((peer) => CLUSTER_PEERS[peer])],
+        plan,
+      );
+      for (const row of selected) {
+        const isKept = (_: unknown, i: number): boolean => i === 0 || row.peers.includes(peers[i - 1]!);
+        yield resultOf(row, names.filter(isKept), samples.filter(isKept));
+      }
+    },
+  };
+}
+
+/** The processes last for all rounds. This stands here as the counterpart of `firstSets`. */
+async function warmSets(starts: readonly Start[], plan: Plan): Promise<Rounds> {
+  using started = new DisposableStack();
+  const all: Contestant[] = [];
+  for (const start of starts) all.push(started.use(new Contestant(await start(), USUAL, plan)));
+  // The peers have little or no code to compile.
+  for (const [i, one] of all.entries())
+    await one.run({ ...SETS, seconds: (i === 0 ? WARM_SECONDS : 2) * plan.seconds });
+  const samples = await takeTurns(all, plan.rounds, (one) => one.run({ ...SETS, seconds: plan.seconds }));
+  return { names: namesOf(all), samples };
 }
 
 function firstSets(starts: readonly Start[], plan: Plan): Promise<Rounds> {

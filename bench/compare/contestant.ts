@@ -9,6 +9,7 @@ import type { GeneratorFunctions } from "./generator-process.ts";
 import type { Generated, Traffic } from "./generator.ts";
 import { type Plan, type Result, type Row, scaled } from "./row.ts";
 import { StandardGenerator } from "./standard-generator.ts";
+import { MIXES } from "./workload.ts";
 
 export interface ServerRow extends Row {
   readonly traffic: Traffic;
@@ -51,11 +52,13 @@ export class Contestant implements Disposable {
   }
 
   /** Returns with the last reply, while the server may still be busy. */
-  generate(traffic: Traffic): Promise<Generated> {
+  async generate(traffic: Traffic): Promise<Generated> {
     const { protocol, ports } = this.server;
     const { command } = traffic;
+    await this.server.prepareFor?.(isReadOnly(traffic));
     if (command !== undefined && protocol === "resp" && HAS_BENCHMARK_PROGRAM)
       return this.#standard.generate(this.server, { ...traffic, command });
+    if (this.server.confirmation !== undefined) throw new Error("only valkey-benchmark can confirm writes");
     const { keys, valueBytes } = this.#data;
     this.#generator ??= startRemote<GeneratorFunctions>(join(import.meta.dir, "generator-process.ts"));
     return this.#generator.call("run", { target: { protocol, ports, valueBytes }, keys, traffic });
@@ -75,6 +78,10 @@ export class Contestant implements Disposable {
     this.#generator?.[Symbol.dispose]();
     this.server[Symbol.dispose]();
   }
+}
+
+export function isReadOnly({ mix, compound }: Traffic): boolean {
+  return compound === "mget" || MIXES[mix].other === "read";
 }
 
 /** What starts each wanted peer that speaks RESP: Valkey or else Redis, and Kvrocks. */

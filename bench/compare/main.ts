@@ -11,7 +11,16 @@ import { COLLECTIONS } from "./collection-rows.ts";
 import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
-import { barsIn, cellsOf, README_ROWS, remarksOf, withExcerpt, withResult } from "./report.ts";
+import {
+  barsIn,
+  cellsOf,
+  forReadme,
+  README_HEAD,
+  README_ROWS,
+  remarksOf,
+  withReadmeResult,
+  withResult,
+} from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
 
@@ -29,6 +38,7 @@ const NAMES = ROWS.map(({ name }) => name);
 /** For each peer: what is missing, or null. */
 const PEERS: Readonly<Record<string, string | null>> = {
   valkey: missingProgram("valkey-server"),
+  "valkey-replicas": missingProgram("valkey-server") ?? missingProgram("valkey-benchmark") ?? missingSequences(),
   redis: missingProgram("redis-server"),
   kvrocks: missingProgram("kvrocks"),
   memcached: missingProgram("memcached"),
@@ -40,7 +50,10 @@ const PEERS: Readonly<Record<string, string | null>> = {
   floor: null,
 };
 
-interface Flags extends Pick<Plan, "rounds" | "seconds" | "scale"> {
+const README_PEERS = ["valkey", "valkey-replicas", "kvrocks", "etcd", "lmdb"];
+
+interface Flags extends Pick<Plan, "seconds" | "scale"> {
+  readonly rounds?: number;
   readonly only?: string[];
   readonly peers?: string[];
   readonly nodeFlags?: string[];
@@ -57,7 +70,11 @@ const flags = new Command("bench compare")
   )
   .option("--list", "print the rows and measure nothing")
   .option("--peers <names>", `by commas, or none: ${Object.keys(PEERS).join(",")}`, peerList)
-  .option("--rounds <count>", "turns of each contestant; the median counts", wholeNumber(1, 99), 7)
+  .option(
+    "--rounds <count>",
+    "turns of each contestant; the median counts (default: 7, for readme 5)",
+    wholeNumber(1, 99),
+  )
   .option("--seconds <seconds>", "length of a turn", realNumber(0.01, 600), 1)
   .option("--scale <factor>", "on all numbers of keys", realNumber(0.0001, 1), 1)
   .addOption(new Option("--short", "a quick look: --seconds 0.3 --scale 0.1").implies({ seconds: 0.3, scale: 0.1 }))
@@ -80,12 +97,28 @@ if (flags.list) {
 }
 
 async function compare(names: readonly string[]): Promise<void> {
-  const wanted = flags.peers ?? Object.keys(PEERS);
+  const isReadme = names.join() === Object.keys(README_ROWS).join();
+  const wanted = flags.peers ?? (isReadme ? README_PEERS : Object.keys(PEERS));
   for (const peer of wanted) if (PEERS[peer] !== null) console.error(`Without ${peer}: ${PEERS[peer]}.`);
   if (!HAS_BENCHMARK_PROGRAM)
     console.error("Without valkey-benchmark or redis-benchmark on the PATH, the comparison uses its own generator.");
   const peers = new Set(wanted.filter((peer) => PEERS[peer] === null));
-  const plan: Plan = { ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
+  const plan: Plan = { rounds: isReadme ? 5 : 7, ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
+  if (isReadme) await printReadmeTable(measure(names, plan));
+  else await printRows(names, measure(names, plan));
+}
+
+/** Standard output gets only the table. The details of each row go to standard error as soon as it is measured. */
+async function printReadmeTable(results: AsyncIterable<Result>): Promise<void> {
+  let table = README_HEAD;
+  for await (const result of results) {
+    console.error([result.row.name, ...cellsOf(result), remarksOf(result)].join(" | "));
+    table = withReadmeResult(table, result);
+  }
+  console.log(table.trimEnd());
+}
+
+async function printRows(names: readonly string[], results: AsyncIterable<Result>): Promise<void> {
   const first = "row".padEnd(Math.max(...names.map((name) => name.length)));
   const print = printTable(
     first,
@@ -96,13 +129,17 @@ async function compare(names: readonly string[]): Promise<void> {
     "generator".padEnd(26),
     "remarks",
   );
+  for await (const result of results) print(result.row.name, ...cellsOf(result), remarksOf(result));
+}
+
+async function* measure(names: readonly string[], plan: Plan): AsyncIterable<Result> {
   for (const suite of SUITES) {
     const left = suite.rows.filter(({ name }) => names.includes(name));
     // After a failure the remaining rows get new processes.
     while (left.length > 0) {
       try {
         for await (const result of suite.run([...left], plan)) {
-          print(result.row.name, ...cellsOf(result), remarksOf(result));
+          yield result;
           if (flags.write) publish(result);
           left.shift();
         }
@@ -115,15 +152,19 @@ async function compare(names: readonly string[]): Promise<void> {
 }
 
 function publish(result: Result): void {
-  if (result.figures.length === 1 && result.row.limit === undefined) {
+  const isInReadme = Object.hasOwn(README_ROWS, result.row.name);
+  if ((isInReadme ? forReadme(result) : result).figures.length === 1 && result.row.limit === undefined) {
     console.error(`${result.row.name} is not written: it had no peer.`);
+    return;
+  }
+  if (isInReadme) {
+    writeFileSync(README, withReadmeResult(readFileSync(README, "utf8"), result));
     return;
   }
   const path = join(DOCS, "benchmarks.md");
   const page = withResult(readFileSync(path, "utf8"), result, NAMES);
   writeFileSync(path, page);
   writeFileSync(join(DOCS, "benchmarks.svg"), chartOf(barsIn(page)));
-  writeFileSync(README, withExcerpt(readFileSync(README, "utf8"), page));
 }
 
 function peerList(text: string): string[] {
@@ -134,6 +175,11 @@ function peerList(text: string): string[] {
 
 function missingProgram(name: string): string | null {
   return Bun.which(name) === null ? `${name} is not on the PATH` : null;
+}
+
+function missingSequences(): string | null {
+  const hasThem = Bun.spawnSync(["valkey-benchmark", "--help"]).stdout.includes("__data__");
+  return hasThem ? null : "this valkey-benchmark is too old to send WAITAOF after each SET";
 }
 
 function missingPackage(name: string): string | null {

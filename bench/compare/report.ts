@@ -1,6 +1,6 @@
 /**
- * Results as text. The table in docs/reference/benchmarks.md is the only store of published figures: a run replaces its
- * own rows there, and the chart and the README's table are derived from the whole table.
+ * Results as text. Each row is published in one table: that of the README, or else that of
+ * docs/reference/benchmarks.md, from which the chart is derived. A run replaces its own rows there.
  */
 import { figure } from "../support/table.ts";
 import { median } from "../support/turns.ts";
@@ -8,25 +8,19 @@ import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
 
 const HEAD = "| row | work | EnvelopeDB | best peer | ratio (rounds) | generator |\n|---|---|---|---|---|---|\n";
 
-const README_HEAD = "| work | EnvelopeDB | best peer | ratio |\n|---|---|---|---|\n";
+const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks", "etcd", "LMDB"];
+export const README_HEAD = `| work | ${README_COLUMNS.join(" | ")} | ratio (rounds) |\n|${"---|".repeat(README_COLUMNS.length + 2)}\n`;
 
 /** The rows that the README shows, in its order, each with a description that needs no other page. */
 export const README_ROWS: Readonly<Record<string, string>> = {
-  "first-sets": "one node: 50 clients send its first 20,000 SETs",
-  "first-sets-cluster": "the cluster of the first command: 50 clients send its first 20,000 SETs",
-  "floor-first": "the same, against three bare processes without a database",
-  "floor-warm": "the same after 10 s of load",
-  "cluster-rate": "three nodes: SET, after a minute of load",
-  "server-set-1": "one node: SET, after 10 s of load",
+  "first-sets": "one node: its first 20,000 SETs",
+  "server-set-1": "one node: SET, warm",
   "server-set-16": "one node: SET, 16 pipelined",
-  "server-get-1": "one node: GET",
-  "tables-get-16": "one node: GET among 10 million keys, 16 pipelined",
-  "script-16": "one node: a Lua script, 16 pipelined",
-  "shards-mset-128": "one node: MSET over four shards, 128 pipelined",
-  "sadd-16": "one node: SADD, 16 pipelined",
-  "ycsb-a": "library: half reads, half updates",
+  "server-get-16": "one node: GET, 16 pipelined",
+  "spread-hset": "one node: HSET over 1,000 keys",
+  "first-sets-cluster": "three nodes: their first 20,000 SETs",
+  "warm-sets-cluster": "three nodes: SET, warm",
   "ycsb-e": "library: scans, with 5 % inserts",
-  "fresh-open": "library: import, `open` and first read",
 };
 
 /** The cells from "EnvelopeDB" on. */
@@ -67,17 +61,27 @@ export function withResult(page: string, result: Result, order: readonly string[
   return page.slice(0, start) + order.map((each) => lines.get(each) ?? "").join("") + page.slice(end);
 }
 
-/** The README with the figures of the page in its table. */
-export function withExcerpt(readme: string, page: string): string {
-  const { lines } = tableIn(page);
-  const excerpt = Object.entries(README_ROWS).map(([name, work]) => {
-    const line = lines.get(name);
-    if (line === undefined) throw new Error(`the page has no row ${name}`);
-    const [, , own, peer, ratio = ""] = line.split(" | ");
-    return `| ${[work, own, peer, ratio.split(" ")[0]].join(" | ")} |\n`;
+/** The result without the peers that have no column in the README. */
+export function forReadme({ row, figures }: Result): Result {
+  return { row, figures: figures.filter((each) => README_COLUMNS.some((column) => belongsTo(column, each))) };
+}
+
+/** The README with this result in its table. */
+export function withReadmeResult(readme: string, result: Result): string {
+  const { start, end, lines } = tableIn(readme, README_HEAD);
+  const work = README_ROWS[result.row.name]!;
+  const amounts = README_COLUMNS.map((column) => {
+    const figures = result.figures.find((each) => belongsTo(column, each));
+    return figures === undefined ? "" : amount(result.row, figures);
   });
-  const { start, end } = tableIn(readme, README_HEAD);
-  return readme.slice(0, start) + excerpt.join("") + readme.slice(end);
+  const [, , ratio] = cellsOf(forReadme(result));
+  lines.set(work, `| ${[work, ...amounts, ratio].join(" | ")} |\n`);
+  const ordered = Object.values(README_ROWS).map((each) => lines.get(each) ?? "");
+  return readme.slice(0, start) + ordered.join("") + readme.slice(end);
+}
+
+function belongsTo(column: string, { contestant }: Figures): boolean {
+  return contestant.toLowerCase().startsWith(column.toLowerCase());
 }
 
 export interface Bar {
@@ -99,7 +103,7 @@ function tableIn(page: string, head = HEAD): { start: number; end: number; lines
   const start = page.indexOf(head) + head.length;
   const lines = page.slice(start).match(/\|.*\n/gy) ?? [];
   const end = start + lines.join("").length;
-  return { start, end, lines: new Map(lines.map((line) => [line.split(" ")[1]!, line])) };
+  return { start, end, lines: new Map(lines.map((line) => [line.split("|")[1]!.trim(), line])) };
 }
 
 function named(row: Row, figures: Figures): string {

@@ -5,6 +5,7 @@ import { median, takeTurns } from "../support/turns.ts";
 import {
   Contestant,
   type Data,
+  isReadOnly,
   namesOf,
   respPeers,
   resultOf,
@@ -187,8 +188,7 @@ function oneNode(setup: Setup, rows: readonly ServerRow[]): Suite<ServerRow> {
       }
       for (const row of selected) {
         // memcached cannot sync, so it takes part only where nothing is written.
-        const isReadOnly = MIXES[row.traffic.mix].other === "read";
-        const contestants = all.filter(({ server }) => isReadOnly || server.protocol !== "memcached");
+        const contestants = all.filter(({ server }) => isReadOnly(row.traffic) || server.protocol !== "memcached");
         yield await measure(row, contestants, plan);
       }
     },

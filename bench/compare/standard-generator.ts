@@ -1,5 +1,5 @@
 /** Sends the traffic of a row with valkey-benchmark or redis-benchmark, so that a user can repeat the row. */
-import { BENCHMARK_PROGRAM, redisBenchmark } from "../support/redis-benchmark.ts";
+import { BENCHMARK_PROGRAM, type RedisFigures, type RedisLoad, redisBenchmark } from "../support/redis-benchmark.ts";
 import type { Server } from "../support/servers.ts";
 import { COMPOUNDS } from "./dialects.ts";
 import { type Generated, loadScript, type Traffic } from "./generator.ts";
@@ -40,7 +40,7 @@ export class StandardGenerator {
       const wanted = traffic.requests ?? runSeconds * (this.#rates.get(name) ?? FIRST_RATE);
       const requests = Math.ceil(wanted / nodes.length / clients / depth) * clients * depth;
       const load = { ...this.#data, command, depth, clients, requests };
-      const runs = await Promise.all(nodes.map((node) => redisBenchmark(server, { ...load, node })));
+      const runs = await Promise.all(nodes.map((node) => sendConfirmed(server, { ...load, node })));
       // The program counts whole milliseconds, and has no rate for a shorter run.
       const slowest = Math.min(1000 * requests, ...runs.map(({ rate }) => rate || Infinity));
       this.#rates.set(name, slowest * nodes.length);
@@ -55,4 +55,13 @@ export class StandardGenerator {
     const rate = sum.requests / sum.seconds;
     return { requests: sum.requests, rate, tailMs: 0, generatorShare, program: BENCHMARK_PROGRAM };
   }
+}
+
+/** The program counts a SET and its confirmation as two requests. Here they are one. */
+async function sendConfirmed(server: Server, load: RedisLoad): Promise<Pick<RedisFigures, "rate" | "generatorMicros">> {
+  if (server.confirmation === undefined) return await redisBenchmark(server, load);
+  if (load.command !== "set") throw new Error(`only SET can be sent with ${server.confirmation}`);
+  const command = `set key:__rand_int__ __data__ ; ${server.confirmation}`;
+  const { rate, generatorMicros } = await redisBenchmark(server, { ...load, command, requests: 2 * load.requests });
+  return { rate: rate / 2, generatorMicros };
 }

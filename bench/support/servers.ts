@@ -1,7 +1,9 @@
 /** Starts nodes and other servers for a benchmark: on free ports of 127.0.0.1, with temporary directories. */
 import { join } from "node:path";
 import { layOutCluster, type NodePlace } from "../../src/cli/cluster/cluster-layout.ts";
-import { replyText } from "../../src/cli/resp/reply.ts";
+import { replyText, textsOf } from "../../src/cli/resp/reply.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { parseTargets } from "../../src/client/target.ts";
 import { follow, freeBasePort } from "../../test/cli/cluster/followed-cluster.ts";
 import { freePorts } from "../../test/process/free-ports.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../../test/process/test-cluster.ts";
@@ -12,6 +14,8 @@ const COMMAND_MS_MAX = 600_000;
 const READY_MS_MAX = 30_000;
 /** A TestCluster waits longer than a node does by default. */
 const DEFAULT_TIMEOUTS = ["--heartbeat-ms", "150", "--election-ms", "300"];
+/** A worker of Kvrocks waits for the sync of its command, so only the writes of different workers share a sync. */
+const KVROCKS_WORKERS = { writing: 128, reading: 2 * navigator.hardwareConcurrency };
 
 export interface Server extends Disposable {
   /** With the version, for other products. */
@@ -19,6 +23,10 @@ export interface Server extends Disposable {
   readonly protocol: "resp" | "memcached" | "etcd";
   readonly ports: readonly number[];
   readonly pids: readonly number[];
+  /** The command that must follow each write. The write counts only when this command is answered. */
+  readonly confirmation?: string;
+  /** Switches to the settings that suit the next load. */
+  prepareFor?(isReadOnly: boolean): Promise<void>;
 }
 
 export interface Nodes extends Server {
@@ -57,16 +65,60 @@ export async function startNodes(shape: Partial<ClusterShape> = {}): Promise<Nod
 /** A synced server answers a write after its fsync, as a node does. Otherwise it writes no files. */
 export async function startRedis(program: "valkey-server" | "redis-server", isSynced: boolean): Promise<Server> {
   const ports = await freePorts(1);
+  return await startPeer("resp", ports, [redisCommand(program, ports[0]!, isSynced)], acceptsConnections);
+}
+
+function redisCommand(program: string, port: number, isSynced: boolean): string[] {
   const log = isSynced ? ["--appendonly", "yes", "--appendfsync", "always"] : [];
-  const command = [program, "--bind", HOST, "--port", String(ports[0]), "--save", "", ...log];
-  return await startPeer("resp", ports, [command], acceptsConnections);
+  return [program, "--bind", HOST, "--port", String(port), "--save", "", ...log];
+}
+
+/** A primary and two replicas. A write is confirmed when the primary and one replica have synced it, as in a cluster. */
+export async function startReplicatedValkey(): Promise<Server> {
+  using starting = new DisposableStack();
+  const ports = await freePorts(3);
+  const members: Server[] = [];
+  for (const [i, port] of ports.entries()) {
+    const role = i === 0 ? ["--repl-diskless-sync-delay", "0"] : ["--replicaof", HOST, String(ports[0])];
+    const command = [...redisCommand("valkey-server", port, true), ...role];
+    members.push(starting.use(await startPeer("resp", [port], [command], acceptsConnections)));
+  }
+  const [, synced] = await ask(ports[0]!, "SET ready 1", `WAITAOF 1 2 ${READY_MS_MAX}`);
+  if (synced !== "1 2") throw new Error(`Valkey's replicas do not sync: WAITAOF answered ${synced}`);
+  const started = starting.move();
+  return {
+    ...members[0]!,
+    pids: members.flatMap(({ pids }) => pids),
+    // Without a timeout, the reply is either these counts or higher ones, or an error, which ends valkey-benchmark.
+    confirmation: "WAITAOF 1 1 0",
+    [Symbol.dispose]: () => started.dispose(),
+  };
 }
 
 export async function startKvrocks(isSynced: boolean): Promise<Server> {
   const ports = await freePorts(1);
-  const command = ["kvrocks", "--bind", HOST, "--port", String(ports[0]), "--dir", "."];
-  const settings = ["--workers", String(navigator.hardwareConcurrency), "--rocksdb.write_options.sync"];
-  return await startPeer("resp", ports, [[...command, ...settings, isSynced ? "yes" : "no"]], acceptsConnections);
+  const workersFor = (isReadOnly: boolean): number => KVROCKS_WORKERS[isSynced && !isReadOnly ? "writing" : "reading"];
+  const command = [
+    ...["kvrocks", "--bind", HOST, "--port", String(ports[0]), "--dir", ".", "--workers", String(workersFor(false))],
+    ...(isSynced ? ["--rocksdb.write_options.sync", "yes", "--rocksdb.enable_pipelined_write", "yes"] : []),
+  ];
+  return {
+    ...(await startPeer("resp", ports, [command], acceptsConnections)),
+    async prepareFor(isReadOnly) {
+      await ask(ports[0]!, `CONFIG SET workers ${workersFor(isReadOnly)}`);
+    },
+  };
+}
+
+/** Sends commands on one connection, and returns the texts of their replies. Throws if one fails. */
+export async function ask(port: number, ...commands: readonly string[]): Promise<string[]> {
+  const targets = parseTargets(`${HOST}:${port}`);
+  using client = await RespClient.connect({ targets, protocol: 2, replyTimeoutMs: COMMAND_MS_MAX });
+  const replies = await client.pipeline(commands.map((command) => command.split(" ")));
+  return replies.map((reply, i) => {
+    if (reply.kind === "error") throw new Error(`${commands[i]} failed: ${reply.message}`);
+    return replyText(reply) ?? textsOf(reply).join(" ");
+  });
 }
 
 /** The three nodes of `bun run cluster`, once they are ready and have a leader. The leader's port is the first. */

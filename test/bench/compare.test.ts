@@ -5,7 +5,7 @@ import { createServer } from "node:http2";
 import { chartOf } from "../../bench/compare/chart.ts";
 import { resp } from "../../bench/compare/dialects.ts";
 import { generate } from "../../bench/compare/generator.ts";
-import { barsIn, cellsOf, README_ROWS, withExcerpt, withResult } from "../../bench/compare/report.ts";
+import { barsIn, cellsOf, README_ROWS, withReadmeResult, withResult } from "../../bench/compare/report.ts";
 import type { Result, Row } from "../../bench/compare/row.ts";
 import { Workload } from "../../bench/compare/workload.ts";
 import { takeTurns } from "../../bench/support/turns.ts";
@@ -44,12 +44,14 @@ describe("the report", () => {
 
   test("a result reaches its row of the README, and nothing else there", async () => {
     const readme = await docs("../../README.md");
-    const page = withResult(await docs("benchmarks.md"), result("first-sets", "/s"), Object.keys(README_ROWS));
+    const measured = result("first-sets", "/s");
+    // The fastest peer has no column, so the ratio ignores it.
+    const figures = [...measured.figures, { contestant: "Kvrocks 2.14", values: [2_000, 2_000, 2_000] }];
     const row = `| ${README_ROWS["first-sets"]} |`;
     const lines = readme
       .split("\n")
-      .map((line) => (line.startsWith(row) ? `${row} 6 k/s | high: 3 k/s | 2.00 |` : line));
-    expect(withExcerpt(readme, page)).toBe(lines.join("\n"));
+      .map((line) => (line.startsWith(row) ? `${row} 6 k/s |  | 2 k/s |  |  | 3.00 (1.5–45.0) |` : line));
+    expect(withReadmeResult(readme, { ...measured, figures })).toBe(lines.join("\n"));
     expect(lines.join("\n")).not.toBe(readme);
   });
 

@@ -5,7 +5,8 @@ import type { Traffic } from "../../bench/compare/generator.ts";
 import type { Plan } from "../../bench/compare/row.ts";
 import { standard } from "../../bench/compare/standard-generator.ts";
 import { BENCHMARK_PROGRAM } from "../../bench/support/redis-benchmark.ts";
-import { startNodes } from "../../bench/support/servers.ts";
+import { ask, startKvrocks, startNodes, startReplicatedValkey } from "../../bench/support/servers.ts";
+import { until } from "../until.ts";
 
 const KEYS = 1_000;
 const PLAN: Plan = { rounds: 1, seconds: 1, scale: 1, peers: new Set(), nodeFlags: [] };
@@ -28,3 +29,34 @@ test.skipIf(!HAS_BENCHMARK_PROGRAM)(
   },
   120_000,
 );
+
+const SETS = standard({ mix: "set", clients: 5, depth: 1, requests: 100 });
+
+test.skipIf(BENCHMARK_PROGRAM !== "valkey-benchmark" || Bun.which("valkey-server") === null)(
+  "a SET of the replicated Valkey counts once, and only when a replica has synced it",
+  async () => {
+    const server = await startReplicatedValkey();
+    using contestant = new Contestant(server, { keys: KEYS, valueBytes: 33 }, PLAN);
+    const info = async () => (await ask(server.ports[0], "INFO all"))[0];
+    await ask(server.ports[0], "CONFIG RESETSTAT");
+    for (const pid of server.pids.slice(1)) process.kill(pid, "SIGSTOP");
+    const sending = contestant.generate(SETS);
+    await until(async () => /^blocked_clients:5\b/m.test(await info()));
+    expect(await info()).toContain("cmdstat_set:calls=5,");
+    process.kill(server.pids[1], "SIGCONT");
+    expect(await sending).toMatchObject({ requests: 100 });
+    expect(await info()).toContain("cmdstat_set:calls=100,");
+    expect(await ask(server.ports[0], "SET a b", server.confirmation)).toEqual(["OK", "1 1"]);
+  },
+);
+
+test.skipIf(Bun.which("kvrocks") === null)("Kvrocks syncs, and gets other workers for reads", async () => {
+  const server = await startKvrocks(true);
+  using contestant = new Contestant(server, { keys: KEYS, valueBytes: 33 }, PLAN);
+  const setting = async (name: string) => (await ask(server.ports[0], `CONFIG GET ${name}`))[0].split(" ")[1];
+  await contestant.fill();
+  await contestant.generate(standard({ ...SETS, mix: "get" }));
+  expect(await setting("workers")).toBe(String(2 * navigator.hardwareConcurrency));
+  await contestant.generate(SETS);
+  expect([await setting("workers"), await setting("rocksdb.write_options.sync")]).toEqual(["128", "yes"]);
+});

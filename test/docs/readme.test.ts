@@ -1,8 +1,8 @@
-/** The README repeats some measured figures, shows a session, and promises a short way in. All three must stay true. */
+/** The README has measured figures, shows a session, and promises a short way in. All three must stay true. */
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { withExcerpt } from "../../bench/compare/report.ts";
+import { barsIn, README_HEAD, README_ROWS } from "../../bench/compare/report.ts";
 import { open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
 import { blocksIn, rowsIn, sectionOf, textOf } from "./pages.ts";
@@ -10,9 +10,12 @@ import { blocksIn, rowsIn, sectionOf, textOf } from "./pages.ts";
 /** Twenty minutes at 175 words a minute, because the pages have code and tables. */
 const FIRST_WORDS_MAX = 3_500;
 
-test("the README's figures are those of the benchmarks", () => {
-  const readme = textOf("README.md");
-  expect(readme).toBe(withExcerpt(readme, textOf("docs/reference/benchmarks.md")));
+test("the README's table is that of the comparison, and the benchmarks repeat none of its rows", () => {
+  const speed = sectionOf("README.md", "Speed");
+  expect(speed).toContain(README_HEAD);
+  expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(8);
+  expect(Object.values(README_ROWS)).toEqual(expect.arrayContaining(rowsIn(speed).map(([work]) => work)));
+  expect(barsIn(textOf("docs/reference/benchmarks.md")).filter(({ name }) => name in README_ROWS)).toEqual([]);
 });
 
 longTest("the README's lines of plain text get the replies that it shows", async () => {
