@@ -15,7 +15,8 @@ const blobs = new Map<ThreadName, URL>();
 
 /** `asset` is an import of the built file. Throws CONFIG in a bundle that was made without the asset. */
 export async function threadFile(name: ThreadName, asset: () => Promise<{ readonly default: string }>): Promise<URL> {
-  if (IS_NATIVE) return new URL(`../../../workers/${name}.worker.ts`, import.meta.url);
+  // Other bundlers would take a URL relative to this module for an asset, and copy its files.
+  if (IS_NATIVE) return new URL(`file:///$bunfs/root/workers/${name}.worker.ts`);
   const root = packageDirectory();
   if (root !== null) {
     const bundle = name === "sim" ? null : precompiledFile(name);
