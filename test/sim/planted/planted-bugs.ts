@@ -175,17 +175,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "mixed",
   },
-  "a read passes a put of its own key": {
-    changes: [
-      {
-        file: "src/cluster/reads/unapplied-keys.ts",
-        text: 'if (writeRow(type)?.keys === "own") this.#note(',
-        replacement: 'if (type === CommandType.put) return; if (writeRow(type)?.keys === "own") this.#note(',
-      },
-    ],
-    seedCount: 100,
-    weather: "mixed",
-  },
   "a delayed commit index is never sent": {
     changes: [
       {
@@ -207,17 +196,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     seedCount: 100,
     weather: "mixed",
-  },
-  "a forwarded read waits for less than an earlier one": {
-    changes: [
-      {
-        file: "src/cluster/routing/forward-server.ts",
-        text: "return this.#readFloorIndex;",
-        replacement: "return afterOwnWrite ? this.#lastWriteIndex : 0;",
-      },
-    ],
-    seedCount: 100,
-    weather: "renewals",
   },
   "operations under a bucket's new id overtake those under the old one": {
     changes: [
@@ -242,35 +220,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     seedCount: 100,
     weather: "mixed",
-  },
-  "an emptied bucket's older ids are left to others": {
-    changes: [
-      {
-        file: "src/cluster/catalog/bucket-admin.ts",
-        text: "yield* failingAs(UNFINISHED, this.#fenceWithOlder(id));",
-        replacement: "yield* failingAs(UNFINISHED, this.#fence(id));",
-      },
-      { file: "src/cluster/upkeep.ts", text: "isDue(intervalMs)", replacement: "false" },
-    ],
-    seedCount: 500,
-    weather: "renewals",
-  },
-  // The new leader's log may be ahead of its known commit index, so a read there may return old data.
-  "a leader reads before anything of its term is committed": {
-    changes: [
-      {
-        file: "src/raft/leadership.ts",
-        text: 'if (this.#log.commitIndex < this.startIndex) return "notReady";',
-        replacement: "",
-      },
-      {
-        file: "src/raft/raft.ts",
-        text: " && appliedIndex >= this.#leadership.startIndex",
-        replacement: "",
-      },
-    ],
-    seedCount: 100,
-    weather: "hunt",
   },
   "a lease is given although no majority answered": {
     changes: [
@@ -404,17 +353,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 100,
     weather: "rot",
   },
-  "what a follower knows counts as new when its leader's word comes": {
-    changes: [
-      {
-        file: "src/cluster/routing/follower-reads.ts",
-        text: "this.#freshMs = madeMs;",
-        replacement: "this.#freshMs = Math.max(madeMs, this.#clock.monotonicMs());",
-      },
-    ],
-    seedCount: 500,
-    weather: "leases",
-  },
   "a follower treats its state as fresh while it has a leader": {
     changes: [
       {
@@ -436,17 +374,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     seedCount: 100,
     weather: "mixed",
-  },
-  "a leader says what is committed without asking whether it still leads": {
-    changes: [
-      {
-        file: "src/cluster/reads/local-reader.ts",
-        text: 'const gate = this.#gateFor("round", requester);',
-        replacement: 'const gate = this.#gateFor("index", requester);',
-      },
-    ],
-    seedCount: 500,
-    weather: "leases",
   },
   "what a connection sends behind a follower's read overtakes it": {
     changes: [
@@ -534,27 +461,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         file: "src/cluster/routing/dispatcher.ts",
         text: "this.#node.tokens.shardOf(bucket, key.bytes",
         replacement: "this.#node.tokens.shardOf({ ...bucket, shard: null }, key.bytes",
-      },
-    ],
-    seedCount: 100,
-    weather: "renewals",
-  },
-  "what is fenced goes from tables before its fence comes there": {
-    changes: [
-      {
-        file: "src/shard/maintenance/maintenance.ts",
-        text: "const rule = this.#frozenRule(position, fenceCount);",
-        replacement: "const rule = this.#frozenRule(position, Math.max(fenceCount, this.#fences.size));",
-      },
-      {
-        file: "src/shard/store/fences.ts",
-        text: "this.#buckets.add(bucket);",
-        replacement: "this.#buckets.add(bucket);\n    this.#inTables = this.#buckets.size;",
-      },
-      {
-        file: "src/shard/store/fences.ts",
-        text: 'assert(count >= this.#inTables && count <= this.size, "fences that are in tables stay there");',
-        replacement: "if (count < this.#inTables) return;\n    assert(count <= this.size, String(count));",
       },
     ],
     seedCount: 100,

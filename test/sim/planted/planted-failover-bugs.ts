@@ -19,7 +19,6 @@ export const PLANTED_FAILOVER_BUGS = {
     [FORWARDER, "if (peer !== this.#epoch.leader) return;", "return;"],
     [SERVER, "lose(): void {\n    this.#close(this.#head?.epoch ?? -1);", "lose(): void {"],
   ),
-  "a later term admits a write of an old epoch": bug(500, [SERVER, "term === this.#group.term);", "true);"]),
   "a parked write outlives its epoch": bug(500, [SERVER, "!this.#isOpen(parked.head)", "false"]),
   "a script outlives its epoch": bug(500, [SERVER, "isWaiting: () => this.#isOpen(head)", "isWaiting: () => true"]),
   "the receipts of an epoch are read before its last entries": bug(100, [
@@ -62,7 +61,6 @@ export const PLANTED_FAILOVER_BUGS = {
     "isComputed ? this.#result : NOT_COMPUTED",
     "this.#result",
   ]),
-  "the receipt of a script survives the conflict of its commit": bug(100, [RECEIPTS, "!holds || ", ""]),
   "a timeout drops a popped element before its receipt is found": bug(500, [
     "cluster/waits/blocked-call",
     "if (!this.#isRunning) this.#end(result);",

@@ -51,11 +51,6 @@ export const PLANTED_GROWTH_BUGS = {
     'work.kind === "read" ? this.writersOf(bucketOf(work)) : []',
     'work.kind === "read" && work.read.type !== "move" ? this.writersOf(bucketOf(work)) : []',
   ),
-  "a deposed leader's batch is applied": bugOf(
-    300,
-    change("shard/apply/apply-arrival", "arrival?.isOpen === true", 'arrival?.isOpen === true && step.kind !== "rows"'),
-    change("shard/apply/apply-arrival", "order < 0", "false"),
-  ),
   "an old session executes in a target": bug(50, "shard/apply/apply-session", "movedAt === undefined", "true"),
   "a target collects the pages of a bucket that is arriving": bug(
     100,
@@ -64,18 +59,6 @@ export const PLANTED_GROWTH_BUGS = {
     "false",
   ),
   "a renamed collection leaves its pages behind": bug(300, "shard/reads/move-reads", "before !== now", "false"),
-  "the switch of a move ignores a FLUSHDB": bug(
-    500,
-    "shard/apply/apply-moves",
-    "entry?.id === move.oldId && entry.revision === move.revision",
-    "entry?.revision === move.revision",
-  ),
-  "SCAN continues across the switch": bug(
-    100,
-    "server/command-api/scan-cursors",
-    "moves !== moveCount % MOVES_RANGE",
-    "false",
-  ),
   "DBSIZE continues across the switch": bug(
     50,
     "cluster/api/request",

@@ -1,5 +1,5 @@
 /**
- * Prints how soon each planted mistake is found, as a table for docs/internals/simulation.md:
+ * Prints how soon each planted mistake is found, as a table:
  *
  *   bun test/sim/planted/planted-table.ts [--parallel K] [--weather W] [WORD…]
  *
