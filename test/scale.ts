@@ -7,9 +7,9 @@ if (SCALE !== "small" && SCALE !== "full") throw new Error(`EDB_SCALE must be "s
 export const IS_FULL_SCALE: boolean = SCALE === "full";
 export const IS_ENDURANCE: boolean = process.env["EDB_ENDURANCE"] === "1";
 
-/** The number of seeds, inputs or rounds of a random test: a twentieth of `fullCount` at the small scale. */
+/** The number of seeds, inputs or rounds of a random test: a twentieth at the small scale, otherwise `endurance`. */
 export function scaled(fullCount: number): number {
-  return IS_FULL_SCALE ? fullCount : Math.ceil(fullCount / 20);
+  return IS_FULL_SCALE ? endurance(fullCount) : Math.ceil(fullCount / 20);
 }
 
 /** The length of a load that is many times what its test needs: a fifth, unless `EDB_ENDURANCE` is 1, as at night. */
@@ -20,11 +20,6 @@ export function endurance(fullCount: number): number {
 /** Costly rows of a matrix, which only the nightly run adds to the others. */
 export function nightly<Row>(...rows: Row[]): Row[] {
   return IS_ENDURANCE ? rows : [];
-}
-
-/** `scaled` for costly seeds or rounds, of which the full scale runs only what `endurance` gives. */
-export function scaledEndurance(fullCount: number): number {
-  return IS_FULL_SCALE ? endurance(fullCount) : scaled(fullCount);
 }
 
 /** Declares an expensive test in a file of quick ones. It exists only at full scale. */

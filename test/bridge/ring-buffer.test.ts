@@ -5,7 +5,7 @@ import { expect, test } from "bun:test";
 import { MainRingPort, WorkerRingPort, createRingPair } from "../../src/bridge/ring-port.ts";
 import { createRing, NOT_KEPT, RingConsumer, RingProducer } from "../../src/bridge/ring-buffer.ts";
 import { Random } from "../../src/core/random.ts";
-import { scaledEndurance } from "../scale.ts";
+import { scaled } from "../scale.ts";
 
 const RING_BYTES = 1024;
 const QUEUE_BYTES_MAX = 1 << 20;
@@ -25,7 +25,7 @@ function drained(consumer: RingConsumer, into: Uint8Array[] = []): Uint8Array[] 
   return into;
 }
 
-for (let seed = 1; seed <= scaledEndurance(60); seed++) {
+for (let seed = 1; seed <= scaled(60); seed++) {
   test(`messages of random sizes come out as they went in (seed ${seed})`, () => {
     const random = new Random(seed);
     const ring = createRing(RING_BYTES);

@@ -7,6 +7,7 @@ import { RedisClient } from "bun";
 import { open } from "../../src/embedded.ts";
 import { movableTime } from "../held-time.ts";
 import { until } from "../until.ts";
+import { longTest } from "../scale.ts";
 
 const HOUR_MS = 3_600_000;
 const DATA_BYTES = 400_000;
@@ -68,7 +69,7 @@ test("the expired values of a quorum bucket count as held", async () => {
   await node.awaitFigure("purge_held_bytes", (bytes) => bytes > 0.9 * DATA_BYTES);
 });
 
-test("polls skip the finished jobs of a queue only once", async () => {
+longTest("polls skip the finished jobs of a queue only once", async () => {
   await using node = await observed();
   const { db } = node;
   await db.buckets.create("jobs");

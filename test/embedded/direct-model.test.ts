@@ -5,7 +5,9 @@ import { bytes, type EmbeddedBucket, open, type SyncScanOptions } from "../../sr
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { scaled } from "../scale.ts";
 
-const STEPS = scaled(300);
+const STEPS = scaled(500);
+const EMPTYING_STEP = Math.floor(STEPS / 6);
+const DROPPING_STEP = 2 * EMPTYING_STEP;
 const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 512, valueBytesMax: 2048 };
 const PREFIXES = ["", "a", "a", "a", "ab", "é", "{tag}", "z".repeat(253)];
 const FAR = new Date("2100-01-01");
@@ -115,8 +117,8 @@ test.each([...SETTINGS.entries()])("reads agree with a model: seed %p, %j", asyn
   const run = new Run(seed, db.bucket("b", { codec: bytes }));
   for (let step = 0; step < STEPS; step++) {
     await run[run.pick(["putMany", "putMany", "putMany", "deleteRange", "burst", "get", "scan", "scan"] as const)]();
-    if (step === 50) await db.buckets.empty("b");
-    if (step === 100) await db.buckets.drop("b").then(() => db.buckets.create("b"));
-    if (step === 50 || step === 100) run.model.clear();
+    if (step === EMPTYING_STEP) await db.buckets.empty("b");
+    if (step === DROPPING_STEP) await db.buckets.drop("b").then(() => db.buckets.create("b"));
+    if (step === EMPTYING_STEP || step === DROPPING_STEP) run.model.clear();
   }
 });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CallDeadline } from "../../src/client/transport/call-deadline.ts";
 import { open } from "../../src/embedded.ts";
-import { longTestEach } from "../scale.ts";
+import { longTestEach, nightly } from "../scale.ts";
 import { until } from "../until.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 
@@ -72,7 +72,9 @@ async function writeWithPauses(workers: number, pauseCount: number): Promise<voi
 
 test("calls outlast a pause that is longer than requestTimeoutMs", () => writeWithPauses(1, 2));
 
-longTestEach([0, 1])("calls outlast many pauses with %d workers", (workers) => writeWithPauses(workers, 20));
+longTestEach([0, ...nightly(1)])("calls outlast many pauses with %d workers", (workers) =>
+  writeWithPauses(workers, 20),
+);
 
 test("a timeout that passed during a pause lets waiting replies arrive first", async () => {
   const deadline = new CallDeadline(1, null);

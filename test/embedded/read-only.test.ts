@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { type Database, open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { longTest, longTestEach } from "../scale.ts";
+import { IS_ENDURANCE, longTest, longTestEach, nightly } from "../scale.ts";
 
 const SMALL = { segmentBytes: 1 << 20, valueBytesMax: 1 << 16, memtableBytes: 1 << 22, logLevel: "error" } as const;
 const READER = { ...SMALL, readOnly: true, memtableBytes: 1 << 18 } as const;
@@ -102,7 +102,7 @@ test("a reader creates no database, and the option is checked", async () => {
   expect(existsSync(path)).toBe(false);
 });
 
-longTestEach(["plain", "encrypted"])("after a crash with a long log and a torn end: %s", async (kind) => {
+longTestEach([...nightly("plain"), "encrypted"])("after a crash with a long log and a torn end: %s", async (kind) => {
   using directory = temporaryDirectory();
   const [live, path] = ["live", "crashed"].map((name) => join(directory.path, name));
   const options = { shards: 2, ...(kind === "encrypted" && { encryptionKey: new Uint8Array(32).fill(7) }) };
@@ -177,7 +177,8 @@ longTest("after a crash in a growth or in the build of an index, a reader sees e
   const index = db.bucket("moved").indexes.create("n", { fields: { n: "number" } });
   const work = index.then(() => db.grow(2));
   const outcomes = new Set<unknown>();
-  for (const copy of await crashesDuring(work, path)) {
+  const copies = await crashesDuring(work, path);
+  for (const copy of copies.filter((_, at) => IS_ENDURANCE || at % 3 === 0)) {
     await expectLikeWriter({ path: copy }, async (reader) => {
       const bucket = reader.bucket("moved");
       expect(await bucket.count()).toBe(50);

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { ConflictError, open } from "../../src/embedded.ts";
-import { longTest } from "../scale.ts";
+import { endurance, longTest } from "../scale.ts";
 
 test("ifVersion: null lets one of ten concurrent writers create a key", async () => {
   await using db = await open({ path: ":memory:" });
@@ -34,9 +34,10 @@ test("update loses none of many concurrent increments, and keeps the expiry", as
 
 longTest("the updates of one client do not conflict with each other", async () => {
   await using db = await open({ path: ":memory:" });
+  const count = endurance(1_000);
   let callCount = 0;
-  await Promise.all(Array.from({ length: 1_000 }, () => db.bucket("0").update("k", () => ++callCount)));
-  expect(callCount).toBe(1_000);
+  await Promise.all(Array.from({ length: count }, () => db.bucket("0").update("k", () => ++callCount)));
+  expect(callCount).toBe(count);
 });
 
 test("update passes on the error of its function, and ends at its timeout if it always loses", async () => {

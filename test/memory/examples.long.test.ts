@@ -31,6 +31,7 @@ import {
   storingStrings,
   WIDE,
 } from "./stored-data.ts";
+import { IS_ENDURANCE } from "../scale.ts";
 
 const CLAIMS: readonly Claim[] = ["control", "small", "read", "work", "take"];
 const IDLE_MS = 1000;
@@ -149,6 +150,12 @@ async function check(claim: Claim, name: string, way: Way, node: number, send: S
 
 let freshCount = 0;
 
+/** Except at night, only every fourth of the costly examples runs. */
+function examplesOf(claim: Claim): readonly string[] {
+  const runsAll = IS_ENDURANCE || claim === "control" || claim === "small";
+  return COMMAND_EXAMPLES[claim].filter((_, at) => runsAll || at % 4 === 0);
+}
+
 /** The arguments for a word of an example. */
 async function argumentsOf(word: string, shape: Shape): Promise<Argument[]> {
   if (word === "$sha") return [Bun.SHA1.hash(SCRIPT, "hex")];
@@ -209,7 +216,7 @@ for (const claim of CLAIMS) {
     for (const { bucket } of claim === "work" ? [WIDE, MANY] : [])
       await nodes.run(words(`BUCKET ALTER ${bucket} HISTORY 0 CHANGES 0`));
     const breaches: string[] = [];
-    for (const example of COMMAND_EXAMPLES[claim]) {
+    for (const example of examplesOf(claim)) {
       for (const [shape, way] of runsOf(claim, example))
         breaches.push(...(await checkCommand(claim, example, shape, way)));
     }

@@ -10,6 +10,7 @@ import { BINARY_MAGIC } from "../../src/wire/binary-format.ts";
 import { HELLO, operation, requestFrame } from "../server/binary/binary-client.ts";
 import { until } from "../until.ts";
 import { MeasuredNodes } from "./measured-nodes.ts";
+import { IS_ENDURANCE } from "../scale.ts";
 
 const MIB = 1024 * 1024;
 const POOL_BYTES = 32 * MIB;
@@ -93,7 +94,7 @@ const READS = [
 ] as const;
 
 for (const role of ["leader", "follower"]) {
-  test.each(role === "leader" ? READS : READS.slice(0, 3))(
+  test.each(role === "leader" ? READS : READS.slice(0, IS_ENDURANCE ? 3 : 1))(
     `unread replies to %s at the ${role}`,
     async (_, port, request) => {
       const leader = await nodes.leaderOf("b");

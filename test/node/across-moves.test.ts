@@ -280,7 +280,7 @@ test("a watched absent key that is written after a move is not mistaken for one 
   expect(await second.ask("MULTI", "SET absent 3", "EXEC")).toBe("OK");
 });
 
-test("the scripts of a follower run only in the shard to which it has sent them", async () => {
+longTest("the scripts of a follower run only in the shard to which it has sent them", async () => {
   await using server = await start({ placement: "single" });
   const { node, ask } = server;
   using added = spyOn(ScriptQueue.prototype, "add");

@@ -4,7 +4,7 @@ import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
 import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { longTest, longTestEach } from "../scale.ts";
+import { longTest, longTestEach, nightly } from "../scale.ts";
 import { FIRST_SEED as SEED } from "../seed.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
@@ -150,7 +150,8 @@ test("writers lose nothing and repeat nothing while a bucket moves back and fort
     expect((await Promise.all(all))[2]).toBe(`${n}!`);
   };
   const writers = Promise.all([count(() => bucket.increment("n")), count(pipeline)]);
-  for (const target of [SPREAD, inShard(0), SPREAD, inShard(1)]) expect(await server.move("b", target)).toBeNull();
+  for (const target of [SPREAD, inShard(0), ...nightly(SPREAD, inShard(1))])
+    expect(await server.move("b", target)).toBeNull();
   isMoving = false;
   const [increments, pipelines] = await writers;
   expect([await ask("GET", "n"), await ask("GET", "d")]).toEqual([`${increments}`, `${pipelines}`]);

@@ -47,7 +47,7 @@ test.each([{}, { history: "1h", changes: "1h" }])("a new bucket with %j moves fo
   ).toBe("DUPLICATE");
 });
 
-test("writes that follow the request for the index do not prevent the move", async () => {
+longTest("writes that follow the request for the index do not prevent the move", async () => {
   await using server = await serve({ shards: 3 });
   const { database } = server;
   await database.buckets.create("users");
@@ -114,7 +114,7 @@ longTestEach([
   expect((await watcher.next()).value.value).toBe(2);
 });
 
-test("the advice fits the port, and a refused definition moves nothing", async () => {
+longTest("the advice fits the port, and a refused definition moves nothing", async () => {
   await using server = await serve({ shards: 3 });
   const { database } = server;
   await database.buckets.create("wide", { placement: "spread" });

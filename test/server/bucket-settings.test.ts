@@ -6,6 +6,7 @@ import { decodeWhole } from "../../src/core/bytes/message-fields.ts";
 import { encodeSetBucket, SET_BUCKET } from "../../src/record/system/bucket-settings-format.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { type Served, serve } from "./http/served.ts";
+import { longTest } from "../scale.ts";
 
 /** A valid value of each setting that is a text. */
 const TEXTS = { durability: "interval:250", placement: "single", integrity: "state", consistency: "quorum" };
@@ -119,7 +120,7 @@ test("every port shows the width and the slots of a bucket", async () => {
   expect((await grpc("GetBucket", { bucket: "wide" })).json.width).toBe(4);
 });
 
-test("every port creates a ledger with its batch, and drops it only by force", async () => {
+longTest("every port creates a ledger with its batch, and drops it only by force", async () => {
   const settings = { integrity: "ledger", batch: 7 };
   const more = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
   const ports = [

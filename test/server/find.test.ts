@@ -127,7 +127,7 @@ longTest("verify compares the tables of a stopped database, which keep no entry 
   });
 });
 
-test("a search and another condition, or an order, use the index that finds the page first", async () => {
+longTest("a search and another condition, or an order, use the index that finds the page first", async () => {
   await using db = await open({ path: ":memory:" });
   const recipes = db.bucket("0");
   await recipes.indexes.create("byKind", { fields: { kind: "string" } });
@@ -179,7 +179,7 @@ longTest("the event loop runs during a long query, and a query cannot test one v
   await expect(bucket.find({ where, prefix: "wide", scan: true }).count()).rejects.toThrow("10000000 elements");
 });
 
-test("an index warns the client and the command line while most values have another type", async () => {
+longTest("an index warns the client and the command line while most values have another type", async () => {
   await served.database.buckets.create("imported");
   const bucket = served.database.bucket("imported");
   const rows = (textCount: number) =>

@@ -3,24 +3,29 @@
  * code of a cluster takes longer than the run of a seed.
  */
 import { runProgram } from "../../src/cli/program.ts";
+import { endurance, nightly } from "../scale.ts";
 
+/** Each has the number of its seeds at night. */
 const CAMPAIGNS = [
-  "cluster --seeds 15",
-  "cluster --weather transfers --seeds 5",
-  "cluster --weather quorum --seeds 5",
-  "cluster --weather indexes --seeds 4",
-  "cluster --weather collections --seeds 3",
-  "cluster --weather caches --seeds 2",
-  "cluster --weather failover --seeds 3",
-  "cluster --weather growth --seeds 3",
-  "cluster --weather everything --seeds 3",
-  "cluster --weather times --seeds 2",
-  "engine --seeds 50",
-];
+  ["cluster", 15],
+  ["cluster --weather quorum", 5],
+  ["cluster --weather indexes", 4],
+  ["cluster --weather caches", 2],
+  ["cluster --weather failover", 3],
+  ["cluster --weather times", 2],
+  // The tests of the simulators run some seeds of these too.
+  ...nightly(
+    ["cluster --weather transfers", 5],
+    ["cluster --weather collections", 3],
+    ["cluster --weather growth", 3],
+    ["cluster --weather everything", 3],
+    ["engine", 50],
+  ),
+] as const;
 
 async function runCampaigns(seed: string): Promise<number> {
-  for (const campaign of CAMPAIGNS) {
-    const words = ["sim", ...campaign.split(" "), "--seed", seed];
+  for (const [campaign, seedCount] of CAMPAIGNS) {
+    const words = ["sim", ...campaign.split(" "), "--seeds", String(endurance(seedCount)), "--seed", seed];
     console.log(`$ bun run ${words.join(" ")}`);
     const exitCode = await runProgram(words);
     if (exitCode !== 0) return exitCode;

@@ -2,12 +2,12 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { runClusterSim } from "../../src/sim/cluster-sim.ts";
 import { Tally } from "../../src/sim/run.ts";
-import { endurance } from "../scale.ts";
+import { endurance, IS_ENDURANCE, nightly } from "../scale.ts";
 
 setDefaultTimeout(300_000);
 
-const SEED_COUNT = endurance(25);
-const RENEWALS_SEED_COUNT = endurance(15);
+const SEED_COUNT = IS_ENDURANCE ? 25 : 2;
+const RENEWALS_SEED_COUNT = IS_ENDURANCE ? 15 : 2;
 
 async function runSeeds(weather, seedCount) {
   const tally = new Tally();
@@ -22,7 +22,7 @@ test("a seed replays the same run, another seed is another run", async () => {
   expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
-test.each(["mixed", "rot", "divergence"] as const)("%s: encrypted nodes break no promise", async (weather) => {
+test.each(["mixed", "divergence", ...nightly("rot")])("%s: encrypted nodes break no promise", async (weather) => {
   expect((await runClusterSim(4_000_000_000, weather)).violations).toEqual([]);
 });
 
@@ -36,7 +36,7 @@ test("crashes, partitions and lost messages break no promise", async () => {
 });
 
 test("transactions that share a commit break no promise", async () => {
-  const result = await runSeeds("transfers", 2);
+  const result = await runSeeds("transfers", endurance(5));
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
   expect(result.mergedCount).toBeGreaterThan(0);
 });
@@ -59,36 +59,20 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
   expect(idle).toEqual([]);
 });
 
-test("shards are added under faults, and new buckets use them", async () => {
-  expect((await runClusterSim(13, "growth")).violations).toEqual([]);
-});
-
-test("a growth ends although the second member is lost before it has ever voted", async () => {
-  expect((await runClusterSim(216, "growth")).violations).toEqual([]);
-});
-
-test("writes do not wait for the lock of a mover that was back before its absence was noticed", async () => {
-  expect((await runClusterSim(829, "growth")).violations).toEqual([]);
-});
-
-test("a transaction does not wait for locks whose lease has ended while their shard had no leader", async () => {
-  expect((await runClusterSim(53_012, "everything")).violations).toEqual([]);
-  expect((await runClusterSim(483, "growth")).violations).toEqual([]);
-});
-
 test.each([
-  ["a move of their bucket", 650],
-  ["a change of the leader", 290],
-])("reads that wait for memory through %s make no request fail", async (_, seed) => {
-  expect((await runClusterSim(seed, "growth")).violations).toEqual([]);
-});
-
-test("a transaction that only reads takes locks after its collection has changed under it", async () => {
-  expect((await runClusterSim(414, "growth")).violations).toEqual([]);
-});
-
-test("a session does not keep the failed read of a page as the outcome of its transaction", async () => {
-  expect((await runClusterSim(52_316, "everything")).violations).toEqual([]);
+  ["shards are added under faults, and new buckets use them", "growth", 13],
+  ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
+  ...nightly(
+    ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
+    ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],
+    ["a transaction does not wait for locks whose lease has ended without a leader", "growth", 483],
+    ["reads that wait for memory through a move of their bucket make no request fail", "growth", 650],
+    ["reads that wait for memory through a change of the leader make no request fail", "growth", 290],
+    ["a transaction that only reads takes locks after its collection has changed under it", "growth", 414],
+    ["a session does not keep the failed read of a page as the outcome of its transaction", "everything", 52_316],
+  ),
+])("%s (%s, seed %d)", async (_, weather, seed) => {
+  expect((await runClusterSim(seed, weather)).violations).toEqual([]);
 });
 
 test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {

@@ -7,7 +7,8 @@ import { textLines } from "../../../src/cli/import/text-lines.ts";
 import { jsonValues } from "../../../src/cli/import/json-values.ts";
 import { ProgressLine } from "../../../src/cli/progress.ts";
 import { FakeServer } from "../fake-server.ts";
-import { runMain, temporaryDirectory } from "../run-main.ts";
+import { temporaryDirectory } from "../run-main.ts";
+import { cli } from "./served-database.ts";
 
 const RECORDS = [
   { id: "a1", name: "Zoë", note: 'says "hi", twice' },
@@ -32,7 +33,7 @@ async function load(name, content, flags = [], key = "id") {
   using directory = temporaryDirectory();
   const file = join(directory.path, name);
   writeFileSync(file, content);
-  const { out, err, code } = await runMain(["import", file, "--key", key, "--target", server.address, ...flags]);
+  const { out, err, code } = await cli("import", file, "--key", key, "--target", server.address, ...flags);
   const values = [...server.values("0")].map(([at, text]) => [utf8(at), utf8(text)]);
   return { code, said: out + err, stored: Object.fromEntries(values) };
 }

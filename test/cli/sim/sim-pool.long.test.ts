@@ -4,14 +4,17 @@ import { runPool } from "../../../src/cli/sim/sim-pool.ts";
 import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import type { RunOrder, RunReport } from "../../../src/sim/run.ts";
 import { WHOLE } from "../../../src/sim/faults/shortening.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
+
+const SHORTENING = IS_ENDURANCE ? WHOLE : { ...WHOLE, clientsMax: 1, troubledMsMax: 300 };
 
 function orders(seeds: readonly number[]): () => RunOrder | null {
   const left = [...seeds];
   return () => {
     const seed = left.shift();
-    return seed === undefined ? null : { seed, weather: "hunt", shortening: WHOLE, triesMax: 0 };
+    return seed === undefined ? null : { seed, weather: "hunt", shortening: SHORTENING, triesMax: 0 };
   };
 }
 
@@ -26,7 +29,8 @@ test("threads come to the same as this one", async () => {
   });
   const found = new Map(reports.map(({ run }) => [run.seed, run.fingerprint]));
   expect(found.size).toBe(3);
-  for (const [seed, fingerprint] of found) expect((await runClusterSim(seed, "hunt")).fingerprint).toBe(fingerprint);
+  for (const [seed, fingerprint] of found)
+    expect((await runClusterSim(seed, "hunt", SHORTENING)).fingerprint).toBe(fingerprint);
 });
 
 test("a run that takes too long is lost, and the next ones are made", async () => {

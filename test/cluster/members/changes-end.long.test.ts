@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../../src/cluster/growth/round-copy.ts";
 import { runCatching } from "../../../src/core/waiting.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { nightly } from "../../scale.ts";
 
 /** A cluster whose leaders are balanced. */
 function clusterWith(nodeCount: number, electionMs: number, shardCount: number) {
@@ -15,7 +16,7 @@ function clusterWith(nodeCount: number, electionMs: number, shardCount: number) 
 const shardsOf = (cluster, name = "n1") => cluster.nodes[name].coordinator.status.shards();
 const stallsOf = (cluster) => cluster.nodes.n1.coordinator.members.list().flatMap(({ stall }) => stall ?? []);
 
-test.each([3_000, 600_000])("a removal and a join end with electionMs %d", (electionMs) => {
+test.each([3_000, ...nightly(600_000)])("a removal and a join end with electionMs %d", (electionMs) => {
   const cluster = clusterWith(4, electionMs, 4);
   cluster.must("n1", ({ members }) => members.remove("n4", false));
   cluster.until(() => cluster.nodes.n1.members.length === 3, 30 * electionMs);

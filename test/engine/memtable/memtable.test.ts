@@ -10,7 +10,7 @@ import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { Random } from "../../../src/core/random.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../../src/record/version.ts";
 import { MAX_STAMP } from "../../../src/core/stamp.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 interface Version {
   readonly bucket: number;
@@ -97,7 +97,7 @@ function randomVersion(random: Random): Version {
 }
 
 describe("against a model", () => {
-  for (let seed = 1; seed <= scaledEndurance(40); seed++) {
+  for (let seed = 1; seed <= scaled(40); seed++) {
     test(`random versions come back in order and newest first (seed ${seed})`, () => {
       const random = new Random(seed);
       const { writer, reader } = fresh();

@@ -4,9 +4,9 @@ import type { Log } from "../../../src/engine/wal/log.ts";
 import { at, contents, entryOf, openLog } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { newSeed } from "../../seed.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
-const RUNS = Number(process.env["EDB_RUNS"] ?? scaledEndurance(60));
+const RUNS = Number(process.env["EDB_RUNS"] ?? scaled(60));
 const STEPS = 120;
 
 /** The log as it should be: entries by index, from `first`; everything up to `durable` has been told to be synced. */

@@ -8,6 +8,7 @@ import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { HELLO, operation, requestFrame } from "../binary/binary-client.ts";
 import { command, type StartedPort, startPort } from "../started-port.ts";
 import { WritingClient, wires } from "../writing-client.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const KEY = "k".repeat(100);
 const VALUE = "v".repeat(1_000);
@@ -55,7 +56,7 @@ function framesIn(bytes: Buffer): readonly BinaryFrame[] {
 }
 
 describe.each([...(await wires())])("$name", ({ network, tls }) => {
-  const count = tls === undefined ? 200_000 : 50_000;
+  const count = IS_ENDURANCE && tls === undefined ? 200_000 : 50_000;
   test(`a client that writes ${count} requests before it reads gets all answers`, async () => {
     started = startPort({}, { network });
     client = await WritingClient.open(started.port, tls);

@@ -9,9 +9,9 @@ import { CommandReader, CommandType } from "../../../src/record/command-format.t
 import { decodeLimits } from "../../../src/record/system/limits-format.ts";
 import { anyCommand, entryOf } from "../../fuzz/targets/record-samples.ts";
 import { KIB, ShardHarness, START_MS } from "../shard-harness.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
-const SEEDS = scaledEndurance(6);
+const SEEDS = scaled(6);
 const ENTRIES = 150;
 const COMMANDS_MAX = 4;
 /** Memtables of the harness take values of this length. A shard whose memtables are too small for the limits in its log has to stop. */

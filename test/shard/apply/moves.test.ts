@@ -15,7 +15,7 @@ import { encodeSetBucket } from "../../../src/record/system/bucket-settings-form
 import { MOVES, MOVES_KEY } from "../../../src/record/system/move-format.ts";
 import { encodeSessionTtl, MODIFIER_DATED } from "../../../src/record/system/session-format.ts";
 import { VersionKind } from "../../../src/record/version.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { command, i64, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
@@ -139,7 +139,7 @@ test(`a damaged step is answered, and stops no shard (seed ${FIRST_SEED})`, () =
   using shard = new ShardHarness();
   const random = new Random(FIRST_SEED);
   shard.run(BEGIN);
-  for (let round = 1; round <= scaledEndurance(2000); round++) {
+  for (let round = 1; round <= scaled(2000); round++) {
     const sample = random.pick([rows(round, Object.entries({ a: "1", b: null })), moves(1, MOVE)]);
     const value = sample.value.slice(0, random.chance(0.2) ? random.below(sample.value.length) : undefined);
     // The id, the round and the part stay, so that the rows are read.

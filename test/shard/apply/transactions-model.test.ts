@@ -13,7 +13,7 @@ import {
 } from "../../../src/record/transaction-format.ts";
 import { type ModelEntry, type ModelBucket, modelTransaction } from "./transaction-model.ts";
 import { BUCKET, command, i64, ShardHarness } from "../shard-harness.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const STEPS = 400;
@@ -145,7 +145,7 @@ function said(result: Result | undefined): string {
   }
 }
 
-describe.each(Array.from({ length: scaledEndurance(8) }, (_, i) => i + 1))("seed %d", (seed) => {
+describe.each(Array.from({ length: scaled(8) }, (_, i) => i + 1))("seed %d", (seed) => {
   test("everything comes out as with a map", () => {
     using shard = new ShardHarness();
     const random = new Random(seed);

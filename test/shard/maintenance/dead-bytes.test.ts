@@ -5,6 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, KIB, put, ShardHarness, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
+import { IS_ENDURANCE, IS_FULL_SCALE, longTestEach, nightly } from "../../scale.ts";
 
 const MEMTABLE_BYTES = 128 * KIB;
 const VALUE = "v".repeat(500);
@@ -60,22 +61,24 @@ class AgeingShard extends ShardHarness {
 const keyOf = (i: number, prefix = "k"): string => prefix + String(i).padStart(7, "0");
 const remove = (key: string): TestCommand => command(CommandType.delete, key);
 
-describe.each([
+const TREES = [
   ["leveled", {}],
   ["tiered", { compaction: "tiered" }],
   ["with value files", SEPARATE],
-])("%s", (_, tree) => {
-  test.each([
-    ["ascending keys expire", false, true],
+];
+
+describe.each(IS_FULL_SCALE ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
+  longTestEach([
+    ...nightly(["ascending keys expire", false, true]),
     ["random keys expire", true, true],
     ["ascending keys are deleted", false, false],
-    ["random keys are deleted", true, false],
+    ...nightly(["random keys are deleted", true, false]),
   ])("the files stay under 2.5 times the live data and a memtable while %s", (_, isRandom, expires) => {
     using shard = new AgeingShard(tree);
     const [perSecond, seconds] = [25, 20];
     const nameOf = (i: number): string => keyOf(isRandom ? (i * 7_654_321) % 9_999_991 : i);
     let peakBytes = 0;
-    for (let second = 0; second < 12 * seconds; second++) {
+    for (let second = 0; second < (IS_ENDURANCE ? 12 : 6) * seconds; second++) {
       const expiryMs = expires ? shard.clock.nowMs + seconds * 1000 : 0;
       const numbers = Array.from({ length: perSecond }, (_, i) => second * perSecond + i);
       const ended = expires || second < seconds ? [] : numbers.map((n) => remove(nameOf(n - seconds * perSecond)));

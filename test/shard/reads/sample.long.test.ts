@@ -14,6 +14,8 @@ function drawn(harness) {
       bucket: BUCKET,
       random: murmur3(Buffer.from(`${i}`), 0, `${i}`.length, 1),
     });
+    // The harness searches all replies for each answer.
+    harness.replies.length = 0;
     const key = Buffer.from(result.bytes).toString();
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
@@ -21,9 +23,10 @@ function drawn(harness) {
 }
 
 test.each([false, true])("in tables: %p", (isFlushed) => {
-  const harness = new ShardHarness();
+  using harness = new ShardHarness();
   // Names that share prefixes unevenly: a choice by bytes would favour the few.
-  for (let i = 0; i < KEYS; i++) harness.run(put(i < 5 ? `a${i}` : `user:2026:${i}`, "x"));
+  const puts = Array.from({ length: KEYS }, (_, i) => put(i < 5 ? `a${i}` : `user:2026:${i}`, "x"));
+  for (let i = 0; i < KEYS; i += 20) harness.run(...puts.slice(i, i + 20));
   if (isFlushed) harness.maintain("flush");
   const counts = drawn(harness);
   // Of 1,000 keys 950 are expected to come up, with a deviation of 6.

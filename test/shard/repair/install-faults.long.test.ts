@@ -1,4 +1,4 @@
-/** Every single call of the disk in an installation fails or crashes in turn: what is found then is the old state or the new one. */
+/** The calls of the disk in an installation fail or crash in turn: what is found then is the old state or the new one. */
 import { expect, test } from "bun:test";
 import type { ShardReply } from "../../../src/bridge/shard-protocol.ts";
 import { EnvelopeError } from "../../../src/core/errors.ts";
@@ -6,6 +6,7 @@ import { nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { decodeSnapshotDescription } from "../../../src/engine/lsm/snapshot-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const { tree, log } = testOptions("");
 const OPTIONS = {
@@ -87,7 +88,8 @@ for (const fault of FAULTS) {
   test(`${what} at any call of an installation leaves the old state or the new one, and it can be gone on with`, () => {
     const snapshot = snapshotOfAnother();
     const seen = { old: 0, new: 0 };
-    for (let call = 1; ; call++) {
+    const callsApart = IS_ENDURANCE || fault.kind === "crash" ? 1 : 2;
+    for (let call = 1; ; call += callsApart) {
       const disk = newDisk();
       const before = begun(disk);
       const callsBefore = disk.callCount;

@@ -19,7 +19,7 @@ for (const [bug, { changes, foundBy }] of Object.entries(PLANTED_REPAIR_BUGS)) {
       ],
       {
         cwd: ROOT,
-        env: { ...process.env, PLANTED_BUG: bug },
+        env: { ...process.env, PLANTED_BUG: bug, EDB_ENDURANCE: "1" },
         stdout: "pipe",
         stderr: "pipe",
       },

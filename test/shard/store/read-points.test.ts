@@ -8,7 +8,7 @@ import type { HeldReadPoint } from "../../../src/shard/store/read-points.ts";
 import { MemoryDisk } from "../../engine/support/memory-disk.ts";
 import { BUCKET, command, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-import { scaledEndurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`);
 
@@ -58,7 +58,7 @@ function checkHistory(seed: number): void {
 
 test("a snapshot goes on seeing what was visible when it was taken", () => {
   const first = newSeed();
-  for (let seed = first; seed < first + scaledEndurance(15); seed++) checkHistory(seed);
+  for (let seed = first; seed < first + scaled(15); seed++) checkHistory(seed);
 });
 
 test("a snapshot sees what a fresh one of the same moment saw, expiry and deletion included", () => {

@@ -4,6 +4,7 @@ import type { ClusterRun } from "../../../src/sim/cluster-run.ts";
 import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import { describeNumbers, parseNumbers, type Shortening, WHOLE } from "../../../src/sim/faults/shortening.ts";
 import { shrink } from "../../../src/sim/faults/shrink.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
@@ -46,7 +47,9 @@ test("faults that are left out do not change the others, and the rest of a run i
     },
   );
   const whole: string[] = [];
-  await runClusterSim(7, "clocks", WHOLE, (line) => whole.push(line));
+  await runClusterSim(7, "clocks", IS_ENDURANCE ? WHOLE : { ...WHOLE, troubledMsMax: 1000 }, (line) =>
+    whole.push(line),
+  );
   const struck = (trace: readonly string[], number: number) =>
     trace.map((line) => new RegExp(`nemesis: ${number} (\\w+)`).exec(line)?.[1]).find((found) => found !== undefined);
   expect(short).toMatchObject({ violations: [], clientCount: 1, troubledMs: 900 });

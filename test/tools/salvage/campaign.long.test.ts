@@ -9,15 +9,17 @@ import { temporaryDirectory } from "../../cli/run-main.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { checkSalvage, damage, TARGETS } from "./damage-case.ts";
 import { buildSample, type Shape } from "./sample-database.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const GROUP_CASES = 100;
 const GROUP_TIMEOUT_MS = 30 * 60_000;
 const ORDERED_COUNT = process.env["EDB_SALVAGE_CASES"];
-/** By default each target is damaged once, at the end of a plain group and the start of an encrypted one. */
-const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - 5 : FIRST_SEED;
+/** The default cases end a plain group and begin an encrypted one. At night they damage each target once. */
+const DEFAULT_COUNT = IS_ENDURANCE ? TARGETS.length : 4;
+const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - Math.floor(DEFAULT_COUNT / 2) : FIRST_SEED;
 
 const groups = Map.groupBy(
-  Array.from({ length: Number(ORDERED_COUNT ?? TARGETS.length) }, (_, at) => FIRST + at),
+  Array.from({ length: Number(ORDERED_COUNT ?? DEFAULT_COUNT) }, (_, at) => FIRST + at),
   (seed) => Math.floor((seed - 1) / GROUP_CASES),
 );
 

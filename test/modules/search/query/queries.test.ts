@@ -15,7 +15,7 @@ import { jsonOfValue } from "../../../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../../../src/indexing/rows.ts";
 import { changesOfStep } from "../../../../src/modules/search/shard/upkeep.ts";
 import { newSeed } from "../../../seed.ts";
-import { longTest, scaled, scaledEndurance } from "../../../scale.ts";
+import { longTest, scaled } from "../../../scale.ts";
 
 const LONG = "x".repeat(300);
 const INDEXES = [
@@ -227,7 +227,7 @@ test("no unnamed index changes a result: all plans agree with a filter over all 
       }
     },
   );
-  fc.assert(property, { seed: newSeed(), numRuns: scaledEndurance(40) });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(40) });
   expect(planCount).toBeGreaterThan(100);
 });
 
@@ -255,7 +255,7 @@ test("every plan of countBy gives the groups of a filter over all documents", ()
       }
     }
   });
-  fc.assert(property, { seed: newSeed(), numRuns: scaledEndurance(60) });
+  fc.assert(property, { seed: newSeed(), numRuns: scaled(60) });
 });
 
 test("merged ranges, two terms and counts by an indexed field read few values", () => {

@@ -13,6 +13,7 @@ import { createIndex, dropIndex, listIndexes } from "../../../../src/modules/sea
 import { nearest } from "../../../../src/modules/search/ports/nearest.ts";
 import { newSeed } from "../../../seed.ts";
 import { randomVector } from "../vectors/samples.ts";
+import { nightly } from "../../../scale.ts";
 
 const seed = newSeed();
 const DIMENSIONS = 9;
@@ -100,22 +101,22 @@ async function opened(options = {}, model = new Map()) {
   };
 }
 
-test.each([
-  { shards: 3, workers: 0 },
-  { shards: 3, workers: 2 },
-])(`a search finds the nearest, also under filters: %j (seed ${seed})`, async (options) => {
-  await using db = await opened(options);
-  await db.fill(1000);
-  await db.create();
-  await db.fill(4000);
-  await db.untilGraphs();
-  expect(await db.recall()).toBeGreaterThan(0.9);
-  expect(await db.recall({ k: 100 })).toBeGreaterThan(0.9);
-  expect(await db.recall({ where: { rest: { lt: 50 } } }, ({ rest }) => rest < 50)).toBeGreaterThan(0.9);
-  expect(await db.recall({ where: { rest: 7 } }, ({ rest }) => rest === 7)).toBeGreaterThan(0.9);
-  expect(await db.recall({ where: { n: { lt: 3 } } }, ({ n }) => n < 3)).toBe(1);
-  expect(await db.recall({ prefix: "17:" }, (_, key) => key.startsWith("17:"))).toBe(1);
-});
+test.each([{ shards: 3, workers: 0 }, ...nightly({ shards: 3, workers: 2 })])(
+  `a search finds the nearest, also under filters: %j (seed ${seed})`,
+  async (options) => {
+    await using db = await opened(options);
+    await db.fill(1000);
+    await db.create();
+    await db.fill(4000);
+    await db.untilGraphs();
+    expect(await db.recall()).toBeGreaterThan(0.9);
+    expect(await db.recall({ k: 100 })).toBeGreaterThan(0.9);
+    expect(await db.recall({ where: { rest: { lt: 50 } } }, ({ rest }) => rest < 50)).toBeGreaterThan(0.9);
+    expect(await db.recall({ where: { rest: 7 } }, ({ rest }) => rest === 7)).toBeGreaterThan(0.9);
+    expect(await db.recall({ where: { n: { lt: 3 } } }, ({ n }) => n < 3)).toBe(1);
+    expect(await db.recall({ prefix: "17:" }, (_, key) => key.startsWith("17:"))).toBe(1);
+  },
+);
 
 test("a flat index is exact, and an index on the filter's field saves the walk over all vectors", async () => {
   await using db = await opened();
@@ -192,7 +193,7 @@ test("an index at its memory limit says so, takes all writes, and stays exact", 
   expect(await db.recall()).toBe(1);
 });
 
-test.each([0, 1])(
+test.each([0, ...nightly(1)])(
   "a saved graph is corrected or rebuilt at a start, and removed by a drop, with %d workers",
   async (workers) => {
     using scratch = scratchDirectory();
