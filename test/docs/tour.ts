@@ -1,7 +1,7 @@
 /**
- * Takes the README and then the tour in one copy of the checkout, twice: runs every command of them, on free ports.
- * A comment after a
- * command is a part of its output. So this also shows that the single program contains console, sketches and terminal views.
+ * Takes the README and then the tour in one copy of the checkout: runs every command of them, on free ports.
+ * The nightly run repeats both on the files that they have left. A comment after a command is a part of its output.
+ * So this also shows that the single program contains console, sketches and terminal views.
  *
  *   bun run test:tour
  */
@@ -13,6 +13,7 @@ import { HAS_TMUX, openTerminal } from "../cli/terminal/tmux.ts";
 import { CHROMIUM, launchBrowser } from "../console/browser.ts";
 import { blocksIn, textOf } from "./pages.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";
+import { nightly } from "../scale.ts";
 
 const TOUR = "docs/guide/tour.md";
 const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers", "lib", "packaging", "examples"];
@@ -76,12 +77,12 @@ async function takeTour(cwd: string, base: number): Promise<void> {
 }
 
 test.skipIf(!HAS_TMUX || Bun.which("npx") === null || Bun.which("curl") === null)(
-  "every command of the README and the tour does what the page says, also the second time",
+  "every command of the README and the tour does what the page says",
   async () => {
     const cwd = temporaryProject();
     for (const name of CHECKOUT) cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
     const base = await freeBasePort();
-    for (const take of [takeReadme, takeTour, takeReadme, takeTour]) {
+    for (const take of [takeReadme, takeTour, ...nightly(takeReadme, takeTour)]) {
       await stopAll();
       await take(cwd, base);
     }

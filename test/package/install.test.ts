@@ -10,6 +10,7 @@ import { expectApplicationToBundle, expectCommandsToWork } from "./features.ts";
 import { expectExamplesToCompile, expectExamplesToRun } from "./examples.ts";
 import { expectNextToWork, expectViteToWork } from "./frameworks.ts";
 import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./installed-project.ts";
+import { nightly } from "../scale.ts";
 
 const NPM = Bun.which("npm");
 const HAS_HISTORY = existsSync(join(ROOT, ".git"));
@@ -60,7 +61,7 @@ test.skipIf(NPM === null)(
     const project = projectOfTarball();
     const kibibytes = Number.parseInt(succeed(["du", "-sk", "node_modules"], project), 10);
     expect(kibibytes * 1024).toBeLessThan(INSTALLED_BYTES_MAX);
-    await expectUsable(project, ["outdir", "outfile", "compile"]);
+    await expectUsable(project, ["outdir", "compile", ...nightly("outfile")]);
   },
   480_000,
 );
@@ -69,22 +70,18 @@ test.skipIf(NPM === null)("the guide's Next.js application runs", () => expectNe
 
 test.skipIf(NPM === null)("the guide's Vite application runs", () => expectViteToWork(projectOfTarball()), 480_000);
 
-test.skipIf(NPM === null || !HAS_HISTORY)(
-  "npm installs from a git URL",
-  async () => {
+// Before npm packs a clone, it installs all development dependencies there, which takes minutes.
+test
+  .skipIf(NPM === null || !HAS_HISTORY)
+  .each([
+    ["bun", [process.execPath, "add"], ["outfile", ...nightly("outdir", "compile")]],
+    ...nightly(["npm", [NPM, "install", ...QUIET], ["outfile"]]),
+  ])(
+  "%s installs from a git URL",
+  async (_, install, bundleForms) => {
     const project = temporaryProject({ "program.mjs": PROGRAM });
-    succeed([NPM, "install", ...QUIET, `git+file://${repository}/clone`], project);
-    await expectUsable(project, ["outfile"]);
-  },
-  480_000,
-);
-
-test.skipIf(!HAS_HISTORY)(
-  "bun installs from a git URL",
-  async () => {
-    const project = temporaryProject({ "program.mjs": PROGRAM });
-    succeed([process.execPath, "add", `git+file://${repository}/clone`], project);
-    await expectUsable(project, ["outdir", "outfile", "compile"]);
+    succeed([...install, `git+file://${repository}/clone`], project);
+    await expectUsable(project, bundleForms);
   },
   480_000,
 );

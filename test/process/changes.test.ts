@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { RespPeer, until } from "../cluster/changes/resp-peer.ts";
-import { MAIN, TestCluster } from "./test-cluster.ts";
+import { TestCluster } from "./test-cluster.ts";
+import { PROGRAM } from "../program.ts";
 
 let cluster: TestCluster;
 const peerAt = (node: number): RespPeer => new RespPeer(cluster.clientPorts[node % 3]);
@@ -28,7 +29,7 @@ test("a message reaches the subscribers of every node once and in order", async 
 
 test("the command line prints messages until its connection ends", async () => {
   using publisher = peerAt(0);
-  await using child = Bun.spawn([process.execPath, MAIN, "cli", "--target", addressOf(0), "-c", "SUBSCRIBE a b"]);
+  await using child = Bun.spawn([...PROGRAM, "cli", "--target", addressOf(0), "-c", "SUBSCRIBE a b"]);
   await until(async () => (await publisher.ask("PUBLISH b hello")) === "1");
   await publisher.ask("CLIENT KILL TYPE pubsub");
   expect((await child.stdout.text()).replaceAll("\n", " ")).toStartWith(

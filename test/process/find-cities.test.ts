@@ -5,11 +5,12 @@ import { connect, type Database, DuplicateError } from "../../src/client.ts";
 import { Random } from "../../src/core/random.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
-import { endurance } from "../scale.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
+import { IS_ENDURANCE } from "../scale.ts";
 
 const CITIES = OUTSIDE_FILES.cities;
 const LOADED_TOGETHER = 2000;
+const QUERY_COUNT = IS_ENDURANCE ? 1000 : 100;
 const TIMEOUT_MS = 720_000;
 
 let cluster: TestCluster;
@@ -97,7 +98,7 @@ test.skipIf(!existsSync(CITIES))(
       .toString()
       .trim()
       .split("\n")
-      .filter((_, i) => i % 5 < endurance(5));
+      .filter((_, i) => IS_ENDURANCE || i % 10 === 0);
     const model = new Map(lines.map((line) => JSON.parse(line)).map((city) => [String(city.id), city]));
     const keys = [...model.keys()];
     await database.buckets.create("cities");
@@ -133,7 +134,7 @@ test.skipIf(!existsSync(CITIES))(
     const all = [...model];
     const values = [...model.values()];
     const words = values.map(({ name }) => ` ${wordsOf(name).join(" ")}`);
-    for (let count = 0; count < endurance(1000); count++) {
+    for (let count = 0; count < QUERY_COUNT; count++) {
       const [options, isWanted] = queryNear(random.pick(all)[1], random);
       const query = { ...options, reverse: random.chance(0.5) };
       const expected = all.filter((_, i) => isWanted(values[i], words[i]));

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { ClusterReport, Reports } from "../../src/core/reports/node-figures.ts";
 import { until } from "../server/monitor/served-node.ts";
-import { MAIN, TestCluster } from "./test-cluster.ts";
+import { TestCluster } from "./test-cluster.ts";
+import { PROGRAM } from "../program.ts";
 
 let cluster: TestCluster;
 let leader: number;
@@ -44,7 +45,7 @@ function untilValues(setting: string, expected: readonly string[]): Promise<void
 }
 
 function config(node: number, ...words: string[]): Promise<string> {
-  return Bun.$`${process.execPath} ${MAIN} config ${words} --target 127.0.0.1:${cluster.clientPorts[node]}`.text();
+  return Bun.$`${PROGRAM} config ${words} --target 127.0.0.1:${cluster.clientPorts[node]}`.text();
 }
 
 test("a shared setting reaches every node, and the audit log has its value", async () => {

@@ -2,12 +2,14 @@
  * A node that must not start does not: it ends with the exit code that the operations manual promises and one line that
  * names the place and the reason, and what lies in the data directory is afterwards what it was before.
  */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "bun:test";
 import {
   chmodSync,
+  cpSync,
   readdirSync,
   readFileSync,
   renameSync,
+  rmSync,
   statSync,
   truncateSync,
   unlinkSync,
@@ -33,8 +35,10 @@ const META_BODY_OFFSET = 16;
 const FIRST_GROUP_OFFSET = 4096;
 
 let cluster: TestCluster;
+/** The directory of a killed node. Each test begins with a copy of it, and without a running node. */
+let template: string;
 
-beforeEach(async () => {
+beforeAll(async () => {
   cluster = await TestCluster.start({
     nodes: 1,
     shards: 1,
@@ -48,9 +52,19 @@ beforeEach(async () => {
     for (const reply of replies) expect(replyText(await reply)).toBe("OK");
   }
   client.close();
+  await cluster.kill(0);
+  template = join(cluster.directory, "template");
+  renameSync(cluster.dataOf(0), template);
 });
 
-afterEach(() => cluster.stop());
+beforeEach(() => cpSync(template, cluster.dataOf(0), { recursive: true }));
+
+afterEach(async () => {
+  if (cluster.pid(0) !== 0) await cluster.kill(0);
+  rmSync(cluster.dataOf(0), { recursive: true });
+});
+
+afterAll(() => cluster.stop());
 
 /** Starts the node, which must refuse for this reason and change nothing; the data must still be whole afterwards. */
 async function expectRefusal(code: number, reason: RegExp, flags: readonly string[] = []): Promise<void> {
@@ -78,7 +92,6 @@ async function expectWhole(): Promise<void> {
 
 describe("a data directory is refused", () => {
   test("that belongs to another node", async () => {
-    await cluster.kill(0);
     const peers = "n1=127.0.0.1:1,n9=127.0.0.1:2";
     await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 belongs to node n1, not to n9$/, [
       ...["--id", "n9", "--peers", peers],
@@ -87,7 +100,6 @@ describe("a data directory is refused", () => {
   });
 
   test("that belongs to another cluster, by its name or its members", async () => {
-    await cluster.kill(0);
     await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 belongs to another cluster/, ["--cluster", "other"]);
     await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 belongs to another cluster \(its members: n1\)$/, [
       ...["--peers", "n1=127.0.0.1:1,n2=127.0.0.1:2"],
@@ -96,12 +108,12 @@ describe("a data directory is refused", () => {
   });
 
   test("that was made with another number of shards", async () => {
-    await cluster.kill(0);
     await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 was made with 1 shards/, ["--shards", "2"]);
     await expectWhole();
   });
 
   test("that another process uses, which goes on undisturbed", async () => {
+    await cluster.restart(0);
     const pid = cluster.pid(0);
     await expectEnd(EXIT_FAILED, new RegExp(`DIRECTORY_IN_USE: .*n1 is in use by process ${pid} `), []);
     const client = await cluster.client([0]);
@@ -110,7 +122,6 @@ describe("a data directory is refused", () => {
   });
 
   test("that a later release has written", async () => {
-    await cluster.kill(0);
     const path = join(cluster.dataOf(0), "node.meta");
     const original = readFileSync(path);
     const newer = Buffer.from(original);
@@ -123,7 +134,6 @@ describe("a data directory is refused", () => {
   });
 
   test("that lies where there can be none", async () => {
-    await cluster.kill(0);
     const file = join(cluster.directory, "a-file");
     writeFileSync(file, "not a directory");
     await expectRefusal(EXIT_FAILED, /IO: .*a-file/, ["--data", file]);
@@ -133,14 +143,12 @@ describe("a data directory is refused", () => {
 
   // Not even root may create anything in sysfs.
   test.skipIf(process.platform !== "linux")("that cannot be created", async () => {
-    await cluster.kill(0);
     await expectRefusal(EXIT_FAILED, /IO: cannot create \/sys\/envelopedb: E/, ["--data", "/sys/envelopedb"]);
     await expectWhole();
   });
 
   // Root may write wherever it likes.
   test.skipIf(process.getuid?.() === 0)("that cannot be written", async () => {
-    await cluster.kill(0);
     const shard = join(cluster.dataOf(0), "shard-0000");
     chmodSync(shard, 0o555);
     await expectRefusal(EXIT_FAILED, /IO: .*shard-0000.*EACCES/);
@@ -152,7 +160,6 @@ describe("a data directory is refused", () => {
 describe("a port in use is named, and the data is not harmed:", () => {
   for (const setting of ["--client", "--http", "--peer"] as const) {
     test(setting, async () => {
-      await cluster.kill(0);
       const owner = createServer();
       await new Promise<void>((resolve) => owner.listen(0, "127.0.0.1", resolve));
       const { port } = owner.address() as { port: number };
@@ -167,7 +174,6 @@ describe("a port in use is named, and the data is not harmed:", () => {
 
 describe("damage is refused, with file and place, and nothing is changed:", () => {
   test("a flipped bit in what was proven durable", async () => {
-    await cluster.kill(0);
     // A start reads a segment through only where it has no hint, and an idle node soon writes one.
     for (const name of files(".hint")) unlinkSync(name);
     const segments = files(".evp");
@@ -181,7 +187,6 @@ describe("damage is refused, with file and place, and nothing is changed:", () =
   });
 
   test("a segment that is shortened, empty or gone", async () => {
-    await cluster.kill(0);
     const name = files(".evp")[1] ?? "";
     const original = readFileSync(name);
     for (const byteCount of [original.length - 4096, 0]) {
@@ -196,7 +201,6 @@ describe("damage is refused, with file and place, and nothing is changed:", () =
   });
 
   test("node.meta damaged, or gone", async () => {
-    await cluster.kill(0);
     const path = join(cluster.dataOf(0), "node.meta");
     const original = readFileSync(path);
     const bytes = Buffer.from(original);
@@ -210,6 +214,7 @@ describe("damage is refused, with file and place, and nothing is changed:", () =
   });
 
   test("both copies of the hard state, or every manifest", async () => {
+    await cluster.restart(0);
     await flush();
     await cluster.kill(0);
     for (const ending of [".meta", ".manifest"]) {
@@ -223,6 +228,7 @@ describe("damage is refused, with file and place, and nothing is changed:", () =
   });
 
   test("a table", async () => {
+    await cluster.restart(0);
     await flush();
     await cluster.kill(0);
     expect(files(".sst").length).toBeGreaterThan(0);
@@ -242,6 +248,7 @@ describe("damage is refused, with file and place, and nothing is changed:", () =
 });
 
 test("an older manifest put back is refused, and no table is removed for it", async () => {
+  await cluster.restart(0);
   await flush();
   await cluster.kill(0);
   const [older = ""] = files(".manifest");

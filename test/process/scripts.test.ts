@@ -15,7 +15,8 @@ let cluster: TestCluster;
 let clients: Redis[];
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, shards: SHARDS, workers: 0 });
+  // On a slow machine, a contended transaction waits for its locks longer than the default timeout.
+  cluster = await TestCluster.start({ nodes: 3, shards: SHARDS, workers: 0, flags: ["--request-timeout-ms", "15000"] });
   // A command fails with its connection, and is never sent twice.
   clients = cluster.clientPorts.map((port) =>
     new Redis(port, "127.0.0.1", { maxRetriesPerRequest: 0, retryStrategy: () => 50 }).on("error", () => undefined),
@@ -52,7 +53,8 @@ test("scripts that list keys see one moment beside pipelined MULTIs that rename 
   const total = `local sum = 0
     for _, key in ipairs(redis.call('keys', 'listed:*')) do sum = sum + redis.call('incrby', key, 0) end return sum`;
   const sums = [];
-  for (let round = 0; round < 4; round++) sums.push(...(await times(3, (one) => one.eval(total, 0).catch(String))));
+  for (let round = 0; round < endurance(4); round++)
+    sums.push(...(await times(3, (one) => one.eval(total, 0).catch(String))));
   isOver = true;
   await Promise.all(load);
   expect(sums).toEqual(sums.map(() => 90));

@@ -9,8 +9,9 @@ import { until } from "../../until.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { endurance, nightly } from "../../scale.ts";
 
-const CLIENTS = 50;
+const CLIENTS = endurance(50);
 const SHAPE = { nodes: 3, shards: 4, workers: 0, flags: ["--segment-bytes", "1MiB"] };
 
 interface Committed {
@@ -40,7 +41,7 @@ function stateAt(history: readonly Committed[], stamp: bigint): string[] {
   return [...state].flatMap(([key, value]) => (value === null ? [] : [`${key}=${value}`])).sort();
 }
 
-test("50 clients, kill -9 during a backup, another number of shards: equal to the moment, key by key", async () => {
+test(`${CLIENTS} clients, kill -9 during a backup, another number of shards: equal to the moment, key by key`, async () => {
   await using cleanUp = new AsyncDisposableStack();
   const cluster = cleanUp.adopt(await TestCluster.start(SHAPE), (one) => one.stop());
   const nodes = cluster.targets.split(",");
@@ -85,7 +86,7 @@ test("50 clients, kill -9 during a backup, another number of shards: equal to th
   expect(stateAt(history, stampOf(second))).not.toEqual(stateAt(history, 1n << 64n));
   for (const backup of [first, second]) await expectState(stampOf(backup), "--backup", backup.id);
   const archived = history.filter(({ version }) => version > stampOf(first));
-  for (let fifth = 0; fifth < 5; fifth++) {
+  for (const fifth of [0, 3, ...nightly(1, 2, 4)]) {
     const { version } = archived[Math.floor((archived.length * fifth) / 5)];
     await expectState(version | 0xffffn, "--to-time", String(version >> 16n));
   }

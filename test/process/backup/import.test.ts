@@ -11,10 +11,11 @@ import { ELECTION_MS, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 import { PROGRAM } from "../../program.ts";
 import { OUTSIDE_FILES } from "../../outside-files.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const TEST_MS_MAX = 300_000;
 const CITIES = OUTSIDE_FILES.cities;
-const RECORDS = 10_000;
+const RECORDS = IS_ENDURANCE ? 10_000 : 4_000;
 const READ_TOGETHER = 500;
 
 let lines: readonly string[] = [];

@@ -4,8 +4,10 @@ import { Redis } from "ioredis";
 import { WrongTypeError } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { serve } from "../../server/http/served.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const SEED = 32;
+const ROUNDS = IS_ENDURANCE ? 50 : 20;
 const SCRIPT = `local replies = {}
   for i, words in ipairs(cjson.decode(ARGV[1])) do replies[i] = redis.call(unpack(words)) end
   return replies`;
@@ -69,7 +71,7 @@ test.each(["spread", "single"])(`all ways agree in a %s bucket, seed ${SEED}`, a
   const random = new Random(SEED);
   const names = Object.keys(WAYS);
   const all = await Promise.all(names.map((name) => clientIn(`${placement}-${name}`, placement)));
-  for (let round = 0; round < 50; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     const commands = Array.from({ length: 4 }, () => commandOf(random));
     if (round % 10 === 9) commands.push(["LPUSH", "l0", "x"], ["RENAME", "l0", `l${1 + random.below(3)}`]);
     // Pages in tables have to be read from the shard.

@@ -5,8 +5,10 @@ import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { verifyProof } from "../../../src/verify.ts";
 import { cli } from "../../cli/import/served-database.ts";
 import { until } from "../../until.ts";
-import { type ClusterShape, MAIN, TestCluster } from "../test-cluster.ts";
+import { type ClusterShape, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
+import { endurance, nightly } from "../../scale.ts";
+import { PROGRAM } from "../../program.ts";
 
 const SMALL = [
   ...["--value-bytes-max", "16KiB", "--memtable-bytes", "256KiB", "--table-bytes", "64KiB"],
@@ -112,31 +114,31 @@ async function follower(cluster: TestCluster): Promise<number> {
   return ((await cluster.leader()) + 1) % cluster.nodes.length;
 }
 
-test.each([
-  ["follower", 1],
-  ["leader", 0],
-])("cluster check finds the wrong value of a %s in a plain bucket, and repairs it", async (role, workers) => {
-  const cluster = await start({ workers });
-  await fill(cluster);
-  const before = await check(cluster);
-  expect(before).toMatchObject({ code: 0, result: "equal", keys: KEY_COUNT, differences: [], unknown: [] });
-  const wrong = await follower(cluster);
-  await corrupt(cluster, wrong);
-  if (role === "leader") await cluster.handOver(wrong);
-  expect(await awaitedValue(cluster, wrong)).not.toBe(VALUE);
-  const keys = { firstKey: "key:1500", lastKey: "key:1500" };
-  expect(await check(cluster, wrong)).toMatchObject({
-    code: 3,
-    hash: before.hash,
-    differences: [{ shard: 0, bucket: "data", ...keys, nodes: [`n${wrong + 1}`], state: "repaired" }],
-    unknown: [],
-  });
-  expect(await awaitedValue(cluster, wrong)).toBe(VALUE);
-  expect(await check(cluster)).toMatchObject({ code: 0, hash: before.hash });
-  expect(await differing(cluster, wrong)).toEqual([]);
-  expect(await (await get(cluster, wrong, "/metrics")).text()).toContain("envelopedb_replica_differences_total 1\n");
-  expect((await cluster.end(wrong, "SIGTERM")).errors).toContain("a replica differs from the majority");
-});
+test.each([["follower", 1], ...nightly(["leader", 0])])(
+  "cluster check finds the wrong value of a %s in a plain bucket, and repairs it",
+  async (role, workers) => {
+    const cluster = await start({ workers });
+    await fill(cluster);
+    const before = await check(cluster);
+    expect(before).toMatchObject({ code: 0, result: "equal", keys: KEY_COUNT, differences: [], unknown: [] });
+    const wrong = await follower(cluster);
+    await corrupt(cluster, wrong);
+    if (role === "leader") await cluster.handOver(wrong);
+    expect(await awaitedValue(cluster, wrong)).not.toBe(VALUE);
+    const keys = { firstKey: "key:1500", lastKey: "key:1500" };
+    expect(await check(cluster, wrong)).toMatchObject({
+      code: 3,
+      hash: before.hash,
+      differences: [{ shard: 0, bucket: "data", ...keys, nodes: [`n${wrong + 1}`], state: "repaired" }],
+      unknown: [],
+    });
+    expect(await awaitedValue(cluster, wrong)).toBe(VALUE);
+    expect(await check(cluster)).toMatchObject({ code: 0, hash: before.hash });
+    expect(await differing(cluster, wrong)).toEqual([]);
+    expect(await (await get(cluster, wrong, "/metrics")).text()).toContain("envelopedb_replica_differences_total 1\n");
+    expect((await cluster.end(wrong, "SIGTERM")).errors).toContain("a replica differs from the majority");
+  },
+);
 
 test("the background comparison repairs a plain bucket, and then leaves an idle log alone", async () => {
   const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
@@ -157,24 +159,27 @@ test("the background comparison repairs a plain bucket, and then leaves an idle 
   });
 });
 
-test.each(["follower", "leader"])("the wrong value of a %s in a state bucket is repaired unasked", async (role) => {
-  const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
-  await fill(cluster, "INTEGRITY", "state");
-  const before = await roots(cluster, 0);
-  expect(before).toMatchObject({ bucket: "data", integrity: "state", verdict: "equal" });
-  const wrong = await follower(cluster);
-  await corrupt(cluster, wrong);
-  const startMs = performance.now();
-  if (role === "leader") await cluster.handOver(wrong);
-  await until(
-    async () => (await ownValue(cluster, wrong)) === VALUE && (await figure(cluster, "replica_differences")) > 0,
-  );
-  console.log(`${role}: repaired ${Math.round(performance.now() - startMs)} ms after its start`);
-  await until(async () => (await roots(cluster, wrong)).verdict === "equal");
-  const { root } = before.replicas[0];
-  expect((await roots(cluster, wrong)).replicas).toMatchObject([{ root }, { root }, { root }]);
-  await until(async () => (await differing(cluster, 0)).length === 0);
-});
+test.each([...nightly("follower"), "leader"])(
+  "the wrong value of a %s in a state bucket is repaired unasked",
+  async (role) => {
+    const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
+    await fill(cluster, "INTEGRITY", "state");
+    const before = await roots(cluster, 0);
+    expect(before).toMatchObject({ bucket: "data", integrity: "state", verdict: "equal" });
+    const wrong = await follower(cluster);
+    await corrupt(cluster, wrong);
+    const startMs = performance.now();
+    if (role === "leader") await cluster.handOver(wrong);
+    await until(
+      async () => (await ownValue(cluster, wrong)) === VALUE && (await figure(cluster, "replica_differences")) > 0,
+    );
+    console.log(`${role}: repaired ${Math.round(performance.now() - startMs)} ms after its start`);
+    await until(async () => (await roots(cluster, wrong)).verdict === "equal");
+    const { root } = before.replicas[0];
+    expect((await roots(cluster, wrong)).replicas).toMatchObject([{ root }, { root }, { root }]);
+    await until(async () => (await differing(cluster, 0)).length === 0);
+  },
+);
 
 test("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
   const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
@@ -245,7 +250,7 @@ test("without a majority there is an alarm, and nothing changes until the key is
   expect(output).toContain("hash: none");
   await until(async () => (await differing(cluster, 2)).length === 3);
   expect(await (await get(cluster, 2, "/metrics")).text()).toContain('envelopedb_differing_replicas{shard="0"} 3\n');
-  const doctor = Bun.spawn([process.execPath, MAIN, "doctor", "--target", `127.0.0.1:${cluster.clientPorts[1]}`]);
+  const doctor = Bun.spawn([...PROGRAM, "doctor", "--target", `127.0.0.1:${cluster.clientPorts[1]}`]);
   expect(await new Response(doctor.stdout).text()).toContain("Replicas of shard 0 differ: n1, n2, n3.");
   expect(await values()).toEqual(before);
   await run(await clientOf(cluster, 0, "data"), "SET", "key:1500", VALUE);
@@ -349,7 +354,7 @@ test("writes, expiry, transactions, compactions, long values and a snapshot rais
     await run(await clientOf(cluster, node), node === 2 ? "FLUSH" : "MERGE");
     expect(await check(cluster, node)).toMatchObject({ differences: [] });
   }
-  await until(async () => (await figure(cluster, "compared_shards")) >= 20);
+  await until(async () => (await figure(cluster, "compared_shards")) >= endurance(20));
   isRunning = false;
   await writers;
   expect(await check(cluster)).toMatchObject({ code: 0 });

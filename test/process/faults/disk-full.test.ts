@@ -7,9 +7,10 @@ import { join } from "node:path";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { VALUE_BYTES, WrittenRecords } from "../written-records.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
 
 const PAGE_BYTES = 4096;
-const DISK_BYTES = 48 * MIB;
+const DISK_BYTES = (IS_ENDURANCE ? 48 : 36) * MIB;
 const FILLER_BYTES = 6 * MIB;
 const FILLERS = 2;
 /** The node with the small disk. */

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-import { MAIN } from "../test-cluster.ts";
 import { until } from "../../until.ts";
+import { PROGRAM } from "../../program.ts";
 
 const PORTS = ["--client", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--http", "127.0.0.1:0"];
 /** More than a pipe holds. */
@@ -21,7 +21,7 @@ const PLACES = {
 
 test.concurrent.each(Object.entries(PLACES))("a node whose log goes to %s serves", async (_, redirection) => {
   using directory = temporaryDirectory();
-  const command = [process.execPath, MAIN, "node", "--data", directory.path, "--log-level", "debug", ...PORTS];
+  const command = [...PROGRAM, "node", "--data", directory.path, "--log-level", "debug", ...PORTS];
   const node = Bun.spawn(["bash", "-c", `exec "$@" ${redirection}`, "bash", ...command], { stdout: "pipe" });
   const { value } = await node.stdout.getReader().read();
   const address = /ready on (\S+)/.exec(new TextDecoder().decode(value))?.[1] ?? "";

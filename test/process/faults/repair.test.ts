@@ -8,6 +8,8 @@ import { join } from "node:path";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { nightly } from "../../scale.ts";
+import { PROGRAM } from "../../program.ts";
 
 const FLAGS = [
   ...["--value-bytes-max", "16KiB", "--memtable-bytes", "256KiB", "--table-bytes", "64KiB"],
@@ -51,7 +53,7 @@ function damage(directory: string): number {
   return chosen.length;
 }
 
-for (const workers of [0, 1]) {
+for (const workers of [0, ...nightly(1)]) {
   test(`a member with damaged tables repairs itself from the others, and leads afterwards, workers: ${workers}`, async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 1, workers, flags: FLAGS });
     cluster = running;
@@ -95,12 +97,7 @@ for (const workers of [0, 1]) {
     const ended = await running.end(broken, "SIGTERM");
     expect(ended.code).toBe(0);
     expect(ended.errors).toContain("damage found; the file is quarantined");
-    const verified = Bun.spawnSync([
-      process.execPath,
-      join(import.meta.dir, "../../../src/main.ts"),
-      "verify",
-      running.dataOf(broken),
-    ]);
+    const verified = Bun.spawnSync([...PROGRAM, "verify", running.dataOf(broken)]);
     expect(verified.stdout.toString()).toContain("sound");
   }, 120_000);
 }

@@ -9,18 +9,22 @@ import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { until } from "../../until.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
+import { IS_ENDURANCE } from "../../scale.ts";
+import { PROGRAM } from "../../program.ts";
 
 const scratch = temporaryDirectory();
 afterAll(() => scratch[Symbol.dispose]());
 const at = (name: string | number): string => join(scratch.path, String(name));
 const KEYS = [0, 1, 2, 3].map((i) => at(`${i}.key`));
-for (const file of KEYS) await Bun.$`${process.execPath} ${MAIN} keygen > ${file}`;
+for (const file of KEYS) await Bun.$`${PROGRAM} keygen > ${file}`;
 const keyText = (i: number): string => readFileSync(KEYS[i]!, "utf8").trim();
 const withKey = (i: number): string[] => ["--encryption-key-file", KEYS[i]!];
 const SMALL = [
   ...["--value-bytes-max", "16KiB", "--memtable-bytes", "256KiB", "--table-bytes", "64KiB", "--compression", "none"],
   ...["--segment-bytes", "256KiB", "--log-retain-bytes", "0", "--separate-value-bytes", "1KiB", "--compactors", "1"],
 ];
+/** A node that misses two such parts needs a snapshot. */
+const PART_KEYS = IS_ENDURANCE ? 1000 : 500;
 const LAST_PLAIN_RELEASE = "102c98d";
 
 function filesIn(directory: string): Map<string, Buffer> {
@@ -67,7 +71,7 @@ test("three nodes with different keys store nothing that was planted, and return
     fields: { n: "number", point: { type: "vector", dimensions: 2, metric: "l2" } },
   });
   const write = async (from: number): Promise<void> => {
-    for (let i = from; i < from + 1000; i += 50)
+    for (let i = from; i < from + PART_KEYS; i += 50)
       await Promise.all(Array.from({ length: 50 }, (_, j) => docs.put(`planted ${i + j}`, documentOf(i + j))));
     for (const name of ["ring", "state"]) await db.bucket(name).put(`planted ${from}`, "planted");
     await db.bucket("trail").add(`planted ${from}`, "planted");
@@ -77,8 +81,8 @@ test("three nodes with different keys store nothing that was planted, and return
   const leader = await cluster.leader();
   const away = (leader + 1) % 3;
   await cluster.kill(away);
-  await write(1000);
-  await write(2000);
+  await write(PART_KEYS);
+  await write(2 * PART_KEYS);
   for (const node of cluster.nodes.filter((node) => node !== away))
     for (const word of ["FLUSH", "MERGE"]) await command(node, word);
   await cluster.restart(away);
@@ -90,9 +94,10 @@ test("three nodes with different keys store nothing that was planted, and return
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
   await cluster.leader();
   await cluster.handOver(away);
-  const all = Array.from({ length: 3000 }, (_, i) => i);
+  const all = Array.from({ length: 3 * PART_KEYS }, (_, i) => i);
   expect(await Promise.all(all.map((i) => docs.get(`planted ${i}`)))).toEqual(all.map(documentOf));
-  for (const name of ["ring", "state", "trail"]) expect(await db.bucket(name).get("planted 1000")).toBe("planted");
+  for (const name of ["ring", "state", "trail"])
+    expect(await db.bucket(name).get(`planted ${PART_KEYS}`)).toBe("planted");
   expect((await docs.nearest("point", [7, 1], { k: 1 }))[0]?.key).toBe("planted 7");
   await succeed("trust", "--target", cluster.targets);
   expect(await cluster.status(0)).toMatchObject({ encryption: { plainPorts: [] } });
@@ -125,7 +130,7 @@ test("three nodes with different keys store nothing that was planted, and return
   await succeed("cluster", "fork", cluster.dataOf(2), "copy", ...withKey(2));
   await succeed("cluster", "recover", "n2", cluster.dataOf(1), ...withKey(1));
   await using recovered = await open({ path: cluster.dataOf(1), encryptionKey: keyText(1) });
-  expect(await recovered.bucket("docs").get("planted 2999")).toEqual(documentOf(2999));
+  expect(await recovered.bucket("docs").get(`planted ${all.length - 1}`)).toEqual(documentOf(all.length - 1));
 }, 240_000);
 
 async function created(name: string, encryptionKey?: string): Promise<string> {
