@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { connect } from "../../src/client.ts";
 import { ClusterProxy, FRAME } from "./proxy.ts";
 import { PATIENT_MS, type Stage } from "./stage.ts";
+import { IS_ENDURANCE } from "../../test/scale.ts";
 
 /** Sends a step with the test's client and bucket, checks its `ok` or `error`, and returns the actual `ok`. */
 export type Call = (op: string, fields?: Record<string, unknown>) => Promise<never>;
@@ -14,6 +15,9 @@ export interface Scenario {
   readonly kills?: true;
   run(call: Call, stage: Stage, bucket: string): Promise<void>;
 }
+
+const KILL_COUNT = IS_ENDURANCE ? 2 : 1;
+const COUNT_PER_KILL = IS_ENDURANCE ? 5_000 : 2_000;
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 const sorted = (numbers: number[]): number[] => numbers.toSorted((a, b) => a - b);
@@ -189,7 +193,11 @@ export const SCENARIOS: readonly Scenario[] = [
     name: "scans, queries and watches continue over many pages",
     settings: { changes: "1h" },
     async run(call, stage, bucket) {
-      const all = upTo(3_000).map((n) => ({ key: `k${10_000 + n}`, value: { n, text: "x".repeat(500) } }));
+      // A page has at most 512 entries, and a scan begins with the credits for two pages.
+      const all = upTo(IS_ENDURANCE ? 3_000 : 1_500).map((n) => ({
+        key: `k${10_000 + n}`,
+        value: { n, text: "x".repeat(500) },
+      }));
       await call("watch", { watch: "w", prefix: "k" });
       await stage.db.bucket(bucket).putMany(all.map(({ key, value }) => [key, value]));
       await call("scan", { ok: all });
@@ -198,7 +206,7 @@ export const SCENARIOS: readonly Scenario[] = [
       await call("getMany", { list: all.map(({ key }) => key), ok: all.map(({ value }) => ({ value })) });
       await call("transaction", { steps: [{ op: "scan", bucket }], ok: { results: [all] } });
       await call("createIndex", { name: "n", fields: [["n", "number"]] });
-      await call("find", { where: { n: { gt: 2_000 } }, ok: all.slice(2_000) });
+      await call("find", { where: { n: { gt: all.length - 1_000 } }, ok: all.slice(-1_000) });
       const events: { value: { n: number } }[] = await call("next", { watch: "w", count: all.length });
       assert.deepEqual(sorted(events.map(({ value }) => value.n)), upTo(all.length));
       // Each of these changes is a page of its own, so the watch needs more credits.
@@ -232,8 +240,9 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: "transactions of 8 tasks on one key lose no update",
     async run(call) {
-      const counts = await call("countUp", { key: "n", tasks: 8, times: 10, transactional: true });
-      assert.deepEqual(sorted(counts), upTo(80));
+      const times = IS_ENDURANCE ? 10 : 4;
+      const counts = await call("countUp", { key: "n", tasks: 8, times, transactional: true });
+      assert.deepEqual(sorted(counts), upTo(8 * times));
     },
   },
   {
@@ -261,18 +270,21 @@ export const SCENARIOS: readonly Scenario[] = [
     },
   },
   {
-    name: "20 tasks count to exactly 10,000 through two leader kills",
+    name: `20 tasks count to exactly ${KILL_COUNT * COUNT_PER_KILL} while their leader is killed`,
     settings: { placement: "single" },
     kills: true,
     async run(call, { cluster, db }, bucket) {
       const { shard } = (await db.buckets.list()).find(({ name }) => name === bucket)!;
       const counts: number[] = [];
-      for (const before of [0, 5_000]) {
+      for (let before = 0; before < KILL_COUNT * COUNT_PER_KILL; before += COUNT_PER_KILL) {
         const leader = await cluster.leader(shard);
         let isCounting = true;
-        const counting = call("countUp", { key: "n", tasks: 20, times: 250 }).finally(() => (isCounting = false));
+        const counting = call("countUp", { key: "n", tasks: 20, times: COUNT_PER_KILL / 20 }).finally(
+          () => (isCounting = false),
+        );
         const killing = async () => {
-          while (isCounting && ((await db.bucket<number>(bucket).get("n")) ?? 0) < before + 500) await Bun.sleep(2);
+          while (isCounting && ((await db.bucket<number>(bucket).get("n")) ?? 0) < before + COUNT_PER_KILL / 10)
+            await Bun.sleep(2);
           assert(isCounting, "the count ended before the kill");
           await cluster.kill(leader);
           await cluster.leader(shard).finally(() => cluster.restart(leader));
@@ -281,8 +293,8 @@ export const SCENARIOS: readonly Scenario[] = [
           if (result.status === "rejected") throw result.reason;
         counts.push(...((await counting) as number[]));
       }
-      assert.deepEqual(sorted(counts), upTo(10_000));
-      await call("get", { key: "n", ok: { value: 10_000 } });
+      assert.deepEqual(sorted(counts), upTo(KILL_COUNT * COUNT_PER_KILL));
+      await call("get", { key: "n", ok: { value: KILL_COUNT * COUNT_PER_KILL } });
     },
   },
 ];

@@ -1,31 +1,37 @@
-/** The Go driver. With a C compiler, the runner and the driver's own tests run under the race detector. */
+/** The Go driver. With a C compiler, the runner, the examples and the driver's tests run under the race detector. */
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Language, ROOT, run } from "../language.ts";
+import { IS_ENDURANCE } from "../../../test/scale.ts";
 
 const DRIVER = join(ROOT, "sdk/go");
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
 const RACE = Bun.which("gcc") === null ? [] : ["-race"];
+/** All commands have the same flags, so that the standard library is compiled once, and without debug information. */
+const BUILD = [...RACE, "-gcflags=all=-dwarf=false", "-ldflags=-w"];
+/** The compiler collects its garbage less often. */
+const env = { GOGC: "400" };
 
 export const language: Language = {
   tools: ["go", "gofmt"],
   hasExactIntegers: true,
   async install(project) {
-    const go = (...words: string[]) => run({ argv: ["go", ...words], cwd: project });
+    const go = (...words: string[]) => run({ argv: ["go", ...words], cwd: project, env });
     cpSync(join(DRIVER, "internal/runner"), project, { recursive: true });
     await go("mod", "init", "example");
     await go("mod", "edit", "-replace", `envelopedb=${DRIVER}`);
     await go("mod", "tidy");
-    await go("build", ...RACE, "-o", "runner", ".");
+    await go("build", ...BUILD, "-o", "runner", ".");
     return { argv: [join(project, "runner")], env: { GORACE: "halt_on_error=1" } };
   },
   checks: () => ({
     gofmt: { argv: ["sh", "-c", 'diff=$(gofmt -d .) && test -z "$diff" || { echo "$diff"; exit 1; }'], cwd: DRIVER },
     "go mod tidy": { argv: ["go", "mod", "tidy", "-diff"], cwd: DRIVER },
-    "go vet": { argv: ["go", "vet", "./..."], cwd: DRIVER },
-    staticcheck: { argv: ["go", "run", STATICCHECK, "-checks", "all", "./..."], cwd: DRIVER },
+    "go vet": { argv: ["go", "vet", ...BUILD, "./..."], cwd: DRIVER, env },
     // The check above includes the part of vet that `go test` would repeat for the whole standard library.
-    "go test": { argv: ["go", "test", ...RACE, "-vet=off", "-count=1", "./..."], cwd: DRIVER },
+    "go test": { argv: ["go", "test", ...BUILD, "-vet=off", "-count=1", "./..."], cwd: DRIVER, env },
+    // This linter has to be compiled first, with a second build of the standard library.
+    ...(IS_ENDURANCE && { staticcheck: { argv: ["go", "run", STATICCHECK, "-checks", "all", "./..."], cwd: DRIVER } }),
   }),
   readme: {
     path: "sdk/go/README.md",
@@ -33,7 +39,7 @@ export const language: Language = {
     async example(code, project, number) {
       mkdirSync(join(project, `example${number}`));
       writeFileSync(join(project, `example${number}/main.go`), code);
-      return { argv: ["go", "run", `./example${number}`], cwd: project };
+      return { argv: ["go", "run", ...BUILD, `./example${number}`], cwd: project, env };
     },
   },
 };

@@ -1,4 +1,4 @@
-"""A real node for the tests that need one. The variable BUN names the program that runs it."""
+"""A real node for the tests that need one. EDB_PROGRAM names its executable, or BUN the runtime of its source."""
 
 import os
 import subprocess
@@ -28,8 +28,9 @@ def node(tmp_path_factory):
     # The node chooses its ports, because another program could take one between a probe and the start.
     flags = ["--client", "127.0.0.1:0", "--http", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--log-level", "error"]
     flags += ["--data", tmp_path_factory.mktemp("data"), "--shards", "2", "--workers", "0"]
-    command = [os.environ.get("BUN", "bun"), ROOT / "src/main.ts", "node", *flags]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+    built = os.environ.get("EDB_PROGRAM")
+    program = [ROOT / built] if built else [os.environ.get("BUN", "bun"), ROOT / "src/main.ts"]
+    with subprocess.Popen([*program, "node", *flags], stdout=subprocess.PIPE) as process:
         try:
             _, address = process.stdout.readline().decode().strip().split(" ready on ")
             yield Node(address, process)
