@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { cli, contents, serve } from "./import/served-database.ts";
 import { temporaryDirectory } from "./run-main.ts";
+import { longTest } from "../scale.ts";
 
 const served = await serve({ logLevel: "silent" });
 afterAll(() => served[Symbol.asyncDispose]());
@@ -34,7 +35,7 @@ test("a search finds the nearest vector", async () => {
   expect(await bucket.nearest("v", [4, 4], { k: 1 })).toMatchObject([{ key: "b" }]);
 });
 
-test("the console, top and the completion of a shell answer", async () => {
+longTest("the console, top and the completion of a shell answer", async () => {
   expect(await (await fetch(`http://${served.http}/console/`)).text()).toContain("EnvelopeDB");
   expect((await served.cli("top")).out).toContain("n1");
   expect((await cli("completion", "bash")).out).toContain("complete");

@@ -7,6 +7,7 @@ import { TlsNetwork } from "../../src/env/network/tls-network.ts";
 import { fakeAccess } from "../server/fake-access.ts";
 import type { NodeStatus } from "../../src/server/http/http-node.ts";
 import { startHttp } from "../server/started-http.ts";
+import { longTest } from "../scale.ts";
 
 const STATUS: NodeStatus = {
   node: "n1",
@@ -76,61 +77,64 @@ test("a taken port is refused by its number", async () => {
   }
 });
 
-test("under TLS callers show a certificate where one is required, and meet the new one of the server after a change", async () => {
-  const authority = await createAuthority("house", 1, Date.now());
-  const foreign = await createAuthority("another house", 1, Date.now());
-  const issue = (by: typeof authority, purpose: "server" | "client"): Promise<Certificate> =>
-    by.issue({ commonName: "x", hosts: ["127.0.0.1"], purposes: [purpose], days: 1, fromMs: Date.now() });
-  let own = await issue(authority, "server");
-  let changed: () => void = () => undefined;
-  const credentials = {
-    get current() {
-      return { ...own, authority: authority.certificate };
-    },
-    onChange: (run: () => void) => {
-      changed = run;
-    },
-  };
-  const network = new TlsNetwork(new RealClock(), {
-    credentials,
-    callers: "required",
-    checksHost: false,
-    objection: () => null,
-    handshakesMax: 8,
-    protocols: ["h2", "http/1.1"],
-    refused: () => undefined,
-  });
-  const port = startHttp(fakeAccess().access, () => STATUS, { network });
-  const ask = async (by: typeof authority, shown: Certificate | null): Promise<number> => {
-    const pair = shown === null ? {} : { cert: shown.certificate, key: shown.key };
-    const response = await fetch(`https://${port.address}/health`, {
-      keepalive: false,
-      tls: { ca: by.certificate, ...pair },
+longTest(
+  "under TLS callers show a certificate where one is required, and meet the new one of the server after a change",
+  async () => {
+    const authority = await createAuthority("house", 1, Date.now());
+    const foreign = await createAuthority("another house", 1, Date.now());
+    const issue = (by: typeof authority, purpose: "server" | "client"): Promise<Certificate> =>
+      by.issue({ commonName: "x", hosts: ["127.0.0.1"], purposes: [purpose], days: 1, fromMs: Date.now() });
+    let own = await issue(authority, "server");
+    let changed: () => void = () => undefined;
+    const credentials = {
+      get current() {
+        return { ...own, authority: authority.certificate };
+      },
+      onChange: (run: () => void) => {
+        changed = run;
+      },
+    };
+    const network = new TlsNetwork(new RealClock(), {
+      credentials,
+      callers: "required",
+      checksHost: false,
+      objection: () => null,
+      handshakesMax: 8,
+      protocols: ["h2", "http/1.1"],
+      refused: () => undefined,
     });
-    return response.status;
-  };
-  const caller = await issue(authority, "client");
-  try {
-    expect(await ask(authority, caller)).toBe(200);
-    await expect(ask(authority, null)).rejects.toThrow();
-    await expect(ask(authority, await issue(foreign, "client"))).rejects.toThrow();
-    await expect(fetch(`http://${port.address}/health`)).rejects.toThrow();
-    own = await issue(foreign, "server");
-    changed();
-    expect(await ask(foreign, caller)).toBe(200);
-    const session = connect(`https://${port.address}`, {
-      ca: foreign.certificate,
-      cert: caller.certificate,
-      key: caller.key,
-    });
-    await once(session, "connect");
-    expect(session.alpnProtocol).toBe("h2");
-    session.destroy();
-    await expect(ask(authority, caller)).rejects.toThrow();
-  } finally {
-    port.stop();
-  }
-});
+    const port = startHttp(fakeAccess().access, () => STATUS, { network });
+    const ask = async (by: typeof authority, shown: Certificate | null): Promise<number> => {
+      const pair = shown === null ? {} : { cert: shown.certificate, key: shown.key };
+      const response = await fetch(`https://${port.address}/health`, {
+        keepalive: false,
+        tls: { ca: by.certificate, ...pair },
+      });
+      return response.status;
+    };
+    const caller = await issue(authority, "client");
+    try {
+      expect(await ask(authority, caller)).toBe(200);
+      await expect(ask(authority, null)).rejects.toThrow();
+      await expect(ask(authority, await issue(foreign, "client"))).rejects.toThrow();
+      await expect(fetch(`http://${port.address}/health`)).rejects.toThrow();
+      own = await issue(foreign, "server");
+      changed();
+      expect(await ask(foreign, caller)).toBe(200);
+      const session = connect(`https://${port.address}`, {
+        ca: foreign.certificate,
+        cert: caller.certificate,
+        key: caller.key,
+      });
+      await once(session, "connect");
+      expect(session.alpnProtocol).toBe("h2");
+      session.destroy();
+      await expect(ask(authority, caller)).rejects.toThrow();
+    } finally {
+      port.stop();
+    }
+  },
+);
 
 test("where there are users the status takes a login, and health does not", async () => {
   const fake = fakeAccess({ mayBeOpen: false });

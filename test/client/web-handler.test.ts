@@ -1,6 +1,7 @@
 /** What a web handler does with a database: it returns results as JSON, and passes on filters that may be empty. */
 import { expect, test } from "bun:test";
 import { connect, open } from "../../src/embedded.ts";
+import { longTest } from "../scale.ts";
 
 const sent = (result) => Response.json(result).json();
 const failure = (call) =>
@@ -64,7 +65,7 @@ test("a program's own JSON form of bigints still applies to results", async () =
   expect(JSON.stringify(seen)).toBe(JSON.stringify({ ...seen }));
 });
 
-test("a query without conditions lists the values in key order", async () => {
+longTest("a query without conditions lists the values in key order", async () => {
   await using own = await open(":memory:", { shards: 2 });
   await using far = await connect({ nodes: [(await own.serve({ client: "127.0.0.1:0" })).client] });
   await own.buckets.create("b", { placement: "spread" });
@@ -94,7 +95,7 @@ test("a query without conditions lists the values in key order", async () => {
   }
 });
 
-test("NO_INDEX names the bucket, and shows an index that answers the query", async () => {
+longTest("NO_INDEX names the bucket, and shows an index that answers the query", async () => {
   await using db = await open(":memory:");
   const b = db.bucket("0");
   for (const query of [

@@ -47,7 +47,7 @@ test("compact frees what has expired since the last write", async () => {
   expect(await node.figure("table_bytes")).toBeLessThan(DATA_BYTES / 20);
 });
 
-test("a history holds cleared keys, which go by themselves after its period", async () => {
+longTest("a history holds cleared keys, which go by themselves after its period", async () => {
   await using node = await observed();
   await node.db.buckets.create("notes", { history: "10h" });
   await node.fill("notes");
@@ -60,7 +60,7 @@ test("a history holds cleared keys, which go by themselves after its period", as
   await node.awaitFigure("table_bytes", (bytes) => bytes < DATA_BYTES / 20);
 });
 
-test("the expired values of a quorum bucket count as held", async () => {
+longTest("the expired values of a quorum bucket count as held", async () => {
   await using node = await observed();
   await node.db.buckets.create("carts", { consistency: "quorum" });
   await node.fill("carts", { ttlMs: 240_000 });

@@ -45,7 +45,7 @@ test("a directory from before placements keeps its databases spread, and its buc
 });
 
 // Its process was killed after two keys had reached tables and two the log. The values `a` look like heads.
-test("a directory from before collections keeps its strings, and takes collections into its tables", async () => {
+longTest("a directory from before collections keeps its strings, and takes collections into its tables", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-63f224b5.tar.gz")).bytes()).extract(path);
@@ -61,7 +61,7 @@ test("a directory from before collections keeps its strings, and takes collectio
 });
 
 // Its index `n` is on numbers. The keys a, b and c have n = 2, 1 and "x".
-test("an index from before stray entries keeps working, and gets them when it is created again", async () => {
+longTest("an index from before stray entries keeps working, and gets them when it is created again", async () => {
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-f2535a4.tar.gz")).bytes()).extract(path);

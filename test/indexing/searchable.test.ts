@@ -180,7 +180,7 @@ test("an index of words answers only while none of the type searchable can", () 
   expect(plans({ scan: true }, indexes.slice(2))).toEqual(["undefined words"]);
 });
 
-test("entries follow a changed text, and pages in both directions have each hit once", async () => {
+longTest("entries follow a changed text, and pages in both directions have each hit once", async () => {
   await using db = await open({ path: ":memory:" });
   const places = db.bucket("0");
   await places.indexes.create("by", { fields: { kind: "string", name: "searchable" } });

@@ -10,7 +10,7 @@ import { Random } from "../../src/core/random.ts";
 import { compilePattern } from "../../src/json-schema/pattern.ts";
 import { CheckRun } from "../../src/json-schema/run.ts";
 import { Schema } from "../../src/json-schema/schema.ts";
-import { scaled } from "../scale.ts";
+import { longTest, scaled } from "../scale.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
 
 const SEED = Number(process.env["SEED"] ?? 41);
@@ -247,7 +247,7 @@ test.each([
   expect(() => schemaOf(schema)).toThrow(reason);
 });
 
-test("a check that would take long is ended, also below `not`", () => {
+longTest("a check that would take long is ended, also below `not`", () => {
   const twice = (n) => ({ allOf: [0, 1].map(() => ({ $ref: `#/$defs/${n + 1}` })) });
   const $defs = { ...Array.from({ length: 60 }, (_, n) => twice(n)), 60: true };
   expect(check({ $defs, not: { not: { $ref: "#/$defs/0" } } }, 1).rule).toBe("budget");

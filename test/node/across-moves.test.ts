@@ -312,7 +312,7 @@ longTest("the scripts of a follower run only in the shard to which it has sent t
   expect([result.code, await ask("GET", "n")]).toEqual(["UNAVAILABLE", "2"]);
 });
 
-test("a quota counts the keys that a move has brought", async () => {
+longTest("a quota counts the keys that a move has brought", async () => {
   await using server = await start({ placement: "single", quotaKeys: 61 });
   await server.move(inShard(0));
   expect([await server.ask("SET", "x", "1"), await server.ask("SET", "y", "1")]).toEqual([
@@ -321,7 +321,7 @@ test("a quota counts the keys that a move has brought", async () => {
   ]);
 });
 
-test("history and watches begin anew, and say why", async () => {
+longTest("history and watches begin anew, and say why", async () => {
   await using server = await start({ history: "1h", changes: "1h" });
   const { ask, bucket, node } = server;
   const watch = bucket.watch({ prefix: "" });

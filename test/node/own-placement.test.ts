@@ -7,7 +7,7 @@ import { invalidArgument } from "../../src/core/errors.ts";
 import { runCatching } from "../../src/core/waiting.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { SimulatedCluster } from "../cluster/simulated-cluster.ts";
-import { longTest, longTestEach } from "../scale.ts";
+import { IS_FULL_SCALE, longTest, longTestEach } from "../scale.ts";
 import { requester } from "../server/http/served.ts";
 import { until } from "../until.ts";
 import { holdCopies } from "./growing-database.ts";
@@ -33,19 +33,22 @@ async function addUniqueAround(database, meanwhile: () => Promise<unknown>): Pro
   return outcome;
 }
 
-test.each([{}, { history: "1h", changes: "1h" }])("a new bucket with %j moves for a unique index", async (settings) => {
-  await using server = await serve({ shards: 3 });
-  const { database } = server;
-  await database.buckets.create("users", settings);
-  expect([await addUnique(database), await widthOf(database)]).toEqual(["ready", 1]);
-  await database.bucket("users").put("a", { mail: "x" });
-  expect(
-    await database
-      .bucket("users")
-      .put("b", { mail: "x" })
-      .catch(({ code }) => code),
-  ).toBe("DUPLICATE");
-});
+test.each([{}, ...(IS_FULL_SCALE ? [{ history: "1h", changes: "1h" }] : [])])(
+  "a new bucket with %j moves for a unique index",
+  async (settings) => {
+    await using server = await serve({ shards: 3 });
+    const { database } = server;
+    await database.buckets.create("users", settings);
+    expect([await addUnique(database), await widthOf(database)]).toEqual(["ready", 1]);
+    await database.bucket("users").put("a", { mail: "x" });
+    expect(
+      await database
+        .bucket("users")
+        .put("b", { mail: "x" })
+        .catch(({ code }) => code),
+    ).toBe("DUPLICATE");
+  },
+);
 
 longTest("writes that follow the request for the index do not prevent the move", async () => {
   await using server = await serve({ shards: 3 });
@@ -63,7 +66,7 @@ const PASTS = [
   ["watches", { changes: "1h" }, (bucket) => bucket.watch({ prefix: "" }).ready],
 ] as const;
 
-test.each([
+longTestEach([
   ["placement", { placement: "spread" }, () => undefined],
   ["keys", {}, (bucket) => bucket.put("a", 1)],
   ["history", { history: "1h" }, (bucket, { buckets }) => bucket.put("a", 1).then(() => buckets.empty("users"))],
@@ -153,7 +156,7 @@ longTest("writes and other indexes during the move survive, and the right admin 
   expect(await users.indexes.list()).toHaveLength(2);
 });
 
-test.each([
+longTestEach([
   [{ quotaKeys: 12 }, "may hold 5 keys"],
   [{ quotaKeys: 12, evict: "expiring" }, "may hold 4 keys"],
   [{ quotaBytes: 120 }, "may hold 50 B"],

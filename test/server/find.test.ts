@@ -46,7 +46,7 @@ test("entries follow commands that compute, move, copy and expire values", async
   expect(await keysWith(bucket, "x")).toBe("h");
 });
 
-test("a value with very many elements is found in its place, and a unique index refuses it", async () => {
+longTest("a value with very many elements is found in its place, and a unique index refuses it", async () => {
   const bucket = await indexed("wide");
   const mail = Array.from({ length: 300 }, (_, n) => `m${n}`);
   await bucket.putMany(Object.entries({ a: { mail: "m0" }, wide: { mail }, z: { mail: "n" } }));

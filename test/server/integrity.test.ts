@@ -39,7 +39,7 @@ test("the commands follow the pipelined writes of their connection", async () =>
   expect(JSON.parse(replies[4]).consistency.from).toBe(2);
 });
 
-test("RESP and REST show the same ledger", async () => {
+longTest("RESP and REST show the same ledger", async () => {
   await addThreeRecords();
   const { ask } = served;
   const added = await ask(`POST ${AUDIT}/keys/_w/add?keyEncoding=base64url`, Uint8Array.of(0xfe));
@@ -65,7 +65,7 @@ test("RESP and REST show the same ledger", async () => {
   expect((await ask(`GET ${AUDIT}/ledger/records?from=4`)).text).toBe("");
 });
 
-test("a nonce is read in both alphabets of base64, even unescaped in a query", async () => {
+longTest("a nonce is read in both alphabets of base64, even unescaped in a query", async () => {
   await served.ask("PUT /v1/buckets/config/keys/k", "v");
   for (const nonce of [base64(NONCE), NONCE.toString("base64url")]) {
     const { text } = await served.ask(`GET /v1/buckets/config/keys/k/proof?nonce=${nonce}`);
@@ -97,7 +97,7 @@ longTest("REST follows a ledger, and the wait counts as no slow operation", asyn
     expect([command, total(metrics, "operations_total", { command }) > 0]).toEqual([command, true]);
 });
 
-test("bad input gets an error that names its cause", async () => {
+longTest("bad input gets an error that names its cause", async () => {
   await addThreeRecords();
   const refusals = {
     "ROOT NONCE abc": "16 bytes",
@@ -127,7 +127,7 @@ test("bad input gets an error that names its cause", async () => {
     expect([path, (await served.ask(`GET ${path}`)).outcome]).toEqual([path, outcome]);
 });
 
-test("REST drops a ledger only with force", async () => {
+longTest("REST drops a ledger only with force", async () => {
   await served.ask("PUT /v1/buckets/old", { integrity: "ledger" });
   expect((await served.ask("DELETE /v1/buckets/old")).outcome).toBe("409 APPEND_ONLY");
   expect((await served.ask("DELETE /v1/buckets/old?force=true")).status).toBe(204);

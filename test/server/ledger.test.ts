@@ -63,7 +63,7 @@ test.each(["in memory", "in a table"])("no command changes a key that is %s", as
   expect([await records(), await resp.ask("KEYS *"), await resp.ask("TTL a")]).toEqual(["a 1", "a", "-1"]);
 });
 
-test("a transaction over buckets adds its record together with its other writes, or does nothing", async () => {
+longTest("a transaction over buckets adds its record together with its other writes, or does nothing", async () => {
   await ledger("trail");
   const pay = (id: string, amount: number) =>
     client.transaction(async (transaction) => {

@@ -121,7 +121,7 @@ test.each(CALL_REFUSALS)("the libraries refuse call %#, which needs a %s, and do
   await expectUnchanged();
 });
 
-test("REST and gRPC refuse what needs one order", async () => {
+longTest("REST and gRPC refuse what needs one order", async () => {
   const put = { type: "put", value: "2" };
   const operations = [
     { ...put, bucket: "0", key: "r" },

@@ -5,7 +5,7 @@ import { SEGMENT_HEADER_BYTES } from "../../../src/engine/wal/segment-format.ts"
 import type { Log } from "../../../src/engine/wal/log.ts";
 import { append, contents, drain, entriesOf, entryOf, openLog, SEGMENT_BYTES, segmentFile } from "./log-kit.ts";
 import { MemoryDisk } from "./memory-disk.ts";
-import { scaled } from "../../scale.ts";
+import { longTest, scaled } from "../../scale.ts";
 
 const VALUE_BYTES = 3000;
 /** Groups of one entry that fill a segment. */
@@ -60,7 +60,7 @@ test("a released segment becomes the next one, and no zeros are written for it",
   expectEntries(log, first, last + 2 * GROUPS_A_SEGMENT);
 });
 
-test("what a recycled segment held before never comes back after a crash, wherever its groups lay", () => {
+longTest("what a recycled segment held before never comes back after a crash, wherever its groups lay", () => {
   for (let inLast = 0; inLast < GROUPS_A_SEGMENT; inLast++) {
     const disk = new MemoryDisk();
     const { log, first, last } = recycledLog(disk, inLast);

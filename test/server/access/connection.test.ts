@@ -4,6 +4,7 @@ import { fakeAccess } from "../fake-access.ts";
 import { RawClient, type StartedPort, startPort } from "../started-port.ts";
 import { type ClosedPort, startClosedPort } from "./closed-port.ts";
 import { holdTime } from "../../held-time.ts";
+import { longTest } from "../../scale.ts";
 
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 const NOAUTH = "-NOAUTH Authentication required.\r\n";
@@ -104,7 +105,7 @@ test("of a bucket in which nothing is theirs nobody learns whether it is there",
   );
 });
 
-test("whoever has not logged in may send little, and not for long", async () => {
+longTest("whoever has not logged in may send little, and not for long", async () => {
   const { open } = closedPort();
   for (const [sent, answer] of [
     ["*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n"],

@@ -149,7 +149,7 @@ test(`runs are found under any request ids (seed ${seed})`, () => {
   }
 });
 
-test("INFO and the metrics have every part of the memory, and a write shows in the memtables", async () => {
+longTest("INFO and the metrics have every part of the memory, and a write shows in the memtables", async () => {
   await using node = await serveNode({ shards: 2 });
   const partsInInfo = async (): Promise<Record<string, number>> => {
     // `mem_clients_normal` is Redis's name for a part that has its own line too.

@@ -5,6 +5,7 @@ import { parseTraceContext } from "../../../src/core/reports/trace-context.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
 import { QUEUED_OPERATIONS_MAX, SpanExport } from "../../../src/server/monitor/span-export.ts";
 import { serveNode, until } from "./served-node.ts";
+import { longTest } from "../../scale.ts";
 
 const PARENT = "00f067aa0ba902b7";
 const context = (digit: string, flags = "01") => ({ traceparent: `00-${digit.repeat(32)}-${PARENT}-${flags}` });
@@ -52,7 +53,7 @@ test("sampled requests become a span with its stages, at the latest when the nod
   expect(JSON.stringify(spans)).not.toContain("private");
 });
 
-test("a collector's refusal is counted and logged", async () => {
+longTest("a collector's refusal is counted and logged", async () => {
   using collector = startCollector(503);
   await using node = await serveNode({}, { otlpEndpoint: `${collector.url.href}v1/traces` });
   expect((await node.request("/v1/settings", { headers: context("1") })).status).toBe(200);

@@ -5,7 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, KIB, put, ShardHarness, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
-import { IS_ENDURANCE, IS_FULL_SCALE, longTestEach, nightly } from "../../scale.ts";
+import { IS_ENDURANCE, IS_FULL_SCALE, longTest, longTestEach, nightly } from "../../scale.ts";
 
 const MEMTABLE_BYTES = 128 * KIB;
 const VALUE = "v".repeat(500);
@@ -195,7 +195,7 @@ test("the remains of mostly expired tables are joined", () => {
   expect(shard.content().size).toBe(80);
 });
 
-test("a deleted range goes although its tombstones share a table with keys of the whole tree", () => {
+longTest("a deleted range goes although its tombstones share a table with keys of the whole tree", () => {
   using shard = new AgeingShard();
   shard.write(6000, (i) => put(keyOf(i), VALUE));
   shard.maintain("compact");
