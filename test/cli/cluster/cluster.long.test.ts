@@ -128,3 +128,24 @@ test("the commands for members give codes that say what is wrong, and the status
   expect(secured).toMatchObject({ code: 1, out: "" });
   expect(secured.err).toMatch(/^[^\n]*as at a port without TLS: try it without --tls[^\n]*\n$/);
 });
+
+test("the first node takes the lead from the node that was elected, before it reports that it is ready", async () => {
+  using directory = temporaryDirectory();
+  const base = await freeBasePort();
+  await using nodes = new AsyncDisposableStack();
+  const start = async (i, ...flags) => {
+    const place = [String(base + i), "--base-port", String(base), "--data", directory.path];
+    const node = nodes.use(spawnMain(["node", ...place, ...flags], PATIENT));
+    await follow(node.stdout).until(/ready on/);
+    return node;
+  };
+  const leaderAt = async (i) =>
+    (await (await fetch(`http://127.0.0.1:${base + 200 + i}/status`)).json()).shards[0].leader;
+  const [first] = await Promise.all([0, 1, 2].map((i) => start(i)));
+  for (const i of [0, 1, 2]) await until(async () => (await leaderAt(i)) !== null);
+  first.kill("SIGTERM");
+  await first.exited;
+  await until(async () => ["n2", "n3"].includes(await leaderAt(1)));
+  await start(0, "--lead");
+  expect(await leaderAt(0)).toBe("n1");
+});
