@@ -48,7 +48,9 @@ interface Start {
  * The compiler treats an object as a constant while it is the only one of its kind, and would discard that code for the
  * real node. So a first single node serves only a few batches.
  */
-const SINGLE = { nodeCount: 1, clientCount: 4, rounds: [5, 500], readEvery: 3, loadMsMax: 500 };
+const SINGLE = { nodeCount: 1, clientCount: 4, rounds: [5, 500], readEvery: 3, loadMsMax: 450 };
+/** No client waits for a new database to return, and its first load consists of writes. */
+const NEW_SINGLE = { ...SINGLE, clientCount: 12, rounds: [2, 1_000], readEvery: 6, loadMsMax: 750 };
 /** A read in a cluster needs a round of its own, so a member spends less of its time on reads. */
 const MEMBER = { nodeCount: 3, clientCount: 3, rounds: [240], readEvery: 6, loadMsMax: 4_000 };
 /** A cluster that already serves may lack its majority until this member is back. */
@@ -73,7 +75,7 @@ const SILENT: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 const [PLUS, DOLLAR, MINUS] = utf8("+$-");
 
 export function warmUpPlan({ memberCount, hasTables, isAwaited }: Start): WarmUpPlan {
-  if (memberCount === 1) return { ...SINGLE, hasTables };
+  if (memberCount === 1) return { ...(hasTables ? SINGLE : NEW_SINGLE), hasTables };
   return { ...(isAwaited ? AWAITED_MEMBER : MEMBER), hasTables };
 }
 
