@@ -2,10 +2,11 @@
  * The rate of this checkout and another, and their processor time for an operation, summed over all nodes: medians of
  * alternating rounds. "Others" are the worker and the runtime's own threads.
  *
- *   bun bench/two-builds.ts OTHER_CHECKOUT [--workers 1] [--nodes 1] [--cluster-command] [--at all|leader] [--rounds 7]
- *                                          [--scale 1] [--only set-1,set-16,get-1,get-16]
+ *   bun bench/two-builds.ts OTHER [BUILD…] [--workers 1] [--nodes 1] [--cluster-command] [--at all|leader|first]
+ *                                          [--rounds 7] [--scale 1] [--only set-1,set-16,get-1,get-16]
  *
- * A row is `set`, `get`, `incr` or `mixed` with the depth of its pipelines, or one of these:
+ * A build is a checkout or an executable. Each BUILD, by default this checkout, is compared with OTHER.
+ * A row is `set`, `get`, `incr`, `hset` (over 1,000 keys) or `mixed` with the depth of its pipelines, or one of these:
  *
  *   first        the first 20,000 SETs, of new processes in each round
  *   one-client   the SETs of one client instead of 50
@@ -13,14 +14,16 @@
  *
  * `mixed` has as many GETs as SETs, on 100 zipfian keys. redis-benchmark sends all other commands.
  * `--cluster-command` measures the nodes of `bun run cluster`, and ignores `--workers` and `--nodes`.
- * The clients are spread over all nodes, or all use the leader. `--scale` multiplies the length of a warm round.
+ * The clients are spread over all nodes, or all use the leader or the first node.
+ * `--scale` multiplies the length of a warm round.
  */
+import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { generate } from "./compare/generator.ts";
 import { Workload } from "./compare/workload.ts";
 import { runJobs } from "./support/jobs.ts";
-import { mainThreadMicros, processorMicros, untilIdle } from "./support/processes.ts";
+import { mainThreadMicros, memoryBytes, processorMicros, untilIdle } from "./support/processes.ts";
 import { redisBenchmark } from "./support/redis-benchmark.ts";
 import { type Server, startClusterCommand, startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
@@ -32,7 +35,18 @@ const HOT_KEYS = 100;
 const FIRST_SETS = 20_000;
 /** The operations of a round on one node. A cluster gets fewer, so that its rounds take about as long. */
 const COUNTS = { shallow: 72_000, deep: 432_000, mixedDeep: 144_000, oneClient: 6_000, jobs: 2_700 };
-const LABELS = { main: "main µs", others: "others µs", all: "all µs", rate: "per s", readyMs: "ready ms" };
+const HSET = { command: "hset hash:__rand_int__ field:__rand_int__ value", keys: 1_000 };
+const LABELS = {
+  main: "main µs",
+  others: "others µs",
+  all: "all µs",
+  rate: "per s",
+  readyMs: "ready ms",
+  /** From the command to the last reply. */
+  totalMs: "total ms",
+  /** The resident memory of a node that is ready. */
+  idleMb: "idle MB",
+};
 
 type Sample = Partial<Record<keyof typeof LABELS, number>>;
 
@@ -54,24 +68,27 @@ const { values, positionals } = parseArgs({
     only: { type: "string", default: "set-1,set-16,get-1,get-16" },
   },
 });
-if (positionals.length !== 1) throw new Error("name the other checkout");
-if (!["all", "leader"].includes(values.at)) throw new Error("--at is all or leader");
+if (positionals.length === 0) throw new Error("name the other build");
+if (!["all", "leader", "first"].includes(values.at)) throw new Error("--at is all, leader or first");
 const rows = values.only.split(",");
 for (const row of rows)
-  if (!/^((set|get|incr|mixed)-\d+|first|one-client|bullmq)$/.test(row)) throw new Error(`there is no row ${row}`);
-const programs = [resolve(positionals[0]!, "src/main.ts"), join(import.meta.dir, "../src/main.ts")];
+  if (!/^((set|get|incr|hset|mixed)-\d+|first|one-client|bullmq)$/.test(row)) throw new Error(`there is no row ${row}`);
+const paths = positionals.length > 1 ? positionals : [...positionals, join(import.meta.dir, "..")];
+const programs = paths.map((path) => resolve(path, statSync(path).isDirectory() ? "src/main.ts" : ""));
 const rounds = Number(values.rounds);
 
 async function start(program: string): Promise<Build> {
   const isSpread = values.at === "all";
   if (values["cluster-command"]) {
     const server = await startClusterCommand(program);
-    return { server, targets: async () => (isSpread ? [...server.ports.keys()] : [0]) };
+    const target = values.at === "first" ? server.ports.indexOf(Math.min(...server.ports)) : 0;
+    return { server, targets: async () => (isSpread ? [...server.ports.keys()] : [target]) };
   }
   // The nodes share the cores with the load, which must not cause an election.
   const flags = ["--election-ms", "1000"];
   const server = await startNodes({ workers: Number(values.workers), nodes: Number(values.nodes), flags, program });
-  return { server, targets: async () => (isSpread ? server.cluster.nodes : [await server.cluster.leader()]) };
+  const target = async (): Promise<number> => (values.at === "first" ? 0 : await server.cluster.leader());
+  return { server, targets: async () => (isSpread ? server.cluster.nodes : [await target()]) };
 }
 
 function countOf(row: string, nodeCount: number): number {
@@ -89,7 +106,7 @@ async function send(server: Server, node: number, row: string, clients: number, 
   const [command = "", depth] = (row === "first" || row === "one-client" ? "set-1" : row).split("-");
   const traffic = { depth: Number(depth), clients, requests };
   if (command === "mixed") return await generate(targetAt(ports), hotKeys, { ...traffic, mix: "a" });
-  return await redisBenchmark(server, { ...traffic, command, node });
+  return await redisBenchmark(server, { ...traffic, command, node, ...(command === "hset" && HSET) });
 }
 
 function targetAt(ports: readonly number[]) {
@@ -117,7 +134,9 @@ async function measureFirst(program: string): Promise<Sample> {
   const build = await start(program);
   using _ = build.server;
   const readyMs = performance.now() - startMs;
-  return { ...(await measure(build, "first")), readyMs };
+  const idleMb = memoryBytes(build.server.pids[0]!, "VmRSS") / 1e6;
+  const sample = await measure(build, "first");
+  return { ...sample, readyMs, totalMs: readyMs + (1000 * FIRST_SETS) / sample.rate!, idleMb };
 }
 
 /** The generator accepts only the values that it writes itself, and redis-benchmark uses the same keys. */
@@ -140,7 +159,11 @@ async function measureWarm(warmRows: readonly string[]): Promise<void> {
   }
 }
 
-function report(row: string, [before = [], after = []]: readonly Sample[][]): void {
+function report(row: string, [before = [], ...builds]: readonly Sample[][]): void {
+  for (const [i, after] of builds.entries()) compare(builds.length > 1 ? `${row} #${i + 1}` : row, before, after);
+}
+
+function compare(row: string, before: readonly Sample[], after: readonly Sample[]): void {
   const was = medians(before as Required<Sample>[]);
   const is = medians(after as Required<Sample>[]);
   for (const figure of Object.keys(is) as (keyof Sample)[]) {

@@ -9,3 +9,8 @@ const BUILT = process.env["EDB_PROGRAM"];
 export const MAIN: string = join(import.meta.dir, "../src/main.ts");
 export const SOURCE: readonly string[] = [process.execPath, MAIN];
 export const PROGRAM: readonly string[] = BUILT ? [resolve(import.meta.dir, "..", BUILT)] : SOURCE;
+
+/** The command that starts an executable, or an entry module with these options of Bun. */
+export function commandOf(program: string, options: readonly string[] = []): string[] {
+  return /\.[jt]s$/.test(program) ? [process.execPath, ...options, program] : [program];
+}

@@ -7,6 +7,7 @@ import { parseTargets } from "../../src/client/target.ts";
 import { follow, freeBasePort } from "../../test/cli/cluster/followed-cluster.ts";
 import { freePorts } from "../../test/process/free-ports.ts";
 import { type ClusterShape, MAIN, TestCluster } from "../../test/process/test-cluster.ts";
+import { commandOf } from "../../test/program.ts";
 import { childrenOf, cleanedUp, outputOf, scratchDirectory } from "./processes.ts";
 
 const HOST = "127.0.0.1";
@@ -35,11 +36,19 @@ export interface Nodes extends Server {
   command(words: readonly string[], node?: number): Promise<string>;
 }
 
+/** The variables that `bun run node` sets in the checkout of an entry module. An executable has none. */
+async function nodeVariables(program: string): Promise<Record<string, string>> {
+  if (!program.endsWith("src/main.ts")) return {};
+  const script: string = (await Bun.file(join(program, "../../package.json")).json()).scripts.node;
+  return Object.fromEntries([...script.matchAll(/\$\{(\w+):-(\w+)\}/g)].map(([, name, value]) => [name, value]));
+}
+
 /** By default one node, with the settings that it chooses by itself. */
 export async function startNodes(shape: Partial<ClusterShape> = {}): Promise<Nodes> {
   const directory = scratchDirectory();
   const flags = [...DEFAULT_TIMEOUTS, ...(shape.flags ?? [])];
-  const cluster = await TestCluster.start({ nodes: 1, shards: 1, under: directory.path, ...shape, flags });
+  const variables = await nodeVariables(shape.program ?? MAIN);
+  const cluster = await TestCluster.start({ nodes: 1, shards: 1, under: directory.path, variables, ...shape, flags });
   return {
     name: "EnvelopeDB",
     protocol: "resp",
@@ -126,7 +135,7 @@ export async function startClusterCommand(program = MAIN): Promise<Server> {
   using starting = new DisposableStack();
   const { path } = starting.use(scratchDirectory());
   const base = await freeBasePort();
-  const command = [process.execPath, program, "cluster", "--base-port", String(base), "--data", path];
+  const command = [...commandOf(program), "cluster", "--base-port", String(base), "--data", path];
   const child = Bun.spawn(command, { stdout: "pipe", stderr: "ignore", detached: true });
   starting.use(cleanedUp(() => child.exitCode === null && process.kill(-child.pid, "SIGKILL")));
   await follow(child.stdout).until(new RegExp(`:${base + 2}`));

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets, type TargetTls } from "../../src/client/target.ts";
-import { MAIN, PROGRAM } from "../program.ts";
+import { commandOf, MAIN, PROGRAM } from "../program.ts";
 import { until } from "../until.ts";
 import { freePorts } from "./free-ports.ts";
 import { PeerLinks } from "./members/peer-links.ts";
@@ -75,8 +75,10 @@ export interface ClusterShape {
   readonly clockSkewMs?: ReadonlyMap<number, number>;
   /** The nodes reach each other through links that can be cut, held and slowed. */
   readonly linked?: boolean;
-  /** The entry module of the build that the nodes run at first; default: this checkout. */
+  /** The entry module or the executable that the nodes run at first; default: this checkout. */
   readonly program?: string;
+  /** Environment variables of the nodes. Those of this process override them. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** Is called at the end of each process of a node, with what it wrote to standard error. */
   readonly onEnded?: (node: number, end: { code: number; errors: string; wasAsked: boolean }) => void;
 }
@@ -301,10 +303,10 @@ export class TestCluster {
     const { descriptors, clockSkewMs } = this.#shape;
     const preload = clockSkewMs?.has(node) === true ? ["--preload", SKEWED_CLOCK] : [];
     const program = this.#programs.get(node) ?? this.#shape.program ?? MAIN;
-    const start = program === MAIN && preload.length === 0 ? PROGRAM : [process.execPath, ...preload, program];
+    const start = program === MAIN && preload.length === 0 ? PROGRAM : commandOf(program, preload);
     const command = [...start, "node", ...this.#flags(node), ...flags];
     const limited = ["sh", "-c", `ulimit -n ${descriptors} && exec "$@"`, "sh", ...command];
-    return spawn(descriptors === undefined ? command : limited, this.#clockFileOf(node));
+    return spawn(descriptors === undefined ? command : limited, this.#clockFileOf(node), this.#shape.variables);
   }
 
   #flags(node: number): string[] {
@@ -353,8 +355,8 @@ export class TestCluster {
   }
 }
 
-function spawn(command: string[], clockFile: string) {
-  const env = { ...process.env, [CLOCK_VARIABLE]: clockFile };
+function spawn(command: string[], clockFile: string, variables = {}) {
+  const env = { ...variables, ...process.env, [CLOCK_VARIABLE]: clockFile };
   return Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe", env });
 }
 
