@@ -3731,7 +3731,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.3.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.4.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();

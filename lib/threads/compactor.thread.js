@@ -664,7 +664,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.3.0",
+  version: "0.4.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -704,7 +704,7 @@ var package_default = {
     node: ">=20"
   },
   scripts: {
-    node: "bun src/main.ts node",
+    node: "BUN_JSC_thresholdForFTLOptimizeAfterWarmUp=${BUN_JSC_thresholdForFTLOptimizeAfterWarmUp:-2000000} bun src/main.ts node",
     cluster: "bun src/main.ts cluster",
     config: "bun src/main.ts config",
     certs: "bun src/main.ts certs",
@@ -736,12 +736,12 @@ var package_default = {
     "build:kernel": "bun packaging/build.ts kernel",
     "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
     "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
-    "test:long": "bun run test:full test/bench/ .long.test",
+    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full test/bench/ .long.test",
     "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
     "test:planted": "bun run test:full --parallel planted-bugs",
     "test:tour": "bun test ./test/docs/tour.ts",
     "test:package": "bun run test:full test/package/",
-    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/salvage/campaign",
+    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/tools/salvage/campaign",
     "test:sdk": "bun sdk/contract/main.ts",
     "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
     "test:job-queues": "bun test/foreign/job-queues/main.ts",
@@ -2298,7 +2298,7 @@ function compareVersions(a, b) {
   return byStamp !== 0 ? byStamp : b.origin - a.origin;
 }
 
-// src/bridge/memtable/memtable-format.ts
+// src/engine/memtable/memtable-format.ts
 var MAX_HEIGHT = 12;
 var NODE_BUCKET = 0;
 var NODE_PREFIX = 1;
@@ -2391,7 +2391,7 @@ function versionExpiry(words, version) {
   return high === 0 ? low : high * TWO_322 + low;
 }
 
-// src/bridge/memtable/memtable-cursor.ts
+// src/engine/memtable/memtable-cursor.ts
 var SPAN_LEVEL = 4;
 var NODES_MAX = 1024;
 var NODES = new Int32Array(NODES_MAX);
@@ -2564,7 +2564,7 @@ class MemtableCursor {
   }
 }
 
-// src/bridge/memtable/waypoints.ts
+// src/engine/memtable/waypoints.ts
 var ORIGIN_MAX = 65535;
 var OF_ARENA = new WeakMap;
 
@@ -2613,7 +2613,7 @@ class Waypoints {
   }
 }
 
-// src/bridge/memtable/memtable-reader.ts
+// src/engine/memtable/memtable-reader.ts
 var LINE_WORDS = 16;
 
 class MemtableReader {
@@ -2740,7 +2740,7 @@ class MemtableReader {
   }
 }
 
-// src/storage/table/direct-files.ts
+// src/engine/sstable/direct-files.ts
 var DIRECT_FILES_MAX = 16;
 var SCRATCH_BYTES_MAX = 64 * 1024;
 
@@ -2806,12 +2806,12 @@ function owningBucket(id) {
   return id - (companionKindOf(id)?.firstId ?? 0);
 }
 
-// src/storage/compaction/job.ts
+// src/engine/lsm/compaction/job.ts
 function dropRule({ fences, expireBeforeMs, retention }) {
   return { fenced: (bucket) => fences.has(owningBucket(bucket)), expireBeforeMs, retention };
 }
 
-// src/storage/cursors/merge-cursor.ts
+// src/engine/lsm/cursors/merge-cursor.ts
 class MergeCursor {
   sources;
   top;
@@ -2944,7 +2944,7 @@ class MergeCursor {
   }
 }
 
-// src/storage/table/block-format.ts
+// src/engine/sstable/block-format.ts
 var RESTART_INTERVAL = 16;
 var BUCKET_BYTES = 4;
 var COUNT_BYTES = 4;
@@ -3179,7 +3179,7 @@ class BlockBuilder {
   }
 }
 
-// src/storage/table/retention.ts
+// src/engine/sstable/retention.ts
 function isAtReadPoint(readPoints, version, newer) {
   let low = 0;
   let high = readPoints.length;
@@ -3202,7 +3202,7 @@ function isCutMark(version) {
   return version.expiryMs === CUT_MARK_EXPIRY && version.kind === VersionKind.tombstone;
 }
 
-// src/storage/table/block-cursor.ts
+// src/engine/sstable/block-cursor.ts
 var CACHE_LINE_BYTES = 64;
 var WARM_BYTES_MAX = 1536;
 var WHOLE_BYTES_MAX = 4608;
@@ -3445,7 +3445,7 @@ class BlockCursor {
   }
 }
 
-// src/storage/compaction/older-ranges.ts
+// src/engine/lsm/compaction/older-ranges.ts
 function mayHoldOlder(ranges, tableKey, high, low) {
   for (const run of ranges) {
     const range = run[firstEndingAt(run, tableKey)];
@@ -3473,7 +3473,7 @@ function firstEndingAt(run, tableKey) {
   return low;
 }
 
-// src/storage/garbage.ts
+// src/engine/garbage.ts
 var WAITING_BYTES_MIN = 1024 * 1024;
 function removeGarbage(disk, path) {
   try {
@@ -3618,7 +3618,7 @@ function isCommitKey(key) {
   return key.length === KEY_BYTES && hasPrefix(key, PREFIX);
 }
 
-// src/storage/table/running-key.ts
+// src/engine/sstable/running-key.ts
 class RunningKey {
   bytes = new Uint8Array(256);
   byteCount = 0;
@@ -3656,7 +3656,7 @@ class RunningKey {
   }
 }
 
-// src/storage/compaction/survivors.ts
+// src/engine/lsm/compaction/survivors.ts
 var KEY_VERSIONS_MAX = 1e5;
 var KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -3742,7 +3742,7 @@ function tombstoneExpiry(fate) {
   return fate === "cut" ? CUT_MARK_EXPIRY : 0;
 }
 
-// src/storage/table/bloom.ts
+// src/engine/sstable/bloom.ts
 var BLOOM_LINE_BYTES = 64;
 var BITS_PER_LINE = 512;
 var PROBES_MAX = 16;
@@ -3778,7 +3778,7 @@ function bloomHas(bytes, start, lines, probes, hash) {
   return true;
 }
 
-// src/storage/table/table-contents.ts
+// src/engine/sstable/table-contents.ts
 var BUCKET_BITS_BYTES = 20;
 var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
 function emptyContents() {
@@ -3803,7 +3803,7 @@ function mayHaveBucket(contents, id) {
   return bucket <= contents.lastBucket && (bits & 1 << bucket % 8) !== 0;
 }
 
-// src/storage/table/table-format.ts
+// src/engine/sstable/table-format.ts
 function tableVersion(isPlain, hasCollections) {
   return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
 }
@@ -4037,7 +4037,7 @@ function murmur3(bytes, start, end, seed) {
   return (hash ^ hash >>> 16) >>> 0;
 }
 
-// src/storage/table/stored-block-format.ts
+// src/engine/sstable/stored-block-format.ts
 var TYPE_BYTES = 1;
 var TYPE_RAW = 1;
 var TYPE_ZSTD = 2;
@@ -4091,7 +4091,7 @@ function unpacked(frame) {
   }
 }
 
-// src/storage/values/value-pointer-format.ts
+// src/engine/value-log/value-pointer-format.ts
 var TWO_324 = 4294967296;
 
 class ValuePointer {
@@ -4120,7 +4120,7 @@ class ValuePointer {
   }
 }
 
-// src/storage/table/table-writer.ts
+// src/engine/sstable/table-writer.ts
 var CHUNK_BYTES = 1024 * 1024;
 var SPARE_CHUNKS_MAX = 32;
 var spareChunks = [];
@@ -4373,7 +4373,7 @@ function addAll(region, start, lines, probes, hashes, count) {
     bloomAdd(region, start, lines, probes, hashes[i]);
 }
 
-// src/storage/compaction/rewrite-job.ts
+// src/engine/lsm/compaction/rewrite-job.ts
 var VERSION_OVERHEAD_BYTES = 32;
 var RESERVE = 2;
 var SPARE_SHARE = 3;
@@ -4520,7 +4520,7 @@ class RewriteJob {
   }
 }
 
-// src/storage/table/read-ahead.ts
+// src/engine/sstable/read-ahead.ts
 var PIECE_BYTES_MIN = 16 * 1024;
 var PIECE_BYTES_MAX = 256 * 1024;
 
@@ -4579,7 +4579,7 @@ class ReadAhead {
   }
 }
 
-// src/storage/table/stored-block.ts
+// src/engine/sstable/stored-block.ts
 function storedTable(path, fileBytes, footer, header, seed) {
   const { blockCount, blockOffsets } = header;
   const blocksEnd = footer.headerBytes + footer.blocksBytes;
@@ -4613,7 +4613,7 @@ function openStoredBlock({ path, isPlain }, bytes, start, end, offset, place) {
   return "zstd";
 }
 
-// src/storage/table/direct-blocks.ts
+// src/engine/sstable/direct-blocks.ts
 class DirectBlocks {
   isDirect = true;
   #table;
@@ -4721,7 +4721,7 @@ function tryRead(file, into, position) {
   }
 }
 
-// src/storage/table/key-head.ts
+// src/engine/sstable/key-head.ts
 var HEAD_BYTES = 6;
 function headOf(bytes, start, end) {
   if (start + HEAD_BYTES <= end) {
@@ -4743,7 +4743,7 @@ function firstHeadFrom(heads, head) {
   return low;
 }
 
-// src/storage/table/mapped-blocks.ts
+// src/engine/sstable/mapped-blocks.ts
 class MappedBlocks {
   isDirect = false;
   #disk;
@@ -4836,7 +4836,7 @@ class MappedBlocks {
   }
 }
 
-// src/storage/table/table-file.ts
+// src/engine/sstable/table-file.ts
 function readRange2(file, position, byteCount) {
   const bytes = new Uint8Array(byteCount);
   if (file.read(bytes, position) !== byteCount)
@@ -4844,7 +4844,7 @@ function readRange2(file, position, byteCount) {
   return bytes;
 }
 
-// src/storage/table/table.ts
+// src/engine/sstable/table.ts
 var CHECKED_ONCE = { checks: "first", cache: null, direct: null, access: "scattered" };
 var HEADS_STRIDE = 16;
 var WARMTH3 = new Int32Array(1);
@@ -5103,7 +5103,7 @@ function firstTableEndingAt(run, target, targetBytes) {
   return low;
 }
 
-// src/storage/cursors/run-cursor.ts
+// src/engine/lsm/cursors/run-cursor.ts
 var LEAP_RESTARTS_MIN = 16;
 var CUTS = new WeakMap;
 

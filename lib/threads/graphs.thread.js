@@ -654,7 +654,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.3.0",
+  version: "0.4.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -694,7 +694,7 @@ var package_default = {
     node: ">=20"
   },
   scripts: {
-    node: "bun src/main.ts node",
+    node: "BUN_JSC_thresholdForFTLOptimizeAfterWarmUp=${BUN_JSC_thresholdForFTLOptimizeAfterWarmUp:-2000000} bun src/main.ts node",
     cluster: "bun src/main.ts cluster",
     config: "bun src/main.ts config",
     certs: "bun src/main.ts certs",
@@ -726,12 +726,12 @@ var package_default = {
     "build:kernel": "bun packaging/build.ts kernel",
     "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
     "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
-    "test:long": "bun run test:full test/bench/ .long.test",
+    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full test/bench/ .long.test",
     "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
     "test:planted": "bun run test:full --parallel planted-bugs",
     "test:tour": "bun test ./test/docs/tour.ts",
     "test:package": "bun run test:full test/package/",
-    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/salvage/campaign",
+    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/tools/salvage/campaign",
     "test:sdk": "bun sdk/contract/main.ts",
     "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
     "test:job-queues": "bun test/foreign/job-queues/main.ts",
@@ -2197,7 +2197,7 @@ function freeBytes(bytes) {
   bytes.buffer.transfer(0);
 }
 
-// src/bridge/ring.ts
+// src/bridge/ring-buffer.ts
 var PUBLISHED = 0;
 var CONSUMED = 16;
 var ASLEEP = 32;

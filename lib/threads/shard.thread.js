@@ -1050,7 +1050,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.3.0",
+  version: "0.4.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -1090,7 +1090,7 @@ var package_default = {
     node: ">=20"
   },
   scripts: {
-    node: "bun src/main.ts node",
+    node: "BUN_JSC_thresholdForFTLOptimizeAfterWarmUp=${BUN_JSC_thresholdForFTLOptimizeAfterWarmUp:-2000000} bun src/main.ts node",
     cluster: "bun src/main.ts cluster",
     config: "bun src/main.ts config",
     certs: "bun src/main.ts certs",
@@ -1122,12 +1122,12 @@ var package_default = {
     "build:kernel": "bun packaging/build.ts kernel",
     "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
     "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
-    "test:long": "bun run test:full test/bench/ .long.test",
+    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full test/bench/ .long.test",
     "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
     "test:planted": "bun run test:full --parallel planted-bugs",
     "test:tour": "bun test ./test/docs/tour.ts",
     "test:package": "bun run test:full test/package/",
-    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/salvage/campaign",
+    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/tools/salvage/campaign",
     "test:sdk": "bun sdk/contract/main.ts",
     "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
     "test:job-queues": "bun test/foreign/job-queues/main.ts",
@@ -2738,7 +2738,7 @@ class RemoteJob {
   }
 }
 
-// src/storage/table/block-cache.ts
+// src/engine/sstable/block-cache.ts
 var BYTES_PER_SLOT = 2048;
 var SLOTS_MIN = 16;
 var FRAME_STEP_BYTES = 512;
@@ -3119,7 +3119,7 @@ function freeBytes(bytes) {
   bytes.buffer.transfer(0);
 }
 
-// src/bridge/ring.ts
+// src/bridge/ring-buffer.ts
 var PUBLISHED = 0;
 var CONSUMED = 16;
 var ASLEEP = 32;
@@ -5125,7 +5125,7 @@ class HeldReport {
   }
 }
 
-// src/log/log-files.ts
+// src/engine/wal/log-files.ts
 var SEGMENT_NAME = /^(\d{8,})\.evp$/;
 var HINT_NAME = /^(\d{8,})\.hint$/;
 var UNFINISHED_NAME = /^\d{8,}\.(evp|hint)\.next$/;
@@ -5162,7 +5162,7 @@ function idsOf(names, pattern) {
   return ids.sort((a, b) => a - b);
 }
 
-// src/log/replace-file.ts
+// src/engine/wal/replace-file.ts
 function replaceFile(disk, directory, path, bytes) {
   writeAside(disk, path, bytes);
   takeName(disk, directory, path);
@@ -5184,7 +5184,7 @@ function takeName(disk, directory, path) {
   disk.syncDirectory(directory);
 }
 
-// src/storage/generation-format.ts
+// src/engine/lsm/generation-format.ts
 var GENERATION_POINTER_NAME = "generation.meta";
 var POINTER_BYTES = 40;
 var MAGIC2 = 1347442245;
@@ -5225,7 +5225,7 @@ function decodeGenerationPointer(bytes, identity, path) {
   return { shard, clusterId, generation };
 }
 
-// src/storage/garbage.ts
+// src/engine/garbage.ts
 var WAITING_BYTES_MIN = 1024 * 1024;
 
 class Garbage {
@@ -5274,7 +5274,7 @@ function removeGarbage(disk, path) {
   }
 }
 
-// src/storage/shard-directories.ts
+// src/engine/lsm/shard-directories.ts
 var SNAPSHOT = /^snapshot-(\d{4,15})$/;
 var GENERATION = /^generation-(\d{8,15})$/;
 var DATA_FILE = /^\d{8,}\./;
@@ -5740,7 +5740,7 @@ function u64At(bytes, offset) {
   return readU32(bytes, offset + 4) * 4294967296 + readU32(bytes, offset);
 }
 
-// src/log/hard-state-format.ts
+// src/engine/wal/hard-state-format.ts
 var HARD_STATE_BYTES = 4096;
 var HARD_STATE_MAGIC = 1297110597;
 var HARD_STATE_VERSION = 2;
@@ -5811,7 +5811,7 @@ function isOf(found, wanted) {
   return found.shard === wanted.shard && equalBytes(found.clusterId, wanted.clusterId);
 }
 
-// src/record/group-format.ts
+// src/engine/wal/group-format.ts
 var GROUP_HEADER_BYTES = 64;
 var GROUP_UNIT_BYTES = 64;
 var LOG_BLOCK_BYTES = 4096;
@@ -5868,7 +5868,7 @@ function decodeGroupHeader(bytes, view, offset, seed, segmentId, into, room = by
   return into.segmentId === segmentId && into.groupNumber > 0 && Number.isSafeInteger(into.groupNumber) && Number.isSafeInteger(into.syncedThrough) && Number.isSafeInteger(into.commitIndex) && Number.isSafeInteger(into.previousTerm) && into.entryCount * ENTRY_BYTES_MIN2 <= into.bodyBytes && into.entryCount > 0 === into.bodyBytes > 0 && into.groupBytes >= contentBytes && into.groupBytes < contentBytes + LOG_BLOCK_BYTES && into.groupBytes % GROUP_UNIT_BYTES === 0 && into.groupBytes <= room;
 }
 
-// src/record/segment-format.ts
+// src/engine/wal/segment-format.ts
 var SEGMENT_HEADER_BYTES = 4096;
 var CLUSTER_ID_BYTES2 = 16;
 var SEGMENT_MAGIC = 1397773893;
@@ -5929,7 +5929,7 @@ function decodeSegmentHeader(block, file) {
   return sane ? header : corruption(file, 8, "an absurd segment header");
 }
 
-// src/log/hard-state-file.ts
+// src/engine/wal/hard-state-file.ts
 var FIRST_STATE = {
   generation: 1,
   term: term(0),
@@ -6072,7 +6072,7 @@ function loggedConfiguration(entry) {
   return { index: entryIndex(entry), body: entry.slice(ENTRY_HEADER_BYTES) };
 }
 
-// src/storage/manifest-format.ts
+// src/engine/manifest-format.ts
 var ManifestVersion = { tables: 1, values: 2, configuration: 3 };
 var FRAME_HEADER_BYTES = 24;
 var FRAME_ALIGNMENT = 8;
@@ -6263,7 +6263,7 @@ function frameSeed(number) {
   return crc32(bytes);
 }
 
-// src/storage/values/value-pointer-format.ts
+// src/engine/value-log/value-pointer-format.ts
 var POINTER_BYTES2 = 24;
 var TWO_323 = 4294967296;
 
@@ -6305,7 +6305,7 @@ function stemOf(file) {
   return Math.floor(file / 2);
 }
 
-// src/storage/values/value-file-names.ts
+// src/engine/value-log/value-file-names.ts
 var NAME_PATTERN = /^(\d{8,})\.(kept|values)\.evp$/;
 var STEM_DIGITS2 = 8;
 function valueSegmentPath(directory, number) {
@@ -6337,7 +6337,7 @@ function valueFileOfName(name) {
   return kind === "kept" ? valueFileOfSegment(Number(digits)) : valueFileOfNumber(fileNumber(Number(digits)));
 }
 
-// src/storage/manifest.ts
+// src/engine/lsm/manifest.ts
 var EDIT_BYTES_MAX = 64 * 1024;
 var SNAPSHOTS_OF_EDITS_MAX = 4;
 var NAME_PATTERN2 = /^(\d{8,})\.(sst|manifest|manifest\.new)$/;
@@ -6607,7 +6607,7 @@ function refuseDamageBeforeSync(bytes, offset, number, path) {
   }
 }
 
-// src/storage/close-record.ts
+// src/engine/lsm/close-record.ts
 function lastCloseOf({ disk, directory, identity }) {
   const found = caught(() => readHardState(disk, rootOf(directory), identity).state);
   const { term = 0, closed = null } = (found instanceof EnvelopeError ? null : found) ?? {};
@@ -7098,7 +7098,7 @@ function statsOf(parts, appliedIndex, dead) {
   };
 }
 
-// src/log/segments/hint-format.ts
+// src/engine/wal/segments/hint-format.ts
 var HINT_HEADER_BYTES = 128;
 var HINT_TERM_RUN_BYTES = 16;
 var HINT_ENTRY_BYTES = 32;
@@ -7203,7 +7203,7 @@ function encodeHintKey(into, bucket, commandOffset, type, { bytes, start, end })
   copyBytes(bytes, start, end, into.bytes, offset);
 }
 
-// src/log/segments/hint-reader.ts
+// src/engine/wal/segments/hint-reader.ts
 function readHintSummary(disk, path, segment, segmentChecksum) {
   return withHint(disk, path, (file) => {
     const header = readHeader(file, segment, segmentChecksum);
@@ -7273,7 +7273,7 @@ function readSection(file, offset, byteCount, checksum) {
   return crc32(bytes) === checksum ? bytes : corruption(file.path, offset, "a hint with a wrong checksum");
 }
 
-// src/log/recovery/log-chain.ts
+// src/engine/wal/recovery/log-chain.ts
 function resolveChain(segments, mayCut = false) {
   const cuts = voidOffsets(segments);
   const groups = segments.map(() => []);
@@ -7405,7 +7405,7 @@ function droppedBehind(segments, cuts, end) {
   return dropped;
 }
 
-// src/log/log-entries.ts
+// src/engine/wal/log-entries.ts
 class LogEntries {
   #firstIndex;
   #lastIndex;
@@ -7535,7 +7535,7 @@ class LogEntries {
   }
 }
 
-// src/log/disk-room.ts
+// src/engine/wal/disk-room.ts
 var RESERVE_SEGMENTS = 2;
 var LEADERSHIP_SEGMENTS = 1.5;
 var SPARE_BYTES_MAX2 = 4 * 1024 * 1024;
@@ -7576,7 +7576,7 @@ class DiskRoom {
   }
 }
 
-// src/log/segments/segment-preparation.ts
+// src/engine/wal/segments/segment-preparation.ts
 var FIRST_SEGMENT_BYTES = 256 * 1024;
 var ZERO_PIECE_BYTES = 128 * 1024;
 var UNSYNCED_BYTES_MAX = 32 * ZERO_PIECE_BYTES;
@@ -7683,7 +7683,7 @@ function shortSegmentBytes(contentBytes, freeBytes) {
   return leastBytes + Math.floor(roomBytes / LOG_BLOCK_BYTES) * LOG_BLOCK_BYTES;
 }
 
-// src/log/recovery/recovery-plan.ts
+// src/engine/wal/recovery/recovery-plan.ts
 var SMALL_SEGMENT_BYTES = 1024 * 1024;
 var SMALL_SEGMENT_SHARE = 1 / 4;
 var SPAN_BYTES_MAX = 1024 * 1024;
@@ -7891,7 +7891,7 @@ function fillHeader(into, group, plan, groupNumber) {
   into.previousTerm = group.previousTerm;
 }
 
-// src/log/segments/segment.ts
+// src/engine/wal/segments/segment.ts
 class Segment {
   header;
   path;
@@ -7918,7 +7918,7 @@ class Segment {
   }
 }
 
-// src/log/segments/segment-entries.ts
+// src/engine/wal/segments/segment-entries.ts
 var ENTRIES_MIN = 64;
 
 class SegmentEntries {
@@ -7976,7 +7976,7 @@ class SegmentEntries {
   }
 }
 
-// src/log/segments/segment-scan.ts
+// src/engine/wal/segments/segment-scan.ts
 function scanSegment(bytes, segment, seed, path) {
   const { segmentId } = segment;
   const view = viewOf(bytes);
@@ -8076,7 +8076,7 @@ function behindLastNonZero(bytes, start) {
   return i < 0 ? start : start + (i + 1) * 4;
 }
 
-// src/log/recovery/recovery.ts
+// src/engine/wal/recovery/recovery.ts
 function recoverLog(disk, directory, options, claims, mayCut = false) {
   const files = sortLogFiles(disk.list(directory), options.obsolete);
   refuseMissing(disk, directory, files, options);
@@ -8323,7 +8323,7 @@ function removeLeftovers(disk, directory, files, newId) {
   }
 }
 
-// src/log/recovery/damaged-log.ts
+// src/engine/wal/recovery/damaged-log.ts
 var LOST2 = /^\d{8,}\.evp\.lost$/;
 var EVER_A_SEGMENT = /^(\d{8,})\.(evp|kept\.evp|evp\.lost)$/;
 function setLogAside(disk, directory, claims) {
@@ -8394,7 +8394,7 @@ function companionIdsOf(bucket) {
   return KINDS.filter(({ idCount }) => bucket < idCount).map((kind) => companionId(kind, bucket));
 }
 
-// src/storage/compaction/job.ts
+// src/engine/lsm/compaction/job.ts
 function dropRule({ fences, expireBeforeMs, retention }) {
   return { fenced: (bucket) => fences.has(owningBucket(bucket)), expireBeforeMs, retention };
 }
@@ -8694,7 +8694,7 @@ function rotateLeft(value, bits) {
   return value << bits | value >>> 32 - bits;
 }
 
-// src/storage/table/block-format.ts
+// src/engine/sstable/block-format.ts
 var RESTART_INTERVAL = 16;
 var BUCKET_BYTES = 4;
 var COUNT_BYTES = 4;
@@ -8929,7 +8929,7 @@ class BlockBuilder {
   }
 }
 
-// src/storage/table/retention.ts
+// src/engine/sstable/retention.ts
 function isAtReadPoint(readPoints, version, newer) {
   let low = 0;
   let high = readPoints.length;
@@ -8952,7 +8952,7 @@ function isCutMark(version) {
   return version.expiryMs === CUT_MARK_EXPIRY && version.kind === VersionKind.tombstone;
 }
 
-// src/storage/table/block-cursor.ts
+// src/engine/sstable/block-cursor.ts
 var CACHE_LINE_BYTES = 64;
 var WARM_BYTES_MAX = 1536;
 var WHOLE_BYTES_MAX = 4608;
@@ -9220,7 +9220,7 @@ class BlockVersion {
   }
 }
 
-// src/storage/table/key-head.ts
+// src/engine/sstable/key-head.ts
 var HEAD_BYTES = 6;
 function headOf(bytes, start, end) {
   if (start + HEAD_BYTES <= end) {
@@ -9242,7 +9242,7 @@ function firstHeadFrom(heads, head) {
   return low;
 }
 
-// src/storage/table/bloom.ts
+// src/engine/sstable/bloom.ts
 var BLOOM_LINE_BYTES = 64;
 var BITS_PER_LINE = 512;
 var PROBES_MAX = 16;
@@ -9278,7 +9278,7 @@ function bloomHas(bytes, start, lines, probes, hash) {
   return true;
 }
 
-// src/storage/table/stored-block-format.ts
+// src/engine/sstable/stored-block-format.ts
 var TYPE_BYTES = 1;
 var TYPE_RAW = 1;
 var TYPE_ZSTD = 2;
@@ -9332,7 +9332,7 @@ function unpacked(frame) {
   }
 }
 
-// src/storage/table/table-contents.ts
+// src/engine/sstable/table-contents.ts
 var BUCKET_BITS_BYTES = 20;
 var BUCKET_BITS = 8 * BUCKET_BITS_BYTES;
 var SUBSETS_MAX = 20000;
@@ -9373,7 +9373,7 @@ function completes(whole, known, hashes) {
   return surplusCount >= 0 && surplusCount <= SURPLUS_KEYS_MAX && hasSubset(0, surplusCount, surplusSum);
 }
 
-// src/storage/table/table-format.ts
+// src/engine/sstable/table-format.ts
 function tableVersion(isPlain, hasCollections) {
   return (isPlain ? 1 : 2) + (hasCollections ? 2 : 0);
 }
@@ -9586,7 +9586,7 @@ function hasMagic(bytes, offset, magic) {
   return true;
 }
 
-// src/storage/table/stored-block.ts
+// src/engine/sstable/stored-block.ts
 function storedTable(path, fileBytes, footer, header, seed) {
   const { blockCount, blockOffsets } = header;
   const blocksEnd = footer.headerBytes + footer.blocksBytes;
@@ -9620,7 +9620,7 @@ function openStoredBlock({ path, isPlain }, bytes, start, end, offset, place) {
   return "zstd";
 }
 
-// src/storage/table/direct-blocks.ts
+// src/engine/sstable/direct-blocks.ts
 class DirectBlocks {
   isDirect = true;
   #table;
@@ -9728,7 +9728,7 @@ function tryRead(file, into, position) {
   }
 }
 
-// src/storage/table/mapped-blocks.ts
+// src/engine/sstable/mapped-blocks.ts
 class MappedBlocks {
   isDirect = false;
   #disk;
@@ -9821,7 +9821,7 @@ class MappedBlocks {
   }
 }
 
-// src/storage/table/table-file.ts
+// src/engine/sstable/table-file.ts
 function readTableFile(file, identity) {
   const { footer, footerOffset, raw } = readTableFooter(file, identity);
   const header = decodeTableHeader(readRange(file, 0, footer.headerBytes), footer, file.path);
@@ -9867,7 +9867,7 @@ function readRange(file, position, byteCount) {
   return bytes;
 }
 
-// src/storage/table/table.ts
+// src/engine/sstable/table.ts
 var CHECKED_ONCE = { checks: "first", cache: null, direct: null, access: "scattered" };
 var HEADS_STRIDE = 16;
 var WARMTH2 = new Int32Array(1);
@@ -10166,7 +10166,7 @@ function firstTableEndingAt(run, target, targetBytes) {
   return low;
 }
 
-// src/storage/run-search.ts
+// src/engine/lsm/run-search.ts
 class RunSearch {
   #run;
   #common;
@@ -10210,7 +10210,7 @@ function spansBuckets({ smallest, largest }) {
   return tableKeyBucket(smallest, 0) !== tableKeyBucket(largest, 0);
 }
 
-// src/storage/layout.ts
+// src/engine/lsm/layout.ts
 var LEVEL_COUNT = 7;
 var LAST_LEVEL = LEVEL_COUNT - 1;
 
@@ -10333,7 +10333,7 @@ function groupByOnlyBucket(tables) {
   return groups;
 }
 
-// src/storage/compaction/older-ranges.ts
+// src/engine/lsm/compaction/older-ranges.ts
 function olderRanges(runs, inputs, maxStamp, within) {
   const ranges = [];
   for (const run of runs) {
@@ -10391,7 +10391,7 @@ function firstEndingAt(run, tableKey) {
   return low;
 }
 
-// src/storage/compaction/compaction-leveled.ts
+// src/engine/lsm/compaction/compaction-leveled.ts
 var LEVEL_RATIO = 10;
 var PASSING_SHARE = 0.5;
 var SMALL_TABLE_SHARE = 0.25;
@@ -10507,7 +10507,7 @@ function isMovable(tables, options) {
   return isDisjoint(sortedByKey(tables));
 }
 
-// src/storage/compaction/compaction-tiered.ts
+// src/engine/lsm/compaction/compaction-tiered.ts
 var SPACE_AMPLIFICATION_MAX = 2;
 var SIMILARITY = 2;
 var RUNS_FACTOR = 2;
@@ -10570,7 +10570,7 @@ function mergeOf(runs, layout) {
   return { kind: "rewrite", inputs: runs, output };
 }
 
-// src/storage/compaction/compaction-pick.ts
+// src/engine/lsm/compaction/compaction-pick.ts
 var MERGED_TABLES_MAX = 48;
 var VERSION_WORK_BYTES = 256;
 function pickCompaction(state, rule) {
@@ -10843,7 +10843,7 @@ function open(value, kind) {
   return READER2.u32();
 }
 
-// src/storage/table/running-key.ts
+// src/engine/sstable/running-key.ts
 class RunningKey {
   bytes = new Uint8Array(256);
   byteCount = 0;
@@ -10881,7 +10881,7 @@ class RunningKey {
   }
 }
 
-// src/storage/compaction/survivors.ts
+// src/engine/lsm/compaction/survivors.ts
 var KEY_VERSIONS_MAX = 1e5;
 var KEY_HISTORY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -10967,7 +10967,7 @@ function tombstoneExpiry(fate) {
   return fate === "cut" ? CUT_MARK_EXPIRY : 0;
 }
 
-// src/storage/compaction/dead-bytes.ts
+// src/engine/lsm/compaction/dead-bytes.ts
 var WORTH = 3 / 2;
 var SEPARATE_WORTH = 3;
 var OVERWRITTEN_WORTH = 2 / 3;
@@ -11738,7 +11738,7 @@ function leastArenaBytes(keyBytes, valueBytes) {
   return Math.ceil((keyBytes + valueBytes + COMMAND_OVERHEAD_BYTES + NODE_BYTES) / NODE_SHARE);
 }
 
-// src/bridge/shared-state.ts
+// src/engine/memtable/shared-state.ts
 var APPLIED = 0;
 var NEWEST_ARENA = 1;
 var HAD_TABLES = 2;
@@ -11900,7 +11900,7 @@ class SharedState {
   }
 }
 
-// src/log/recovery/log-loss-format.ts
+// src/engine/wal/recovery/log-loss-format.ts
 var HEADER_BYTES3 = 60;
 var MAGIC3 = 1280333381;
 var VERSION3 = 1;
@@ -11945,7 +11945,7 @@ function decodeLogLoss(bytes, identity, file) {
   };
 }
 
-// src/log/recovery/log-loss.ts
+// src/engine/wal/recovery/log-loss.ts
 var LOG_LOSS_FILE = "log-loss.meta";
 
 class LogLoss {
@@ -12011,7 +12011,7 @@ function later(a, b) {
   return a.term > b.term || a.term === b.term && a.index > b.index ? a : b;
 }
 
-// src/log/group-buffer.ts
+// src/engine/wal/group-buffer.ts
 var INITIAL_BYTES = 256 * 1024;
 var KEPT_BYTES_MAX = 8 * 1024 * 1024;
 var USUAL_BYTES = 512 * 1024;
@@ -12104,7 +12104,7 @@ class GroupBuffer {
   }
 }
 
-// src/log/segments/segment-reader.ts
+// src/engine/wal/segments/segment-reader.ts
 var SPAN_BYTES_MAX2 = 1024 * 1024;
 
 class SegmentReader {
@@ -12167,7 +12167,7 @@ class SegmentReader {
   }
 }
 
-// src/log/segments/hint-builder.ts
+// src/engine/wal/segments/hint-builder.ts
 var PIECE_BYTES3 = 256 * 1024;
 
 class HintBuilder {
@@ -12260,7 +12260,7 @@ class HintBuilder {
   }
 }
 
-// src/log/segments/hint-writer.ts
+// src/engine/wal/segments/hint-writer.ts
 var PIECE_BYTES4 = 1024 * 1024;
 
 class HintWriter {
@@ -12324,7 +12324,7 @@ function takeFront(pieces, bytesMax) {
   return concatBytes(taken);
 }
 
-// src/log/segments/spare-segments.ts
+// src/engine/wal/segments/spare-segments.ts
 var SPARES_MAX = 8;
 
 class SpareSegments {
@@ -12367,7 +12367,7 @@ class SpareSegments {
   }
 }
 
-// src/log/log-upkeep.ts
+// src/engine/wal/log-upkeep.ts
 var PREPARE_AT_FRACTION = 1 / 16;
 var BYTES_PER_SYNC_MANY = 64 * 1024;
 var UNHINTED_SEGMENTS_MAX = 12;
@@ -12674,12 +12674,12 @@ function isFirstEntrySynced(segment, syncedPosition) {
   return segment.header.basePosition + end <= syncedPosition;
 }
 
-// src/log/segments/segment-claims.ts
+// src/engine/wal/segments/segment-claims.ts
 var NO_CLAIMS = { holds: () => false, everHeld: () => false, released: () => {
   return;
 } };
 
-// src/log/sync-queue.ts
+// src/engine/wal/sync-queue.ts
 class SyncQueue {
   #waiting = [];
   #delivered;
@@ -12709,7 +12709,7 @@ class SyncQueue {
   }
 }
 
-// src/log/log.ts
+// src/engine/wal/log.ts
 class Log {
   times = null;
   recovery;
@@ -13140,7 +13140,7 @@ class Log {
   }
 }
 
-// src/log/recovery/log-origin.ts
+// src/engine/wal/recovery/log-origin.ts
 function beginLogBehind(disk, directory, { shard, clusterId }, segmentId, index, term) {
   if (disk.exists(segmentPath(directory, segmentId)))
     return;
@@ -13158,7 +13158,7 @@ function beginLogBehind(disk, directory, { shard, clusterId }, segmentId, index,
   }
 }
 
-// src/storage/obsolete-segments.ts
+// src/engine/lsm/obsolete-segments.ts
 function obsoleteSegments(shard, close) {
   const { disk, directory } = shard;
   const { segments } = sortLogFiles(disk.list(directory));
@@ -13307,7 +13307,7 @@ function decodeLimits(bytes) {
   return valueBytesMax === 0 ? null : valueBytesMax;
 }
 
-// src/storage/table/table-writer.ts
+// src/engine/sstable/table-writer.ts
 var CHUNK_BYTES = 1024 * 1024;
 var SPARE_CHUNKS_MAX = 32;
 var spareChunks = [];
@@ -13560,7 +13560,7 @@ function addAll(region, start, lines, probes, hashes, count) {
     bloomAdd(region, start, lines, probes, hashes[i]);
 }
 
-// src/storage/arriving-tables.ts
+// src/engine/lsm/arriving-tables.ts
 class ArrivingTables {
   #home;
   #finished = [];
@@ -13625,7 +13625,7 @@ class ArrivingTables {
   }
 }
 
-// src/storage/table/key-ranges.ts
+// src/engine/sstable/key-ranges.ts
 var SESSION_RANGE = {
   smallest: tableKeyOf(SESSION_BUCKET, new Uint8Array(0)),
   largest: tableKeyOf(SESSION_BUCKET, Uint8Array.of(255))
@@ -13664,7 +13664,7 @@ function tableKeyOf(bucket, key) {
   return tableKey;
 }
 
-// src/storage/cursors/passing-cursor.ts
+// src/engine/lsm/cursors/passing-cursor.ts
 class PassingCursor {
   source;
   constructor(source) {
@@ -13733,7 +13733,7 @@ class OutsideCursor extends SkippingCursor {
   }
 }
 
-// src/storage/compaction/relocating-cursor.ts
+// src/engine/lsm/compaction/relocating-cursor.ts
 class RelocatingCursor extends PassingCursor {
   #collected;
   #target;
@@ -13774,7 +13774,7 @@ class RelocatingCursor extends PassingCursor {
   }
 }
 
-// src/storage/compaction/rewrite-job.ts
+// src/engine/lsm/compaction/rewrite-job.ts
 var VERSION_OVERHEAD_BYTES = 32;
 var RESERVE = 2;
 var SPARE_SHARE = 3;
@@ -13921,7 +13921,7 @@ class RewriteJob {
   }
 }
 
-// src/storage/table/read-ahead.ts
+// src/engine/sstable/read-ahead.ts
 var PIECE_BYTES_MIN = 16 * 1024;
 var PIECE_BYTES_MAX = 256 * 1024;
 
@@ -13980,7 +13980,7 @@ class ReadAhead {
   }
 }
 
-// src/storage/cursors/run-cursor.ts
+// src/engine/lsm/cursors/run-cursor.ts
 var LEAP_RESTARTS_MIN = 16;
 var CUTS = new WeakMap;
 
@@ -14108,7 +14108,7 @@ class RunCursor {
   }
 }
 
-// src/storage/values/value-segment-format.ts
+// src/engine/value-log/value-segment-format.ts
 var VALUE_SEGMENT_HEADER_BYTES = 64;
 var VALUE_SEGMENT_MAGIC = 1448105541;
 var VALUE_SEGMENT_VERSION = 1;
@@ -14153,7 +14153,7 @@ function checkValueSegmentHeader(bytes, identity, number, file) {
     throw corruption(file, 16, "the header of another value segment");
 }
 
-// src/storage/values/value-segment-writer.ts
+// src/engine/value-log/value-segment-writer.ts
 var PIECE_BYTES5 = 256 * 1024;
 var UNSYNCED_BYTES_MAX3 = 1024 * 1024;
 
@@ -14221,7 +14221,7 @@ class ValueSegmentWriter {
   }
 }
 
-// src/storage/compaction/collection-job.ts
+// src/engine/lsm/compaction/collection-job.ts
 var VERSION_OVERHEAD_BYTES2 = 32;
 
 class CollectionJob {
@@ -14351,7 +14351,7 @@ function commandBytesMax({ id, fileBytes }) {
   return isLogSegment(id) ? fileBytes : fileBytes - VALUE_SEGMENT_HEADER_BYTES;
 }
 
-// src/storage/cursors/merge-cursor.ts
+// src/engine/lsm/cursors/merge-cursor.ts
 class MergeCursor {
   sources;
   top;
@@ -14498,7 +14498,7 @@ class TwoWayMergeCursor extends MergeCursor {
   }
 }
 
-// src/storage/compaction/compaction-job.ts
+// src/engine/lsm/compaction/compaction-job.ts
 function compactionJob(home, layout, pick, rule, ports) {
   const tables = inputsOf(pick);
   const removed = tables.map((table) => table.record.number);
@@ -14526,7 +14526,7 @@ function newestOf(tables) {
   return tables.reduce((newest, { footer }) => laterStamp(newest, footer.maxStamp), ZERO_STAMP);
 }
 
-// src/storage/compaction/compaction-claims.ts
+// src/engine/lsm/compaction/compaction-claims.ts
 function claimOf(inputs, outputLevel) {
   return { inputs: new Set(inputs), outputLevel, range: rangeOf2(inputs) };
 }
@@ -14582,7 +14582,7 @@ class Claims {
   }
 }
 
-// src/storage/compaction/compaction-urgency.ts
+// src/engine/lsm/compaction/compaction-urgency.ts
 var LOOK_UPS_MIN = 4096;
 var SCAN_LOOK_UPS = 64;
 var ROOM_FACTOR = 8;
@@ -14678,7 +14678,7 @@ function readWord(bytes, offset) {
   return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
 }
 
-// src/storage/table/direct-files.ts
+// src/engine/sstable/direct-files.ts
 var DIRECT_FILES_MAX = 16;
 var SCRATCH_BYTES_MAX = 64 * 1024;
 
@@ -14720,7 +14720,7 @@ class DirectFiles {
   }
 }
 
-// src/storage/compaction/table-samples.ts
+// src/engine/lsm/compaction/table-samples.ts
 var PROBES_MAX2 = 32;
 var PROBE_KEY_BYTES = 1024;
 var UNCACHED = { checks: "always", cache: null, direct: null, access: "scattered" };
@@ -14874,7 +14874,7 @@ function newProbe(tableKey, { stampHigh, stampLow, kind, expiryMs }) {
   return { tableKey, bucket, key, keyHash, stampHigh, stampLow, kind, expiryMs, successor: null, ...unweighed };
 }
 
-// src/storage/compaction/fenced-remains.ts
+// src/engine/lsm/compaction/fenced-remains.ts
 var FENCES_A_LOOK = 64;
 
 class FencedRemains {
@@ -14972,7 +14972,7 @@ function bucketAt(tableKey) {
   return tableKeyBucket(tableKey, 0);
 }
 
-// src/storage/compaction/flush-job.ts
+// src/engine/lsm/compaction/flush-job.ts
 function flushJob(home, layout, source, position, rule, ports) {
   layout.retain();
   return new RewriteJob(home, {
@@ -14992,7 +14992,7 @@ function flushJob(home, layout, source, position, rule, ports) {
   });
 }
 
-// src/storage/look-up.ts
+// src/engine/lsm/look-up.ts
 class LookUp {
   target = new Uint8Array(64);
   targetBytes = 0;
@@ -15053,14 +15053,14 @@ function isNewer(a, b) {
   return byStamp > 0 || byStamp === 0 && a.origin > b.origin;
 }
 
-// src/storage/open-table.ts
+// src/engine/lsm/open-table.ts
 function openTable(disk, directory, record, identity, reading, files, isLenient = false) {
   const table = Table.open(disk, `${directory}/${tableName(record.number)}`, record, identity, reading, isLenient);
   table.valueFiles = files.all(record.references ?? []);
   return table;
 }
 
-// src/storage/range-replacement.ts
+// src/engine/lsm/range-replacement.ts
 function concernedBy(layout, ranges, keptAfter) {
   return layout.tables.filter((table) => {
     if (isAbove(table.footer.minStamp, keptAfter))
@@ -15160,7 +15160,7 @@ class RangeReplacement {
   }
 }
 
-// src/storage/table/table-part.ts
+// src/engine/sstable/table-part.ts
 class TablePart {
   table;
   damage;
@@ -15201,7 +15201,7 @@ function partsOf2(table) {
   ].filter((part) => part.blockCount > 0);
 }
 
-// src/storage/cursors/damaged-run-cursor.ts
+// src/engine/lsm/cursors/damaged-run-cursor.ts
 var ORIGIN_MAX = 65535;
 
 class DamagedRunCursor {
@@ -15410,7 +15410,7 @@ class OwnCursor extends BlockVersion {
   }
 }
 
-// src/storage/table/key-prefix.ts
+// src/engine/sstable/key-prefix.ts
 function runsWithin(runs, within) {
   const { newerThan } = within;
   const recent = newerThan === undefined ? runs : runs.map((run) => run.filter(({ footer }) => isAbove(footer.maxStamp, newerThan)));
@@ -15819,7 +15819,7 @@ function collectionBytes(bytes, start = 0) {
   return Math.min(FIXED_BYTES2 + u40At(bytes, sizes + FIRST_TREE) + u40At(bytes, sizes + SECOND_TREE), 2 ** 32 - 1);
 }
 
-// src/storage/cursors/newest-keys.ts
+// src/engine/lsm/cursors/newest-keys.ts
 var NEIGHBOURS_MAX = 8;
 var ENDED = -1;
 
@@ -15967,7 +15967,7 @@ function compareSources(a, b) {
   return compareKeys(a, b) || compareVersions(a.cursor, b.cursor);
 }
 
-// src/storage/tree-cursor.ts
+// src/engine/lsm/tree-cursor.ts
 class TreeCursor extends TwoWayMergeCursor {
   #layout;
   #files;
@@ -16016,7 +16016,7 @@ function isDamaged({ damage }) {
   return damage !== null;
 }
 
-// src/storage/tree-stats.ts
+// src/engine/lsm/tree-stats.ts
 function layoutStats({ tables, levels, runs }) {
   let tableEntries = 0;
   for (const table of tables)
@@ -16037,7 +16037,7 @@ function isCompanion(tableKey) {
   return companionKindOf(tableKeyBucket(tableKey, 0)) !== undefined;
 }
 
-// src/storage/values/hot-keys.ts
+// src/engine/value-log/hot-keys.ts
 var WAYS = 8;
 var SLOT_BYTES = 25;
 
@@ -16130,7 +16130,7 @@ class HotKeys {
   }
 }
 
-// src/storage/values/hot-reads.ts
+// src/engine/value-log/hot-reads.ts
 var HASHES_MIN = 1024;
 
 class HotReads {
@@ -16222,7 +16222,7 @@ function isOf2(command, bucket, key, keyStart, keyEnd) {
   return true;
 }
 
-// src/storage/compaction/separating-cursor.ts
+// src/engine/lsm/compaction/separating-cursor.ts
 var NO_PLACES = { segmentId: 0, commandOffset: 0, commandBytes: 0, find: () => false };
 
 class SeparatingCursor extends PassingCursor {
@@ -16268,7 +16268,7 @@ class SeparatingCursor extends PassingCursor {
   }
 }
 
-// src/storage/values/separate-value.ts
+// src/engine/value-log/separate-value.ts
 class SeparateValue {
   stampHigh = 0;
   stampLow = 0;
@@ -16314,7 +16314,7 @@ class SeparateValue {
   }
 }
 
-// src/storage/values/value-liveness.ts
+// src/engine/value-log/value-liveness.ts
 class ValueLiveness {
   #bytes = new Map;
   constructor(tables) {
@@ -16359,7 +16359,7 @@ function count(sums, { references = [] }, sign) {
     sums.set(file, (sums.get(file) ?? 0) + sign * byteCount);
 }
 
-// src/storage/tree-values.ts
+// src/engine/lsm/tree-values.ts
 var GARBAGE_SEGMENTS = 16;
 
 class TreeValues {
@@ -16451,7 +16451,7 @@ function isListed(record) {
   return record !== undefined;
 }
 
-// src/storage/values/value-file.ts
+// src/engine/value-log/value-file.ts
 var ANNOUNCED_BYTES_MIN = 8 * 1024;
 
 class ValueFile {
@@ -16614,7 +16614,7 @@ function checkInFile(file, pointer) {
   checkPointedTo(command, pointer, file.path);
 }
 
-// src/storage/values/value-files.ts
+// src/engine/value-log/value-files.ts
 var POINTER = new ValuePointer;
 
 class ValueFiles {
@@ -16719,7 +16719,7 @@ class ValueFiles {
   }
 }
 
-// src/storage/tree.ts
+// src/engine/lsm/tree.ts
 class Tree {
   filterCounts;
   samples;
@@ -17119,7 +17119,7 @@ function addedBytes(change) {
   return byteCount;
 }
 
-// src/bridge/memtable/memtable-format.ts
+// src/engine/memtable/memtable-format.ts
 var MAX_HEIGHT = 12;
 var NODE_BUCKET = 0;
 var NODE_PREFIX = 1;
@@ -17220,7 +17220,7 @@ function versionExpiry(words, version) {
   return high === 0 ? low : high * TWO_325 + low;
 }
 
-// src/bridge/memtable/node-sort.ts
+// src/engine/memtable/node-sort.ts
 var INSERTION_MAX = 32;
 var WORD_BYTES2 = 4;
 var BUCKET_DEPTH = -WORD_BYTES2;
@@ -17351,7 +17351,7 @@ function digitOf(head, shift) {
   return (head ^ 2147483648) >> shift & DIGIT_MASK;
 }
 
-// src/bridge/memtable/node-list.ts
+// src/engine/memtable/node-list.ts
 var WAITING_NODES_MAX = 512 * 1024;
 var GROUP_NODES = 64;
 var LINK_COST = 8;
@@ -17449,7 +17449,7 @@ class NodeList {
   }
 }
 
-// src/bridge/memtable/version-blocks.ts
+// src/engine/memtable/version-blocks.ts
 var SMALL_WORDS_MAX = 1024;
 var LARGE_BLOCKS_MAX = 64;
 var LINE_WORDS = 16;
@@ -17517,7 +17517,7 @@ class VersionBlocks {
   }
 }
 
-// src/bridge/memtable/waypoints.ts
+// src/engine/memtable/waypoints.ts
 var ORIGIN_MAX2 = 65535;
 var OF_ARENA = new WeakMap;
 
@@ -17566,7 +17566,7 @@ class Waypoints {
   }
 }
 
-// src/bridge/memtable/memtable.ts
+// src/engine/memtable/memtable.ts
 var KEYS_AHEAD_MAX = 64;
 
 class KeysAhead {
@@ -27704,7 +27704,7 @@ function commandKeys(type, key, value) {
   return [key, ...[target, ...sources].filter((other) => other !== own).map(bytesIn)];
 }
 
-// src/bridge/memtable/new-version.ts
+// src/engine/memtable/new-version.ts
 class NewVersion {
   bucket = 0;
   keyBytes = EMPTY_BYTES;
@@ -33842,7 +33842,7 @@ function nameOf4(key) {
   return `${key[0] === LedgerPart.block ? "block" : "record"} ${lastNumberIn(key)}`;
 }
 
-// src/log/recovery/quarantine-format.ts
+// src/engine/wal/recovery/quarantine-format.ts
 var HEADER_BYTES7 = 88;
 var MAGIC5 = 1364219461;
 var REFUSED_TIMES_BYTES = 16;
@@ -34495,7 +34495,7 @@ class PlaceColumns {
   }
 }
 
-// src/bridge/memtable/arena-pool.ts
+// src/engine/memtable/arena-pool.ts
 class ArenaPool {
   #state;
   #writers;
@@ -34572,64 +34572,7 @@ class ArenaPool {
   }
 }
 
-// src/bridge/gets-format.ts
-var GETS_MAX = 64;
-var TAIL_BYTES_MIN = 16 * 1024;
-
-class WantedKey {
-  hash = 0;
-  bucket = 0;
-  metadataOnly = false;
-  isStamped = false;
-  reservationBytes = 0;
-  start = 0;
-  end = 0;
-  static encode(hash, { bucket, metadataOnly, isStamped, key }, reservationBytes, into) {
-    into.u32(hash);
-    into.u32(bucket);
-    into.u8(metadataOnly ? 1 : 0);
-    into.u8(isStamped ? 1 : 0);
-    into.u32(reservationBytes);
-    encodeRange2(key.bytes, key.start, key.end, into);
-  }
-  decode(from) {
-    this.hash = from.u32();
-    this.bucket = from.u32();
-    this.metadataOnly = from.flag();
-    this.isStamped = from.flag();
-    this.reservationBytes = from.u32();
-    this.start = from.skip(from.u32());
-    this.end = from.offset;
-    return this;
-  }
-}
-function encodeValue2(found, into) {
-  const { valueBytes, valueStart, valueEnd } = found;
-  const isTail = valueEnd - valueStart >= TAIL_BYTES_MIN;
-  into.u8(isTail ? 3 : 1);
-  into.u64(found.expiryMs);
-  if (isTail)
-    return valueBytes.subarray(valueStart, valueEnd);
-  encodeRange2(valueBytes, valueStart, valueEnd, into);
-  return null;
-}
-function encodeOtherAnswer(result, into) {
-  into.u8(0);
-  encodeResult(result, into);
-}
-function encodeSameAnswer(into) {
-  into.u8(2);
-}
-function encodeDeferred(into) {
-  into.u8(4);
-}
-function encodeRange2(bytes, start, end, into) {
-  into.u32(end - start);
-  const offset = into.reserve(end - start);
-  copyBytes(bytes, start, end, into.bytes, offset);
-}
-
-// src/bridge/memtable/memtable-cursor.ts
+// src/engine/memtable/memtable-cursor.ts
 var SPAN_LEVEL = 4;
 var NODES_MAX = 1024;
 var NODES = new Int32Array(NODES_MAX);
@@ -34802,7 +34745,7 @@ class MemtableCursor {
   }
 }
 
-// src/bridge/memtable/memtable-reader.ts
+// src/engine/memtable/memtable-reader.ts
 var LINE_WORDS2 = 16;
 
 class MemtableReader {
@@ -34929,7 +34872,8 @@ class MemtableReader {
   }
 }
 
-// src/bridge/memtable/memtable-set.ts
+// src/engine/memtable/memtable-set.ts
+var GETS_MAX = 64;
 var MISSING2 = new Int32Array(GETS_MAX);
 var NODES2 = new Int32Array(GETS_MAX);
 
@@ -36259,7 +36203,7 @@ function noteFence(fences, key) {
     fences.add(Number(name.slice(FENCE_PREFIX.length)));
 }
 
-// src/storage/table/table-remains.ts
+// src/engine/sstable/table-remains.ts
 class TableRemains {
   table;
   footer;
@@ -36595,7 +36539,7 @@ class QuarantineEnd {
   }
 }
 
-// src/log/segments/segment-walk.ts
+// src/engine/wal/segments/segment-walk.ts
 var PIECE_BYTES6 = 1024 * 1024;
 function* walkSegment(file, segment, seed) {
   const fileBytes = Math.min(file.size(), segment.segmentBytes);
@@ -36735,7 +36679,7 @@ function* scrubSegment(disk, segment) {
   }
 }
 
-// src/storage/table/piecewise-file.ts
+// src/engine/sstable/piecewise-file.ts
 class PiecewiseFile {
   path;
   #file;
@@ -36765,7 +36709,7 @@ class PiecewiseFile {
   }
 }
 
-// src/storage/table/table-scrub.ts
+// src/engine/sstable/table-scrub.ts
 function* scrubTable(disk, table, files, identity) {
   const { path, record } = table;
   const values = new OpenValueFiles(disk, files);
@@ -37327,7 +37271,7 @@ class HardStateSaves {
   }
 }
 
-// src/storage/file-checksum.ts
+// src/engine/lsm/file-checksum.ts
 var PIECE_BYTES7 = 256 * 1024;
 
 class FileChecksum {
@@ -37351,7 +37295,7 @@ class FileChecksum {
   }
 }
 
-// src/storage/snapshot-format.ts
+// src/engine/lsm/snapshot-format.ts
 var SNAPSHOT_DESCRIPTION_NAME = "snapshot.meta";
 var MAGIC6 = 1146115653;
 var VERSION7 = 1;
@@ -38471,7 +38415,63 @@ class MemberExchange {
   }
 }
 
-// src/storage/look-up-batch.ts
+// src/bridge/gets-format.ts
+var TAIL_BYTES_MIN = 16 * 1024;
+
+class WantedKey {
+  hash = 0;
+  bucket = 0;
+  metadataOnly = false;
+  isStamped = false;
+  reservationBytes = 0;
+  start = 0;
+  end = 0;
+  static encode(hash, { bucket, metadataOnly, isStamped, key }, reservationBytes, into) {
+    into.u32(hash);
+    into.u32(bucket);
+    into.u8(metadataOnly ? 1 : 0);
+    into.u8(isStamped ? 1 : 0);
+    into.u32(reservationBytes);
+    encodeRange2(key.bytes, key.start, key.end, into);
+  }
+  decode(from) {
+    this.hash = from.u32();
+    this.bucket = from.u32();
+    this.metadataOnly = from.flag();
+    this.isStamped = from.flag();
+    this.reservationBytes = from.u32();
+    this.start = from.skip(from.u32());
+    this.end = from.offset;
+    return this;
+  }
+}
+function encodeValue2(found, into) {
+  const { valueBytes, valueStart, valueEnd } = found;
+  const isTail = valueEnd - valueStart >= TAIL_BYTES_MIN;
+  into.u8(isTail ? 3 : 1);
+  into.u64(found.expiryMs);
+  if (isTail)
+    return valueBytes.subarray(valueStart, valueEnd);
+  encodeRange2(valueBytes, valueStart, valueEnd, into);
+  return null;
+}
+function encodeOtherAnswer(result, into) {
+  into.u8(0);
+  encodeResult(result, into);
+}
+function encodeSameAnswer(into) {
+  into.u8(2);
+}
+function encodeDeferred(into) {
+  into.u8(4);
+}
+function encodeRange2(bytes, start, end, into) {
+  into.u32(end - start);
+  const offset = into.reserve(end - start);
+  copyBytes(bytes, start, end, into.bytes, offset);
+}
+
+// src/engine/lsm/look-up-batch.ts
 class BatchedKey {
   lookUp = new LookUp;
   isComplete = true;
@@ -41145,7 +41145,7 @@ function tooWide({ name }) {
   return new EnvelopeError("TOO_LARGE", `a value has at most ${ENTRIES_MAX} entries in the unique index ${quoted(name)}`);
 }
 
-// src/indexing/filter.ts
+// src/modules/search/query/filter.ts
 function matches(filter, document) {
   switch (filter.kind) {
     case "all":
@@ -41188,7 +41188,7 @@ function conditionCount(filter) {
   return "of" in filter ? filter.of.reduce((sum, one) => sum + conditionCount(one), 0) : 1;
 }
 
-// src/indexing/groups.ts
+// src/modules/search/query/groups.ts
 var GROUPS_MAX = 1e4;
 var GROUP_BYTES_MAX = 1024 * 1024;
 var OVERHEAD_BYTES = 16;
@@ -41219,7 +41219,7 @@ class Groups {
   }
 }
 
-// src/indexing/query-step.ts
+// src/modules/search/query/query-step.ts
 var HIT_BYTES_MAX2 = 512 * 1024;
 var CONDITIONS_PER_PARSE = 8;
 function queryStep(rows, step) {
@@ -41425,7 +41425,7 @@ function positionOf(plan, key, document, met) {
   return sorted === null ? met ?? key : position(sorted);
 }
 
-// src/indexing/type-sample.ts
+// src/modules/search/query/type-sample.ts
 var VISITS_PER_END = 256;
 var TYPE_NAMES2 = {
   [TAGS.boolean]: "a boolean",
@@ -43171,7 +43171,7 @@ function compareHits(a, b) {
   return a[0] - b[0] || (a[1] < b[1] ? -1 : Number(a[1] > b[1]));
 }
 
-// src/indexing/query-run.ts
+// src/modules/search/query/query-run.ts
 var PAGE_BYTES_MAX4 = 4 * 1024 * 1024;
 
 // src/modules/search/shard/shard-graph.ts
