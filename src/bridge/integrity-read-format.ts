@@ -9,6 +9,7 @@ import { decodePack } from "../record/decode-pack.ts";
 import { type ErrorResult, errorResult, type Result } from "../record/result.ts";
 import type { HashedPage } from "../record/system/compare-format.ts";
 import type { StateTop } from "../record/system/prove-format.ts";
+import type { BlockFields, RecordFields } from "../record/ledger/ledger-format.ts";
 
 /** The numbers are on the wire: never reuse one. */
 export const INTEGRITY_QUERY = variants(
@@ -43,21 +44,15 @@ export interface LedgerTop {
   readonly index: number;
 }
 
-export interface LedgerRecord {
+export interface LedgerRecord extends RecordFields {
   readonly number: number;
-  readonly timeMs: number;
-  readonly key: Uint8Array;
-  readonly valueHash: Uint8Array;
   /** Null unless it was asked for. */
   readonly value: Uint8Array | null;
 }
 
 /** Block `number` has the `batch` records from `number * batch` on. `root` is that of the ledger up to its end. */
-export interface LedgerBlock {
+export interface LedgerBlock extends BlockFields {
   readonly number: number;
-  readonly previous: Uint8Array;
-  readonly root: Uint8Array;
-  readonly timeMs: number;
   readonly hash: Uint8Array;
 }
 

@@ -75,7 +75,7 @@ import { differences, keyVersions } from "./past/history.ts";
 import { pastBucket } from "./past/past-bucket.ts";
 import { PastCalls, pointOf } from "./past/past-calls.ts";
 import { clearKeys, countKeys, scanEntries, scanPage, versionedPages } from "./ranges.ts";
-import { readMany } from "./read-many.ts";
+import { readMany, type ValueReply } from "./read-many.ts";
 import { scanPages } from "./scan.ts";
 import { BucketSchemas } from "./schemas/bucket-schemas.ts";
 import { migrate } from "./schemas/migrate.ts";
@@ -84,8 +84,6 @@ import { update } from "./update.ts";
 import { Values } from "./values.ts";
 import { BucketWatcher } from "./watcher.ts";
 import { jsonFields, jsonItems } from "./result-json.ts";
-
-type ValueReply = Extract<OperationReply, { type: "value" }>;
 
 export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   static {

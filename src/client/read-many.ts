@@ -9,7 +9,7 @@ import { errorFrom } from "./transport/retry-policy.ts";
 /** The most keys in one request. */
 export const KEYS_OF_REQUEST_MAX = 64;
 
-type ValueReply = Extract<OperationReply, { type: "value" }>;
+export type ValueReply = Extract<OperationReply, { type: "value" }>;
 
 interface PlacedKey {
   readonly key: Uint8Array;

@@ -1,7 +1,7 @@
 /**
  * Options of a tree: sizes, and the owner of its data. Their defaults are in the configuration only.
  */
-import type { ShardId } from "../core/ids.ts";
+import type { LogIdentity } from "./wal/log-options.ts";
 
 export interface TreeOptions {
   /** A block ends when it has reached this size. A larger entry gets its own block. */
@@ -45,11 +45,7 @@ export interface TreeOptions {
 export type BlockChecks = "always" | "first" | "never";
 
 /** The owner of the data. Every table and manifest contains it; files of another owner are refused. */
-export interface TreeIdentity {
-  /** 16 bytes. */
-  readonly clusterId: Uint8Array;
-  readonly shard: ShardId;
-}
+export type TreeIdentity = LogIdentity;
 
 /**
  * Value separation (Lu et al., "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016): which

@@ -12,7 +12,6 @@
  */
 import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { SettingScope } from "../core/reports/node-figures.ts";
 import {
   isSetting,
   type ParsedSettings,
@@ -23,7 +22,7 @@ import {
 } from "../core/settings/setting-table.ts";
 import type { Parsed } from "../core/settings/setting-types.ts";
 import { readToml, type SettingsFile } from "./config-file.ts";
-import { planWithin } from "../core/reports/node-figures.ts";
+import { planWithin, type SettingScope } from "../core/reports/node-figures.ts";
 import { defaultShards, type MemoryPlan, planResources, type ResourceRequest } from "./resource-plan.ts";
 
 const MIB = 1024 * 1024;

@@ -96,13 +96,8 @@ export interface TwoWayCursor extends VersionCursor {
  * The result of a look-up: the newest version of a key at one source. `value` is a view into that source, at
  * [valueStart, valueEnd) of `valueBytes`.
  */
-export interface FoundVersion {
-  readonly stampHigh: number;
-  readonly stampLow: number;
-  readonly origin: number;
-  readonly kind: VersionKind;
-  readonly expiryMs: number;
-  readonly value: Uint8Array;
+export interface FoundVersion
+  extends Pick<VersionCursor, "stampHigh" | "stampLow" | "origin" | "kind" | "expiryMs" | "value"> {
   readonly valueBytes: Uint8Array;
   readonly valueStart: number;
   readonly valueEnd: number;

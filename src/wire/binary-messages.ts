@@ -111,20 +111,14 @@ export interface OperationRequest {
  * Several operations on keys of one bucket. Atomic: all or none. Otherwise
  * each is independent. `results`: a reply for each, in order. A batch with `once` is atomic.
  */
-export interface BatchRequest {
+export interface BatchRequest extends Omit<OperationRequest, "type" | "operation"> {
   readonly type: "batch";
-  readonly deadlineMs: number;
-  readonly bucket: string;
-  readonly mode: BinaryReadMode;
-  readonly staleMs: number;
-  readonly once: Once | null;
   readonly isAtomic: boolean;
   /** The bucket of each operation, in an atomic batch from HTTP. It is never encoded. */
   readonly buckets?: readonly string[];
   readonly operations: readonly KeyOperation[];
   /** As for an operation. All keys that an atomic batch writes get the same version. */
   readonly tellsVersion?: boolean;
-  readonly level?: string | undefined;
   /**
    * In a quorum bucket, the put or delete at position i gets the version `stamp + i` and keeps it. Such a batch may be
    * repeated, because a late copy loses to every later write.

@@ -30,20 +30,15 @@ const BUCKET_MS_MAX = 30_000;
 const PROGRESS_MS = 250;
 const PROGRESS_LINE_MS = 2_000;
 
-export interface BenchOptions {
-  readonly targets: readonly Target[];
+export interface BenchOptions extends Pick<LoadOptions, "targets" | "clients" | "pipeline" | "valueBytes" | "reads"> {
   readonly bucket?: string;
   /** The level of all reads and writes. With it, the bucket of `scratch` is a quorum bucket. */
   readonly level?: Level;
   /** Work in a new bucket, which is filled first and dropped at the end. */
   readonly scratch: boolean;
-  readonly clients: number;
   /** Ignored when `seconds` is given. */
   readonly ops: number;
   readonly seconds?: number;
-  readonly pipeline: number;
-  readonly valueBytes: number;
-  readonly reads: number;
   readonly keys: number;
   readonly distribution: Distribution;
   /** Operations before the measurement begins. */

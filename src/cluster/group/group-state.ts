@@ -2,7 +2,7 @@
  * The state of one shard's group on this node, as routing, health and status read it. Until the shard has recovered it
  * is that of a follower without a leader. The driver (shard-group.ts) changes it. Main thread only.
  */
-import { RECENT_MS } from "../../core/reports/node-figures.ts";
+import { type Latencies, RECENT_MS } from "../../core/reports/node-figures.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { type Stamp, stampMs, ZERO_STAMP } from "../../core/stamp.ts";
 import { type Configuration, isMember, NO_MEMBERS } from "../../raft/configuration.ts";
@@ -11,7 +11,6 @@ import type { ByteRange } from "../../record/command-format.ts";
 import { LockGate } from "../locks/lock-gate.ts";
 import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
 import { NO_LATENCIES } from "../../core/reports/histogram.ts";
-import type { Latencies } from "../../core/reports/node-figures.ts";
 import { FenceSet } from "../catalog/fence-set.ts";
 import { IndexGate } from "../writes/index-gate.ts";
 import { LedgerGate } from "../writes/ledger-gate.ts";

@@ -1,26 +1,8 @@
 /** The state of shards and members as one node sees it. */
-import type { DiskCondition } from "../link/disk-latency.ts";
 import type { NodeReport } from "./node-report-format.ts";
+import type { ShardCondition } from "../../core/reports/node-figures.ts";
 
-export interface ShardStatus {
-  readonly shard: number;
-  readonly role: "leader" | "follower" | "candidate" | "preCandidate";
-  readonly term: number;
-  /** The leader's name; null while this node knows no reachable leader. */
-  readonly leader: string | null;
-  /** Whether this node can get reads answered. */
-  readonly readable: boolean;
-  /** Whether writes are accepted: the disks of the leader and of a majority have room. */
-  readonly writable: boolean;
-  /** Whether this node's own disk is full, or has lately been slower than an election timeout allows. */
-  readonly disk: DiskCondition;
-  /** Names of the group's members, as far as this node knows. */
-  readonly voters: readonly string[];
-  readonly learners: readonly string[];
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  /** Files of the shard on this node that are known to be damaged. */
-  readonly quarantined: number;
+export interface ShardStatus extends ShardCondition {
   /** Names of the replicas that differ from others and are not repaired yet, as far as any member has reported. */
   readonly differing: readonly string[];
 }

@@ -11,7 +11,6 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { namesNode } from "../../core/address.ts";
 import type { Timer } from "../../env/clock.ts";
-import type { Environment } from "../../env/environment.ts";
 import type { Connection, ConnectionHandler, Listener } from "../../env/network.ts";
 import {
   type Frame,
@@ -21,13 +20,11 @@ import {
   nodeFrame,
   UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
-import type { FeatureAgreement } from "../members/feature-agreement.ts";
 import { Feature, OWN_FEATURES } from "../api/features.ts";
-import type { Identity } from "../members/identity.ts";
-import type { Members } from "../members/members.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
 import { PEER_SILENT, PeerOutbox, SILENT_BEATS_MAX } from "./peer-outbox.ts";
 import { newDirectory, otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
+import type { MemberParts } from "../members/member-admin.ts";
 
 /** The longest time until a new connection has introduced itself. */
 const HELLO_MS_MAX = 3000;
@@ -80,12 +77,7 @@ interface Voice {
   silentBeats: number;
 }
 
-interface TransportParts {
-  readonly environment: Environment;
-  readonly identity: Identity;
-  readonly members: Members;
-  readonly features: FeatureAgreement;
-}
+type TransportParts = Omit<MemberParts, "settings">;
 
 export class PeerTransport {
   /** Identifies this process to its peers. */

@@ -201,23 +201,33 @@ export interface RingFigures {
   readonly replyBytes: number;
 }
 
-export interface ShardFigures {
+/** The state of a shard as one node sees it. */
+export interface ShardCondition {
   readonly shard: number;
-  /** Its position in `threads`. */
-  readonly thread: number;
   readonly role: "leader" | "follower" | "candidate" | "preCandidate";
   readonly term: number;
+  /** The leader's name; null while this node knows no reachable leader. */
   readonly leader: string | null;
+  /** Whether this node can get reads answered. */
+  readonly readable: boolean;
+  /** Whether writes are accepted: the disks of the leader and of a majority have room. */
+  readonly writable: boolean;
+  /** Whether this node's own disk is full, or has lately been slower than an election timeout allows. */
+  readonly disk: "well" | "slow" | "full";
+  /** Names of the group's members, as far as this node knows. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
-  readonly readable: boolean;
-  readonly writable: boolean;
-  readonly disk: "well" | "slow" | "full";
-  readonly quarantined: number;
-  /** The replicas that differ from others and are not repaired. Older releases do not report it. */
-  readonly differing?: readonly string[];
   readonly commitIndex: number;
   readonly appliedIndex: number;
+  /** Files of the shard on this node that are known to be damaged. */
+  readonly quarantined: number;
+}
+
+export interface ShardFigures extends ShardCondition {
+  /** Its position in `threads`. */
+  readonly thread: number;
+  /** The replicas that differ from others and are not repaired. Older releases do not report it. */
+  readonly differing?: readonly string[];
   /** Terms in which this node was a candidate, and terms in which it saw a leader. */
   readonly elections: number;
   readonly leaderChanges: number;

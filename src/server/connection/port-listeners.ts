@@ -2,11 +2,9 @@
 import { RefusalLog, type Refused } from "../../cluster/members/peer-refusals.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import type { Environment } from "../../env/environment.ts";
-import type { Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
+import type { Accept, Listener, Network } from "../../env/network.ts";
 import type { Traffic } from "../port/traffic.ts";
 import { refusingWith } from "./connection-port.ts";
-
-type Accept = (connection: Connection) => ConnectionHandler;
 
 export class PortListeners {
   /** The last address of `openMain`. */

@@ -14,13 +14,11 @@ import type { KeyRange } from "../../engine/sstable/key-ranges.ts";
 import type { Retention } from "../../engine/sstable/retention.ts";
 import type { Table } from "../../engine/sstable/table.ts";
 import { TableRemains } from "../../engine/sstable/table-remains.ts";
-import type { Maintenance } from "../maintenance/maintenance.ts";
 import type { ShardEnvironment } from "../shard-options.ts";
 import type { Fences } from "../store/fences.ts";
-import type { VersionStore } from "../store/version-store.ts";
 import type { LoneMember } from "./lone-member.ts";
 import { Losses } from "./losses.ts";
-import type { Quarantine } from "./quarantine.ts";
+import type { RepairedParts } from "./range-repair.ts";
 
 const ROUND_PAUSE_MS = 1000;
 /** The pause after a round grows by a millisecond for so many bytes that it has read. */
@@ -28,12 +26,9 @@ const BYTES_PER_PAUSE_MS = 16 * 1024;
 const FLUSH_POLL_MS = 10;
 const REWRITE_STEP_BYTES = 32 * 1024;
 
-export interface DamagedParts {
-  readonly store: VersionStore;
+export interface DamagedParts extends RepairedParts {
   readonly fences: Fences;
-  readonly quarantine: Quarantine;
   readonly lone: LoneMember;
-  readonly maintenance: Maintenance;
 }
 
 /** Yields the bytes of each piece of work, or "flushing" while it waits. */

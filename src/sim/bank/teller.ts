@@ -31,6 +31,7 @@ import {
 } from "../requests.ts";
 import { backupRows, nextOnce, takeMoment, type Task } from "../tasks.ts";
 import { gather } from "../../core/waiting.ts";
+import type { BucketKey } from "../../keys/overlay.ts";
 
 const ACCOUNT_COUNT = 8;
 /** Nothing else uses these buckets. Accounts alternate between them. */
@@ -301,25 +302,20 @@ function* report({ books, random }: Teller): Task {
     books.violations.push("values that were written together differ");
 }
 
-export function* readAll(places: readonly Place[]): Task<readonly string[] | null> {
+export function* readAll(places: readonly BucketKey[]): Task<readonly string[] | null> {
   const found = yield transact(BUCKETS[0], { conditions: [], operations: places.map(readingOf), isBulk: true });
   if (found.kind !== "results" || found.results.some(({ kind }) => kind === "error")) return null;
   return found.results.map(textOf);
 }
 
-interface Place {
-  readonly bucket: string;
-  readonly key: Uint8Array;
-}
-
-type Writing = WriteOperation & Place;
+type Writing = WriteOperation & BucketKey;
 
 export function roundOf({ nowMs }: Teller): number {
   return Math.floor(nowMs() / ROUND_MS);
 }
 
 /** The arguments by which a script finds a key. */
-function namesOf({ bucket, key }: Place): string[] {
+function namesOf({ bucket, key }: BucketKey): string[] {
   return [bucket, text(key)];
 }
 
@@ -343,11 +339,11 @@ export function noteOutcome({ books }: Pick<Teller, "books">, id: number, result
   else if (retryOf(result.code) !== "unknown" && result.code !== "CORRUPTION") books.refused(id);
 }
 
-export function writingTo({ bucket, key }: Place, type: CommandType, value: string): Writing {
+export function writingTo({ bucket, key }: BucketKey, type: CommandType, value: string): Writing {
   return { ...writing(type, key, utf8(value)), bucket };
 }
 
-export function readingOf({ bucket, key }: Place): TransactionOperation {
+export function readingOf({ bucket, key }: BucketKey): TransactionOperation {
   return { ...reading(key), bucket };
 }
 

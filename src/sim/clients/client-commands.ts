@@ -14,6 +14,7 @@ import { EPOCH_MS } from "../world/sim-clock.ts";
 import type { ReadMode } from "../../cluster/api/request.ts";
 import { i64Bytes, type Request, transact, write, type WriteOperation, writing } from "../requests.ts";
 import type { WriteOptions } from "../../cluster/api/write.ts";
+import type { ReadChoice } from "../../server/port/session.ts";
 
 /** Longer than all clock jumps together. */
 const LONG_MS = 1000 * 24 * 3_600_000;
@@ -94,11 +95,6 @@ export function isError(result: Result, code: string): boolean {
 }
 
 // The read modes of a simulated client.
-
-export interface ReadChoice {
-  readonly mode: ReadMode;
-  readonly staleMs: number;
-}
 
 export const LINEARIZABLE: ReadChoice = { mode: "linearizable", staleMs: 0 };
 export const LEASE: ReadChoice = { mode: "lease", staleMs: 0 };

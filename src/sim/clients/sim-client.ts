@@ -19,7 +19,6 @@ import {
   OTHER_READS,
   type Outcome,
   outcomeOf,
-  type ReadChoice,
   requestOf,
 } from "./client-commands.ts";
 import { ClientSession, type Expectation, type SessionHost } from "./client-session.ts";
@@ -32,6 +31,7 @@ import { read, readPage, readStamped, type Request, resolveWith, transact, uncha
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { unexplainedErrors } from "../checks/client-errors.ts";
+import type { ReadChoice } from "../../server/port/session.ts";
 
 const WATCH_MS = 50;
 const RETRY_MS = 20;

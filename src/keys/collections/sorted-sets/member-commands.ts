@@ -185,7 +185,6 @@ function randomMembers(keys: Keyspace, args: Args): Reply {
   );
 }
 
-/** As in Redis, a small set comes in its order, and its whole scores up to 2^62 have no exponent. */
 /** The other options of ZSCAN are pairs, whose second word may be anything. */
 function placesOfNoScores(args: Args): number[] {
   const places: number[] = [];
@@ -202,6 +201,7 @@ function withLoggedNoScores(args: Args): Args {
   return logged;
 }
 
+/** As in Redis, a small set comes in its order, and its whole scores up to 2^62 have no exponent. */
 function scan(keys: Keyspace, args: Args): Reply {
   const places = new Set(placesOfNoScores(args).filter((at) => args[at] === LOGGED_NO_SCORES));
   const others = args.filter((_, at) => !places.has(at));

@@ -1,6 +1,6 @@
 /**
  * CLUSTER, READONLY, READWRITE and ASKING: the commands by which clients of Redis Cluster find the leaders
- * (command/slot-map.ts). They work on the port `redisCluster`. The ordinary port refuses them, as a single Redis does.
+ * (slot-map.ts). They work on the port `redisCluster`. The ordinary port refuses them, as a single Redis does.
  */
 import { sha256 } from "../../../core/bytes/sha256.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
