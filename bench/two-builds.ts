@@ -24,7 +24,7 @@ import { generate } from "./compare/generator.ts";
 import { Workload } from "./compare/workload.ts";
 import { runJobs } from "./support/jobs.ts";
 import { mainThreadMicros, memoryBytes, processorMicros, untilIdle } from "./support/processes.ts";
-import { redisBenchmark } from "./support/redis-benchmark.ts";
+import { redisBenchmark, SPREAD_HSET } from "./support/redis-benchmark.ts";
 import { type Server, startClusterCommand, startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
 import { medians, takeTurns } from "./support/turns.ts";
@@ -35,7 +35,6 @@ const HOT_KEYS = 100;
 const FIRST_SETS = 20_000;
 /** The operations of a round on one node. A cluster gets fewer, so that its rounds take about as long. */
 const COUNTS = { shallow: 72_000, deep: 432_000, mixedDeep: 144_000, oneClient: 6_000, jobs: 2_700 };
-const HSET = { command: "hset hash:__rand_int__ field:__rand_int__ value", keys: 1_000 };
 const LABELS = {
   main: "main µs",
   others: "others µs",
@@ -106,7 +105,7 @@ async function send(server: Server, node: number, row: string, clients: number, 
   const [command = "", depth] = (row === "first" || row === "one-client" ? "set-1" : row).split("-");
   const traffic = { depth: Number(depth), clients, requests };
   if (command === "mixed") return await generate(targetAt(ports), hotKeys, { ...traffic, mix: "a" });
-  return await redisBenchmark(server, { ...traffic, command, node, ...(command === "hset" && HSET) });
+  return await redisBenchmark(server, { ...traffic, command, node, ...(command === "hset" && SPREAD_HSET) });
 }
 
 function targetAt(ports: readonly number[]) {

@@ -1,5 +1,5 @@
 /** The rows of commands on collections, which redis-benchmark sends, and of BullMQ. */
-import { redisBenchmark } from "../support/redis-benchmark.ts";
+import { redisBenchmark, SPREAD_HSET } from "../support/redis-benchmark.ts";
 import { type Server, startNodes } from "../support/servers.ts";
 import { medians, takeTurns } from "../support/turns.ts";
 import { respPeers } from "./contestant.ts";
@@ -40,9 +40,9 @@ const LOADS: Readonly<Record<string, Load>> = {
   zpopmin: { command: "zpopmin popped", fill: "zadd popped __rand_int__ member:__rand_int__" },
   xadd: { command: "xadd stream * field value" },
 };
-const SPREAD_KEYS = 1_000;
+const SPREAD_KEYS = SPREAD_HSET.keys;
 const SPREAD_LOADS: Readonly<Record<string, Load>> = {
-  hset: { command: "hset hash:__rand_int__ field:__rand_int__ value", goals: [0.7] },
+  hset: { command: SPREAD_HSET.command, goals: [0.7] },
   zadd: { command: "zadd zset:__rand_int__ __rand_int__ member:__rand_int__" },
   lpush: { command: "lpush list:__rand_int__ element" },
   sadd: { command: "sadd set:__rand_int__ member:__rand_int__" },

@@ -3,6 +3,8 @@ import { processorMicros, runToEnd } from "./processes.ts";
 import type { Server } from "./servers.ts";
 
 export const BENCHMARK_PROGRAM = Bun.which("valkey-benchmark") === null ? "redis-benchmark" : "valkey-benchmark";
+/** HSET over many hashes, as applications have them. */
+export const SPREAD_HSET = { command: "hset hash:__rand_int__ field:__rand_int__ value", keys: 1_000 };
 
 export interface RedisLoad {
   /** `set`, `get`, or a whole command. */
