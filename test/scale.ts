@@ -22,6 +22,12 @@ export function nightly<Row>(...rows: Row[]): Row[] {
   return IS_ENDURANCE ? rows : [];
 }
 
+/** Declares a costly variant of a scenario that another test covers. It exists only in the nightly run. */
+export function nightlyTest(name: string, body: () => unknown, timeoutMs?: number): void {
+  if (IS_ENDURANCE) test(name, body, timeoutMs);
+}
+nightlyTest.skipIf = (isSkipped: boolean) => (IS_ENDURANCE && isSkipped ? test.skip : nightlyTest);
+
 /** Declares an expensive test in a file of quick ones. It exists only at full scale. */
 export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
   if (IS_FULL_SCALE) test(name, body, timeoutMs);
