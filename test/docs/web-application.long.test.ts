@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { removeProjects, run, succeed, temporaryProject } from "../package/installed-project.ts";
 import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
+import { nightlyTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { blocksIn, ROOT, textOf } from "./pages.ts";
 
@@ -87,7 +88,7 @@ test("the example passes its own tests", () => {
   expect({ code, errors }).toEqual({ code: 0, errors: expect.stringMatching(/[1-9] pass\n 0 fail/) });
 });
 
-test("the data stays through a reload, a bundle, a backup, a server and three nodes", async () => {
+nightlyTest("the data stays through a reload, a bundle, a backup, a server and three nodes", async () => {
   const project = newProject();
   const hot = start(typed("--hot"), project);
   const cookie = await signUp(hot, "ann");

@@ -11,6 +11,7 @@ import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult, type Result } from "../../src/record/result.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
+import { nightly } from "../scale.ts";
 
 const { open, text } = edb;
 const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 64, valueBytesMax: 2048 };
@@ -47,31 +48,34 @@ async function redisOf(db: edb.EmbeddedDatabase) {
   return { send: (name: string, ...rest: string[]) => client.send(name, rest), [Symbol.dispose]: () => client.close() };
 }
 
-test.each([0, 1])("reads see writes that are acknowledged but not applied (%p compactors)", async (compactors) => {
-  using directory = temporaryDirectory();
-  using catchUps = spyOn(LocalReads.prototype, "workNow");
-  await using db = await open({
-    ...(compactors === 0 ? {} : SMALL),
-    path: directory.path,
-    compactors,
-    timeoutMs: 50_000,
-  });
-  const bucket = db.bucket("0", { codec: text });
-  const reads = [
-    () => bucket.getSync("k999"),
-    () => bucket.scanSync({ reverse: true }).next().value.value,
-    () => bucket.get("k999"),
-    async () => (await Array.fromAsync(bucket.scan())).at(-1)?.value,
-  ];
-  for (const [round, read] of reads.entries()) {
-    // More than all memtables hold, or more than one turn applies.
-    const value = String(round).repeat(1_000);
-    const earlier = Array.from({ length: compactors === 0 ? 9 : 0 }, () => entries(1_000, "x".repeat(1_000)));
-    await Promise.all([...earlier, entries(1_000, value)].map((part) => bucket.putMany(part)));
-    expect(await read()).toBe(value);
-  }
-  expect(catchUps).toHaveBeenCalled();
-});
+test.each([...nightly(0), 1])(
+  "reads see writes that are acknowledged but not applied (%p compactors)",
+  async (compactors) => {
+    using directory = temporaryDirectory();
+    using catchUps = spyOn(LocalReads.prototype, "workNow");
+    await using db = await open({
+      ...(compactors === 0 ? {} : SMALL),
+      path: directory.path,
+      compactors,
+      timeoutMs: 50_000,
+    });
+    const bucket = db.bucket("0", { codec: text });
+    const reads = [
+      () => bucket.getSync("k999"),
+      () => bucket.scanSync({ reverse: true }).next().value.value,
+      () => bucket.get("k999"),
+      async () => (await Array.fromAsync(bucket.scan())).at(-1)?.value,
+    ];
+    for (const [round, read] of reads.entries()) {
+      // More than all memtables hold, or more than one turn applies.
+      const value = String(round).repeat(1_000);
+      const earlier = Array.from({ length: compactors === 0 ? 9 : 0 }, () => entries(1_000, "x".repeat(1_000)));
+      await Promise.all([...earlier, entries(1_000, value)].map((part) => bucket.putMany(part)));
+      expect(await read()).toBe(value);
+    }
+    expect(catchUps).toHaveBeenCalled();
+  },
+);
 
 test("reads of a missing bucket, of a long key and of a closed database fail", async () => {
   await using db = await open(MEMORY);

@@ -12,7 +12,7 @@ const LAST_CYCLES = 3;
 /** One that is kept adds about 25 MiB. */
 const GROWTH_MIB_MAX = 40;
 
-test.each([[0, "keep"], ...nightly([1, "keep"], [0, "serve"]), [1, "serve"]] as const)(
+test.each([...nightly([0, "keep"], [1, "keep"], [0, "serve"]), [1, "serve"]] as const)(
   "%p workers, %s: a dozen cycles take the memory of one",
   async (workers, ports) => {
     using directory = temporaryDirectory();

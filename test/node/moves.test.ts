@@ -4,7 +4,7 @@ import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
 import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { longTest, longTestEach, nightly } from "../scale.ts";
+import { longTest, longTestEach, nightly, nightlyTest } from "../scale.ts";
 import { FIRST_SEED as SEED } from "../seed.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
@@ -215,7 +215,7 @@ longTest("a move that cannot be done is refused by name", async () => {
   await expect(server.move("0", inShard(0))).rejects.toThrow("too little disk space");
 });
 
-longTest("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
+nightlyTest("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
   await using server = await start({ shards: 1, path: ":memory:" });
   const { database, growth, node } = server;
   await database.buckets.create("feed", { changesMs: 60_000 });
@@ -249,7 +249,7 @@ test("a move to the shard in which a bucket lies changes only its placement", as
   expect(await ask("BACKUP", "RENEW", pin, "60000")).toBe("OK");
 });
 
-longTest("the move of an empty bucket leaves no gap in the archive, and no other move does so unasked", async () => {
+nightlyTest("the move of an empty bucket leaves no gap in the archive, and no other move does so unasked", async () => {
   using directory = temporaryDirectory();
   await using server = await start();
   const { ask } = server;

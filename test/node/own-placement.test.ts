@@ -7,7 +7,7 @@ import { invalidArgument } from "../../src/core/errors.ts";
 import { runCatching } from "../../src/core/waiting.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { SimulatedCluster } from "../cluster/simulated-cluster.ts";
-import { IS_FULL_SCALE, longTest, longTestEach } from "../scale.ts";
+import { IS_FULL_SCALE, longTest, longTestEach, nightlyTest } from "../scale.ts";
 import { requester } from "../server/http/served.ts";
 import { until } from "../until.ts";
 import { holdCopies } from "./growing-database.ts";
@@ -129,7 +129,7 @@ longTest("the advice fits the port, and a refused definition moves nothing", asy
   expect([await addUnique(database), await widthOf(database)]).toEqual([expect.stringMatching(/^CONFLICT/), 3]);
 });
 
-longTest("writes and other indexes during the move survive, and the right admin suffices", async () => {
+nightlyTest("writes and other indexes during the move survive, and the right admin suffices", async () => {
   await using server = await serve({ shards: 3 });
   const password = "a-long-password";
   await server.ask("USER", "ADD", "root", "PASSWORD", password, "ROLES", "admin,cluster");
@@ -168,7 +168,7 @@ longTestEach([
   expect(await server.ask("SET", "{a}5", "123456")).toMatch(new RegExp(`^-QUOTA .*3 shards ${part}.*into one shard`));
 });
 
-longTest("each member of a cluster may ask for the same move, and a watch on any of them prevents one", () => {
+nightlyTest("each member of a cluster may ask for the same move, and a watch on any of them prevents one", () => {
   const cluster = new SimulatedCluster(3, { replicationFactor: 1, shardCount: 3 });
   for (const name of ["free", "watched"]) cluster.must("n1", ({ buckets }) => buckets.create(name, { changesMs: 9e6 }));
   const { buckets, changes } = cluster.nodes.n3.coordinator;

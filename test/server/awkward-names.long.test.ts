@@ -9,12 +9,18 @@ import { commandTable } from "../../src/server/commands.ts";
 import { allRoutes } from "../../src/server/routes.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { cli } from "../cli/import/served-database.ts";
+import { nightly } from "../scale.ts";
 import { serve } from "./http/served.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
 import { HTTP_MODULES } from "../../src/node/http-modules.ts";
 
 /** The low bytes of 不上 are CR and LF. */
-const NAMES = ["不上", 'x] "FLUSHALL" a=b,c:d\\', "=}{<b>&%2F?#😀", "a\u2028\u202eb", "a\r\n+OK\x1b[2J", "__proto__"];
+const NAMES = [
+  "不上",
+  'x] "FLUSHALL" a=b,c:d\\',
+  "a\r\n+OK\x1b[2J",
+  ...nightly("=}{<b>&%2F?#😀", "a\u2028\u202eb", "__proto__"),
+];
 const QUOTED = String.raw`"(?:[ !#-\[\]-~]|\\.)*"`;
 const MONITOR_LINE = new RegExp(String.raw`^\d+\.\d+ \[[!#-Z\\^-~]+ [\d.:]+\]( ${QUOTED})+$`);
 const LABEL = String.raw`\w+="(?:[^"\\\n]|\\["\\n])*"`;

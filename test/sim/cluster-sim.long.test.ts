@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { runClusterSim } from "../../src/sim/cluster-sim.ts";
 import { Tally } from "../../src/sim/run.ts";
-import { endurance, IS_ENDURANCE, nightly } from "../scale.ts";
+import { endurance, IS_ENDURANCE, nightly, nightlyTest } from "../scale.ts";
 
 setDefaultTimeout(300_000);
 
@@ -75,9 +75,12 @@ test.each([
   expect((await runClusterSim(seed, weather)).violations).toEqual([]);
 });
 
-test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {
-  const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
-  expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
-  expect(result.renewalCount).toBeGreaterThan(RENEWALS_SEED_COUNT);
-  expect(result.undecidedCount).toBe(0);
-});
+nightlyTest(
+  "a bucket that is emptied again and again while leaders change keeps the order of every connection",
+  async () => {
+    const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
+    expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
+    expect(result.renewalCount).toBeGreaterThan(RENEWALS_SEED_COUNT);
+    expect(result.undecidedCount).toBe(0);
+  },
+);

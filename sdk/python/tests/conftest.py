@@ -13,7 +13,14 @@ import envelopedb
 
 ROOT = Path(__file__).parents[3]
 PATIENT = {"timeout": 60, "connect_timeout": 60}
-settings.register_profile("seeded", derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
+EXAMPLES = 100 if os.environ.get("EDB_ENDURANCE") == "1" else 30
+settings.register_profile(
+    "seeded",
+    max_examples=EXAMPLES,
+    derandomize=True,
+    deadline=None,
+    suppress_health_check=list(HealthCheck),
+)
 settings.load_profile("seeded")
 
 

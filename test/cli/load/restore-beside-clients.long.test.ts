@@ -1,10 +1,16 @@
 /** A restore while an application keeps selecting, and thereby creating, the restored bucket. */
 import { expect, spyOn, test } from "bun:test";
 import { ClusterLink } from "../../../src/cli/resp/cluster-link.ts";
+import { nightly } from "../../scale.ts";
 import { contents, serve } from "../import/served-database.ts";
 import { temporaryDirectory } from "../run-main.ts";
 
-const KINDS = ["CONSISTENCY quorum", "INTEGRITY ledger", "INTEGRITY state", "PLACEMENT single", "PLACEMENT spread"];
+const KINDS = [
+  "CONSISTENCY quorum",
+  "INTEGRITY ledger",
+  "PLACEMENT single",
+  ...nightly("INTEGRITY state", "PLACEMENT spread"),
+];
 
 async function saved(kind, ...lines) {
   const stack = new AsyncDisposableStack();

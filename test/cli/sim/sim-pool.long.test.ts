@@ -4,7 +4,7 @@ import { runPool } from "../../../src/cli/sim/sim-pool.ts";
 import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import type { RunOrder, RunReport } from "../../../src/sim/run.ts";
 import { WHOLE } from "../../../src/sim/faults/shortening.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
@@ -33,7 +33,7 @@ test("threads come to the same as this one", async () => {
     expect((await runClusterSim(seed, "hunt", SHORTENING)).fingerprint).toBe(fingerprint);
 });
 
-test("a run that takes too long is lost, and the next ones are made", async () => {
+nightlyTest("a run that takes too long is lost, and the next ones are made", async () => {
   const lost: number[] = [];
   const reported: number[] = [];
   await runPool({

@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../../src/cluster/growth/round-copy.ts";
 import { runCatching } from "../../../src/core/waiting.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
-import { nightly } from "../../scale.ts";
+import { nightly, nightlyTest } from "../../scale.ts";
 
 /** A cluster whose leaders are balanced. */
 function clusterWith(nodeCount: number, electionMs: number, shardCount: number) {
@@ -28,7 +28,7 @@ test.each([3_000, ...nightly(600_000)])("a removal and a join end with electionM
   expect(stallsOf(cluster)).toEqual([]);
 });
 
-test("a growth ends with the longest times", () => {
+nightlyTest("a growth ends with the longest times", () => {
   const cluster = clusterWith(3, 600_000, 1);
   cluster.put("n1", "0", "k", "v");
   cluster.call("n1", ({ growth }) => growth.grow(2, {}));

@@ -8,7 +8,7 @@ import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { HELLO, operation, requestFrame } from "../binary/binary-client.ts";
 import { command, type StartedPort, startPort } from "../started-port.ts";
 import { WritingClient, wires } from "../writing-client.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
 
 const KEY = "k".repeat(100);
 const VALUE = "v".repeat(1_000);
@@ -139,7 +139,7 @@ test("a client that never reads is closed when it has sent more than clients may
   neighbour.close();
 });
 
-test("requests that are longer than their answers are carried out instead of kept", async () => {
+nightlyTest("requests that are longer than their answers are carried out instead of kept", async () => {
   started = startPort({ clientMemoryBytes: 64 * 1024 * 1024 });
   client = await WritingClient.open(started.port);
   const key = "k".repeat(200);

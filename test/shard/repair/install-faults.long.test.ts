@@ -6,7 +6,7 @@ import { nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { decodeSnapshotDescription } from "../../../src/engine/lsm/snapshot-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { IS_ENDURANCE, nightly } from "../../scale.ts";
 
 const { tree, log } = testOptions("");
 const OPTIONS = {
@@ -80,7 +80,7 @@ function install(disk: SimDisk, { description, files }: Snapshot): ShardHarness 
 const FAULTS: readonly PlannedFault[] = [
   { kind: "crash" },
   { kind: "fail", code: "IO" },
-  { kind: "fail", code: "DISKFULL" },
+  ...nightly<PlannedFault>({ kind: "fail", code: "DISKFULL" }),
 ];
 
 for (const fault of FAULTS) {

@@ -131,7 +131,7 @@ test("a flat index is exact, and an index on the filter's field saves the walk o
   expect(await db.readsOf({ where: { n: { lt: 5 } } })).toEqual(["graph", "walk"]);
 });
 
-test.each([0, 1])("a search sees every acknowledged write, with %d workers", async (workers) => {
+test.each([...nightly(0), 1])("a search sees every acknowledged write, with %d workers", async (workers) => {
   await using db = await opened({ workers });
   await db.create();
   await db.fill(2000);
