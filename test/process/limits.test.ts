@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { nightlyTest } from "../scale.ts";
 import { RawClient } from "../server/started-port.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
@@ -77,7 +78,7 @@ test(
   TEST_MS_MAX,
 );
 
-test(
+nightlyTest(
   "a quota holds after a restart of all nodes",
   async () => {
     const client = await cluster.client([0]);

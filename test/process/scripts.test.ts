@@ -6,10 +6,11 @@ import { RateLimiterRedis } from "rate-limiter-flexible";
 import { Mutex } from "redis-semaphore";
 import Redlock from "redlock";
 import { TestCluster } from "./test-cluster.ts";
-import { endurance } from "../scale.ts";
+import { endurance, IS_ENDURANCE } from "../scale.ts";
 
 const SHARDS = 4;
-const CALLS = endurance(100_000);
+const CALLS = IS_ENDURANCE ? 100_000 : 10_000;
+const FAILOVERS = IS_ENDURANCE ? 2 : 1;
 
 let cluster: TestCluster;
 let clients: Redis[];
@@ -180,7 +181,7 @@ test("a follower's scripts run at the leader with their caller's rights, unless 
   for (const client of [atLeader, ann, other, subscriber]) client.disconnect();
 });
 
-test(`${CALLS} calls of a rate limiter on one key are exact through two failovers`, async () => {
+test(`${CALLS} calls of a rate limiter on one key are exact although its leader is killed`, async () => {
   const limiter = `local count = redis.call('incr', KEYS[1])
     if redis.call('pttl', KEYS[1]) < 0 then redis.call('pexpire', KEYS[1], 3600000) end return count`;
   const sha = await clients[0].script("LOAD", limiter);
@@ -200,7 +201,7 @@ test(`${CALLS} calls of a rate limiter on one key are exact through two failover
     }
   });
   const callers = Promise.all(calling);
-  for (let failover = 1; failover <= 2; failover++) {
+  for (let failover = 1; failover <= FAILOVERS; failover++) {
     for (const before = counts.length; counts.length < before + CALLS / 5; )
       await Promise.race([callers, Bun.sleep(10)]);
     const leader = await cluster.leader(await growingShard());

@@ -21,6 +21,7 @@ import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { chanceBytes } from "../../fuzz/mutation.ts";
 import { contents, type Served, serve } from "../../cli/import/served-database.ts";
+import { nightly } from "../../scale.ts";
 
 const ENGINES = join(import.meta.dir, "../../../bench/engine");
 const hasEngines = existsSync(join(ENGINES, "node_modules/lmdb"));
@@ -105,17 +106,20 @@ describe.skipIf(!hasEngines)("LevelDB", () => {
     return path;
   }
 
-  test.each([true, false])("levels and log are merged, and no file changes (compression: %p)", async (compression) => {
-    const [path, model] = [newPath(), new Map()];
-    const level = openLevel(path, { compression, writeBufferSize: 64 * 1024 });
-    for (const change of changes(model, 15_000)) await level.batch([change]);
-    await level.close();
-    const before = filesOf(path);
-    await expectPrefixAndResume(path, listed(model));
-    expect(await runImport(path, "--bucket", `level-${compression}`, "--verify")).toMatchObject({ code: 0, err: "" });
-    expect(await contents(server.database, `level-${compression}`)).toEqual(listed(model));
-    expect(filesOf(path)).toEqual(before);
-  });
+  test.each([true, ...nightly(false)])(
+    "levels and log are merged, and no file changes (compression: %p)",
+    async (compression) => {
+      const [path, model] = [newPath(), new Map()];
+      const level = openLevel(path, { compression, writeBufferSize: 64 * 1024 });
+      for (const change of changes(model, 15_000)) await level.batch([change]);
+      await level.close();
+      const before = filesOf(path);
+      await expectPrefixAndResume(path, listed(model));
+      expect(await runImport(path, "--bucket", `level-${compression}`, "--verify")).toMatchObject({ code: 0, err: "" });
+      expect(await contents(server.database, `level-${compression}`)).toEqual(listed(model));
+      expect(filesOf(path)).toEqual(before);
+    },
+  );
 
   test("a damaged log is named, stays as it is, and nothing is imported", async () => {
     const path = await levelWith(numbered(5_001));

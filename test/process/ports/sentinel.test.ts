@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
+import { nightlyTest } from "../../scale.ts";
 import { until } from "../../server/http/served.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -90,7 +91,7 @@ test(
   TEST_MS_MAX,
 );
 
-test(
+nightlyTest(
   "node-redis",
   async () => {
     const sentinelRootNodes = cluster.clientPorts.map((port) => ({ host: "127.0.0.1", port }));
