@@ -7,7 +7,7 @@ import { endurance, IS_ENDURANCE, nightly, nightlyTest } from "../scale.ts";
 setDefaultTimeout(300_000);
 
 const SEED_COUNT = IS_ENDURANCE ? 25 : 2;
-const RENEWALS_SEED_COUNT = IS_ENDURANCE ? 15 : 2;
+const RENEWALS_SEED_COUNT = 15;
 
 async function runSeeds(weather, seedCount) {
   const tally = new Tally();
