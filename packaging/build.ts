@@ -21,18 +21,6 @@ import { NATIVE_BUN_VERSION, runNativeCompiler } from "./native-compiler.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const NODE_THREADS = ["shard", "compactor", "graphs"];
-const PROGRAM_THREADS = [...NODE_THREADS, "sim"];
-
-/** The options that both executables share. */
-const EXECUTABLE = {
-  target: "bun",
-  // The debugger that ink loads on request needs a package that is not installed.
-  files: { [join(ROOT, "node_modules/ink/build/devtools.js")]: "" },
-  // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
-  compile: { autoloadBunfig: false, autoloadDotenv: true },
-  // This leaves out the development build of React.
-  define: { "process.env.NODE_ENV": '"production"' },
-} as const;
 
 /** src/env/threads/thread-file.ts replaces the call by the UMD build of the library. */
 const INSTALLED_MSGPACK = `
@@ -48,17 +36,6 @@ const WITHOUT_PACKAGES: Bun.BunPlugin = {
     build.onResolve({ filter: /^pino$/ }, () => ({ path: join(ROOT, "packaging/thread-log.cjs") }));
     build.onResolve({ filter: /^@msgpack\/msgpack$/ }, ({ path }) => ({ path, namespace: "installed" }));
     build.onLoad({ filter: /./, namespace: "installed" }, () => ({ contents: INSTALLED_MSGPACK, loader: "js" }));
-  },
-};
-
-/** The single program takes the threads that were just built, and as files, from which they start faster. */
-const THREAD_FILES: Bun.BunPlugin = {
-  name: "thread files",
-  setup(build) {
-    build.onLoad({ filter: /lib\/threads\/\w+\.thread\.js$/ }, ({ path }) => ({
-      contents: readFileSync(join(ROOT, "dist/threads", basename(path))),
-      loader: "file",
-    }));
   },
 };
 
@@ -82,13 +59,9 @@ await db.close();
 
 type BundleOptions = Omit<Bun.BuildConfig, "entrypoints">;
 
-function bundle(entry: string, options: BundleOptions): Promise<Bun.BuildOutput> {
-  return Bun.build({ entrypoints: [join(ROOT, entry)], format: "esm", metafile: true, ...options });
-}
-
 /** Builds files that are committed. Throws if they contain code of another package. */
 async function bundleOwnCode(entry: string, options: BundleOptions): Promise<Bun.BuildOutput> {
-  const built = await bundle(entry, options);
+  const built = await Bun.build({ entrypoints: [join(ROOT, entry)], format: "esm", metafile: true, ...options });
   const packages = packagesIn(built);
   if (packages.length > 0) throw new Error(`the bundle of ${entry} contains ${packages.join(", ")}`);
   return built;
@@ -175,39 +148,37 @@ async function buildProgram(flags: readonly string[]): Promise<void> {
     process.exit(runNativeCompiler(process.argv.slice(1)) ?? fail(failure));
   }
   const outfile = join(ROOT, isNative ? "dist/envelopedb-native" : "dist/envelopedb");
-  const parts = await (isNative ? compileMachineCode(outfile) : compileBytecode(outfile));
-  writeFileSync(`${outfile}.LICENSES`, licencesOf(parts));
+  if (isNative) process.stderr.write("Compiling to machine code takes a few minutes.\n");
+  writeFileSync(`${outfile}.LICENSES`, licencesOf(await compileProgram(outfile, isNative)));
   process.stdout.write(`${outfile}\n`);
 }
 
-async function compileBytecode(outfile: string): Promise<Bun.BuildOutput[]> {
-  const parts: Bun.BuildOutput[] = [];
-  for (const name of PROGRAM_THREADS) {
-    const naming = `${name}.thread.js`;
-    parts.push(
-      await bundle(`workers/${name}.worker.ts`, { target: "bun", outdir: join(ROOT, "dist/threads"), naming }),
-    );
-  }
-  const compile = { ...EXECUTABLE.compile, outfile };
-  // With chunks of bytecode, a subcommand loads only its own code and parses none.
-  const quick = { splitting: true, bytecode: true, minify: true };
-  return [...parts, await bundle("src/main.ts", { ...EXECUTABLE, compile, plugins: [THREAD_FILES], ...quick })];
-}
-
-/** The threads are further entry points, which share the machine code. So their bundles are left empty. */
-async function compileMachineCode(outfile: string): Promise<Bun.BuildOutput[]> {
-  process.stderr.write("Compiling to machine code takes a few minutes.\n");
-  const entries = ["src/main.ts", ...PROGRAM_THREADS.map((name) => `workers/${name}.worker.ts`)];
-  const bundles = [...NODE_THREADS.map((name) => `lib/threads/${name}.thread.js`), "dist/threads/sim.thread.js"];
-  const files = {
-    ...EXECUTABLE.files,
-    ...Object.fromEntries(bundles.map((path) => [join(ROOT, path), ""])),
-    [Bun.resolveSync("./src/core/native-build.ts", ROOT)]: "export const IS_NATIVE: boolean = true;",
-  };
+/** The threads are further entry points, which share the compiled code. So their texts in lib/ are left out. */
+function compileProgram(outfile: string, isNative: boolean): Promise<Bun.BuildOutput> {
+  const entries = ["src/main.ts", ...[...NODE_THREADS, "sim"].map((name) => `workers/${name}.worker.ts`)];
+  const constants = `export const IS_EXECUTABLE = true, IS_NATIVE = ${isNative};`;
   // Code from strings would be interpreted. Where it is forbidden, zod uses its compiled validators instead.
-  const compile = { ...EXECUTABLE.compile, outfile, aot: true, disallowCodeGenerationFromStrings: true };
-  const entrypoints = entries.map((entry) => join(ROOT, entry));
-  return [await Bun.build({ ...EXECUTABLE, entrypoints, root: ROOT, files, compile, format: "esm", metafile: true })];
+  const machineCode = isNative && { aot: true, disallowCodeGenerationFromStrings: true };
+  // With chunks of bytecode, a subcommand or a thread loads only its own code and parses none.
+  const bytecode = !isNative && { splitting: true, bytecode: true, minify: true };
+  return Bun.build({
+    entrypoints: entries.map((entry) => join(ROOT, entry)),
+    root: ROOT,
+    target: "bun",
+    format: "esm",
+    metafile: true,
+    files: {
+      ...Object.fromEntries(NODE_THREADS.map((name) => [join(ROOT, `lib/threads/${name}.thread.js`), ""])),
+      [Bun.resolveSync("./src/core/executable.ts", ROOT)]: constants,
+      // The debugger that ink loads on request needs a package that is not installed.
+      [join(ROOT, "node_modules/ink/build/devtools.js")]: "",
+    },
+    // A bunfig.toml in the current directory belongs to another program, and its `preload` would run any code.
+    compile: { outfile, autoloadBunfig: false, autoloadDotenv: true, ...machineCode },
+    // This leaves out the development build of React.
+    define: { "process.env.NODE_ENV": '"production"' },
+    ...bytecode,
+  });
 }
 
 function fail(message: string): never {

@@ -19,8 +19,8 @@ export function packagesIn({ metafile }: Bun.BuildOutput): string[] {
   return [...new Set(paths.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []))];
 }
 
-export function licencesOf(bundles: readonly Bun.BuildOutput[]): string {
-  return [...new Set(bundles.flatMap(packagesIn).map(licenceOf))].sort().join("\n");
+export function licencesOf(bundle: Bun.BuildOutput): string {
+  return [...new Set(packagesIn(bundle).map(licenceOf))].sort().join("\n");
 }
 
 function licenceOf(folder: string): string {

@@ -130,7 +130,7 @@ const MODULE_EXCEPTIONS: Record<string, string> = {
 const CLI_REPLIES = ["src/cli/resp/reply-reader.ts", "src/cli/prompt/reply-text.ts"];
 
 /** Generated from the workers and from the gRPC definition. */
-const BUILT = /^(lib\/threads|dist\/threads|packaging\/generated)\//;
+const BUILT = /^(lib\/threads|packaging\/generated)\//;
 
 /** What reaches the world, and the files outside src/env that may say it. */
 const WORLD: readonly { readonly words: RegExp; readonly except: readonly string[] }[] = [

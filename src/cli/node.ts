@@ -5,7 +5,7 @@
  * stops when its standard input closes, and leaves SIGINT (which a terminal sends to the whole group) to the parent.
  */
 import { showCount } from "../core/text/quantities.ts";
-import { IS_NATIVE } from "../core/native-build.ts";
+import { IS_NATIVE } from "../core/executable.ts";
 import { writeSync } from "node:fs";
 import type { Logger } from "../env/environment.ts";
 import { holdProcess } from "../env/disk/hold-process.ts";

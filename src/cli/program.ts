@@ -32,7 +32,7 @@ import { addTerminalViews } from "./terminal/commands.ts";
 import { addTune } from "./tune/command.ts";
 import { settingDocs } from "../node/config.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import { IS_NATIVE } from "../core/native-build.ts";
+import { IS_NATIVE } from "../core/executable.ts";
 import { visibleLines } from "../core/text/visible-text.ts";
 import type { ClusterOptions } from "./cluster/cluster.ts";
 import type { ClusterSimOptions, EngineSimOptions } from "./sim/sim.ts";

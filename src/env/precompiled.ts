@@ -9,7 +9,7 @@
  * the source runs. This module always runs from its source, so its own path is right. Any thread.
  */
 import { messageOf } from "../core/errors.ts";
-import { IS_NATIVE } from "../core/native-build.ts";
+import { IS_EXECUTABLE } from "../core/executable.ts";
 
 // An import of these would also load the streams of `node:fs`, which takes longer than the rest of this file.
 const { closeSync, openSync, readFileSync, readSync, statSync } = process.getBuiltinModule("node:fs");
@@ -49,7 +49,7 @@ let checked: PrecompiledManifest | string | undefined;
  * in `import.meta`, so the name alone does not show that the source is running.
  */
 export function packageDirectory(): string | null {
-  if (IS_NATIVE) return null;
+  if (IS_EXECUTABLE) return null;
   return import.meta.url.endsWith(".ts") && import.meta.path in require.cache ? join(import.meta.dir, "../..") : null;
 }
 

@@ -6,9 +6,6 @@ import { Worker } from "node:worker_threads";
 import { threadFile } from "../../env/threads/thread-file.ts";
 import type { RunOrder, RunReport } from "../../sim/run.ts";
 
-/** Only the build of the single program makes this file. */
-const asset = () => import("../../../dist/threads/sim.thread.js", { with: { type: "file" } });
-
 export interface PoolOptions {
   readonly threadCount: number;
   /** The next run, or null if there is none. */
@@ -22,7 +19,7 @@ export interface PoolOptions {
 
 /** Resolves when every run has been reported or lost. */
 export async function runPool(options: PoolOptions): Promise<void> {
-  const code = await threadFile("sim", asset);
+  const code = await threadFile("sim");
   await Promise.all(Array.from({ length: options.threadCount }, () => runThread(code, options)));
 }
 

@@ -1,11 +1,11 @@
 /**
  * Finds the code of a worker thread. In a checkout and in an installed package the thread runs its bytecode or
  * its source file. A bundler follows imports but not the file names of threads. So a bundled application contains each
- * thread as a text from lib/threads; a separate file would make `bun build --outfile` fail. The single program contains
- * each as a file, and the native one as an entry point.
+ * thread as a text from lib/threads; a separate file would make `bun build --outfile` fail. Our executables contain
+ * each as an entry point.
  */
 import { EnvelopeError, messageOf } from "../../core/errors.ts";
-import { IS_NATIVE } from "../../core/native-build.ts";
+import { IS_EXECUTABLE } from "../../core/executable.ts";
 import { packageDirectory, precompiledFile } from "../precompiled.ts";
 
 type ThreadName = "shard" | "compactor" | "graphs" | "sim";
@@ -14,15 +14,16 @@ type ThreadName = "shard" | "compactor" | "graphs" | "sim";
 const blobs = new Map<ThreadName, URL>();
 
 /** `asset` is an import of the built file. Throws CONFIG in a bundle that was made without the asset. */
-export async function threadFile(name: ThreadName, asset: () => Promise<{ readonly default: string }>): Promise<URL> {
+export async function threadFile(name: ThreadName, asset?: () => Promise<{ readonly default: string }>): Promise<URL> {
   // Other bundlers would take a URL relative to this module for an asset, and copy its files.
-  if (IS_NATIVE) return new URL(`file:///$bunfs/root/workers/${name}.worker.ts`);
+  if (IS_EXECUTABLE) return new URL(`file:///$bunfs/root/workers/${name}.worker.ts`);
   const root = packageDirectory();
   if (root !== null) {
     const bundle = name === "sim" ? null : precompiledFile(name);
     return Bun.pathToFileURL(bundle ?? `${root}/workers/${name}.worker.ts`);
   }
   try {
+    if (asset === undefined) throw new Error(`lib/threads has no ${name}`);
     const { default: textOrPath } = await asset();
     if (textOrPath.endsWith(".js")) return new URL(textOrPath, import.meta.url);
     const url = blobs.get(name) ?? (await blobOf(textOrPath));

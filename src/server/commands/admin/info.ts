@@ -3,7 +3,7 @@
  * connect. So keys are only estimated unless the request names the section keyspace, and the section shards appears
  * only if it is named.
  */
-import { IS_NATIVE } from "../../../core/native-build.ts";
+import { IS_NATIVE } from "../../../core/executable.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { MemoryFigures } from "../../../core/reports/node-figures.ts";
 import { NUMBERED_BUCKETS } from "../../../record/system/catalog-format.ts";
