@@ -334,7 +334,7 @@ function* shardBalance({ nodes, shards }: Evidence): Iterable<Finding> {
   yield warning(
     null,
     `Shards are unbalanced: shard ${first.shard} holds ${showBytes(first.bytes)}, the others ${showBytes(meanBytes)} on average.`,
-    "Keys with the same {tag} share a shard: use more tags or none. Find large prefixes with envelopedb explore",
+    "Spread a large bucket that lies in one shard with BUCKET MOVE NAME SPREAD. Keys with the same {tag} also share a shard: use more tags or none. Find large prefixes with envelopedb explore",
   );
 }
 
