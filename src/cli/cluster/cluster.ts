@@ -80,6 +80,10 @@ export async function runCluster(options: ClusterOptions): Promise<number> {
     if ((await Promise.race([ready, stopping])) === "stop") return 0;
     process.stdout.write(table(places, children, options.data, certificates));
     return await watch(children, certificates, stop, stopping);
+  } catch (cause) {
+    // Ctrl-C also ends a child that has no handler yet, and that end may be noticed before the signal.
+    if (children.some((child) => child.ending === "signal SIGINT")) return 0;
+    throw cause;
   } finally {
     await Promise.all(children.map((child) => child.stop()));
   }
