@@ -48,6 +48,7 @@ let leastProcessBytes = 0;
 let garbageShare = GARBAGE_SHARE_MAX;
 let roomyBytes = 0;
 let crampedBytes = 0;
+let lastSweepMs = 0;
 let lastFullMs = Number.NEGATIVE_INFINITY;
 /** The smallest heap since the last full collection, plus the files mapped since. */
 let liveBytes = Number.POSITIVE_INFINITY;
@@ -78,9 +79,17 @@ function hasProcessGrown(): boolean {
 }
 
 function collect(releasedBytes: number): void {
+  if (!Bun.isMainThread && performance.now() - lastSweepMs >= FULL_PAUSE_MS) return sweep();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown()) return void Bun.gc(false);
   liveBytes = fullGC();
   lastFullMs = performance.now();
+}
+
+/** The runtime returns the pages of dead objects from the event loop, which shard workers never enter. */
+function sweep(): void {
+  Bun.gc(true);
+  liveBytes = process.memoryUsage().heapUsed;
+  lastSweepMs = lastFullMs = performance.now();
 }
 
 /**
