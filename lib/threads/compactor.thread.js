@@ -1138,6 +1138,7 @@ var leastProcessBytes = 0;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
 var crampedBytes = 0;
+var lastSweepMs = 0;
 var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
 function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
@@ -1161,10 +1162,17 @@ function hasProcessGrown2() {
   return isGrown;
 }
 function collect2(releasedBytes) {
+  if (!Bun.isMainThread && performance.now() - lastSweepMs >= FULL_PAUSE_MS)
+    return sweep();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
     return void Bun.gc(false);
   liveBytes = fullGC();
   lastFullMs = performance.now();
+}
+function sweep() {
+  Bun.gc(true);
+  liveBytes = process.memoryUsage().heapUsed;
+  lastSweepMs = lastFullMs = performance.now();
 }
 function collectTightly(releasedBytes) {
   edenGC();

@@ -1546,6 +1546,7 @@ var leastProcessBytes = 0;
 var garbageShare = GARBAGE_SHARE_MAX;
 var roomyBytes = 0;
 var crampedBytes = 0;
+var lastSweepMs = 0;
 var lastFullMs = Number.NEGATIVE_INFINITY;
 var liveBytes = Number.POSITIVE_INFINITY;
 function startCollecting(plannedBytes = Number.POSITIVE_INFINITY) {
@@ -1569,10 +1570,17 @@ function hasProcessGrown2() {
   return isGrown;
 }
 function collect2(releasedBytes) {
+  if (!Bun.isMainThread && performance.now() - lastSweepMs >= FULL_PAUSE_MS)
+    return sweep();
   if (releasedBytes < GROWTH_BYTES_MIN && !hasGrown())
     return void Bun.gc(false);
   liveBytes = fullGC();
   lastFullMs = performance.now();
+}
+function sweep() {
+  Bun.gc(true);
+  liveBytes = process.memoryUsage().heapUsed;
+  lastSweepMs = lastFullMs = performance.now();
 }
 function collectTightly(releasedBytes) {
   edenGC();
@@ -19543,7 +19551,7 @@ function cutMembers(collection, from, to) {
   second.removeRange(from, to);
   collection.meta = encodeStaleness({ cursor, cuts: withinLimit([...cuts, cut], second) });
 }
-function sweep(keys, collection, changedCount) {
+function sweep2(keys, collection, changedCount) {
   const { first, second } = collection;
   if (second.count === 0)
     return;
@@ -19717,7 +19725,7 @@ class SortedSet {
   noteChanged(keys, count) {
     if (count === 0 || !this.#collection.hasStale)
       return;
-    sweep(keys, this.#collection, count);
+    sweep2(keys, this.#collection, count);
     this.#members = membersOf(this.#collection);
   }
   #isCut(keys, count) {
