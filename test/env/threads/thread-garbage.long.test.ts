@@ -28,3 +28,22 @@ test.each([
   const output = await Bun.spawn([process.execPath, "-e", script]).stdout.text();
   expect(Number.parseFloat(output)).toBeLessThan(150);
 });
+
+test("a worker whose heap does not grow sweeps it once a minute", async () => {
+  const script = `
+    import { noteAllocated } from ${source("core/bytes/allocation.ts")};
+    import { startCollecting } from ${source("env/threads/thread-garbage.ts")};
+    const sweptAt = [];
+    let seconds = 0;
+    performance.now = () => 1000 * seconds;
+    Bun.gc = (sweeps) => sweeps && sweptAt.push(seconds);
+    startCollecting();
+    for (; seconds < 150; seconds += 10) noteAllocated(2 ** 25);
+    postMessage(sweptAt);`;
+  const worker = new Worker(URL.createObjectURL(new Blob([script])));
+  const { data, message } = await new Promise((resolve) =>
+    Object.assign(worker, { onmessage: resolve, onerror: resolve }),
+  );
+  worker.terminate();
+  expect(data ?? message).toEqual([60, 120]);
+});
