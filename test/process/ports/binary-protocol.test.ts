@@ -254,14 +254,14 @@ test("a request with a deadline is answered by then, a node without a majority o
   expect(reply).toMatchObject({ type: "error" });
   await Promise.all([cluster.restart(1), cluster.restart(2)]);
   const pushed: Topology[] = [];
-  while (pushed.length === 0 || !isWhole(pushed.at(-1)!)) {
+  // The node has also pushed the changes that led to `before`, if the cluster had not settled when the watch began.
+  while ((pushed.at(-1)?.version ?? 0) <= before.version || !isWhole(pushed.at(-1)!)) {
     const told = await watcher.reply(0);
     if (told.type !== "topology") throw new Error(told.type);
     pushed.push(told.topology);
   }
   const versions = pushed.map(({ version }) => version);
   expect(versions).toEqual(versions.toSorted((a, b) => a - b));
-  expect(versions[0]).toBeGreaterThan(before.version);
   expect((await watcher.do(put("company", "1"))).type).toBe("done");
   watcher.close();
 });
