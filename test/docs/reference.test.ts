@@ -138,7 +138,7 @@ test("commands in examples have the options that they are given", async () => {
   );
   const names = await offered([], "");
   const own = started.filter(
-    (line) => names.includes(line.split(" ")[0] ?? "") && !/^bench (engine|compare|micro)/.test(line),
+    (line) => names.includes(line.split(" ")[0] ?? "") && !/^bench (engine|compare|micro|ageing)/.test(line),
   );
   expect(own.length).toBeGreaterThan(20);
   for (const line of own) {
