@@ -79,10 +79,10 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const node = await startWarm(settings, log, command.exitWithParent, stop);
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   const ended = endOf(node, stop);
-  if (command.lead) await Promise.race([ended, node.takeFirstLead(stop)]);
+  const hasFailed = command.lead && typeof (await Promise.race([ended, node.takeFirstLead(stop)])) === "object";
   const { shards, workers } = node.settings;
   const shape = `each node runs ${showCount(shards, "shard")} and ${showCount(Math.min(workers, shards), "worker")}\n`;
-  tell(`${command.exitWithParent ? shape : ""}${settings.id} ready on ${node.clientAddress}\n`, log);
+  if (!hasFailed) tell(`${command.exitWithParent ? shape : ""}${settings.id} ready on ${node.clientAddress}\n`, log);
   if (
     cleared !== null &&
     others.length > 0 &&
