@@ -75,6 +75,7 @@ try {
     for await (const _ of raw.scan({ prefix: "raw:", limit: 1_000 }));
   };
   await measure("scan of 1000 entries, bytes", 1, scan, 1_000);
+  await measure("open and close in memory", 1, async () => (await open(":memory:")).close());
 } finally {
   await db.close();
   rmSync(directory, { recursive: true, force: true });

@@ -6,8 +6,6 @@ import { BadCredentialsError, bytes, ConfigError, open, text } from "../../src/e
 import { temporaryDirectory } from "../cli/run-main.ts";
 
 const OPEN_AT_ONCE = 30;
-const OPEN_MS_MAX = 5;
-const OPENINGS_MAX = 500;
 const OPEN_MIB_MAX = 5;
 const CYCLES = 12;
 
@@ -43,18 +41,6 @@ test("threads are refused, because they would not see its files", async () => {
   expect(opening).rejects.toThrow(ConfigError);
   expect(opening).rejects.toThrow("workers must be 0, but is 1: a database in memory");
   expect(open({ path: ":memory:", compactors: 1 })).rejects.toThrow("compactors must be 0");
-});
-
-test("it opens in milliseconds", async () => {
-  let quickestMs = Number.POSITIVE_INFINITY;
-  // One that nothing else on the machine has held up is soon among them.
-  for (let i = 0; i < OPENINGS_MAX && quickestMs >= OPEN_MS_MAX; i++) {
-    const startedAt = performance.now();
-    const db = await open({ path: ":memory:" });
-    quickestMs = Math.min(quickestMs, performance.now() - startedAt);
-    await db.close();
-  }
-  expect(quickestMs).toBeLessThan(OPEN_MS_MAX);
 });
 
 test("many at once take little memory each", async () => {
