@@ -106,7 +106,7 @@ function firstWords(what: string): string {
   return what.slice(0, 40);
 }
 
-function heapBytes(): number {
+export function heapBytes(): number {
   Bun.gc(true);
   return process.memoryUsage().heapUsed;
 }

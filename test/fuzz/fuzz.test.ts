@@ -1,10 +1,10 @@
 /** A short campaign against every target, and every input that was ever found. `run.ts` goes on for longer. */
-import { describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { memoryUsage } from "bun:jsc";
-import { outcomeOf, runCampaign } from "./campaign.ts";
+import { heapBytes, outcomeOf, runCampaign } from "./campaign.ts";
 import { FOUND } from "./found.ts";
 import { TARGETS } from "./targets.ts";
-import { IS_FULL_SCALE, scaled } from "../scale.ts";
+import { IS_ENDURANCE, IS_FULL_SCALE, scaled } from "../scale.ts";
 
 const INPUTS = scaled(3_000);
 const SEED = 20_260;
@@ -13,6 +13,15 @@ const HEAP_GROWTH_MAX = 16 * 1024 * 1024;
 const MEMORY_GROWTH_MAX = 256 * 1024 * 1024;
 
 describe("whatever comes is read or refused, whole or in pieces, and nothing is kept:", () => {
+  // A full collection marks the heap of all test files. So the targets share one measurement, except at night.
+  if (IS_FULL_SCALE && !IS_ENDURANCE) {
+    let before = 0;
+    beforeAll(() => {
+      before = heapBytes();
+    });
+    afterAll(() => expect(heapBytes() - before).toBeLessThan(HEAP_GROWTH_MAX));
+  }
+
   for (const target of TARGETS) {
     test(target.name, async () => {
       const before = memoryUsage().peakCommit;
@@ -20,7 +29,7 @@ describe("whatever comes is read or refused, whole or in pieces, and nothing is 
         target,
         INPUTS,
         SEED,
-        IS_FULL_SCALE,
+        IS_ENDURANCE,
       );
       const told = findings.map(({ inputSeed, what, input }) => ({
         inputSeed,

@@ -171,7 +171,8 @@ export class RawClient {
   /** Throws after the server has closed, because a loop around it would spin and block the test's timeout. */
   async untilMore(): Promise<void> {
     if (this.closed) throw new Error(`the server closed the connection after: ${this.text().slice(-200)}`);
-    await this.untilBytes(this.received.length + 1);
+    const { length } = this.received;
+    while (this.received.length === length && !this.closed) await this.#change();
   }
 
   /** All that came before the server closed. */

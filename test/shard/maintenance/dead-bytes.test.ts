@@ -132,7 +132,7 @@ describe.each(IS_FULL_SCALE ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
     const writtenWith = (pauseMs: number): number => {
       using shard = new AgeingShard(tree);
       const random = new Random(1);
-      for (let round = 0; round < 60; round++) {
+      for (let round = 0; round < (IS_ENDURANCE ? 60 : 30); round++) {
         shard.write(100, () => put(keyOf(random.below(400)), VALUE));
         // No pass begins while the clock stands still.
         shard.clock.nowMs += pauseMs;
