@@ -1,7 +1,6 @@
 /** Health, status and log of a node that is cut off, or whose peers are gone. */
 import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
-import { nightlyTest } from "../scale.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
 
@@ -64,7 +63,7 @@ test("a follower that is cut off is not healthy, names no leader, and says whom 
   );
 });
 
-nightlyTest("a leader that is dead is named by nobody, not even by a node without a replica of its shard", async () => {
+test("a leader that is dead is named by nobody, not even by a node without a replica of its shard", async () => {
   const flags = ["--replication-factor", "1"];
   const running = await TestCluster.start({ nodes: 2, shards: 1, workers: 0, flags });
   cluster = running;

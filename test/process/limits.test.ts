@@ -6,7 +6,6 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../src/cli/resp/resp-client.ts";
-import { nightlyTest } from "../scale.ts";
 import { RawClient } from "../server/started-port.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
@@ -78,7 +77,7 @@ test(
   TEST_MS_MAX,
 );
 
-nightlyTest(
+test(
   "a quota holds after a restart of all nodes",
   async () => {
     const client = await cluster.client([0]);

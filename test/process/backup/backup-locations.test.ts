@@ -5,7 +5,6 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import { join } from "node:path";
 import S3rver from "s3rver";
 import { s3Settings } from "../../../src/tools/backup/locations/s3-settings.ts";
-import { nightlyTest } from "../../scale.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { cli, contents, serve, type Served } from "../../cli/import/served-database.ts";
@@ -97,7 +96,7 @@ test.each([
   expect(count).toBe(1);
 });
 
-nightlyTest("a transfer may be slow, but not silent", async () => {
+test("a transfer may be slow, but not silent", async () => {
   const id = "20300131T120000.000Z-abcd";
   const pieces = [
     "<ListBucketResult>",
@@ -123,7 +122,7 @@ nightlyTest("a transfer may be slow, but not silent", async () => {
   expect(held).toBeGreaterThan(0);
 });
 
-nightlyTest("a backup that the listing does not find fails", async () => {
+test("a backup that the listing does not find fails", async () => {
   for (const prefix of ["a\\b", "./a", "a/../b", ".."]) {
     expect(await withServer("backup", `s3://safe/${prefix}`)).toMatchObject({ code: 2, out: "" });
   }

@@ -5,7 +5,6 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
-import { nightlyTest } from "../../scale.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
@@ -114,15 +113,14 @@ test("the others do not hear the leader, which hears them", () =>
     cluster.links.heal();
   }));
 
-nightlyTest("the leader does not hear the others, which hear it", () =>
+test("the leader does not hear the others, which hear it", () =>
   underLoad(async (clients) => {
     const leader = await cluster.leader();
     for (const link of cluster.links.to(leader)) link.cut();
     await cluster.leader(0, othersThan(leader));
     await clients.written(WRITES);
     cluster.links.heal();
-  }),
-);
+  }));
 
 test("a bridge: two nodes do not see each other, and the third sees both", () =>
   underLoad(async (clients) => {
@@ -144,20 +142,17 @@ test("what the leader says is held for longer than an election takes, and then a
     cluster.links.heal();
   }));
 
-nightlyTest(
-  "the connections between the leader and another node die without a word; new ones are as good as ever",
-  () =>
-    underLoad(async () => {
-      const leader = await cluster.leader();
-      const other = othersThan(leader)[0]!;
-      const links = cluster.links.both(leader, other);
-      for (const link of links) link.swallow();
-      for (const link of links) link.heal();
-      await until(() => !links.some((link) => link.deadCount > 0));
-      for (const node of [leader, other]) await until(() => seesAll(node));
-      expect(replyText(await ask(other, "SET", "reconnected", "1"))).toBe("OK");
-    }),
-);
+test("the connections between the leader and another node die without a word; new ones are as good as ever", () =>
+  underLoad(async () => {
+    const leader = await cluster.leader();
+    const other = othersThan(leader)[0]!;
+    const links = cluster.links.both(leader, other);
+    for (const link of links) link.swallow();
+    for (const link of links) link.heal();
+    await until(() => !links.some((link) => link.deadCount > 0));
+    for (const node of [leader, other]) await until(() => seesAll(node));
+    expect(replyText(await ask(other, "SET", "reconnected", "1"))).toBe("OK");
+  }));
 
 async function seesAll(node: number): Promise<boolean> {
   const status = await cluster.status(node);

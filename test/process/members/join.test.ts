@@ -4,7 +4,6 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 
@@ -96,7 +95,7 @@ test("of two that join at once under one name, one is taken in and the other is 
   expect([...(await membersAt(0)).keys()]).toEqual(["n1", "twin"]);
 });
 
-nightlyTest("a member that is not there yet is waited for, and not for ever; settings that must agree do", async () => {
+test("a member that is not there yet is waited for, and not for ever; settings that must agree do", async () => {
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0 });
   const other = await cluster.startInVain(1, ["--value-bytes-max", "1000000"]);
   expect([other.code, other.errors.includes("valueBytesMax is 16777216 in this cluster, not 1000000")]).toEqual([
@@ -114,7 +113,7 @@ nightlyTest("a member that is not there yet is waited for, and not for ever; set
   await allConnected([0, 1], 2);
 });
 
-nightlyTest("a node whose first attempt came to nothing is the same one at the next", async () => {
+test("a node whose first attempt came to nothing is the same one at the next", async () => {
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0 });
   await cluster.kill(0);
   await cluster.startInVain(1, ["--join-timeout-ms", "100"]);
@@ -159,7 +158,7 @@ test("members are shown, added and removed from any node; what would cost a quor
   expect((await run("remove", "n2", "--force", "n3")).code).toBe(2);
 });
 
-nightlyTest("a node that founded a cluster because it was not told to join says so when it is told later", async () => {
+test("a node that founded a cluster because it was not told to join says so when it is told later", async () => {
   const late = new Map<number, string[]>();
   const flagsOf = (node: number) => late.get(node) ?? [];
   cluster = await TestCluster.start({ nodes: 2, founders: 1, shards: 1, workers: 0, flagsOf });

@@ -8,7 +8,6 @@ import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { inspectFile } from "../../../src/tools/verify/inspect.ts";
 import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { runMain } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
@@ -48,7 +47,7 @@ function flipLastByte(path) {
   writeFileSync(path, bytes);
 }
 
-nightlyTest("a survivor whose ring is ahead of its catalog keeps its buckets, and reuses no id or epoch", async () => {
+test("a survivor whose ring is ahead of its catalog keeps its buckets, and reuses no id or epoch", async () => {
   cluster = await TestCluster.start({ nodes: 2, workers: 0, ...SMALL });
   const data = cluster.dataOf(0);
   const [shard, earlier] = [join(data, "shard-0000"), join(cluster.directory, "earlier")];
@@ -137,7 +136,7 @@ test("in a small plan the local shard shares a worker, also after kills and orde
   }
 });
 
-nightlyTest.skipIf(!isInHistory(RELEASE))(`no quorum bucket is created while a member runs ${RELEASE}`, async () => {
+test.skipIf(!isInHistory(RELEASE))(`no quorum bucket is created while a member runs ${RELEASE}`, async () => {
   using build = unpackBuild(RELEASE);
   cluster = await TestCluster.start({ nodes: 2, workers: 0, program: build.main, ...SMALL });
   const create = async () => (await said("BUCKET CREATE carts CONSISTENCY quorum"))[0];

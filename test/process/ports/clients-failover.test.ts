@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
-import { nightlyTest } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const TEST_MS_MAX = 90_000;
@@ -51,7 +50,7 @@ test(
   TEST_MS_MAX,
 );
 
-nightlyTest(
+test(
   "redis and Bun.RedisClient on a node that stays write on after the leader's death",
   async () => {
     const leader = await cluster.leader();

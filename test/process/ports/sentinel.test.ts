@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
-import { nightlyTest } from "../../scale.ts";
 import { until } from "../../server/http/served.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -91,7 +90,7 @@ test(
   TEST_MS_MAX,
 );
 
-nightlyTest(
+test(
   "node-redis",
   async () => {
     const sentinelRootNodes = cluster.clientPorts.map((port) => ({ host: "127.0.0.1", port }));
