@@ -112,8 +112,8 @@ export class NodeMoments implements Moments {
     );
   }
 
-  *take(options: TakeOptions): Waiting<Moment> {
-    const { random, time, features } = this.#node;
+  *take(options: TakeOptions, beganMs = this.#node.time.monotonicMs()): Waiting<Moment> {
+    const { random, time, features, settings } = this.#node;
     const { isDurable = false, keepsLater = false, isOptional = false, owner = "" } = options;
     const leaseMs = wholeLease(options.leaseMs);
     const id = (random.u32() * 2 ** 19 + random.below(2 ** 19)) * 2 + (isDurable ? 1 : 0);
@@ -122,22 +122,16 @@ export class NodeMoments implements Moments {
     const isAssured = mayBeAssured && this.#owners.isAssured(owner, time.monotonicMs());
     if (!this.#owners.admits(owner, String(id), time.monotonicMs(), leaseMs)) throw OWNER_FULL;
     const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater, isAssured });
-    const result = yield* this.#askTaker(body);
+    const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
     this.#owners.forget(owner, String(id));
+    // The next leader of shard 0 gets a new id, because the lost one may choose the same stamp, fail, and remove the pin
+    // of this id. A pin that the lost leader leaves ends with its lease.
+    const mayRetry = time.monotonicMs() <= beganMs + settings.requestTimeoutMs / 2;
+    if (result === READ_LOST && mayRetry) return yield* this.take(options, beganMs);
     orThrow(result);
     if (result.kind !== "written") throw new EnvelopeError("PROTOCOL", "a moment without a stamp");
     this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);
     return { stamp: stampOf(result), id, owner };
-  }
-
-  /** Asks the next leader of shard 0 if the first is lost. A pin that the first has made ends with its lease. */
-  *#askTaker(body: Uint8Array): Waiting<Result> {
-    const { time, settings } = this.#node;
-    const lastTryMs = time.monotonicMs() + settings.requestTimeoutMs / 2;
-    for (;;) {
-      const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
-      if (result !== READ_LOST || time.monotonicMs() > lastTryMs) return result;
-    }
   }
 
   *renew({ stamp, id, owner = "" }: Moment, leaseMs: number): Waiting {

@@ -14,7 +14,7 @@
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
-import { laterStamp, type Stamp, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
+import { laterStamp, type Stamp, stampNumber, stampOf, stampOfNumber, ZERO_STAMP } from "../../core/stamp.ts";
 import { catching, run, runCatching, type Waiting } from "../../core/waiting.ts";
 import { type Holder, isExempt } from "../../record/system/pin-format.ts";
 import { type Done, errorResult, orThrow, type Result, writtenResult } from "../../record/result.ts";
@@ -62,6 +62,8 @@ export class Taker {
   #isBusy = false;
   /** Null until a probe has succeeded. */
   #pauseMs: number | null = null;
+  /** Above the stamps of failed attempts. The removal of their pins may arrive late, and must not hit a retry. */
+  #leastStamp = ZERO_STAMP;
 
   constructor(node: NodeParts, dispatcher: Dispatcher, barriers: LeaderBarriers) {
     this.#node = node;
@@ -111,7 +113,7 @@ export class Taker {
     const askId = random.u32();
     const theirs = yield* this.#report(others, askId, this.#pauseMs);
     const ours = yield* this.#report(own, askId, 0);
-    return yield* this.#pin(attempt, askId, laterStamp(theirs, ours));
+    return yield* this.#pin(attempt, askId, [theirs, ours, this.#leastStamp].reduce(laterStamp));
   }
 
   /** Returns the length of a pause. */
@@ -139,6 +141,7 @@ export class Taker {
     const question = { kind: "pin", askId: (paused + 1) >>> 0, paused, moment: { stamp, holders } } as const;
     const results = yield* catching(this.#barriers.ask(everyLeader(attempt), question, requesters.at(-1)!.deadlineMs));
     if (results instanceof EnvelopeError) {
+      this.#leastStamp = stampOfNumber(stampNumber(stamp) + 1n);
       this.#unpin(stamp, holders);
       throw results;
     }
