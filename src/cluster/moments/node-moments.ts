@@ -112,8 +112,20 @@ export class NodeMoments implements Moments {
     );
   }
 
-  *take(options: TakeOptions, beganMs = this.#node.time.monotonicMs()): Waiting<Moment> {
-    const { random, time, features, settings } = this.#node;
+  /** Asks the next leader of shard 0 if the first is lost. A pin that the first has made ends with its lease. */
+  *take(options: TakeOptions): Waiting<Moment> {
+    const { time, settings } = this.#node;
+    const lastTryMs = time.monotonicMs() + settings.requestTimeoutMs / 2;
+    for (;;) {
+      const moment = yield* this.#askTaker(options);
+      if (moment !== null) return moment;
+      if (time.monotonicMs() > lastTryMs) orThrow(READ_LOST);
+    }
+  }
+
+  /** Null if the leader is lost. That leader may still remove pins of this id, so each call has a new one. */
+  *#askTaker(options: TakeOptions): Waiting<Moment | null> {
+    const { random, time, features } = this.#node;
     const { isDurable = false, keepsLater = false, isOptional = false, owner = "" } = options;
     const leaseMs = wholeLease(options.leaseMs);
     const id = (random.u32() * 2 ** 19 + random.below(2 ** 19)) * 2 + (isDurable ? 1 : 0);
@@ -124,10 +136,7 @@ export class NodeMoments implements Moments {
     const body = encodeWhole(HOLDER, { holder: holderOf(id, owner), leaseMs, keepsLater, isAssured });
     const result = yield* awaited<Result>((done) => this.#dispatcher.call(0, CallType.takeMoment, body, done));
     this.#owners.forget(owner, String(id));
-    // The next leader of shard 0 gets a new id, because the lost one may choose the same stamp, fail, and remove the pin
-    // of this id. A pin that the lost leader leaves ends with its lease.
-    const mayRetry = time.monotonicMs() <= beganMs + settings.requestTimeoutMs / 2;
-    if (result === READ_LOST && mayRetry) return yield* this.take(options, beganMs);
+    if (result === READ_LOST) return null;
     orThrow(result);
     if (result.kind !== "written") throw new EnvelopeError("PROTOCOL", "a moment without a stamp");
     this.#owners.admits(owner, shareName(stampOf(result), id), time.monotonicMs(), leaseMs);

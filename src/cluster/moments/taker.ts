@@ -5,7 +5,7 @@
  *   probe   only at first and after a failure: the other leaders answer without a pause, so a silent node does not
  *           stall the rest
  *   pause   the other leaders stop stamping and report their newest stamps
- *   pin     S is the largest of these and of this node's own; every leader logs the pin and goes on above S
+ *   pin     S is at least these and this node's own; every leader logs the pin and goes on above S
  *
  * At the instant when S is chosen, every command so far has a stamp of at most S, and every later one gets a larger
  * stamp. Without the pause, a shard whose clock is behind could give a write a stamp below S after another had

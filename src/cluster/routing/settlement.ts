@@ -199,8 +199,9 @@ function blocksWrites({ operation }: Request): boolean {
 
 function repeatedRead({ operation, state }: Request, at: Successors["readAt"]): Operation | Result {
   const { work } = operation!;
-  // A call may have changed the memory of its leader, so only its caller can repeat it.
-  if (work.kind === "call") return state === "returned" ? operation! : READ_LOST;
+  // A call may have changed the memory of its leader, so only its caller can repeat it. A deposed leader also
+  // returns a call for a moment that it has begun.
+  if (work.kind === "call") return state === "returned" && work.type !== CallType.takeMoment ? operation! : READ_LOST;
   if (at === "now" || work.kind !== "read") return operation!;
   const { read } = work;
   // The other kinds of read belong to no connection that writes, or name their moment themselves.

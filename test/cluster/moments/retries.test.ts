@@ -1,9 +1,10 @@
 /** A failed attempt to take a moment removes its pins later. So a retry must have another stamp or another holder. */
 import { expect, test } from "bun:test";
+import { CallType } from "../../../src/cluster/api/operation.ts";
 import { LEADER_MISSING } from "../../../src/cluster/moments/barrier.ts";
 import { NodeMoments } from "../../../src/cluster/moments/node-moments.ts";
 import { Taker } from "../../../src/cluster/moments/taker.ts";
-import { READ_LOST } from "../../../src/cluster/routing/settlement.ts";
+import { READ_LOST, settle } from "../../../src/cluster/routing/settlement.ts";
 import { decodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
 import { firstStampAt, isAbove } from "../../../src/core/stamp.ts";
@@ -60,4 +61,13 @@ test("a leader retries with a later stamp, although the shards report the same o
   const result = await new Promise((done) => taker.take({ holder: 1, leaseMs: 100, keepsLater: false }, done));
   expect(isAbove(stamps[1], stamps[0])).toBe(true);
   expect(result).toEqual(writtenResult(stamps[1]));
+});
+
+test("a call for a moment that a deposed leader returns is not sent on with its holder, unlike other calls", () => {
+  const [take, other] = [CallType.takeMoment, CallType.listLocks].map((type) => ({
+    ...{ state: "returned", isWrite: false, chain: null, past: null, jointId: 0 },
+    operation: { work: { kind: "call", type } },
+  }));
+  const settlement = settle({ chains: [], unanswered: () => [take, other] });
+  expect(settlement).toEqual({ failed: [[take, READ_LOST]], repeated: [[other, other.operation]] });
 });
