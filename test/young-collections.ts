@@ -1,7 +1,7 @@
 /**
  * Loaded before the quick tests. A node asks for a full garbage collection when its heap has grown. Tests open many
  * databases, and each such collection marks the heap of all test files. So nodes on this thread ask only for young
- * collections, except at night. The long tests need the full ones, or their process grows by gigabytes.
+ * collections, except at night. The long tests need the full ones, or their processes grow by gigabytes.
  */
 import { beforeEach, spyOn } from "bun:test";
 import { setCollector } from "../src/core/bytes/allocation.ts";
