@@ -1122,7 +1122,7 @@ var package_default = {
     "build:kernel": "bun packaging/build.ts kernel",
     "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
     "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
-    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full test/bench/ .long.test",
+    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full --parallel=2 --no-isolate test/bench/ .long.test",
     "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
     "test:planted": "bun run test:full --parallel planted-bugs",
     "test:tour": "bun test ./test/docs/tour.ts",
