@@ -7,8 +7,8 @@ import { IS_ENDURANCE } from "../../../test/scale.ts";
 const DRIVER = join(ROOT, "sdk/go");
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
 const RACE = Bun.which("gcc") === null ? [] : ["-race"];
-/** All commands have the same flags, so that the standard library is compiled once, and without debug information. */
-const BUILD = [...RACE, "-gcflags=all=-dwarf=false", "-ldflags=-w"];
+/** All commands have the same flags, so that the standard library is compiled once, without debug information or inlining. */
+const BUILD = [...RACE, "-gcflags=all=-dwarf=false -l -c=1", "-ldflags=-w"];
 /** The compiler collects its garbage less often. */
 const env = { GOGC: "400" };
 
