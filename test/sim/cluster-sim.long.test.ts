@@ -22,7 +22,7 @@ test("a seed replays the same run, another seed is another run", async () => {
   expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
-test.each(["mixed", "divergence", ...nightly("rot")])("%s: encrypted nodes break no promise", async (weather) => {
+test.each(["divergence", ...nightly("mixed", "rot")])("%s: encrypted nodes break no promise", async (weather) => {
   expect((await runClusterSim(4_000_000_000, weather)).violations).toEqual([]);
 });
 
@@ -61,8 +61,8 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
 
 test.each([
   ["shards are added under faults, and new buckets use them", "growth", 13],
-  ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
   ...nightly(
+    ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
     ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
     ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],
     ["a transaction does not wait for locks whose lease has ended without a leader", "growth", 483],

@@ -1,4 +1,4 @@
-/** The Go driver. With a C compiler, the runner, the examples and the driver's tests run under the race detector. */
+/** The Go driver. At night and with a C compiler, all its programs and tests run under the race detector. */
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Language, ROOT, run } from "../language.ts";
@@ -6,11 +6,11 @@ import { IS_ENDURANCE } from "../../../test/scale.ts";
 
 const DRIVER = join(ROOT, "sdk/go");
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
-const RACE = Bun.which("gcc") === null ? [] : ["-race"];
+const RACE = IS_ENDURANCE && Bun.which("gcc") !== null ? ["-race"] : [];
 /** All commands have the same flags, so that the standard library is compiled once, without debug information or inlining. */
-const BUILD = [...RACE, "-gcflags=all=-dwarf=false -l -c=1", "-ldflags=-w"];
-/** The compiler collects its garbage less often. */
-const env = { GOGC: "400" };
+const BUILD = [...RACE, "-gcflags=all=-dwarf=false -l", "-ldflags=-w"];
+/** The compiler collects its garbage less often. Only the race detector needs C. */
+const env = { GOGC: "400", CGO_ENABLED: String(RACE.length) };
 
 export const language: Language = {
   tools: ["go", "gofmt"],

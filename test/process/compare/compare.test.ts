@@ -7,7 +7,7 @@ import { cli } from "../../cli/import/served-database.ts";
 import { until } from "../../until.ts";
 import { type ClusterShape, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
-import { nightly } from "../../scale.ts";
+import { nightly, nightlyTest } from "../../scale.ts";
 import { PROGRAM } from "../../program.ts";
 
 const SMALL = [
@@ -181,7 +181,7 @@ test.each([...nightly("follower"), "leader"])(
   },
 );
 
-test("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
+nightlyTest("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
   const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
   await fill(cluster, "INTEGRITY", "ledger");
   const wrong = await follower(cluster);
@@ -210,7 +210,7 @@ test("a ledger with a wrong root is repaired unasked, and goes on like the other
   expect(await check(cluster)).toMatchObject({ code: 0 });
 });
 
-test("a member that gets a ledger and a state by a snapshot has their roots, and signs them", async () => {
+nightlyTest("a member that gets a ledger and a state by a snapshot has their roots, and signs them", async () => {
   const cluster = await start({}, ["--log-retain-bytes", "256KiB", "--log-level", "info"]);
   await fill(cluster, "INTEGRITY", "ledger", "BATCH", "7");
   const client = await clientOf(cluster, 0);
@@ -258,7 +258,7 @@ test("without a majority there is an alarm, and nothing changes until the key is
   await until(async () => (await differing(cluster, 2)).length === 0);
 });
 
-test("two replicas that differ change nothing, also while the third is down", async () => {
+nightlyTest("two replicas that differ change nothing, also while the third is down", async () => {
   const cluster = await start();
   await fill(cluster);
   await cluster.end(2, "SIGTERM");
@@ -271,52 +271,55 @@ test("two replicas that differ change nothing, also while the third is down", as
   expect(await awaitedValue(cluster, 1)).not.toBe(VALUE);
 });
 
-test("the hash depends on names, keys, values and expiry, and not on shards, replicas or the order of writes", async () => {
-  const keys = Array.from({ length: KEY_COUNT }, (_, key) => `key:${key}`);
-  const load = async (cluster: TestCluster, buckets: string[], order: string[]): Promise<RespClient> => {
-    const client = await clientOf(cluster, 0);
-    for (const bucket of buckets) {
-      await run(client, "BUCKET", "CREATE", bucket);
-      await run(client, "USE", bucket);
-      await Promise.all(order.map((key) => run(client, "SET", key, bucket + key, "PXAT", "4000000000000")));
+nightlyTest(
+  "the hash depends on names, keys, values and expiry, and not on shards, replicas or the order of writes",
+  async () => {
+    const keys = Array.from({ length: KEY_COUNT }, (_, key) => `key:${key}`);
+    const load = async (cluster: TestCluster, buckets: string[], order: string[]): Promise<RespClient> => {
+      const client = await clientOf(cluster, 0);
+      for (const bucket of buckets) {
+        await run(client, "BUCKET", "CREATE", bucket);
+        await run(client, "USE", bucket);
+        await Promise.all(order.map((key) => run(client, "SET", key, bucket + key, "PXAT", "4000000000000")));
+      }
+      return client;
+    };
+    const [three, single] = [await start({ shards: 3 }), await start({ nodes: 1 })];
+    await load(three, ["a", "b"], keys);
+    const client = await load(single, ["dropped", "b", "a"], keys.toReversed());
+    await run(client, "BUCKET", "DROP", "dropped");
+    const { hash } = await check(three);
+    expect(await check(single)).toMatchObject({ code: 0, hash, keys: 2 * KEY_COUNT });
+    const hashes = new Set([hash]);
+    for (const change of [
+      ["PERSIST", "key:1"],
+      ["APPEND", "key:1", "x"],
+      ["RENAME", "key:1", "other"],
+    ]) {
+      await run(client, ...change);
+      hashes.add((await check(single)).hash);
     }
-    return client;
-  };
-  const [three, single] = [await start({ shards: 3 }), await start({ nodes: 1 })];
-  await load(three, ["a", "b"], keys);
-  const client = await load(single, ["dropped", "b", "a"], keys.toReversed());
-  await run(client, "BUCKET", "DROP", "dropped");
-  const { hash } = await check(three);
-  expect(await check(single)).toMatchObject({ code: 0, hash, keys: 2 * KEY_COUNT });
-  const hashes = new Set([hash]);
-  for (const change of [
-    ["PERSIST", "key:1"],
-    ["APPEND", "key:1", "x"],
-    ["RENAME", "key:1", "other"],
-  ]) {
-    await run(client, ...change);
-    hashes.add((await check(single)).hash);
-  }
-  const value = (await run(client, "GETDEL", "other"))!;
-  await run(client, "USE", "b");
-  await run(client, "SET", "other", value);
-  const step = await fetch(`http://${single.httpAddressOf(0)}/v1/cluster/check`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: "{}",
-  });
-  expect(step.status).toBe(200);
-  expect(hashes.add((await check(single)).hash).size).toBe(5);
-  for (const command of [
-    ["CHECK", "nonsense"],
-    ["ROOTS", "a"],
-    ["ROOTS", "absent"],
-  ])
-    expect(await client.command("MEMBER", ...command)).toMatchObject({ kind: "error" });
-  expect(await figure(single, "compared_shards")).toBe(0);
-});
+    const value = (await run(client, "GETDEL", "other"))!;
+    await run(client, "USE", "b");
+    await run(client, "SET", "other", value);
+    const step = await fetch(`http://${single.httpAddressOf(0)}/v1/cluster/check`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: "{}",
+    });
+    expect(step.status).toBe(200);
+    expect(hashes.add((await check(single)).hash).size).toBe(5);
+    for (const command of [
+      ["CHECK", "nonsense"],
+      ["ROOTS", "a"],
+      ["ROOTS", "absent"],
+    ])
+      expect(await client.command("MEMBER", ...command)).toMatchObject({ kind: "error" });
+    expect(await figure(single, "compared_shards")).toBe(0);
+  },
+);
 
-test("writes, expiry, transactions, compactions, long values and a snapshot raise no alarm", async () => {
+nightlyTest("writes, expiry, transactions, compactions, long values and a snapshot raise no alarm", async () => {
   const flags = [
     "--compare-bytes-per-second",
     "16GiB",
