@@ -2,19 +2,21 @@
  * The rate of this checkout and another, and their processor time for an operation, summed over all nodes: medians of
  * alternating rounds. "Others" are the worker and the runtime's own threads.
  *
- *   bun bench/two-builds.ts OTHER [BUILD…] [--workers 1] [--nodes 1] [--cluster-command] [--at all|leader|first]
+ *   bun bench/two-builds.ts OTHER [BUILD…] [--workers 1] [--nodes 1] [--cluster-command] [--at all|leader|follower|first]
  *                                          [--rounds 7] [--scale 1] [--only set-1,set-16,get-1,get-16]
  *
  * A build is a checkout or an executable. Each BUILD, by default this checkout, is compared with OTHER.
- * A row is `set`, `get`, `incr`, `hset` (over 1,000 keys) or `mixed` with the depth of its pipelines, or one of these:
+ * A row is `set`, `get`, `incr`, `hset` or `hget` (over 1,000 keys), `publish`, `script` or `mixed` with the depth of
+ * its pipelines, or one of these:
  *
  *   first        the first 20,000 SETs, of new processes in each round
  *   one-client   the SETs of one client instead of 50
  *   bullmq       an operation is a whole job
+ *   web          an operation is a request of the comparison's web server
  *
  * `mixed` has as many GETs as SETs, on 100 zipfian keys. redis-benchmark sends all other commands.
  * `--cluster-command` measures the nodes of `bun run cluster`, and ignores `--workers` and `--nodes`.
- * The clients are spread over all nodes, or all use the leader or the first node.
+ * The clients are spread over all nodes, or all use the leader, a follower or the first node.
  * `--scale` multiplies the length of a warm round.
  */
 import { statSync } from "node:fs";
@@ -22,9 +24,10 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { generate } from "./compare/generator.ts";
 import { Workload } from "./compare/workload.ts";
+import { runWeb } from "./support/application-loads.ts";
 import { runJobs } from "./support/jobs.ts";
 import { mainThreadMicros, memoryBytes, processorMicros, untilIdle } from "./support/processes.ts";
-import { redisBenchmark, SPREAD_HSET } from "./support/redis-benchmark.ts";
+import { type RedisLoad, redisBenchmark, SPREAD_HSET } from "./support/redis-benchmark.ts";
 import { type Server, startClusterCommand, startNodes } from "./support/servers.ts";
 import { printTable } from "./support/table.ts";
 import { medians, takeTurns } from "./support/turns.ts";
@@ -35,6 +38,13 @@ const HOT_KEYS = 100;
 const FIRST_SETS = 20_000;
 /** The operations of a round on one node. A cluster gets fewer, so that its rounds take about as long. */
 const COUNTS = { shallow: 72_000, deep: 432_000, mixedDeep: 144_000, oneClient: 6_000, jobs: 2_700 };
+/** The commands that redis-benchmark has not built in. */
+const COMMANDS: Readonly<Record<string, Partial<RedisLoad>>> = {
+  hset: SPREAD_HSET,
+  hget: { ...SPREAD_HSET, command: "hget hash:__rand_int__ field:__rand_int__" },
+  publish: { command: "publish channel message" },
+  script: { command: "eval return(redis.call('INCR',KEYS[1])) 1 count:__rand_int__" },
+};
 const LABELS = {
   main: "main µs",
   others: "others µs",
@@ -68,33 +78,37 @@ const { values, positionals } = parseArgs({
   },
 });
 if (positionals.length === 0) throw new Error("name the other build");
-if (!["all", "leader", "first"].includes(values.at)) throw new Error("--at is all, leader or first");
+if (!["all", "leader", "follower", "first"].includes(values.at))
+  throw new Error("--at is all, leader, follower or first");
 const rows = values.only.split(",");
 for (const row of rows)
-  if (!/^((set|get|incr|hset|mixed)-\d+|first|one-client|bullmq)$/.test(row)) throw new Error(`there is no row ${row}`);
+  if (!/^((set|get|incr|hset|hget|publish|script|mixed)-\d+|first|one-client|bullmq|web)$/.test(row))
+    throw new Error(`there is no row ${row}`);
 const paths = positionals.length > 1 ? positionals : [...positionals, join(import.meta.dir, "..")];
 const programs = paths.map((path) => resolve(path, statSync(path).isDirectory() ? "src/main.ts" : ""));
 const rounds = Number(values.rounds);
 
 async function start(program: string): Promise<Build> {
   const isSpread = values.at === "all";
+  const afterLeader = values.at === "follower" ? 1 : 0;
   if (values["cluster-command"]) {
     const server = await startClusterCommand(program);
-    const target = values.at === "first" ? server.ports.indexOf(Math.min(...server.ports)) : 0;
+    const target = values.at === "first" ? server.ports.indexOf(Math.min(...server.ports)) : afterLeader;
     return { server, targets: async () => (isSpread ? [...server.ports.keys()] : [target]) };
   }
   // The nodes share the cores with the load, which must not cause an election.
   const flags = ["--election-ms", "1000"];
   const server = await startNodes({ workers: Number(values.workers), nodes: Number(values.nodes), flags, program });
-  const target = async (): Promise<number> => (values.at === "first" ? 0 : await server.cluster.leader());
+  const target = async (): Promise<number> =>
+    values.at === "first" ? 0 : ((await server.cluster.leader()) + afterLeader) % server.ports.length;
   return { server, targets: async () => (isSpread ? server.cluster.nodes : [await target()]) };
 }
 
 function countOf(row: string, nodeCount: number): number {
   if (row === "first") return FIRST_SETS;
-  const deep = row.startsWith("mixed") ? COUNTS.mixedDeep : COUNTS.deep;
+  const deep = /^(mixed|script)/.test(row) ? COUNTS.mixedDeep : COUNTS.deep;
   const pipelined = row.endsWith("-1") ? COUNTS.shallow : deep;
-  const whole = row === "bullmq" ? COUNTS.jobs : row === "one-client" ? COUNTS.oneClient : pipelined;
+  const whole = row === "bullmq" || row === "web" ? COUNTS.jobs : row === "one-client" ? COUNTS.oneClient : pipelined;
   return (Number(values.scale) * whole) / nodeCount ** 1.5;
 }
 
@@ -102,10 +116,11 @@ function countOf(row: string, nodeCount: number): number {
 async function send(server: Server, node: number, row: string, clients: number, requests: number) {
   const ports = [server.ports[node]!];
   if (row === "bullmq") return await runJobs({ ports, pids: [] }, requests, clients);
+  if (row === "web") return await runWeb({ ports, pids: [] }, (begunCount) => begunCount < requests);
   const [command = "", depth] = (row === "first" || row === "one-client" ? "set-1" : row).split("-");
   const traffic = { depth: Number(depth), clients, requests };
   if (command === "mixed") return await generate(targetAt(ports), hotKeys, { ...traffic, mix: "a" });
-  return await redisBenchmark(server, { ...traffic, command, node, ...(command === "hset" && SPREAD_HSET) });
+  return await redisBenchmark(server, { ...traffic, command, node, ...COMMANDS[command] });
 }
 
 function targetAt(ports: readonly number[]) {
@@ -114,7 +129,7 @@ function targetAt(ports: readonly number[]) {
 
 async function measure({ server, targets }: Build, row: string): Promise<Sample> {
   const { pids } = server;
-  const clientCount = row === "one-client" ? 1 : CLIENTS;
+  const clientCount = row === "one-client" || row === "web" ? 1 : CLIENTS;
   const nodes = (await targets()).slice(0, clientCount);
   const clients = Math.round(clientCount / nodes.length);
   const requests = Math.round(countOf(row, pids.length) / nodes.length);
@@ -153,6 +168,7 @@ async function measureWarm(warmRows: readonly string[]): Promise<void> {
   for (const build of builds) await measure(build, "set-16");
   for (const row of warmRows) {
     if (row.startsWith("mixed")) await Promise.all(builds.map(fillHotKeys));
+    if (row.startsWith("hget")) for (const build of builds) await measure(build, "hset-16");
     await takeTurns(builds, WARM_UP_ROUNDS, (build) => measure(build, row));
     report(row, await takeTurns(builds, rounds, (build) => measure(build, row)));
   }

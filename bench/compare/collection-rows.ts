@@ -1,9 +1,9 @@
-/** The rows of commands on collections, which redis-benchmark sends, and of BullMQ. */
+/** The rows of commands on collections, which redis-benchmark sends. */
 import { redisBenchmark, SPREAD_HSET } from "../support/redis-benchmark.ts";
-import { type Server, startNodes } from "../support/servers.ts";
-import { medians, takeTurns } from "../support/turns.ts";
-import { respPeers } from "./contestant.ts";
-import { type Plan, type Result, type Row, type Suite, scaled } from "./row.ts";
+import type { Server } from "../support/servers.ts";
+import type { Turn } from "../support/turns.ts";
+import { measureRates, startAll } from "./rates.ts";
+import { type Row, type Suite, scaled } from "./row.ts";
 
 interface Load {
   readonly command: string;
@@ -15,11 +15,6 @@ interface Load {
   readonly keys?: number;
   /** For 1 and 16 deep. */
   readonly goals?: readonly (number | undefined)[];
-}
-
-interface Turn {
-  readonly rate: number;
-  readonly micros: number;
 }
 
 const HSET = "hset hash field:__rand_int__ value";
@@ -48,8 +43,6 @@ const SPREAD_LOADS: Readonly<Record<string, Load>> = {
   sadd: { command: "sadd set:__rand_int__ member:__rand_int__" },
 };
 const FIRST_RATE = 20_000;
-const WARM_UP_TURNS = 4;
-const JOBS = 3_000;
 
 const COMMANDS: Suite<Row & { readonly load: Load; readonly depth: number }> = {
   rows: Object.entries(LOADS).flatMap(([name, load]) =>
@@ -70,7 +63,7 @@ const COMMANDS: Suite<Row & { readonly load: Load; readonly depth: number }> = {
       if (row.load.isReadOnly) for (const server of servers) await server.prepareFor?.(true);
       // Each turn has as many requests as the last one of that server would have done in its time.
       const rates = new Map<Server, number>();
-      yield await measure(row, servers, plan, async (server) => {
+      yield await measureRates(row, servers, plan, async (server) => {
         const requests = Math.ceil(plan.seconds * (rates.get(server) ?? FIRST_RATE));
         if (fill !== undefined && fillCount === undefined) await fillWith(server, requests + 50 * row.depth);
         const figures = await redisBenchmark(server, { command, requests, keys, depth: row.depth });
@@ -93,42 +86,4 @@ const SPREAD: typeof COMMANDS = {
   run: COMMANDS.run,
 };
 
-const JOB_QUEUE: Suite<Row & { readonly nodes: number }> = {
-  rows: [
-    { name: "bullmq", work: "jobs of BullMQ, added and completed, 50 at once", unit: "/s", goal: 0.4, nodes: 1 },
-    { name: "bullmq-cluster", work: "the same on three nodes", unit: "/s", nodes: 3 },
-  ],
-  async *run(selected, plan) {
-    const { runJobs } = await import("../support/jobs.ts");
-    for (const row of selected) {
-      using started = new DisposableStack();
-      const servers = await startAll(row.nodes, plan, started);
-      yield await measure(row, servers, plan, (server) => runJobs(server, Math.ceil(JOBS * plan.seconds)));
-    }
-  },
-};
-
-export const COLLECTIONS: readonly Suite[] = [COMMANDS, SPREAD, JOB_QUEUE];
-
-async function startAll(nodes: number, plan: Plan, started: DisposableStack): Promise<Server[]> {
-  const servers: Server[] = [started.use(await startNodes({ nodes, flags: plan.nodeFlags }))];
-  for (const start of respPeers(plan, true)) servers.push(started.use(await start()));
-  return servers;
-}
-
-async function measure(
-  row: Row,
-  servers: readonly Server[],
-  plan: Plan,
-  turn: (server: Server) => Promise<Turn>,
-): Promise<Result> {
-  // The peers have no compiler to wait for.
-  await takeTurns(servers.slice(0, 1), WARM_UP_TURNS, turn);
-  await takeTurns(servers, 1, turn);
-  const figures = (await takeTurns(servers, plan.rounds, turn)).map((turns, i) => ({
-    contestant: servers[i]!.name,
-    values: turns.map(({ rate }) => rate),
-    serverMicros: medians(turns).micros,
-  }));
-  return { row, figures };
-}
+export const COLLECTIONS: readonly Suite[] = [COMMANDS, SPREAD];

@@ -1,10 +1,13 @@
 /** EnvelopeDB beside the installed peers, with the same durability and load, in alternating rounds: bun run bench compare --help */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { accessSync, constants, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { realNumber, wholeNumber } from "../../src/cli/options.ts";
+import { describeDisk } from "../../src/cli/tune/machine.ts";
+import { placeScratchUnder, scratchDirectory } from "../support/processes.ts";
 import { selectionFrom } from "../support/selection.ts";
 import { printTable } from "../support/table.ts";
+import { APPLICATIONS } from "./application-rows.ts";
 import { chartOf } from "./chart.ts";
 import { COLD } from "./cold-rows.ts";
 import { COLLECTIONS } from "./collection-rows.ts";
@@ -31,7 +34,7 @@ const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("1k", 1_000, 100_000),
   suite("64k", 65_536, 2_000),
 ]);
-const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, ...ENGINE, MEMORY, ...MATRIX];
+const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, APPLICATIONS, ...ENGINE, MEMORY, ...MATRIX];
 const ROWS = SUITES.flatMap(({ rows }) => rows);
 const NAMES = ROWS.map(({ name }) => name);
 
@@ -57,12 +60,13 @@ interface Flags extends Pick<Plan, "seconds" | "scale"> {
   readonly only?: string[];
   readonly peers?: string[];
   readonly nodeFlags?: string[];
+  readonly directory?: string;
   readonly list?: true;
   readonly write?: true;
 }
 
 const flags = new Command("bench compare")
-  .description("EnvelopeDB beside the installed peers. Data goes under TMPDIR and is removed.")
+  .description("EnvelopeDB beside the installed peers.")
   .option(
     "--only <rows>",
     "names, beginnings or globs, by commas: ycsb,server-set-1; readme is the README's table (default: all but matrix)",
@@ -78,12 +82,17 @@ const flags = new Command("bench compare")
   .option("--seconds <seconds>", "length of a turn", realNumber(0.01, 600), 1)
   .option("--scale <factor>", "on all numbers of keys", realNumber(0.0001, 1), 1)
   .addOption(new Option("--short", "a quick look: --seconds 0.3 --scale 0.1").implies({ seconds: 0.3, scale: 0.1 }))
+  .option(
+    "--directory <directory>",
+    "a directory on the disk to measure; the data goes into new subfolders, which are removed (default: TMPDIR)",
+    writableDirectory,
+  )
   .option("--node-flags <flags>", 'settings of the nodes: "--workers 1"', (text) => text.trim().split(/\s+/))
   .addOption(
     new Option(
       "--write",
       "replace the measured rows in docs/reference/benchmarks.md, its chart and the README",
-    ).conflicts(["short", "scale", "nodeFlags", "peers"]),
+    ).conflicts(["short", "scale", "nodeFlags", "peers", "directory"]),
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .parse()
@@ -102,10 +111,17 @@ async function compare(names: readonly string[]): Promise<void> {
   for (const peer of wanted) if (PEERS[peer] !== null) console.error(`Without ${peer}: ${PEERS[peer]}.`);
   if (!HAS_BENCHMARK_PROGRAM)
     console.error("Without valkey-benchmark or redis-benchmark on the PATH, the comparison uses its own generator.");
+  if (flags.directory !== undefined) placeScratchUnder(flags.directory);
+  printDisk();
   const peers = new Set(wanted.filter((peer) => PEERS[peer] === null));
   const plan: Plan = { rounds: isReadme ? 5 : 7, ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
   if (isReadme) await printReadmeTable(measure(names, plan));
   else await printRows(names, measure(names, plan));
+}
+
+function printDisk(): void {
+  using directory = scratchDirectory();
+  console.error(`The disk: ${describeDisk(directory.path)}.`);
 }
 
 /** Standard output gets only the table. The details of each row go to standard error as soon as it is measured. */
@@ -171,6 +187,15 @@ function peerList(text: string): string[] {
   const names = text === "none" ? [] : text.split(",");
   if (names.every((name) => Object.hasOwn(PEERS, name))) return names;
   throw new InvalidArgumentError(`The peers are ${Object.keys(PEERS).join(", ")}.`);
+}
+
+function writableDirectory(text: string): string {
+  try {
+    accessSync(`${resolve(text)}/`, constants.W_OK);
+    return resolve(text);
+  } catch (cause) {
+    throw new InvalidArgumentError(`It must be a writable directory (${(cause as NodeJS.ErrnoException).code}).`);
+  }
 }
 
 function missingProgram(name: string): string | null {

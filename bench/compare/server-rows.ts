@@ -103,6 +103,10 @@ export const SERVERS: readonly Suite[] = [
       traffic: { mix: "set", clients: 50, depth: 1 },
     },
   ]),
+  // Few keys, because a peer that syncs each command of a pipeline fills them slowly on a slow disk.
+  oneNode({ ...USUAL, keys: 1_000 }, [
+    { ...row("disk-set", "set", 1, 1.8), work: "SET of 1,000 keys, for the slow disk of `--directory`" },
+  ]),
   TAIL,
   oneNode(USUAL, [
     compoundRow("mset", "mset", 1, 1),

@@ -32,9 +32,16 @@ export function cleanedUp(cleanup: () => void): Disposable {
   };
 }
 
-/** A new directory under TMPDIR. */
+let scratchParent: string | undefined;
+
+/** Puts all later scratch directories under this one instead of TMPDIR. */
+export function placeScratchUnder(directory: string): void {
+  scratchParent = directory;
+}
+
+/** A new directory, which is removed with its contents. */
 export function scratchDirectory(): { readonly path: string } & Disposable {
-  const path = mkdtempSync(join(tmpdir(), "edb-bench-"));
+  const path = mkdtempSync(join(scratchParent ?? tmpdir(), "edb-bench-"));
   return { path, ...cleanedUp(() => rmSync(path, { recursive: true, force: true, maxRetries: 5 })) };
 }
 

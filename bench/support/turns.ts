@@ -1,5 +1,11 @@
 /** Measures contestants in alternating rounds, so that a drift of the machine's speed affects all alike. */
 
+export interface Turn {
+  readonly rate: number;
+  /** The server's processor time for an operation. */
+  readonly micros: number;
+}
+
 /** Returns the samples of each contestant. Every round begins with another one. */
 export async function takeTurns<Contestant, Sample>(
   contestants: readonly Contestant[],

@@ -1,6 +1,6 @@
 /** The comparison counts only real work, computes its ratios against the best peer, and publishes only the rows that it measured. */
 import { describe, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { readdirSync, watch } from "node:fs";
 import { createServer } from "node:http2";
 import { chartOf } from "../../bench/compare/chart.ts";
 import { resp } from "../../bench/compare/dialects.ts";
@@ -139,6 +139,20 @@ describe("the commands", () => {
     expect(rows[1]).toMatch(/k\/s +\| sqlite: .* k\/s +\| \d+\.\d\d /);
   }, 120_000);
 
+  test("compare measures an application in --directory, and removes only its own folders", async () => {
+    using directory = temporaryDirectory();
+    await Bun.write(`${directory.path}/kept`, "");
+    const created: string[] = [];
+    const watcher = watch(directory.path, (_, name) => created.push(name));
+    const flags = "--only web,workers --peers none --seconds 0.01 --rounds 1 --directory".split(" ");
+    const run = await runSource(["bench", "compare", ...flags, directory.path]);
+    watcher.close();
+    expect(run).toMatchObject({ code: 0, err: expect.stringMatching(/sync \d+ µs/) });
+    expect(run.out).toMatch(/\| web .* k\/s.*\n\| workers .* k\/s/);
+    expect(created).toContainEqual(expect.stringMatching(/^edb-bench-/));
+    expect(readdirSync(directory.path)).toEqual(["kept"]);
+  });
+
   test("--only readme selects the rows of the README", async () => {
     const { out } = await runSource(["bench", "compare", "--list", "--only", "readme"]);
     expect(out.match(/^\S+/gm)?.sort()).toEqual(Object.keys(README_ROWS).sort());
@@ -152,6 +166,7 @@ describe("the commands", () => {
 
   test.each([
     ["--only nonsense", "No row matches"],
+    ["--directory /dev/null", "must be a writable directory"],
     ["--list --write --short", "cannot be used with"],
   ])("compare refuses %s", async (flags, message) => {
     const run = await runSource(["bench", "compare", ...flags.split(" ")]);

@@ -15,6 +15,10 @@ const ECHO = `const word = require("node:worker_threads").workerData;
 for (;;) { Atomics.wait(word, 0, 0); Atomics.store(word, 0, 0); Atomics.notify(word, 0); }`;
 
 export async function describeMachine(directory: string): Promise<string> {
+  return `${availableParallelism()} cores, ${describeDisk(directory)}, waking a thread and back ${await wakeMicros()} µs`;
+}
+
+export function describeDisk(directory: string): string {
   const path = join(directory, "probe");
   const file = openSync(path, "wx");
   const bytes = randomBytes(LARGE_BYTES);
@@ -27,7 +31,7 @@ export async function describeMachine(directory: string): Promise<string> {
   const disk = `sync ${syncedWriteMicros(SMALL_BYTES)} µs, synced writes ${bandwidth} MB/s`;
   closeSync(file);
   rmSync(path);
-  return `${availableParallelism()} cores, ${disk}, waking a thread and back ${await wakeMicros()} µs`;
+  return disk;
 }
 
 async function wakeMicros(): Promise<number> {

@@ -1,0 +1,58 @@
+/** The rows of whole applications: a web server, workers that wait for jobs, and BullMQ. */
+import { forSeconds, runWeb, runWorkers } from "../support/application-loads.ts";
+import type { Nodes, Server } from "../support/servers.ts";
+import type { Turn } from "../support/turns.ts";
+import { measureRates, startAll } from "./rates.ts";
+import type { Row, Suite } from "./row.ts";
+
+interface ApplicationRow extends Row {
+  readonly nodes?: number;
+  readonly isThroughFollower?: true;
+  load(server: Server, seconds: number): Promise<Turn>;
+}
+
+const BULLMQ_JOBS_PER_SECOND = 3_000;
+
+export const APPLICATIONS: Suite<ApplicationRow> = {
+  rows: [
+    { name: "web", work: "requests of a web server, 50 at once on one connection", unit: "/s", goal: 0.7, load: web },
+    {
+      name: "web-follower",
+      work: "the same through a follower of three nodes",
+      unit: "/s",
+      nodes: 3,
+      isThroughFollower: true,
+      load: web,
+    },
+    { name: "workers", work: "jobs of 25 workers in BRPOP, in bursts of 100", unit: "/s", goal: 1, load: workers },
+    { name: "bullmq", work: "jobs of BullMQ, added and completed, 50 at once", unit: "/s", goal: 0.4, load: bullmq },
+    { name: "bullmq-cluster", work: "the same on three nodes", unit: "/s", nodes: 3, load: bullmq },
+  ],
+  async *run(selected, plan) {
+    for (const row of selected) {
+      using started = new DisposableStack();
+      const servers = await startAll(row.nodes ?? 1, plan, started);
+      const [own] = servers;
+      yield await measureRates(row, servers, plan, async (server) =>
+        row.load(server === own && row.isThroughFollower ? await followersOf(own) : server, plan.seconds),
+      );
+    }
+  },
+};
+
+function web(server: Server, seconds: number): Promise<Turn> {
+  return runWeb(server, forSeconds(seconds));
+}
+
+function workers(server: Server, seconds: number): Promise<Turn> {
+  return runWorkers(server, forSeconds(seconds));
+}
+
+async function bullmq(server: Server, seconds: number): Promise<Turn> {
+  const { runJobs } = await import("../support/jobs.ts");
+  return await runJobs(server, Math.ceil(BULLMQ_JOBS_PER_SECOND * seconds));
+}
+
+async function followersOf(nodes: Nodes): Promise<Server> {
+  return { ...nodes, ports: nodes.ports.toSpliced(await nodes.cluster.leader(), 1) };
+}

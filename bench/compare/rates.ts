@@ -1,0 +1,30 @@
+/** Measures a row that brings its own load, on nodes and on the synced peers that speak RESP. */
+import { type Nodes, type Server, startNodes } from "../support/servers.ts";
+import { medians, type Turn, takeTurns } from "../support/turns.ts";
+import { respPeers } from "./contestant.ts";
+import type { Plan, Result, Row } from "./row.ts";
+
+const WARM_UP_TURNS = 4;
+
+export async function startAll(nodes: number, plan: Plan, started: DisposableStack): Promise<[Nodes, ...Server[]]> {
+  const servers: [Nodes, ...Server[]] = [started.use(await startNodes({ nodes, flags: plan.nodeFlags }))];
+  for (const start of respPeers(plan, true)) servers.push(started.use(await start()));
+  return servers;
+}
+
+export async function measureRates(
+  row: Row,
+  servers: readonly Server[],
+  plan: Plan,
+  turn: (server: Server) => Promise<Turn>,
+): Promise<Result> {
+  // The peers have no compiler to wait for.
+  await takeTurns(servers.slice(0, 1), WARM_UP_TURNS, turn);
+  await takeTurns(servers, 1, turn);
+  const figures = (await takeTurns(servers, plan.rounds, turn)).map((turns, i) => ({
+    contestant: servers[i]!.name,
+    values: turns.map(({ rate }) => rate),
+    serverMicros: medians(turns).micros,
+  }));
+  return { row, figures };
+}
