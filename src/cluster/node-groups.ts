@@ -277,7 +277,6 @@ export class NodeGroups implements Subsystem {
       electionTicks: times.electionTicks,
       leaseMs: times.leaseMs,
       timeoutFactor: times.timeoutFactor,
-      sparesVoter: settings.sharesMachine,
       appendBytesMax: settings.appendBytesMax,
       inflightBytesMax: this.#limits.inflightBytesMax,
       inflightCountMax: settings.inflightCountMax,

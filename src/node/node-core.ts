@@ -30,7 +30,7 @@ import { leadershipReserveBytes } from "../engine/wal/disk-room.ts";
 import { LocalReads } from "./local-reads.ts";
 import { parseDurability, SYNC } from "../core/durability.ts";
 import { parseDuration } from "../core/text/units.ts";
-import { isLoopback, splitAddress } from "../core/address.ts";
+import { splitAddress } from "../core/address.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 import { roomObjection } from "./added-shards.ts";
@@ -424,7 +424,6 @@ function clusterSettings(settings: NodeSettings) {
     clusterName: settings.cluster,
     peerAddress: settings.peer,
     peers: settings.peers,
-    sharesMachine: settings.peers.length > 0 && settings.peers.every(({ address }) => isLoopback(address)),
     rack: settings.rack,
     replicationFactor: settings.replicationFactor,
     replaceAfterMs: parseDuration(settings.replaceAfter) ?? undefined,

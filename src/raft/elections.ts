@@ -18,7 +18,6 @@ import type { Outbox } from "./outbox.ts";
 import { VoteTally } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { RaftOptions, Restraint, Role } from "./ready.ts";
-import { GROUP_ENTRIES_MAX } from "./spare-voter.ts";
 
 interface ElectionParts {
   readonly hardState: HardState;
@@ -41,11 +40,6 @@ export class Elections {
   #changed = true;
   /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
   #hasRefusedOlder = false;
-  /**
-   * Whether a voter with an older log, or with older news of the leader, has asked for a pre-vote since this member
-   * last heard a leader or campaigned.
-   */
-  #isAheadOfCandidate = false;
   #restraint: Restraint = { mayCampaign: true, mayVote: true };
 
   constructor(
@@ -86,15 +80,7 @@ export class Elections {
   get isDue(): boolean {
     // A candidate waits until its own vote is on disk. Otherwise a slow disk would fall behind by ever more terms.
     const waitsForDisk = this.role === "candidate" && !this.#hardState.isSaved;
-    return (this.#timer.isExpired && !waitsForDisk) || this.replacesSpare;
-  }
-
-  /**
-   * A spare voter may lack entries, and has heard the leader longer ago (spare-voter.ts). So its timeout often ends
-   * first, although it cannot win. The other voter then campaigns in its place, so that the failover takes no longer.
-   */
-  get replacesSpare(): boolean {
-    return this.#isAheadOfCandidate && this.role === "follower" && !this.isLoyal;
+    return this.#timer.isExpired && !waitsForDisk;
   }
 
   // ---- roles
@@ -123,7 +109,6 @@ export class Elections {
   }
 
   campaign(): void {
-    this.#isAheadOfCandidate = false;
     this.#timer.restart();
     if (this.#options.preVote && !this.#log.configurations.isAlone(this.#options.id)) this.#becomePreCandidate();
     else this.#becomeCandidate(false);
@@ -138,7 +123,7 @@ export class Elections {
   lead(): void {
     assert(this.#hardState.isSaved && this.#hardState.vote === this.#options.id, "a leader's own vote is on disk");
     this.#timer.reset();
-    this.#hasRefusedOlder = this.#isAheadOfCandidate = false;
+    this.#hasRefusedOlder = false;
     this.#enterRole("leader", this.#options.id);
   }
 
@@ -154,14 +139,8 @@ export class Elections {
     assert(this.role !== "leader", "one leader a term");
     assert(this.leader === NO_NODE || this.leader === leader, "one leader a term");
     this.#timer.hear();
-    this.#hasRefusedOlder = this.#isAheadOfCandidate = false;
+    this.#hasRefusedOlder = false;
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
-  }
-
-  /** A candidate that lacks more than a group, and one that was on its way, is behind for another reason. */
-  #mayBeSpare({ lastIndex }: PreVoteRequest): boolean {
-    const hasSpare = this.#options.sparesVoter === true && this.#log.configurations.current.voters.length === 3;
-    return hasSpare && this.#log.lastIndex - lastIndex <= 2 * GROUP_ENTRIES_MAX;
   }
 
   get #mayVote(): boolean {
@@ -180,8 +159,6 @@ export class Elections {
     const granted = message.term > term && this.#mayVote && !this.isLoyal && this.#isWorthy(message);
     const isOlder = !this.#log.isUpToDate(message.lastIndex, message.lastTerm);
     if (isOlder && !this.isLoyal) this.#hasRefusedOlder = true;
-    const isAhead = (isOlder || this.#timer.isPromised) && this.role === "follower";
-    if (isAhead && this.#mayBeSpare(message) && this.isElectable) this.#isAheadOfCandidate = true;
     this.reply("preVoteReply", message.from, granted ? message.term : term, granted);
   }
 
@@ -192,7 +169,6 @@ export class Elections {
     const granted = isFree && this.#mayVote && (message.isTransfer || !this.isLoyal) && this.#isWorthy(message);
     if (granted) {
       this.#hardState.voteFor(message.from);
-      this.#isAheadOfCandidate = false;
       this.#timer.reset();
       if (this.role === "preCandidate") this.#enterRole("follower", NO_NODE);
     }

@@ -18,7 +18,6 @@ import type { RaftLog } from "./raft-log.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import type { ConfigurationRefusal, RaftOptions, ReadRefusal, Refusal } from "./ready.ts";
 import { Roster } from "./roster.ts";
-import { SpareVoter } from "./spare-voter.ts";
 import { Transfer } from "./transfer.ts";
 
 const NO_ENTRIES: readonly RaftEntry[] = [];
@@ -42,11 +41,8 @@ export class Leadership {
   readonly #transfer: Transfer;
   /** When the newest read round with answers of a majority was sent. */
   #supportedMs = Number.NEGATIVE_INFINITY;
-  /** All members get the entries up to this one at once, and then their commit. */
+  /** All members learn the commit of the entries up to this one at once. */
   #announcedIndex = 0;
-  readonly #spare: SpareVoter;
-  /** Whether the newest read round has left out a spare voter. */
-  #isSpareUnasked = false;
 
   constructor(options: RaftOptions, term: Term, log: RaftLog, outbox: Outbox, releaseIndex: LogIndex) {
     this.#options = options;
@@ -56,7 +52,6 @@ export class Leadership {
     this.#releasedBefore = releaseIndex;
     this.#transfer = new Transfer(options.electionTicks);
     this.#roster = new Roster(options);
-    this.#spare = new SpareVoter(options, log);
     this.startIndex = (log.lastIndex + 1) as LogIndex;
     this.#append(options.emptyEntry(this.startIndex, term), null);
     this.#configure();
@@ -122,19 +117,6 @@ export class Leadership {
 
   announce(index: number): void {
     this.#announcedIndex = Math.max(this.#announcedIndex, index);
-  }
-
-  get readsWithoutSpare(): boolean {
-    return this.#isSpareUnasked && this.#rounds.waiting;
-  }
-
-  askSpare(): void {
-    this.#heartbeatDue = true;
-    this.#isSpareUnasked = false;
-  }
-
-  noteForwarder(id: NodeId): void {
-    this.#spare.forwarder = id;
   }
 
   /** State of another member; null if it is none. */
@@ -293,11 +275,9 @@ export class Leadership {
   }
 
   #prepareMessages(newRound: boolean): void {
-    const spare = this.#chooseSpare();
-    if (newRound || this.#heartbeatDue) this.#isSpareUnasked = spare !== null;
     for (const peer of this.#roster.peers) {
-      const sent = peer !== spare && this.#replicate(peer);
-      if (this.#heartbeatDue || (newRound && !sent && peer !== spare)) this.#sendHeartbeat(peer, this.#rounds.number);
+      const sent = this.#replicate(peer);
+      if (this.#heartbeatDue || (newRound && !sent)) this.#sendHeartbeat(peer, this.#rounds.number);
       else if (!sent && this.#isCommitDue(peer)) this.#sendHeartbeat(peer, 0);
       if (peer.snapshot !== null && (peer.isOfferDue || this.#heartbeatDue)) this.#sendOffer(peer, peer.snapshot);
     }
@@ -305,15 +285,6 @@ export class Leadership {
       if (this.#hasAnsweredAll || this.#transfer.isPressing) this.#handOver(this.#transfer.to);
     } else if (this.isRemoved) this.#handOver(this.successor(() => true));
     this.#askForOldEntries();
-  }
-
-  /** The voter that gets no new entries and no read round now; null if there is none. */
-  #chooseSpare(): Progress | null {
-    const { voters, isVoter } = this.#roster;
-    if (this.#options.sparesVoter !== true || !isVoter || voters.length !== 2) return null;
-    const spare = this.#spare.choose(voters[0]!, voters[1]!);
-    const isDue = this.#heartbeatDue || this.#transfer.isOn || (spare?.nextIndex ?? 0) <= this.#announcedIndex;
-    return isDue ? null : spare;
   }
 
   /** Whether the member needs a message only for the commit index. A single voter and a transfer delay nothing. */

@@ -223,26 +223,11 @@ export class Raft {
   }
 
   /**
-   * Leader only: all members get the entries up to `index` at once, and then their commit. Otherwise the commit index
-   * waits for the next append or heartbeat, and the entries of a spare voter wait too. The entries need not exist yet.
+   * Leader only: all members learn the commit of the entries up to `index` at once. Otherwise the commit index waits
+   * for the next append or heartbeat. The entries need not exist yet.
    */
   announce(index: number): void {
     this.#leadership?.announce(index);
-  }
-
-  /** Whether reads wait for a round in which the spare voter was not asked. */
-  get readsWithoutSpare(): boolean {
-    return this.#leadership?.readsWithoutSpare === true;
-  }
-
-  /** Leader only: such a round is late, so all members get a heartbeat with the next Ready. */
-  askSpare(): void {
-    this.#leadership?.askSpare();
-  }
-
-  /** Leader only: this member has forwarded operations, so another one should be the spare voter. */
-  noteForwarder(id: NodeId): void {
-    this.#leadership?.noteForwarder(id);
   }
 
   /** Leader only: state of another member; null if it is none. */
@@ -473,7 +458,6 @@ export class Raft {
     switch (message.type) {
       case "preVote":
         this.#elections.onPreVote(message);
-        if (this.#elections.replacesSpare) this.campaign();
         break;
       case "vote":
         this.#elections.onVote(message);

@@ -22,8 +22,6 @@ export interface RaftOptions {
   /** Entry bytes kept in memory although they are committed and on disk, if there is another member to send them to. */
   readonly tailBytesMax: number;
   readonly preVote: boolean;
-  /** Whether one of three voters gets its entries in groups (spare-voter.ts). */
-  readonly sparesVoter?: boolean | undefined;
   /**
    * How long a round makes reads safe after it was sent and a majority has answered, by this node's monotonic clock; 0:
    * no leases. It must be less than the shortest time in which a voter's clock can count the ticks of its promise:

@@ -152,7 +152,6 @@ class ClusterSim {
     this.#shape = {
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
-      sharesMachine: seed % 2 === 1,
       stretch,
     };
     const wire = new Wire(this.#scheduler, stretchedWire(wireOf(random, scenario), stretch));

@@ -51,7 +51,6 @@ export function settingsOf(
     clusterName: CLUSTER,
     durability: SYNC,
     syncsAllPins: true,
-    sharesMachine: shape.sharesMachine === true,
     peerAddress: addressOf(nodeName),
     peers: names.map((name) => ({ name, address: addressOf(name) })),
   };

@@ -78,8 +78,6 @@ export interface SimClusterShape {
   readonly receiptBytesMax?: number;
   /** In a small pool, even reads of a few bytes wait for their accounts. */
   readonly poolBytes?: number;
-  /** Whether leaders have a spare voter (raft/spare-voter.ts). */
-  readonly sharesMachine?: boolean;
   /** Only runs with quorum buckets have these two. */
   readonly quorumLimits?: QuorumLimits;
   /** False: the nodes are built with empty lists of modules. */

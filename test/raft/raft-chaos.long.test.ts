@@ -55,9 +55,9 @@ describe("a group under chaos keeps every promise and recovers", () => {
   );
 
   test(
-    "three voters, of which one is spare",
+    "three voters, whose commit index travels only with other messages",
     () => {
-      expect(runSeeds(1500, 20, 3, { sparesVoter: true })).toBeGreaterThan(20);
+      expect(runSeeds(1500, 20, 3, { announces: false })).toBeGreaterThan(20);
     },
     PATIENCE,
   );

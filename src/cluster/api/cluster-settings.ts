@@ -12,8 +12,6 @@ export interface ClusterSettings {
   readonly peerAddress: string;
   /** The addresses at which this node reaches members, itself included. They override reported addresses. */
   readonly peers: readonly PeerAddress[];
-  /** Whether all members run on this machine, and so compete for its processors and its disk. */
-  readonly sharesMachine?: boolean;
   /** Nodes with the same rack may fail together; empty: none. */
   readonly rack: string;
   /** Replicas of each shard; must be equal on all nodes. */

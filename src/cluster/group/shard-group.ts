@@ -115,11 +115,6 @@ export class ShardGroup extends GroupState {
     this.core?.commits.expect(index);
   }
 
-  /** A member has forwarded operations to this node. */
-  noteForwarder(id: NodeId): void {
-    this.core?.raft.noteForwarder(id);
-  }
-
   ask(question: Question, done: (answer: Answer) => void): void {
     this.#questions.ask(question, done);
   }

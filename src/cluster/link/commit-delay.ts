@@ -8,8 +8,7 @@
  *   other commands on keys       at once                          the same
  *   anything else, or is long    at once                          at once
  *
- * A timer sends the index when no more entries follow. It also turns to the spare voter (raft/spare-voter.ts) if the
- * other follower is late with a commit or a read round. A read, a question or a listener that needs the applied state
+ * A timer sends the index when no more entries follow. A read, a question or a listener that needs the applied state
  * ends the delay. While nothing waits, the shard also holds back its reports of applied entries (shard/held-report.ts).
  *
  * The delay changes no answer, because everything that needs an entry waits until it is applied. Main thread only.
@@ -23,7 +22,6 @@ import { writeRow } from "../../keys/command-table.ts";
 import type { RaftEntry } from "../../raft/messages.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import { GROUP_BYTES_MAX, GROUP_ENTRIES_MAX } from "../../raft/spare-voter.ts";
 import { CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { ENTRY_HEADER_BYTES } from "../../record/entry-format.ts";
 
@@ -34,6 +32,9 @@ import { ENTRY_HEADER_BYTES } from "../../record/entry-format.ts";
 const IDLE_MS = 15;
 /** It also does so after this many intervals with appends, so that a slow stream of entries is not delayed for long. */
 const INTERVALS_MAX = 4;
+/** A group of delayed entries ends at either limit, so that applying it takes little time. */
+const GROUP_ENTRIES_MAX = 16;
+const GROUP_BYTES_MAX = 128 * 1024;
 /** After something has waited, this many entries are not delayed, because it will probably wait again. */
 const PROMPT_ENTRIES = 16;
 
@@ -41,7 +42,7 @@ const COMMAND = new CommandReader();
 
 /** The parts of a group that the delay uses. */
 export interface DelayedGroup {
-  readonly raft: Pick<Raft, "role" | "isAlone" | "lastIndex" | "announce" | "readsWithoutSpare" | "askSpare">;
+  readonly raft: Pick<Raft, "role" | "isAlone" | "lastIndex" | "announce">;
   readonly link: Pick<ShardLink, "send">;
   readonly clock: Pick<Clock, "after">;
   readonly demand: ApplyDemand;
@@ -71,9 +72,8 @@ export class CommitDelay {
   /** Whether the last request allowed the shard to hold back its reports. */
   #holdsReports = false;
   #isTimerSet = false;
-  /** Whether entries were appended, and reads confirmed, since the timer was set. */
+  /** Whether entries were appended since the timer was set. */
   #hasAppended = false;
-  #hasConfirmed = false;
   /** The intervals since the timer last sent the commit index. */
   #intervalCount = 0;
 
@@ -84,7 +84,7 @@ export class CommitDelay {
   }
 
   /** Gives the shard the entries of a Ready, and its commit index if that is due. */
-  send({ entries, commitIndex, roleChanged, readStates }: Ready): void {
+  send({ entries, commitIndex, roleChanged }: Ready): void {
     const { raft, link, demand } = this.#group;
     const isLeader = raft.role === "leader";
     this.#commitIndex = commitIndex;
@@ -112,7 +112,6 @@ export class CommitDelay {
       this.#holdsReports = !isAwaited;
       this.#hasAppended = true;
     } else if (isAwaited) this.flush();
-    if (readStates.length > 0) this.#hasConfirmed = true;
     this.#setTimerIfNeeded();
   }
 
@@ -156,19 +155,15 @@ export class CommitDelay {
   }
 
   #setTimerIfNeeded(): void {
-    if (this.#isTimerSet || !(this.#isDelaying || this.#group.raft.readsWithoutSpare)) return;
+    if (this.#isTimerSet || !this.#isDelaying) return;
     this.#isTimerSet = true;
-    this.#hasAppended = this.#hasConfirmed = false;
+    this.#hasAppended = false;
     this.#group.clock.after(IDLE_MS, this.#onTimer);
   }
 
   readonly #onTimer = (): void => {
     const { raft, wake } = this.#group;
     this.#isTimerSet = false;
-    if (raft.readsWithoutSpare && !this.#hasConfirmed) {
-      raft.askSpare();
-      wake();
-    }
     if (this.#isDelaying && (!this.#hasAppended || ++this.#intervalCount === INTERVALS_MAX)) {
       this.#intervalCount = 0;
       this.#announcedIndex = raft.lastIndex;

@@ -50,7 +50,6 @@ export class ForwardServers implements Subsystem {
     const lane = groups.openLane(shard);
     if (lane === undefined) return;
     this.frameCount += 1;
-    lane.group.noteForwarder(from);
     const key = `${from}/${lane.group.shard}`;
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {

@@ -12,8 +12,8 @@ const text = (value) => rangeOf(utf8(value));
 const command = (type, bucket) => Object.assign(new Write().set(type, text("k"), text("1")), { bucket });
 
 /** A leader of three voters, whose followers acknowledge every entry. */
-function lead(options = {}) {
-  const leading = new LeadingGroup(options);
+function lead() {
+  const leading = new LeadingGroup();
   const { group, sent, requests } = leading;
   leading.acknowledge(3);
   const commit = (write, waiter = IGNORED) => {
@@ -130,22 +130,4 @@ test("a single voter applies every entry at once", () => {
   const index = leading.group.admission.write(put(text("k"), text("v")), IGNORED, 0);
   leading.turn();
   expect(leading.requests.findLast(({ type }) => type === "append").applyThrough).toBe(index);
-});
-
-test("the spare voter gets an entry whose commit is late", () => {
-  const { leading, group, sent, idle } = lead({ sparesVoter: true });
-  const index = group.admission.write(put(text("k"), text("v")), IGNORED, 0);
-  leading.turn();
-  expect(sent.map(({ to }) => to)).toEqual([2]);
-  idle();
-  leading.acknowledge(3);
-  expect(group.commitIndex).toBe(index);
-});
-
-test("the spare voter is asked for a read whose round is late", () => {
-  const { sent, read, idle } = lead({ sparesVoter: true });
-  expect(read("k", { requester: nodeId(1) })).toHaveLength(0);
-  expect(sent.map(({ to }) => to)).toEqual([2]);
-  idle();
-  expect(sent.map(({ to }) => to)).toEqual([2, 2, 3]);
 });

@@ -91,7 +91,7 @@ export class Chaos {
     for (let id = 1; id <= size + hazards.joiners; id++) {
       const first = id <= size ? voters : [];
       this.members.push(new Member(id, first, all, new Durable(), new Random(seed + id)));
-      this.members.at(-1).announces = options.sparesVoter !== true;
+      this.members.at(-1).announces = options.announces !== false;
       this.#rates.push(1 - DRIFT + 2 * DRIFT * this.random.fraction());
       this.#tickDue.push(0);
     }

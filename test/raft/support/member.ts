@@ -143,7 +143,7 @@ export class Member {
   readonly #options: RaftOptions;
   readonly #random: Random;
 
-  /** Whether its driver delays no entry and no commit index. */
+  /** Whether its driver delays no commit index. */
   announces = true;
 
   constructor(id: number, voters: readonly number[], options: Partial<RaftOptions>, durable: Durable, random: Random) {
