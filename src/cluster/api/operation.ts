@@ -3,9 +3,9 @@
  * bytes. Requests on the fast path (router.ts) never become operations. Main thread only.
  */
 import { keyOfRead, type ReadRequest } from "../../bridge/read-request-format.ts";
-import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Level } from "../../core/levels.ts";
-import type { MemoryAccount, KeepingAccount } from "../../core/memory-pool.ts";
+import type { KeepingAccount, MemoryAccount } from "../../core/memory-pool.ts";
 import type { Stamp } from "../../core/stamp.ts";
 import { type ByteRange, encodedBytes, rangeOf } from "../../record/command-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
@@ -98,7 +98,6 @@ export class ConnectionOrdering implements Ordering {
   readingShardCount = 0;
   /** Set while the connection has two-phase commits, or operations that wait for them. */
   keyOrder: KeyOrder | null = null;
-  /** A u32 that is unique among this node's connections; 0 stands for none. */
   readonly id: number;
 
   readonly mayRead: KeyRight;
@@ -157,6 +156,11 @@ export class ConnectionOrdering implements Ordering {
     numbers.set(old);
     return numbers;
   }
+}
+
+/** A number for a peer's connection that differs from those of all other connections, including this node's. */
+export function sourceAt(peer: NodeId, connection: number): number {
+  return peer * 2 ** 32 + connection;
 }
 
 /** Whether a user has a right on a key now. */

@@ -1,6 +1,7 @@
 /** The types that every request of a client carries: its bucket, its place in the connection's order and its waiter. */
-import { isLedger } from "../../core/bucket-kinds.ts";
+
 import type { ReadRequest, ScanRequest } from "../../bridge/shard-protocol.ts";
+import { isLedger } from "../../core/bucket-kinds.ts";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Level } from "../../core/levels.ts";
@@ -109,6 +110,8 @@ export function* awaitedOk(start: (done: Done) => void): Waiting {
  */
 export interface Ordering {
   readonly __ordering: never;
+  /** A u32 that is unique among this node's connections; 0 stands for none. */
+  readonly id: number;
   /** The account for the results of its reads. */
   readonly account: MemoryAccount;
 }

@@ -14,11 +14,16 @@ import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { NO_NODE, type NodeId, SYSTEM_BUCKET } from "../../core/ids.ts";
 import { type MemoryAccount, type ReadAccount, UNCHARGED } from "../../core/memory-pool.ts";
 import { CommandReader } from "../../record/command-format.ts";
+import { epochId, type Receipt } from "../../record/receipt-format.ts";
 import type { Result } from "../../record/result.ts";
 import { resultBytes } from "../../record/result-bytes.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
-import { type Admission, OVERLOADED } from "../group/admission.ts";
+import { ABANDONED, bucketOf, type LeaderCall, sourceAt } from "../api/operation.ts";
 import type { Waiter } from "../api/request.ts";
+import type { Write } from "../api/write.ts";
+import { type Admission, OVERLOADED } from "../group/admission.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import type { ReplicaReadOptions } from "../reads/read-batch.ts";
 import {
   type Closing,
   decodeForwarded,
@@ -31,13 +36,9 @@ import {
   unansweredBy,
 } from "./forward-format.ts";
 import { ServedAccount, ServedReads } from "./forwarded-accounts.ts";
-import { type Receipt, epochId } from "../../record/receipt-format.ts";
-import { Refusals } from "./refusals.ts";
-import type { Write } from "../api/write.ts";
 import type { ForwardTransport } from "./forwarder.ts";
-import { ABANDONED, bucketOf, type LeaderCall } from "../api/operation.ts";
-import type { ReplicaReadOptions } from "../reads/read-batch.ts";
-import type { ShardGroup } from "../group/shard-group.ts";
+import { ReadFloors } from "./read-floors.ts";
+import { Refusals } from "./refusals.ts";
 
 const KEEP_BYTES_MAX = 1024 * 1024;
 /** The most bytes of results in one frame. The last result of a frame may exceed this. */
@@ -51,7 +52,10 @@ const LATE_ANSWERS_BYTES_MAX = 32 * 1024 * 1024;
 const NEEDS_PER_TIMEOUT = 4;
 
 /** The part of a group that a server uses. */
-type ServedGroup = Pick<ShardGroup, "shard" | "term" | "admission" | "locks" | "role" | "isStopped" | "leadsIn">;
+type ServedGroup = Pick<
+  ShardGroup,
+  "shard" | "term" | "commitIndex" | "admission" | "locks" | "role" | "isStopped" | "leadsIn"
+>;
 
 interface WaitingOperation {
   readonly head: FrameHead;
@@ -94,15 +98,7 @@ export class ForwardServer {
   #admitted: WaitingOperation | null = null;
   /** A closing that waits until this node, which has been elected, is ready. */
   #closing: { readonly head: FrameHead; readonly closing: Closing } | null = null;
-  /** The index of the peer's newest write. Its reads with `afterOwnWrite` wait for this index. */
-  #lastWriteIndex = 0;
-  /** The term of that write. In a later term it is committed or lost before any read. */
-  #lastWriteTerm = 0;
-  /**
-   * The newest of these writes that a read has waited for in this term. No later read may wait for less: it may
-   * come from the same connection, which would then see an older state after a newer one.
-   */
-  #readFloorIndex = 0;
+  #floors = new ReadFloors(0);
   /** All epochs up to this one are closed. */
   #closedEpoch = -1;
   /** In order of arrival. The peer limits their memory (server/port/underway.ts). */
@@ -296,7 +292,7 @@ export class ForwardServer {
 
   #admit(admission: Admission, taken: WaitingOperation): void {
     assert(this.#isOpen(taken.head), "nothing of a closed epoch or of another term is admitted");
-    const { requestId, work } = taken.operation;
+    const { requestId, work, connection } = taken.operation;
     const outcome =
       work.kind === "write"
         ? this.#write(admission, taken, work)
@@ -306,7 +302,7 @@ export class ForwardServer {
             work.kind === "read" ? this.#readWaiter : this.#waiter,
             requestId,
           );
-    if (typeof outcome === "number") this.#wrote(outcome);
+    if (typeof outcome === "number") this.#floorsOfTerm().wrote(connection, outcome, this.#group.commitIndex);
     else if (outcome !== null) this.#refuse(taken, outcome);
   }
 
@@ -359,11 +355,9 @@ export class ForwardServer {
     this.#answer(requestId, (isDeposed ? unansweredBy(result) : null) ?? result);
   }
 
-  #wrote(index: number): void {
-    const { term } = this.#group;
-    if (this.#lastWriteTerm !== term) this.#readFloorIndex = 0;
-    this.#lastWriteTerm = term;
-    this.#lastWriteIndex = index;
+  #floorsOfTerm(): ReadFloors {
+    if (this.#floors.term !== this.#group.term) this.#floors = new ReadFloors(this.#group.term);
+    return this.#floors;
   }
 
   #readOptionsOf(taken: WaitingOperation): ReplicaReadOptions {
@@ -372,19 +366,14 @@ export class ForwardServer {
     const requester = taken.head.followedTerm === this.#group.term ? this.peer : NO_NODE;
     // Unnamed connections of a peer count as one.
     const source = sourceAt(this.peer, connection);
-    return { minIndex: this.#ownWriteIndex(isDependent), requester, proof, account: this.#accountOf(taken), source };
+    const minIndex = this.#floorsOfTerm().read(connection, isDependent);
+    return { minIndex, requester, proof, account: this.#accountOf(taken), source };
   }
 
   #accountOf({ head, operation: { requestId, work, reservationBytes } }: WaitingOperation): ReadAccount {
     if (bucketOf(work) === SYSTEM_BUCKET) return UNCHARGED;
     const isAwaited = (): boolean => head.epoch > this.#closedEpoch && head.epoch === this.#head?.epoch;
     return new ServedAccount(this.#reads, requestId, reservationBytes || UNCHARGED.freeBytes, isAwaited);
-  }
-
-  #ownWriteIndex(afterOwnWrite: boolean): number {
-    if (this.#lastWriteTerm !== this.#group.term) return 0;
-    if (afterOwnWrite) this.#readFloorIndex = this.#lastWriteIndex;
-    return this.#readFloorIndex;
   }
 
   #answer(requestId: number, result: Result | Unanswered): void {
@@ -398,9 +387,4 @@ export class ForwardServer {
     if (this.#hasReservations) encodeNeeds(requestId, byteCount, this.#outcomes);
     this.#wake();
   }
-}
-
-/** A number for a peer's connection that differs from those of all other connections, including this node's. */
-function sourceAt(peer: NodeId, connection: number): number {
-  return peer * 2 ** 32 + connection;
 }

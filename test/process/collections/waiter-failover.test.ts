@@ -1,59 +1,8 @@
 /** Waiters on three simulated nodes: their order, and what crashes and lost frames do to them. */
 import { expect, test } from "bun:test";
 import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
-import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
 import { Random } from "../../../src/core/random.ts";
-import { run } from "../../../src/core/waiting.ts";
-import { SimulatedCluster } from "../../cluster/simulated-cluster.ts";
-
-const NAMES = ["n1", "n2", "n3"];
-
-class Queues extends SimulatedCluster {
-  constructor(seed = 1) {
-    super(3, { seed });
-    this.create("n1", "q", undefined);
-    this.settle(500);
-  }
-
-  get leader(): string {
-    const { shard } = this.running[0].coordinator.buckets.ref("q");
-    return this.running.find(({ coordinator }) => coordinator.status.shards()[shard].role === "leader")?.name;
-  }
-
-  on(name: string, work: (coordinator) => void): void {
-    const { coordinator, process } = this.nodes[name];
-    this.scheduler.schedule(0, process, () => work(coordinator));
-  }
-
-  /** Starts a blocking command. */
-  block(name: string, line: string, ended = (_result) => undefined) {
-    const waiter = { result: null, call: null };
-    this.on(name, ({ waits, clients, buckets }) => {
-      waiter.call = waits.prepare({ ordering: clients.newOrdering(), bucket: buckets.ref("q"), args: line.split(" ") });
-      const keep = (result): void => {
-        waiter.result = result;
-        ended(result);
-      };
-      waiter.call.start({ blocked() {}, ended: keep });
-    });
-    return waiter;
-  }
-
-  submit(name: string, line: string, done: (result) => void): void {
-    this.on(name, (coordinator) => {
-      const calls = new WaiterCalls(coordinator, coordinator.clients.newOrdering(), coordinator.buckets.ref("q"));
-      run(
-        (function* () {
-          done(yield* calls.run(line.split(" ")));
-        })(),
-      );
-    });
-  }
-
-  ask(name: string, line: string) {
-    return this.call(name, (_, done) => this.submit(name, line, done)).reply;
-  }
-}
+import { NAMES, Queues } from "../../cluster/waits/simulated-queues.ts";
 
 test("waiters of all nodes keep their order through a crash of the leader, and the push waits for them", () => {
   const cluster = new Queues();

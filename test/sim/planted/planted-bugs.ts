@@ -9,12 +9,12 @@ import { PLANTED_COMMIT_BUGS } from "./planted-commit-bugs.ts";
 import { PLANTED_COMPARE_BUGS } from "./planted-compare-bugs.ts";
 import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_FAILOVER_BUGS } from "./planted-failover-bugs.ts";
+import { PLANTED_GROWTH_BUGS } from "./planted-growth-bugs.ts";
 import { PLANTED_INDEX_BUGS } from "./planted-index-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
 import { PLANTED_QUORUM_BUGS } from "./planted-quorum-bugs.ts";
 import { PLANTED_SCRIPT_BUGS } from "./planted-script-bugs.ts";
-import { PLANTED_GROWTH_BUGS } from "./planted-growth-bugs.ts";
 
 export interface Change {
   readonly file: string;
@@ -190,8 +190,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/cluster/routing/forward-server.ts",
-        text: "return this.#readFloorIndex;",
-        replacement: "return 0;",
+        text: "this.#floorsOfTerm().read(connection, isDependent)",
+        replacement: "0",
       },
     ],
     seedCount: 100,
