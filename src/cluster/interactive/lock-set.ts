@@ -2,8 +2,9 @@
  * The locks of one attempt of a transaction, at the node of its client: takes them shard by shard, renews their leases
  * and frees them. Main thread only.
  */
-import { encodeWhole } from "../../core/bytes/message-fields.ts";
+
 import { utf8 } from "../../core/bytes/bytes.ts";
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
@@ -65,11 +66,13 @@ export class LockSet {
 
   /**
    * Takes the locks. After a conflict it throws DEADLOCK if it held locks before. Otherwise it releases what it has
-   * taken, and waits in the shard of the conflict first.
+   * taken, and waits in the shard of the conflict first. Returns whether it had to ask a leader again, which a commit
+   * does whenever another transaction is in its way.
    */
-  *take(locks: readonly WantedLock[], isCommitting: boolean): Waiting {
+  *take(locks: readonly WantedLock[], isCommitting: boolean): Waiting<boolean> {
     const calls = yield* this.#callsFor(locks);
     const wasHolding = this.#isHolding;
+    let hasWaited = false;
     for (let next = 0, count = 1; next < calls.length && !this.#isClosed; count++) {
       const { shard, keys } = calls[next]!;
       const body = encodeWhole(LOCK_CALL, {
@@ -84,6 +87,7 @@ export class LockSet {
       const [result] = yield* askShards(this.#host.dispatcher, [
         { shard, work: { kind: "call", type: CallType.lockKeys, body } },
       ]);
+      hasWaited ||= result?.kind !== "ok";
       if (result?.kind === "ok") {
         this.#isHolding = true;
         next += 1;
@@ -94,6 +98,7 @@ export class LockSet {
       } else orThrow(result);
       if (count % CALLS_PER_TURN === 0) yield (resume) => this.#host.node.later(resume);
     }
+    return hasWaited;
   }
 
   close(): void {

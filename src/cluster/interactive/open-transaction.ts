@@ -8,19 +8,19 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Once } from "../../record/command-format.ts";
-import { shownToWriter } from "../writes/schema-gate.ts";
 import { type Done, errorResult, OK, okAt, orThrow, type Result } from "../../record/result.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
 import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
-import { type Ordering, resultOf } from "../api/request.ts";
 import { Feature } from "../api/features.ts";
+import { type Ordering, resultOf } from "../api/request.ts";
+import { shownToWriter } from "../writes/schema-gate.ts";
 import { Draft } from "./draft.ts";
 import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
 import type { InteractiveTransaction, PageQuery, RoomSeat, TransactionOptions } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
-import type { LockOwner } from "./wait-die-table.ts";
 import { rangePage } from "./range-page.ts";
 import { conflict, ReadSet } from "./read-set.ts";
+import type { LockOwner } from "./wait-die-table.ts";
 
 /**
  * Other writes wait this long for a lock that the user has asked for. For automatic locks the time doubles with each
@@ -215,10 +215,12 @@ export class OpenTransaction implements InteractiveTransaction {
         keepsPagesTogether,
       };
       // Without this, a transaction that takes no locks would overtake those that do.
-      yield* this.#locks.take(
+      const hasWaited = yield* this.#locks.take(
         writes.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
         true,
       );
+      // The last holder has probably changed what was read, and a commit that fails costs as many syncs as any other.
+      if (hasWaited) yield* this.#reads.check(null);
       orThrow(this.#ending);
       this.#isCommitSent = true;
       const bucket = coordinator.buckets.ref(writes[0]!.bucket);

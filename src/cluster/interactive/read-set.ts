@@ -75,8 +75,13 @@ export class ReadSet {
     this.#moment = yield* coordinator.moments.take({ leaseMs, owner: this.#owner });
     const view = coordinator.moments.at(this.#moment.stamp, this.#owner);
     if (this.#isClosed) this.close();
-    if (!(yield* this.#areCurrent([...this.keys.values()], view))) throw conflict();
+    yield* this.check(view);
     return view;
+  }
+
+  /** Throws CONFLICT if a key that was read is different in this view, or with null at present. */
+  *check(view: PastView | null): Waiting {
+    if (!(yield* this.#areCurrent([...this.keys.values()], view))) throw conflict();
   }
 
   /** The range held exactly these entries at the moment. Pages of one scan become one range. */

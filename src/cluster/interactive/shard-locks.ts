@@ -5,14 +5,15 @@
  * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only
  * (cluster/locks/lock-gate.ts). Main thread only.
  */
-import { encodeWhole } from "../../core/bytes/message-fields.ts";
+
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { type Done, errorResult, NIL, OK, type Result } from "../../record/result.ts";
-import type { Delay } from "../locks/lock-gate.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
+import type { Delay } from "../locks/lock-gate.ts";
 import { decodeBody, LEASE_MS, LOCK_CALL, LOCK_ROWS, lockName } from "./lock-call-format.ts";
 import { type LockOutcome, WaitDieTable } from "./wait-die-table.ts";
 
@@ -54,6 +55,7 @@ export class ShardLocks {
     const { owner, isHolding, isCommitting, delayMs, keys } = decodeBody(LOCK_CALL, body);
     if (this.#table.size + keys.length > LOCKS_MAX) return answer(FULL);
     const renewedMs = this.#clock.monotonicMs();
+    const beginsCommit = isCommitting && this.#leases.get(owner.id)?.isCommitting !== true;
     const lease = this.#leases.get(owner.id) ?? { renewedMs, delayMs, isCommitting, call: null };
     const [replaced, call] = [lease.call, { sinceMs: renewedMs, answer }];
     this.#leases.set(owner.id, Object.assign(lease, { renewedMs, delayMs, isCommitting, call }));
@@ -71,6 +73,10 @@ export class ShardLocks {
     const wanted = new Map(keys.map(({ name, isExclusive }) => [name, isExclusive]));
     this.#table.acquire({ owner, isHolding, wanted, answer: decided });
     replaced?.answer(NIL);
+    if (!beginsCommit || lease.call !== call) return;
+    // This tells the caller that it has to wait, so it will check its reads. It repeats the call, and keeps its place.
+    lease.call = null;
+    answer(NIL);
   }
 
   renew(id: string): void {

@@ -3,8 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Bucket, connect, type Database, type Transaction, type TransactionBucket } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { open } from "../../../src/embedded.ts";
-import { newSeed } from "../../seed.ts";
 import { longTest, longTestEach } from "../../scale.ts";
+import { newSeed } from "../../seed.ts";
+import { countProposals } from "../proposal-count.ts";
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`);
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
@@ -49,6 +50,22 @@ describe.each([1, 4])("%d shards", (shards) => {
     });
     expect([result, await a.getMany(["x", "gone", "old"])]).toEqual([1, [5, undefined, undefined]]);
     expect(await b.ttl("not awaited")).toBeGreaterThan(0);
+  });
+
+  test("an attempt that has waited for a lock logs nothing if its reads are outdated", async () => {
+    const bucket = await newBucket({ hot: 0 });
+    const allHaveRead = Promise.withResolvers<void>();
+    let readCount = 0;
+    const increment = async (tx: Transaction): Promise<void> => {
+      const value = await tx.bucket(bucket).get("hot");
+      await tx.bucket(bucket).put("hot", value + 1);
+      if (++readCount === 10) allHaveRead.resolve();
+      await allHaveRead.promise;
+    };
+    using proposals = countProposals();
+    await Promise.all(names(10).map(() => db.transaction(increment)));
+    expect([await bucket.get("hot"), readCount]).toEqual([10, 19]);
+    expect(proposals.count).toBeLessThan(13);
   });
 
   test("an exception rolls it back and is not repeated; later calls are refused", async () => {
