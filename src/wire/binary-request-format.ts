@@ -371,10 +371,21 @@ const REQUESTS = {
       credits,
     },
   ],
-  /** `flag`: true as soon as a pop may find something, and false after `waitMs`. Only a stream has a `group`. */
+  /**
+   * `flag`: true as soon as a pop may find something, and false after `waitMs`. Only a stream has a `group`. `limit`
+   * announces a pop of at most so many elements on this connection.
+   */
   awaitElement: [
     72,
-    { deadlineMs, bucket, key: bytes, of: oneOf(["list", "set", "zset", "stream"]), group: bytes, waitMs: count32 },
+    {
+      deadlineMs,
+      bucket,
+      key: bytes,
+      of: oneOf(["list", "set", "zset", "stream"]),
+      group: bytes,
+      waitMs: count32,
+      limit: optional(count),
+    },
   ],
   /** No reply. The W3C trace context of the next request, which has the id `target`. */
   trace: [39, { target, traceparent: text(TRACE_BYTES_MAX), tracestate: text(TRACE_BYTES_MAX) }],

@@ -1,13 +1,14 @@
 /** Typed pops that wait, in the embedded database and over the network. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { CancelledError, connect, DuplicateError, InvalidArgumentError, WrongTypeError } from "../../src/client.ts";
-import { open } from "../../src/embedded.ts";
-import { RespClient } from "../../src/cli/resp/resp-client.ts";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
+import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
+import { CancelledError, connect, DuplicateError, InvalidArgumentError, WrongTypeError } from "../../src/client.ts";
+import { Proposer } from "../../src/cluster/writes/proposer.ts";
+import { open } from "../../src/embedded.ts";
+import { countProposals } from "../cluster/proposal-count.ts";
 import { serve } from "../server/http/served.ts";
 import { until } from "../until.ts";
-import { countProposals } from "../cluster/proposal-count.ts";
 
 const FOR_EVER = { waitMs: Number.POSITIVE_INFINITY };
 const databases = {};
@@ -71,6 +72,29 @@ describe.each(["embedded", "network"])("%s", (name) => {
     expect(proposals.count).toBeWithin(2, 10);
     await list.push(...Array.from({ length: 19 }, (_, i) => i + 1));
     expect(new Set(await Promise.all(workers)).size).toBe(20);
+  });
+
+  test("a burst goes to the longest waiters in their order, and their pops share log entries", async () => {
+    const stream = bucket().asStream("burst-x");
+    await stream.group("g").create();
+    const [shifts, reads] = [[], []];
+    for (let i = 1; i <= 12; i++) {
+      shifts.push(bucket().asList("burst").shift(FOR_EVER));
+      reads.push(stream.group("g").read(`c${i}`, 2, FOR_EVER));
+      await blocked(2 * i);
+    }
+    const jobs = [...Array(24).keys()];
+    using writes = spyOn(Proposer.prototype, "write");
+    await bucket()
+      .asList("burst")
+      .push(...jobs);
+    expect(await Promise.all(shifts)).toEqual(jobs.slice(0, 12));
+    await databases[name].transaction(async (tx) => {
+      for (const n of jobs) await tx.bucket(name).asStream("burst-x").add({ n });
+    });
+    expect((await Promise.all(reads)).flat().map(({ fields }) => fields.n)).toEqual(jobs);
+    expect(new Set(writes.mock.results.map(({ value: index }) => index)).size).toBeLessThan(12);
+    await blocked(0);
   });
 
   test("no element is lost, wherever an abort or a timeout meets the pop", async () => {

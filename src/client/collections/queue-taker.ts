@@ -13,8 +13,8 @@ import type { CallArgument, CallOptions, CallResult } from "../database.ts";
 import { CancelledError, EnvelopeError, errorOf, InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
 import { checkOptions } from "../known-options.ts";
-import { addCallerFrames } from "../transport/caller-frames.ts";
 import { onAbort } from "../transport/call-deadline.ts";
+import { addCallerFrames } from "../transport/caller-frames.ts";
 import type { Call } from "../transport/retrying-caller.ts";
 import type { WaitOptions } from "./collection-types.ts";
 
@@ -108,7 +108,7 @@ export class QueueTaker {
       const deadline = caller.deadline({ timeoutMs: waitMs + REPLY_MS, signal });
       try {
         const outcome: boolean | EnvelopeError | null = nodeWaits
-          ? await caller.performWait(this.#waitCall(), deadline).then(isFound, asOutcome)
+          ? await caller.performWait(this.#waitCall(pop), deadline).then(isFound, asOutcome)
           : null;
         if (outcome === true) this.#expected = Math.max(this.#expected, 1);
         // An older node does not know the request. The next count reports any other error that lasts.
@@ -122,10 +122,11 @@ export class QueueTaker {
     throw new CancelledError("the wait was aborted; nothing was taken", "safe", signal.reason);
   }
 
-  #waitCall(): Call {
+  #waitCall({ limit = 1 }: Pop): Call {
     const { calls, key } = this.#place;
     const { of, group = EMPTY_BYTES } = this.#queue;
-    const awaited = { type: "awaitElement", bucket: calls.bucket, key, of, group } as const;
+    const announced = Number.isSafeInteger(limit) && limit > 0 ? limit : 0;
+    const awaited = { type: "awaitElement", bucket: calls.bucket, key, of, group, limit: announced } as const;
     return {
       kind: "read",
       byteCount: key.length,

@@ -19,14 +19,14 @@ import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
 import { JSON_FEATURE } from "../../keys/json/documents.ts";
+import { JSON_UPDATES_FEATURE } from "../../keys/json/updates.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
 import { EXPIRING_COUNTERS_FEATURE } from "../../keys/strings/counters.ts";
 import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
+import { FIELD_EXPIRY_FEATURE } from "../../record/collections/field-expiry-format.ts";
 import { FRAME_FEATURES } from "../../wire/peer-frame-format.ts";
 import { CALL_FEATURES } from "./operation.ts";
-import { FIELD_EXPIRY_FEATURE } from "../../record/collections/field-expiry-format.ts";
-import { JSON_UPDATES_FEATURE } from "../../keys/json/updates.ts";
 
 /** Persisted and sent to peers; a number is never reused. */
 export const Feature = {
@@ -115,6 +115,8 @@ export const Feature = {
   comparisons: COMPARISONS_FEATURE,
   /** A shard counts the matches of a query by groups, and samples the types of the fields of an index. */
   groups: 61,
+  /** The leader lets several waiters pop at once: the messages `joinTaking`, `count`, `counted` and `take`. */
+  wakingTogether: 105,
   /** The first number of replicas does not replace one that an operator has set meanwhile. */
   firstReplicas: 70,
   /** The targets of a move are told its position, and the switch of an empty bucket keeps the pins of the archive. */

@@ -7,6 +7,7 @@
  *   other reads, prove  the exclusive locks that its bucket has when it arrives
  *   write, lock, hold   conflicting locks, until their end is proposed; conflicting operations that were parked earlier
  *   write               before that, and for a bounded time, the locks of interactive transactions
+ *   write with a seat   the earlier seats of its row (seats.ts), in place of the operations that were parked earlier
  *
  * In a bucket with a unique index, all writes and exclusive locks conflict with each other, whatever their keys.
  * An operation also waits for parked ones of its connection, unless it takes a lock. A lock or hold never passes a
@@ -14,20 +15,21 @@
  *
  * There is no deadlock. A parked operation waits only for earlier ones and for holders. A transaction that may wait
  * takes its locks in the order of the shards. Only one transaction at a time may have several parts in a shard, and its
- * following parts wait for holders only. Main thread only.
+ * following parts wait for holders only. An empty seat is cancelled after a bounded time. Main thread only.
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { assert } from "../../core/assert.ts";
 import { equalBytes } from "../../core/bytes/bytes.ts";
 import { EMPTY_BUCKET } from "../../core/ids.ts";
 import { type ByteRange, CommandType } from "../../record/command-format.ts";
+import { errorResult, NIL, type Result } from "../../record/result.ts";
 import { commitKey, isCommitKey, WaitPolicy } from "../../record/system/commit-format.ts";
 import { provedBucket } from "../../record/system/prove-format.ts";
-import { errorResult, NIL, type Result } from "../../record/result.ts";
-import type { Write } from "../api/write.ts";
 import { ABANDONED, bucketOf, type Work } from "../api/operation.ts";
-import { type Claim, claimOf, ClaimTable, readClaim } from "./claims.ts";
-import { type HeldLock, CommitLocks } from "./commit-locks.ts";
+import type { Write } from "../api/write.ts";
+import { type Claim, ClaimTable, claimOf, readClaim } from "./claims.ts";
+import { CommitLocks, type HeldLock } from "./commit-locks.ts";
+import { type Seat, Seats } from "./seats.ts";
 
 /** The longest wait is this share of `requestTimeoutMs`, so that a forwarding node still gets the answer. */
 const WAIT_SHARE = 0.8;
@@ -59,6 +61,7 @@ export interface Parked {
   /** A delayed write claims nothing yet, so that the commit for which it waits can pass. */
   claim: Claim;
   isDelayed: (() => boolean) | null;
+  readonly seat: Seat<Parked> | null;
   /** The locks that a read without a key waits for. */
   readonly awaited: readonly HeldLock[];
   /** Rises with the order of arrival. */
@@ -68,16 +71,26 @@ export interface Parked {
   isWithdrawn: boolean;
 }
 
+interface GatedGroup {
+  readonly term: number;
+  readonly openIndex: number;
+  wakeLane(): void;
+}
+
+/** Whether the admission has another reason to delay an operation. */
+type MustWait = (work: Work, isSeated: boolean) => boolean;
+
 export class LockGate {
   /** The last tick at which this node knew a working leader of the shard; null if it has not. */
   ledMs: number | null = null;
   /** While this is false, no operation needs to be checked. */
   any = false;
   readonly #table = new CommitLocks();
-  readonly #group: { readonly term: number; wakeLane(): void };
+  readonly #group: GatedGroup;
   readonly #unique: ReadonlySet<number>;
   readonly #parked = new ClaimTable<Parked>();
   readonly #bySource = new Map<number, Parked[]>();
+  readonly #seats = new Seats<Parked>();
   #delay: Delay | null = null;
   #lastNumber = 0;
   #mayProceed = false;
@@ -85,7 +98,7 @@ export class LockGate {
   #term = 0;
 
   /** `wakeLane` asks for a turn in which `pump` is called. `unique` are the buckets with a unique index. */
-  constructor(group: { readonly term: number; wakeLane(): void }, unique: ReadonlySet<number> = new Set()) {
+  constructor(group: GatedGroup, unique: ReadonlySet<number> = new Set()) {
     this.#group = group;
     this.#unique = unique;
   }
@@ -115,8 +128,19 @@ export class LockGate {
     this.changed();
   }
 
+  /** The next writes of a key by these connections are admitted in this order. The caller cancels each seat later. */
+  reserveSeats(sources: readonly number[], hash: number): Seat<Parked>[] {
+    const row = this.#seats.reserveRow(sources, hash);
+    this.#updateAny();
+    return row;
+  }
+
+  cancelSeat(seat: Seat<Parked>): void {
+    if (this.#seats.cancel(seat)) this.changed();
+  }
+
   changed(): void {
-    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
+    this.#updateAny();
     this.#mayProceed = true;
     if (this.waitingCount > 0) this.#group.wakeLane();
   }
@@ -139,6 +163,7 @@ export class LockGate {
   blocks(work: Work, source: number): boolean {
     const claim = claimOf(work) ?? NO_CLAIM;
     if (claim.lock === null ? this.#bySource.has(source) : this.#followsDelayed(source, this.#lastNumber)) return true;
+    if (this.#seats.find(source, claim) !== null) return true;
     if (claim === NO_CLAIM) return this.#awaitedBy(work).length > 0;
     return this.#conflicts(work, claim, source, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
   }
@@ -172,17 +197,24 @@ export class LockGate {
     if (this.#passesQueue(work) && this.#followsOwn(claim, source, Number.POSITIVE_INFINITY))
       return blocked.answer(NIL);
     const awaited = claim === NO_CLAIM ? this.#awaitedBy(work) : [];
-    const isDelayed = this.#delayOf(work, claim);
+    const seat = this.#seats.find(source, claim);
+    const isLocked = this.#delayOf(work, claim);
+    const isDelayed = seat === null ? isLocked : (): boolean => seat.previous !== null || isLocked?.() === true;
     const parked = {
       blocked,
       claim: isDelayed === null ? claim : NO_CLAIM,
       isDelayed,
+      seat,
       awaited,
       number: ++this.#lastNumber,
       sinceMs: null,
       isWithdrawn: false,
     };
     this.#parked.add(parked);
+    if (seat !== null) {
+      this.#seats.occupy(seat, parked);
+      this.#mayProceed = true;
+    }
     if (source !== 0 && claim.lock === null) {
       const earlier = this.#bySource.get(source);
       if (earlier === undefined) this.#bySource.set(source, [parked]);
@@ -204,8 +236,8 @@ export class LockGate {
     }
   }
 
-  /** Resumes the operations that need not wait any more. `mustWait`: other reasons of the admission. */
-  pump(mustWait: (work: Work) => boolean): void {
+  /** Resumes the operations that need not wait any more. */
+  pump(mustWait: MustWait): void {
     if (!this.#mayProceed) return;
     this.#mayProceed = false;
     for (const parked of this.#parked.owners) if (parked.isDelayed?.() === false) this.#endDelay(parked);
@@ -213,9 +245,24 @@ export class LockGate {
       const { blocked } = parked;
       if (blocked.isAbandoned()) this.#unpark(parked).answer(ABANDONED);
       else if (parked.isWithdrawn) this.#unpark(parked).answer(STILL_LOCKED);
-      else if (!this.#isFree(parked)) continue;
-      else if (mustWait(blocked.work)) this.#mayProceed = true;
-      else this.#unpark(parked).resume();
+      else this.#resumeFrom(parked, mustWait);
+    }
+  }
+
+  /** Resumes an operation if it is free, and then the writes in the seats behind it, whenever those have arrived. */
+  #resumeFrom(first: Parked, mustWait: MustWait): void {
+    for (let parked = first; this.#isFree(parked); ) {
+      const { blocked, seat } = parked;
+      if (mustWait(blocked.work, seat !== null)) {
+        this.#mayProceed = true;
+        return;
+      }
+      const next: Parked | null = seat?.next?.occupant ?? null;
+      this.#unpark(parked).resume();
+      if (seat !== null) seat.loggedIndex = this.#group.openIndex;
+      if (next === null || next.blocked.isAbandoned()) return;
+      if (next.isDelayed?.() === false) this.#endDelay(next);
+      parked = next;
     }
   }
 
@@ -230,6 +277,11 @@ export class LockGate {
       this.#unpark(parked).answer(STILL_LOCKED);
       this.changed();
     }
+  }
+
+  #updateAny(): void {
+    this.any =
+      this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null || this.#seats.isAnyEmpty;
   }
 
   #writerOfUnique(claim: Claim, counts: (lock: HeldLock) => boolean): HeldLock | undefined {
@@ -265,6 +317,8 @@ export class LockGate {
     if (claim.lock === null && (this.#bySource.get(blocked.source)?.[0] ?? parked) !== parked) return false;
     if (claim.lock !== null && this.#followsDelayed(blocked.source, number)) return false;
     if (awaited.some((lock) => this.#table.held.owners.has(lock))) return false;
+    // An operation that was parked earlier may be waiting for a later seat of this row.
+    if (parked.seat !== null) return this.holderAgainst(blocked.work, claim) === undefined;
     return !this.#conflicts(blocked.work, claim, blocked.source, number);
   }
 
@@ -300,7 +354,11 @@ export class LockGate {
     assert(place !== -1, "a parked operation is listed under its connection");
     ofSource?.splice(place, 1);
     if (ofSource?.length === 0) this.#bySource.delete(blocked.source);
-    this.any = this.#table.held.owners.size > 0 || this.waitingCount > 0 || this.#delay !== null;
+    this.#updateAny();
+    if (parked.seat !== null) {
+      this.#seats.vacate(parked.seat);
+      this.changed();
+    }
     return blocked;
   }
 }

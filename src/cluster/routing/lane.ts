@@ -3,22 +3,22 @@
  * to one, reads that this follower answers, heavy writes, and operations that wait for locks. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import type { Result } from "../../record/result.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { MemoryPool } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Result } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
-import type { Admission } from "../group/admission.ts";
-import { FollowerReads } from "./follower-reads.ts";
-import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.ts";
-import { type FastOrigin, Request } from "./epoch-request.ts";
+import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
 import { waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
+import type { Admission } from "../group/admission.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import { PROOF_OF } from "../reads/pending-reads.ts";
 import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
 import { HeavyWrites, type Obstacle } from "../writes/heavy-writes.ts";
-import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
-import { PROOF_OF } from "../reads/pending-reads.ts";
-import type { ShardGroup } from "../group/shard-group.ts";
+import { type FastOrigin, Request } from "./epoch-request.ts";
+import { FollowerReads } from "./follower-reads.ts";
+import { Forwarder, type ForwardTransport, type KnownLeader } from "./forwarder.ts";
 
 /** Operations that may wait in a lane before clients are paused. */
 const WAITING_MAX = 100_000;
@@ -212,7 +212,9 @@ export class Lane {
 
   #pumpParked(): void {
     const { accepting, locks } = this.group;
-    if (accepting) return locks.pump((work) => this.#mustWait({ work }));
+    // The pops of a burst are admitted together, so their replies must be weighed together.
+    if (accepting)
+      return locks.pump((work, isSeated) => this.#mustWait({ work }) || (isSeated && this.#isTooHeavy({ work })));
     locks.redirectAll();
     this.forwarder.putBack(this.#redirected.splice(0));
   }
@@ -236,7 +238,7 @@ export class Lane {
     return this.#admission?.mustWait(work) ?? true;
   }
 
-  #isTooHeavy({ work }: Operation): boolean {
+  #isTooHeavy({ work }: Pick<Operation, "work">): boolean {
     return this.group.admission?.isTooHeavy(work) === true;
   }
 

@@ -5,6 +5,8 @@
  *   look at all keys ─▶ run the command ─▶ join the queues ─▶ woken for one key ─▶ look ─▶ run it on that key
  *                                                                  ▲─────────────── nothing ──────────┘
  *
+ * In a burst, one waiter's look counts the elements for all, and the leader tells the others to run without a look.
+ *
  * At most one command is under way. It is run again only after an empty reply, or an error which says that it was not
  * executed. So nothing is taken twice, and an unknown outcome ends the call.
  *
@@ -15,13 +17,14 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Args } from "../../keys/collections/command.ts";
-import { errorAmong, errorResult, isError, type Result } from "../../record/result.ts";
+import { errorResult, isError, type Result } from "../../record/result.ts";
 import { VersionKind } from "../../record/version.ts";
 import type { BucketRef, Ordering } from "../api/request.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BlockingForm } from "./blocking-forms.ts";
-import { fieldOf, isEmpty, itemsOf, WaiterCalls, runWithout } from "./waiter-calls.ts";
 import type { Registration, RegistrationHolder, Registrations } from "./registrations.ts";
+import type { WakeUp } from "./wait-frame-format.ts";
+import { isEmpty, itemsOf, runWithout, WaiterCalls } from "./waiter-calls.ts";
 import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitRequest } from "./waits.ts";
 
 const COMMAND_KEYS_MAX = 1024;
@@ -32,14 +35,15 @@ const RETRY_MS = 25;
 const TURN_MS = 100;
 /** These errors are temporary: they end after an election or a pause. */
 const PASSING: ReadonlySet<ErrorCode> = new Set(["UNAVAILABLE", "OVERLOADED", "FENCED"]);
+const SIZE_COMMANDS: ReadonlyMap<VersionKind, string> = new Map([
+  [VersionKind.list, "llen"],
+  [VersionKind.set, "scard"],
+  [VersionKind.zset, "zcard"],
+]);
 
 const MANY_KEYS = errorResult("TOO_LARGE", `a command waits for at most ${COMMAND_KEYS_MAX} keys`);
 const MANY_WAITERS = errorResult("OVERLOADED", `the clients of this node wait for ${NODE_KEYS_MAX} keys already`);
 const STREAM_GONE = errorResult("INVALID_ARGUMENT", "UNBLOCKED the stream key no longer exists");
-const GROUP_GONE = errorResult(
-  "INVALID_ARGUMENT",
-  "NOGROUP the consumer group this client was blocked on no longer exists",
-);
 
 export interface CallHost {
   readonly coordinator: Coordinator;
@@ -51,9 +55,11 @@ export interface CallHost {
 
 export class BlockedCall implements RegistrationHolder, WaitingCall {
   readonly bucket: BucketRef;
+  readonly form: BlockingForm;
   sinceMs = 0;
   readonly #host: CallHost;
-  readonly #form: BlockingForm;
+  /** The connection on which the client of a notice pops. */
+  readonly #popper: Ordering | null;
   #events!: WaitEvents;
   /** `$` is replaced by the last id of its stream. */
   readonly #args: string[];
@@ -62,8 +68,8 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   /** Set when the call blocks. Its reads are linearizable, and its end drops a command that has no leader yet. */
   #ordering: Ordering | null = null;
   #registrations: Registration[] = [];
-  /** The registrations that have a wake-up, the oldest first. */
-  readonly #woken = new Set<Registration>();
+  /** The registrations that have a wake-up, the oldest first, with the ids that they had then. */
+  readonly #woken = new Map<Registration, { readonly wakeUp: WakeUp; readonly id: number }>();
   #timer: Timer | null = null;
   /** The expiry of a stream is no write, but it ends the wait of a consumer. */
   #expiryTimers: Map<Registration, Timer> | null = null;
@@ -73,18 +79,28 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   #stoppedWith: Result | null = null;
   #isOver = false;
 
-  constructor(host: CallHost, { ordering, bucket, args }: WaitRequest, form: BlockingForm) {
+  constructor(
+    host: CallHost,
+    { ordering, bucket, args }: WaitRequest,
+    form: BlockingForm,
+    popper: Ordering | null = null,
+  ) {
+    this.#popper = popper;
     this.bucket = bucket;
     this.#host = host;
-    this.#form = form;
+    this.form = form;
     this.#args = [...args];
     this.#keys = args.slice(form.first, form.first + form.count);
     this.#calls = new WaiterCalls(host.coordinator, ordering, bucket);
   }
 
+  get connection(): number {
+    return (this.#popper ?? this.#ordering!).id;
+  }
+
   start(events: WaitEvents): void {
     this.#events = events;
-    const { kind, timeoutMs, count, alone } = this.#form;
+    const { kind, timeoutMs, count, alone } = this.form;
     const checked = kind === VersionKind.stream || alone === null ? TIMED_OUT : runWithout(this.#args);
     if (isError(checked) || count > COMMAND_KEYS_MAX) return this.#end(isError(checked) ? checked : MANY_KEYS);
     if (timeoutMs > 0) this.#timer = this.#host.clock.after(timeoutMs, () => this.#expire());
@@ -103,10 +119,25 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     else this.#stoppedWith ??= TIMED_OUT;
   }
 
-  woken(registration: Registration): void {
+  woken(registration: Registration, wakeUp: WakeUp): void {
     if (this.#isOver) return this.#leave();
-    this.#woken.add(registration);
-    if (!this.#isBusy) run(this.#serve());
+    this.#woken.set(registration, { wakeUp, id: registration.id });
+    if (this.#isRunning) this.#giveUpSeats();
+    else if (!this.#isBusy) run(this.#serve());
+  }
+
+  /** Asks for another look, unless the leader has asked for something already. */
+  #lookAgain(registration: Registration): void {
+    if (!this.#woken.has(registration)) this.woken(registration, "wake");
+  }
+
+  /** The command under way may wait for other waiters, so these must not wait for this call on another key. */
+  #giveUpSeats(): void {
+    for (const [registration, { wakeUp, id }] of this.#woken) {
+      if (wakeUp !== "take") continue;
+      this.#woken.delete(registration);
+      this.#host.registrations.rest(registration, id);
+    }
   }
 
   *#begin(): Waiting {
@@ -122,10 +153,12 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   }
 
   *#firstAttempt(): Waiting<Result> {
-    const { kind, group } = this.#form;
+    const { kind, group } = this.form;
     if (kind === VersionKind.stream && group === null)
       return (yield* this.#replaceDollars()) ?? (yield* this.#run(this.#args));
-    const found = yield* group === null ? this.#calls.describe(this.#keys) : this.#lookAtGroups(this.#keys);
+    const found = yield* group === null
+      ? this.#calls.describe(this.#keys)
+      : this.#calls.countNewEntries(this.#keys, group, false);
     // The command itself reports a wrong type or a missing group.
     if (found.every(({ kind }) => kind === "nil")) return TIMED_OUT;
     return found.find(isPassing) ?? (yield* this.#run(this.#args));
@@ -133,7 +166,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
 
   /** Returns an error, or null. */
   *#replaceDollars(): Waiting<Result | null> {
-    const { first, count } = this.#form;
+    const { first, count } = this.form;
     const positions = this.#keys.map((_, place) => first + place).filter((at) => this.#args[at + count] === "$");
     const results = yield* this.#calls.runAll(
       positions.map((at) => ["xrevrange", this.#args[at]!, "+", "-", "count", "1"]),
@@ -146,21 +179,11 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     return null;
   }
 
-  /** For each key: nil if its group has no new entry, a reply if it has, or an error. */
-  *#lookAtGroups(keys: readonly string[]): Waiting<readonly Result[]> {
-    const infos = yield* this.#calls.runAll(keys.map((key) => ["xinfo|groups", "groups", key]));
-    const isOwn = (group: Parameters<typeof fieldOf>[0]): boolean => fieldOf(group, "name") === this.#form.group;
-    const groups = infos.map((info) => (info.kind === "reply" ? itemsOf(info.reply).find(isOwn) : undefined));
-    if (groups.includes(undefined)) return [errorAmong(infos) ?? GROUP_GONE];
-    const from = groups.map((group) => fieldOf(group!, "last-delivered-id") as string);
-    const ranges = yield* this.#calls.runAll(keys.map((key, i) => ["xread", "count", "1", "streams", key, from[i]!]));
-    return ranges.map((range) => (isEmpty(range) ? { kind: "nil" } : range));
-  }
-
   *#run(args: Args): Waiting<Result> {
     if (this.#isOver) return TIMED_OUT;
-    if (this.#form.alone === null) return FOUND;
+    if (this.form.alone === null) return FOUND;
     this.#isRunning = true;
+    this.#giveUpSeats();
     const result = yield* this.#calls.run(args);
     this.#isRunning = false;
     return result;
@@ -168,7 +191,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
 
   #block(): void {
     const host = this.#host;
-    const { kind, group } = this.#form;
+    const { kind, group } = this.form;
     const line = kind !== VersionKind.stream ? String(kind) : group === null ? null : ` ${group}`;
     this.sinceMs = host.clock.monotonicMs();
     this.#ordering = host.coordinator.clients.newOrdering();
@@ -183,52 +206,72 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
 
   *#serve(): Waiting {
     this.#isBusy = true;
-    for (const registration of this.#woken) {
-      const { id } = registration;
+    for (const [registration, { wakeUp, id }] of this.#woken) {
       this.#woken.delete(registration);
-      const result = yield* this.#attemptOn(registration);
-      if (result === FOUND) return this.#endNotice(registration, id);
+      const found = wakeUp === "take" ? 1 : yield* this.#lookAt(registration, wakeUp === "count");
+      if (this.#isOver) return;
+      if (wakeUp === "count" && typeof found === "number" && found > this.form.takeCount) {
+        this.#host.registrations.counted(registration, id, found);
+        continue;
+      }
+      const result = typeof found === "number" ? yield* this.#runOn(registration) : found;
+      if (result === FOUND) return this.#endNotice(registration, id, wakeUp);
       if (!isEmpty(result) && !isPassing(result)) return this.#end(result, registration);
       if (this.#stoppedWith !== null) return this.#end(this.#stoppedWith);
       if (isEmpty(result)) this.#host.registrations.rest(registration, id);
       else {
         yield (resume) => this.#host.clock.after(RETRY_MS, resume);
         if (this.#isOver) return;
-        this.#woken.add(registration);
+        this.#lookAgain(registration);
       }
     }
     this.#isBusy = false;
   }
 
-  /** As in Redis, a key of another type is no error now, except for a consumer. */
-  *#attemptOn(registration: Registration): Waiting<Result> {
-    const { kind, group, first, alone } = this.#form;
-    const [found] = (yield* this.#calls.describe([registration.key])) as [Result];
+  /**
+   * Returns the number of elements, which is just 1 unless it `counts`, or the result of an attempt that finds none. As
+   * in Redis, a key of another type is no error now, except for a consumer.
+   */
+  *#lookAt(registration: Registration, counts: boolean): Waiting<number | Result> {
+    const { kind, group } = this.form;
+    const { key } = registration;
+    if (counts && group === null) {
+      const size = yield* this.#calls.run([SIZE_COMMANDS.get(kind)!, key]);
+      if (size.kind === "reply") return Number(size.reply) || TIMED_OUT;
+      return isError(size) && size.code === "WRONGTYPE" ? TIMED_OUT : size;
+    }
+    const [found] = (yield* this.#calls.describe([key])) as [Result];
     if (found.kind === "error") return found;
     if (found.kind !== "stamped" || found.type !== kind) return group === null ? TIMED_OUT : STREAM_GONE;
-    if (group !== null) {
-      this.#lookAgainAt(registration, found.expiryMs);
-      const [entry] = (yield* this.#lookAtGroups([registration.key])) as [Result];
-      if (entry.kind === "nil") return TIMED_OUT;
-      if (entry.kind === "error") return entry.code === "WRONGTYPE" || entry.code === "NO_KEY" ? STREAM_GONE : entry;
-    }
-    return yield* this.#run(alone?.(this.#args, first + this.#keys.indexOf(registration.key)) ?? []);
+    if (group === null) return 1;
+    this.#lookAgainAt(registration, found.expiryMs);
+    const [count] = (yield* this.#calls.countNewEntries([key], group, counts)) as [Result];
+    if (count.kind === "error") return count.code === "WRONGTYPE" || count.code === "NO_KEY" ? STREAM_GONE : count;
+    return count.kind === "reply" ? Number(count.reply) : TIMED_OUT;
+  }
+
+  #runOn({ key }: Registration): Waiting<Result> {
+    const { first, alone } = this.form;
+    return this.#run(alone?.(this.#args, first + this.#keys.indexOf(key)) ?? []);
   }
 
   #lookAgainAt(registration: Registration, expiryMs: number): void {
     const { clock, coordinator } = this.#host;
     this.#expiryTimers?.get(registration)?.cancel();
     if (expiryMs === 0 || this.#isOver) return;
-    const timer = clock.after(Math.max(expiryMs + 1 - coordinator.wallMs(), RETRY_MS), () => this.woken(registration));
+    const timer = clock.after(Math.max(expiryMs + 1 - coordinator.wallMs(), RETRY_MS), () =>
+      this.#lookAgain(registration),
+    );
     this.#expiryTimers ??= new Map();
     this.#expiryTimers.set(registration, timer);
   }
 
-  #endNotice(registration: Registration, id: number): void {
+  #endNotice(registration: Registration, id: number, wakeUp: WakeUp): void {
     this.#isOver = true;
     this.#timer?.cancel();
     this.#timer = this.#host.clock.after(TURN_MS, () => this.#leave());
-    this.#host.registrations.rest(registration, id);
+    // A rest would cancel the seat of the client's pop.
+    if (wakeUp !== "take") this.#host.registrations.rest(registration, id);
     this.#events.ended(FOUND);
   }
 

@@ -16,6 +16,10 @@ export interface BlockingForm {
   readonly count: number;
   /** The consumer group of XREADGROUP. */
   readonly group: string | null;
+  /** The most elements that it takes. With 0 it is never woken together with others. */
+  readonly takeCount: number;
+  /** The key to which it moves its element. */
+  readonly destination: string | null;
   /** The command for the key at this position alone, which a woken waiter runs. A notice has none. */
   readonly alone: ((args: Args, at: number) => Args) | null;
 }
@@ -34,10 +38,15 @@ const countedPop =
   (kind: CollectionKind): Parser =>
   (args) => {
     const count = integerIn(args[2]) ?? 0;
-    return popForm(kind, args[1]!, 3, count, (all, at) => [all[0]!, all[1]!, "1", all[at]!, ...all.slice(3 + count)]);
+    const alone = (all: Args, at: number): Args => [all[0]!, all[1]!, "1", all[at]!, ...all.slice(3 + count)];
+    const form = popForm(kind, args[1]!, 3, count, alone);
+    return form && { ...form, takeCount: Number(args[5 + count] ?? 1) };
   };
 
-const move: Parser = (args) => popForm(VersionKind.list, args.at(-1)!, 1, 1, (all) => all);
+const move: Parser = (args) => {
+  const form = popForm(VersionKind.list, args.at(-1)!, 1, 1, (all) => all);
+  return form && { ...form, destination: args[2]! };
+};
 
 export const BLOCKING_FORMS: ReadonlyMap<string, Parser> = new Map([
   ["blpop", pop(VersionKind.list)],
@@ -54,7 +63,9 @@ export const BLOCKING_FORMS: ReadonlyMap<string, Parser> = new Map([
 
 function popForm(kind: CollectionKind, seconds: string, first: number, count: number, alone: BlockingForm["alone"]) {
   const timeoutMs = Math.ceil(Number(seconds) * 1000);
-  return timeoutMs >= 0 && count > 0 ? { kind, timeoutMs, first, count, group: null, alone } : null;
+  return timeoutMs >= 0 && count > 0
+    ? { kind, timeoutMs, first, count, group: null, takeCount: 1, destination: null, alone }
+    : null;
 }
 
 function streamForm(args: Args): BlockingForm | null {
@@ -66,5 +77,6 @@ function streamForm(args: Args): BlockingForm | null {
   const limit = Number.isFinite(read.count) ? [] : ["count", WOKEN_ENTRIES_MAX];
   const options = [...args.slice(0, first - 1), ...limit, "streams"];
   const alone = (all: Args, key: number): Args => [...options, all[key]!, all[key + count]!];
-  return { kind: VersionKind.stream, timeoutMs, first, count, group, alone };
+  const takeCount = group === null ? 0 : Number(limit[1] ?? read.count);
+  return { kind: VersionKind.stream, timeoutMs, first, count, group, takeCount, destination: null, alone };
 }

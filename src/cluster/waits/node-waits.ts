@@ -12,13 +12,13 @@ import { FrameType } from "../../wire/peer-frame-format.ts";
 import { Feature } from "../api/features.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { NodeParts } from "../node-parts.ts";
+import type { Frames, Subsystem, Tick } from "../subsystem.ts";
 import { BlockedCall, type CallHost } from "./blocked-call.ts";
 import { BLOCKING_FORMS } from "./blocking-forms.ts";
-import { WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
-import { WaitQueues } from "./wait-queues.ts";
 import { Registrations } from "./registrations.ts";
-import type { NoticeRequest, Waits, WaitRequest } from "./waits.ts";
-import type { Frames, Subsystem, Tick } from "../subsystem.ts";
+import { isFromLeader, WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
+import { WaitQueues } from "./wait-queues.ts";
+import type { NoticeRequest, WaitRequest, Waits } from "./waits.ts";
 
 /** A session is renewed once in an election timeout, and ends after this many without a sign of life. */
 const SILENT_ELECTIONS_MAX = 3;
@@ -42,6 +42,7 @@ export class NodeWaits implements Waits, Subsystem {
       clock,
       random: node.random,
       tokens: node.tokens,
+      features: node.features,
       leaderOf: (shard) => {
         const { leader } = node.lanes[shard]!;
         return this.#isReachable(leader) ? leader : NO_NODE;
@@ -61,10 +62,19 @@ export class NodeWaits implements Waits, Subsystem {
     return form === null ? null : new BlockedCall(this.#host, request, form);
   }
 
-  prepareNotice({ ordering, bucket, key, kind, group, timeoutMs }: NoticeRequest): BlockedCall | null {
+  prepareNotice({
+    ordering,
+    bucket,
+    key,
+    kind,
+    group,
+    timeoutMs,
+    takeCount,
+    popper,
+  }: NoticeRequest): BlockedCall | null {
     const request = { ordering, bucket, args: [key] };
-    const form = { kind, timeoutMs, first: 0, count: 1, group, alone: null };
-    return this.#mayWait(request) ? new BlockedCall(this.#host, request, form) : null;
+    const form = { kind, timeoutMs, first: 0, count: 1, group, takeCount, destination: null, alone: null };
+    return this.#mayWait(request) ? new BlockedCall(this.#host, request, form, popper) : null;
   }
 
   #mayWait({ bucket }: WaitRequest): boolean {
@@ -83,9 +93,7 @@ export class NodeWaits implements Waits, Subsystem {
   }
 
   #take(from: NodeId, shard: number, frame: WaitFrame): void {
-    const { kind } = frame;
-    if (kind === "wake" || kind === "renewed" || kind === "closed")
-      this.#host.registrations.received(from, shard, frame);
+    if (isFromLeader(frame)) this.#host.registrations.received(from, shard, frame);
     else this.#queuesOf(shard)?.received(from, frame);
   }
 

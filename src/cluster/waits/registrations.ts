@@ -3,19 +3,26 @@
  * ends when a frame is missing, the leader changes or nothing arrives for long. Then all registrations of the shard
  * join again, with the time that they have waited, which keeps their order. Main thread only.
  */
+import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import type { TokenTable } from "../../core/token-table.ts";
 import type { Clock } from "../../env/clock.ts";
+import { Feature, type Features } from "../api/features.ts";
 import type { BucketRef } from "../api/request.ts";
-import type { WaitFrame, WaitMessage } from "./wait-frame-format.ts";
+import type { BlockingForm } from "./blocking-forms.ts";
+import type { LeaderFrame, WaitFrame, WaitMessage, WakeUp } from "./wait-frame-format.ts";
+
+/** Numbers of elements are sent as u32. */
+const COUNT_MAX = 2 ** 32 - 1;
 
 export interface RegistrationHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly tokens: TokenTable;
+  readonly features: Features;
   /** NO_NODE unless the leader is known and connected. */
   leaderOf(shard: number): NodeId;
   send(to: NodeId, shard: number, frame: WaitFrame): void;
@@ -25,8 +32,11 @@ export interface RegistrationHolder {
   readonly bucket: BucketRef;
   /** On the monotonic clock. */
   readonly sinceMs: number;
-  /** The holder must look at the key, and then rest or leave. It may be woken again before that. */
-  woken(registration: Registration): void;
+  readonly form: BlockingForm;
+  /** The id of the connection that sends its pop. */
+  readonly connection: number;
+  /** The holder must answer as wait-frame-format.ts says. It may be woken again before that. */
+  woken(registration: Registration, wakeUp: WakeUp): void;
 }
 
 export interface Registration {
@@ -61,8 +71,7 @@ export class Registrations {
   join(registration: Registration): void {
     const { bucket } = registration.holder;
     this.#followBucket(bucket);
-    const key = bytesOfString(registration.key);
-    registration.shard = this.#host.tokens.shardOf(bucket, key, 0, key.length);
+    registration.shard = this.#shardOf(bucket, registration.key);
     const ofBucket = this.#buckets.get(bucket) ?? { id: bucket.id, registrations: new Set() };
     this.#buckets.set(bucket, ofBucket);
     ofBucket.registrations.add(registration);
@@ -86,7 +95,12 @@ export class Registrations {
     if (registration.id === id) this.#tell(registration.shard, { kind: "rest", registration: id });
   }
 
-  received(from: NodeId, shard: number, frame: WaitFrame): void {
+  counted(registration: Registration, id: number, count: number): void {
+    const elementCount = Math.min(count, COUNT_MAX);
+    if (registration.id === id) this.#tell(registration.shard, { kind: "counted", registration: id, elementCount });
+  }
+
+  received(from: NodeId, shard: number, frame: LeaderFrame): void {
     const state = this.#shards.get(shard);
     if (state?.session?.id !== frame.session || state.session.leader !== from) return;
     if (frame.kind === "closed" || frame.ordinal !== state.session.receivedCount++) {
@@ -94,8 +108,9 @@ export class Registrations {
       return;
     }
     state.silentTicks = 0;
-    const registration = frame.kind === "wake" ? state.registrations.get(frame.registration) : undefined;
-    registration?.holder.woken(registration);
+    if (frame.kind === "renewed") return;
+    const registration = state.registrations.get(frame.registration);
+    registration?.holder.woken(registration, frame.kind);
   }
 
   /** Counts ticks and not time, so a process that was stopped itself does not blame the leaders. */
@@ -138,7 +153,22 @@ export class Registrations {
     );
     const hash = murmur3(queue, 0, key.length, bucket) >>> 0;
     const waitedMs = Math.floor(this.#host.clock.monotonicMs() - holder.sinceMs);
-    this.#tell(shard, { kind: "join", registration: registration.id, bucket, hash, queue, waitedMs });
+    const place = { registration: registration.id, bucket, hash, queue, waitedMs };
+    if (!this.#popsWithOthers(registration)) return this.#tell(shard, { kind: "join", ...place });
+    const { form, connection } = holder;
+    const takeCount = Math.min(form.takeCount, COUNT_MAX);
+    this.#tell(shard, { kind: "joinTaking", ...place, takeCount, connection, isNotice: form.alone === null });
+  }
+
+  /** The leader can order only single writes. A move to another shard or under a quota is a two-phase commit. */
+  #popsWithOthers({ holder: { bucket, form }, shard }: Registration): boolean {
+    if (form.takeCount === 0 || !this.#host.features.isAgreed(Feature.wakingTogether)) return false;
+    if (form.destination === null) return true;
+    return !hasSizeQuota(bucket.settings) && this.#shardOf(bucket, form.destination) === shard;
+  }
+
+  #shardOf(bucket: BucketRef, key: string): number {
+    return this.#host.tokens.shardOf(bucket, bytesOfString(key), 0, key.length);
   }
 
   #tell(shard: number, message: WaitMessage): void {

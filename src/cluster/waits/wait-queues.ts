@@ -5,6 +5,11 @@
  *   a write of the key, a new first waiter ──▶ wake ──▶ rest    the queue is idle, unless it was written meanwhile
  *                                                  └──▶ leave   the next waiter is woken
  *
+ * If others wait behind it, the first waiter also counts the elements. If there are more than it takes, the leader
+ * deals them out: the oldest waiters pop at once and share a commit. Seats at the lock gate keep these pops in order.
+ *
+ *   count ──▶ counted ──▶ take, take, … ──▶ all have left or rest    the first waiter is woken
+ *
  * Invariant: in an idle queue, the first waiter has found nothing in a read that began after the last write of the key.
  * The result of a write that wakes waiters is held until all queues of its key are idle, or for HOLD_MS_MAX. Main
  * thread only.
@@ -14,10 +19,15 @@ import { assert, unreachable } from "../../core/assert.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock } from "../../env/clock.ts";
+import { sourceAt } from "../api/operation.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
-import type { WaitFrame, WaitMessage } from "./wait-frame-format.ts";
+import type { Parked } from "../locks/lock-gate.ts";
+import type { Seat } from "../locks/seats.ts";
+import type { LeaderFrame, WaitFrame, WaitMessage, WakeUp } from "./wait-frame-format.ts";
 
 const HOLD_MS_MAX = 50;
+/** The most waiters of a queue that pop at once. */
+const TAKERS_MAX = 1024;
 
 export interface QueueHost {
   readonly clock: Clock;
@@ -39,6 +49,10 @@ interface Place {
   readonly registration: number;
   readonly queue: Queue;
   readonly sinceMs: number;
+  /** Null if the waiter is only woken alone. */
+  readonly pop: Pick<Extract<WaitFrame, { kind: "joinTaking" }>, "takeCount" | "connection" | "isNotice"> | null;
+  /** Set from `take` until its answer. */
+  seat: Seat<Parked> | null;
 }
 
 interface Queue {
@@ -47,8 +61,11 @@ interface Queue {
   readonly bucket: number;
   /** The oldest first. */
   readonly places: Place[];
-  woken: Place | null;
-  /** The woken waiter may have looked too early. */
+  /** The waiters that owe an answer. No other is woken before all have answered. */
+  readonly woken: Set<Place>;
+  /** The notices among them that were told to take, the oldest first, until their pops are applied. */
+  readonly notified: Set<Place>;
+  /** The woken waiters may have looked too early. */
   isStale: boolean;
 }
 
@@ -75,7 +92,7 @@ export class WaitQueues {
     group.onWritten = (writes) => this.#written(writes);
   }
 
-  received(node: NodeId, frame: Exclude<WaitFrame, { kind: "wake" | "renewed" | "closed" }>): void {
+  received(node: NodeId, frame: Exclude<WaitFrame, LeaderFrame>): void {
     if (frame.ordinal === 0 && this.#group.isLeading) this.#open(node, frame.session);
     const session = this.#sessions.get(node);
     if (session?.id !== frame.session)
@@ -84,11 +101,14 @@ export class WaitQueues {
     session.silentTicks = 0;
     switch (frame.kind) {
       case "join":
+      case "joinTaking":
         return this.#join(session, frame);
       case "leave":
         return this.#leave(session.places.get(frame.registration));
       case "rest":
         return this.#rest(session.places.get(frame.registration));
+      case "counted":
+        return this.#deal(session.places.get(frame.registration), frame.elementCount);
       case "renew":
         return this.#tell(session, { kind: "renewed" });
       default:
@@ -135,15 +155,25 @@ export class WaitQueues {
     this.#tell(session, { kind: "closed" });
   }
 
-  #join(
-    session: Session,
-    { registration, bucket, hash, queue: bytes, waitedMs }: Extract<WaitFrame, { kind: "join" }>,
-  ): void {
+  #join(session: Session, frame: Extract<WaitFrame, { kind: "join" | "joinTaking" }>): void {
+    const { registration, bucket, hash, queue: bytes, waitedMs } = frame;
     this.#leave(session.places.get(registration));
     const key = this.#keys.get(hash) ?? { hash, queues: new Map(), wokenCount: 0, onIdle: [] };
     const name = `${bucket} ${byteString(bytes)}`;
-    const queue: Queue = key.queues.get(name) ?? { key, name, bucket, places: [], woken: null, isStale: false };
-    const place = { session, registration, queue, sinceMs: this.#host.clock.monotonicMs() - waitedMs };
+    const queue: Queue = key.queues.get(name) ?? {
+      key,
+      name,
+      bucket,
+      places: [],
+      woken: new Set(),
+      notified: new Set(),
+      isStale: false,
+    };
+    const pop =
+      frame.kind === "join"
+        ? null
+        : { takeCount: frame.takeCount, connection: frame.connection, isNotice: frame.isNotice };
+    const place = { session, registration, queue, sinceMs: this.#host.clock.monotonicMs() - waitedMs, pop, seat: null };
     const position = queue.places.findLastIndex(({ sinceMs }) => sinceMs <= place.sinceMs) + 1;
     this.#keys.set(hash, key);
     key.queues.set(name, queue);
@@ -161,17 +191,19 @@ export class WaitQueues {
     places.splice(position, 1);
     if (places.length === 0) key.queues.delete(queue.name);
     if (key.queues.size === 0) this.#keys.delete(key.hash);
-    if (queue.woken === place) {
+    if (queue.woken.has(place)) {
       queue.isStale = true;
       this.#rest(place);
     } else if (position === 0) this.#wake(queue);
   }
 
   #rest(place: Place | undefined): void {
-    if (place === undefined || place.queue.woken !== place) return;
+    if (place === undefined || !place.queue.woken.delete(place)) return;
     const { queue } = place;
     const { key } = queue;
-    queue.woken = null;
+    if (place.seat !== null) this.#group.locks.cancelSeat(place.seat);
+    place.seat = null;
+    queue.notified.delete(place);
     if (queue.isStale) this.#wake(queue);
     key.wokenCount -= 1;
     assert(key.wokenCount >= 0, "a woken waiter rests once");
@@ -179,12 +211,45 @@ export class WaitQueues {
   }
 
   #wake(queue: Queue): void {
-    const [first] = queue.places;
-    queue.isStale = queue.woken !== null;
+    const [first, second] = queue.places;
+    queue.isStale = queue.woken.size > 0;
     if (queue.isStale || first === undefined || this.#reports !== "on") return;
-    queue.woken = first;
-    queue.key.wokenCount += 1;
-    this.#tell(first.session, { kind: "wake", registration: first.registration });
+    this.#ask(first, first.pop && second?.pop ? "count" : "wake");
+  }
+
+  /** A count that is too high causes only empty pops, and those of the youngest takers. */
+  #deal(counter: Place | undefined, elementCount: number): void {
+    if (counter === undefined || !counter.queue.woken.has(counter) || counter.seat !== null) return;
+    const { queue } = counter;
+    const takers = takersOf(queue, elementCount);
+    const sources = takers.map(({ session: { node }, pop }) =>
+      node === this.#group.self ? pop!.connection : sourceAt(node, pop!.connection),
+    );
+    const seats = this.#group.locks.reserveSeats(sources, queue.key.hash);
+    for (const [at, taker] of takers.entries()) {
+      taker.seat = seats[at]!;
+      if (taker.pop!.isNotice) queue.notified.add(taker);
+      this.#ask(taker, "take");
+    }
+    // A taker may rest without having looked.
+    queue.isStale = true;
+    if (!takers.includes(counter)) this.#rest(counter);
+  }
+
+  #ask(place: Place, kind: WakeUp): void {
+    const { queue, session, registration } = place;
+    if (!queue.woken.has(place)) queue.key.wokenCount += 1;
+    queue.woken.add(place);
+    this.#tell(session, { kind, registration });
+  }
+
+  /** A notice does not see the pop of its client. It leaves at its next wake-up. */
+  #dismissNotices({ notified }: Queue, appliedIndex: number): void {
+    for (const place of notified) {
+      if (place.seat!.loggedIndex > appliedIndex) return;
+      notified.delete(place);
+      this.#ask(place, "wake");
+    }
   }
 
   #wakeAll(isDue: (queue: Queue) => boolean): void {
@@ -204,7 +269,10 @@ export class WaitQueues {
         const effect = writes[at + 3]!;
         if (effect !== WriteEffect.commits) (key.wokenCount === 0 ? woken : joined).push(key);
         mayBeWaiter ||= key.wokenCount > 0 && effect === WriteEffect.changes;
-        for (const queue of key.queues.values()) this.#wake(queue);
+        for (const queue of key.queues.values()) {
+          this.#dismissNotices(queue, index);
+          this.#wake(queue);
+        }
       }
       // A woken waiter must not wait for a queue that may be waiting for it.
       const awaited = mayBeWaiter ? woken : [...woken, ...joined];
@@ -232,4 +300,16 @@ export class WaitQueues {
   #tell(session: Session, message: WaitMessage): void {
     this.#host.send(session.node, { ...message, session: session.id, ordinal: session.sentCount++ });
   }
+}
+
+/** The oldest waiters, as far as the elements last. */
+function takersOf({ places }: Queue, elementCount: number): Place[] {
+  const takers: Place[] = [];
+  let leftCount = elementCount;
+  for (const place of places) {
+    if (place.pop === null || leftCount <= 0 || takers.length === TAKERS_MAX) break;
+    takers.push(place);
+    leftCount -= place.pop.takeCount;
+  }
+  return takers;
 }

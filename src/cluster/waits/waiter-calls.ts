@@ -9,13 +9,20 @@ import { finishQuery } from "../../keys/query.ts";
 import { encodeArgs } from "../../record/collections/call-format.ts";
 import { type FormedReply, isFormed, type Reply } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
+import { errorAmong, errorResult, isError, NIL, type Result } from "../../record/result.ts";
 import { type BucketRef, type Ordering, resultOf, type Waiter } from "../api/request.ts";
 import { Write } from "../api/write.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 /** A command that finds no collection reads and writes nothing, so no limit matters. */
 const ANY_BYTES = 2 ** 30;
+/** The most entries of a stream that are read in order to count them. */
+const COUNTED_ENTRIES_MAX = 256;
+
+const GROUP_GONE = errorResult(
+  "INVALID_ARGUMENT",
+  "NOGROUP the consumer group this client was blocked on no longer exists",
+);
 
 export class WaiterCalls {
   readonly #coordinator: Coordinator;
@@ -38,6 +45,30 @@ export class WaiterCalls {
           .readStamped(this.#ordering, bucket, rangeOf(bytesOfString(key)), true, waiter, tag),
       );
     return runAll(keys.map(read));
+  }
+
+  /**
+   * For each stream: nil if the group has no new entry, an error, or a reply with an estimate of their number. Without
+   * `wantsAll`, that number is 1.
+   */
+  *countNewEntries(keys: readonly string[], name: string, wantsAll: boolean): Waiting<readonly Result[]> {
+    const infos = yield* this.runAll(keys.map((key) => ["xinfo|groups", "groups", key]));
+    const isOwn = (group: Reply): boolean => fieldOf(group, "name") === name;
+    const groups = infos.map((info) => (info.kind === "reply" ? itemsOf(info.reply).find(isOwn) : undefined));
+    if (groups.includes(undefined)) return [errorAmong(infos) ?? GROUP_GONE];
+    return yield* runAll(keys.map((key, i) => this.#countAfter(key, groups[i]!, wantsAll)));
+  }
+
+  /** The lag of a group is unknown or inexact after deletions, so only a range proves that there is an entry. */
+  *#countAfter(key: string, group: Reply, wantsAll: boolean): Waiting<Result> {
+    const lag = wantsAll ? Number(fieldOf(group, "lag")) : 1;
+    const limit = lag > 0 ? 1 : COUNTED_ENTRIES_MAX;
+    const lastId = fieldOf(group, "last-delivered-id") as string;
+    const range = yield* this.run(["xread", "count", `${limit}`, "streams", key, lastId]);
+    if (limit > 1 && isError(range)) return yield* this.#countAfter(key, group, false);
+    if (range.kind !== "reply") return range;
+    if (isEmpty(range)) return NIL;
+    return { kind: "reply", reply: Math.max(lag, itemsOf(itemsOf(range.reply)[1]!).length) };
   }
 
   /** Runs valid commands on collections side by side: reply or an error for each. */
@@ -90,7 +121,7 @@ export function itemsOf(reply: Reply): readonly Reply[] {
 }
 
 /** The value of a field in a map of XINFO. */
-export function fieldOf(map: Reply, name: string): Reply | undefined {
+function fieldOf(map: Reply, name: string): Reply | undefined {
   const items = itemsOf(map);
   return items.find((_, at) => at % 2 === 1 && items[at - 1] === name);
 }

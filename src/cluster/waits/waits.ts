@@ -28,6 +28,10 @@ export interface NoticeRequest extends Omit<WaitRequest, "args"> {
   /** The consumer group, if the key is a stream. */
   readonly group: string | null;
   readonly timeoutMs: number;
+  /** The most elements that the client's pop takes; 0 if that is unknown. */
+  readonly takeCount: number;
+  /** The connection on which the pop is expected. */
+  readonly popper: Ordering;
 }
 
 export interface WaitingCall {

@@ -24,19 +24,19 @@ import {
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
-import { TransactionRequests } from "./transaction-requests.ts";
+import { type ClientPortSettings, respLimits } from "../port/settings.ts";
+import { handleBucketRequest } from "./bucket-requests.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
+import type { Guard } from "./guard.ts";
 import { KeyRequests } from "./key-requests.ts";
+import { MODULE_REQUESTS, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
 import { PastRequests } from "./past-requests.ts";
 import { type PendingRequest, PendingRequests, type ReplySink, type SessionParts } from "./pending-requests.ts";
-import type { Guard } from "./guard.ts";
 import { DONE, failure } from "./replies.ts";
 import { TopologyWatch } from "./topology-watch.ts";
-import { type ClientPortSettings, respLimits } from "../port/settings.ts";
-import { MODULE_REQUESTS, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
-import { handleBucketRequest } from "./bucket-requests.ts";
+import { TransactionRequests } from "./transaction-requests.ts";
 
 const NOT_GREETED = failure("PROTOCOL", "the first request of a connection is a hello");
 /** Longest shown text of a client's name. */
@@ -214,7 +214,7 @@ export class BinarySession {
       case "watch":
         return this.watches.start(id, request, deadlineMs);
       case "awaitElement":
-        return this.waits.start(id, request, deadlineMs);
+        return this.waits.start(id, request, deadlineMs, this.keys.ordering);
       case "ping":
         return this.#sink.reply(id, { type: "pong" });
       case "topology":

@@ -2,6 +2,7 @@
  * The requests `awaitElement` of one client of the binary protocol. They take nothing, so they can end at any time.
  * Like watches, they do not count as operations under way. Main thread only.
  */
+import type { Ordering } from "../../cluster/api/request.ts";
 import { FOUND, TIMED_OUT } from "../../cluster/waits/waits.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import type { Result } from "../../record/result.ts";
@@ -31,7 +32,8 @@ export class ClientWaits {
     this.#session = session;
   }
 
-  start(id: number, asked: RequestOf<"awaitElement">, deadlineMs: number): void {
+  /** `popper` orders the writes of this client. */
+  start(id: number, asked: RequestOf<"awaitElement">, deadlineMs: number, popper: Ordering): void {
     const { coordinator, pending, sink, guard, limits } = this.#session;
     const byteCount = WAIT_BYTES + COPIES * (asked.key.length + asked.group.length);
     const problem =
@@ -48,6 +50,8 @@ export class ClientWaits {
       kind: VersionKind[request.of],
       group: request.of === "stream" ? byteString(request.group) : null,
       timeoutMs: Math.min(Math.max(request.waitMs, 1), WAIT_MS_MAX),
+      takeCount: request.limit ?? 0,
+      popper,
     });
     if (call === null) return sink.reply(id, NO_COLLECTIONS);
     const begun = pending.beginOther(id, deadlineMs, false);

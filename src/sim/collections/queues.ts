@@ -18,6 +18,9 @@ import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */
 const WAIT_MS_MAX = 5000;
+const BURST_CHANCE = 0.25;
+/** The most workers, and the most jobs, of a burst. */
+const BURST_MAX = 12;
 /** A task pauses after an error. */
 const PAUSE = errorResult("UNAVAILABLE", "the waiters need time");
 
@@ -88,11 +91,12 @@ export class Queues {
       const queue: Queue = { bucket, key: `q${++this.#count}`, type, padding, pushed: new Map(), waiters: [] };
       if (type.open !== undefined) yield* sender.insist(bucket, [this.#command(type.open, queue)]);
       this.#queues.push(queue);
+      if (random.chance(BURST_CHANCE)) yield* this.#burst(sender, queue);
       for (let step = random.between(2, random.pick([3, 9])); step > 0; step--) {
         const leaving = random.chance(0.1) ? random.pickIfAny(queue.waiters) : undefined;
         if (leaving !== undefined) yield stopping(leaving);
         else if (random.chance(0.6)) yield this.#waiting(queue);
-        else yield* this.#push(sender, queue);
+        else yield* this.#push(sender, queue, random.pick([1, 1, 2, 3]));
       }
     }
   }
@@ -115,10 +119,17 @@ export class Queues {
     return template.replace(/[A-Z]/g, (letter) => String(words[letter as keyof typeof words])).split(" ");
   }
 
-  /** Some pushes are part of a transaction over shards. */
-  *#push(sender: CommandSender, queue: Queue): Task {
+  /** Many workers wait, and one write brings jobs for some or all of them. */
+  *#burst(sender: CommandSender, queue: Queue): Task {
     const { random } = this.#tasks;
-    const pushes = Array.from({ length: random.pick([1, 1, 2, 3]) }, () => this.#command(queue.type.push, queue));
+    for (let count = random.between(3, BURST_MAX); count > 0; count--) yield this.#waiting(queue);
+    yield* this.#push(sender, queue, random.between(2, BURST_MAX));
+  }
+
+  /** Some pushes are part of a transaction over shards. */
+  *#push(sender: CommandSender, queue: Queue, count: number): Task {
+    const { random } = this.#tasks;
+    const pushes = Array.from({ length: count }, () => this.#command(queue.type.push, queue));
     const others = random.chance(0.2) ? [this.#command("sadd W N", queue)] : [];
     const replies = yield* sender.send(queue.bucket, [...pushes, ...others], queue.padding);
     for (const [at, push] of pushes.entries())

@@ -5,9 +5,9 @@ import { WAIT_FRAME } from "../../../src/cluster/waits/wait-frame-format.ts";
 import { runWithout } from "../../../src/cluster/waits/waiter-calls.ts";
 import { decodeWhole, encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
-import { hasArity } from "../../../src/keys/command.ts";
 import { keyPositions } from "../../../src/keys/collections/command.ts";
 import { COLLECTION_COMMANDS, nameOf } from "../../../src/keys/collections/commands.ts";
+import { hasArity } from "../../../src/keys/command.ts";
 import { VersionKind } from "../../../src/record/version.ts";
 import { newSeed } from "../../seed.ts";
 
@@ -40,6 +40,7 @@ test(`a form waits for the keys of its row, and a woken waiter runs a command on
     const sources = (words) => keyPositions(row, words).slice(0, /move|push/.test(args[0]) ? 1 : undefined);
     const positions = Array.from({ length: form.count }, (_, place) => form.first + place);
     expect([args, positions]).toEqual([args, sources(args)]);
+    expect([args, Number.isInteger(form.takeCount) && form.takeCount >= 0]).toEqual([args, true]);
     const alone = form.alone(args, positions.at(-1));
     expect([args, sources(alone).map((at) => alone[at])]).toEqual([args, [args[positions.at(-1)]]]);
   }
@@ -50,18 +51,21 @@ test(`a damaged frame is refused, or is another whole frame (seed ${seed})`, () 
   const frame = {
     session: 7,
     ordinal: 2 ** 40,
-    kind: "join",
+    kind: "joinTaking",
     registration: 9,
     bucket: 1,
     hash: 2 ** 32 - 1,
     queue: new Uint8Array(3),
     waitedMs: 5,
+    takeCount: 2,
+    connection: 3,
+    isNotice: false,
   };
   const bytes = encodeWhole(WAIT_FRAME, frame);
   expect(decodeWhole(WAIT_FRAME, bytes)).toEqual(frame);
   for (let round = 0; round < 2_000; round++) {
     const damaged = bytes.slice(0, random.chance(0.5) ? bytes.length : random.below(bytes.length));
-    damaged[random.below(bytes.length)] = random.below(9);
+    damaged[random.below(bytes.length)] = random.below(13);
     const read = decodeWhole(WAIT_FRAME, damaged);
     if (read !== null) expect(encodeWhole(WAIT_FRAME, read)).toEqual(damaged);
   }

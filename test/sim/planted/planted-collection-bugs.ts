@@ -52,8 +52,8 @@ export const PLANTED_COLLECTION_BUGS = {
   ]),
   "a waiter misses a write to its collection while it looks": bug(50, [
     "cluster/waits/wait-queues",
-    "queue.isStale = queue.woken !== null;",
-    "queue.isStale = false; if (queue.woken !== null) return;",
+    "queue.isStale = queue.woken.size > 0;",
+    "queue.isStale = false; if (queue.woken.size > 0) return;",
   ]),
   "a pop from a collection is repeated after a failover": bug(500, [
     "cluster/waits/blocked-call",
