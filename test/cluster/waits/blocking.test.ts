@@ -2,9 +2,9 @@
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { open } from "../../../src/embedded.ts";
-import { RespPeer, until } from "../changes/resp-peer.ts";
-import { longTest } from "../../scale.ts";
 import { holdTime } from "../../held-time.ts";
+import { longTest } from "../../scale.ts";
+import { RespPeer, until } from "../changes/resp-peer.ts";
 import { countProposals } from "../proposal-count.ts";
 
 const db = await open({ path: ":memory:", shards: 3 });

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
 import { run } from "../../../src/core/waiting.ts";
 import { VersionKind } from "../../../src/record/version.ts";
+import { IS_FULL_SCALE } from "../../scale.ts";
 import { countProposals } from "../proposal-count.ts";
 import { NAMES, Queues } from "./simulated-queues.ts";
 
@@ -12,6 +13,16 @@ const PUSH = [`rpush k ${JOBS.join(" ")}`];
 const ADDS = JOBS.map((job) => `xadd k * f ${job}`);
 const READ = "xreadgroup group g c count 1 block 0 streams k >";
 const GROUP = "xgroup|create create k g 0 mkstream";
+/** The pop of the workers, the writes that bring the jobs, and the commands before both. */
+const BURSTS = [
+  ["blpop other k 0", PUSH, []],
+  ["blmove k busy left left 0", PUSH, []],
+  ["a typed pop", PUSH, []],
+  ["bzpopmin k 0", [`zadd k 1 ${JOBS.join(" 1 ")}`], []],
+  [READ, ADDS, [GROUP]],
+  // The deletion makes the lag of the group unknown.
+  [READ.replace(" c ", " unknown-lag "), ADDS, ["xadd k 1 f v", "xadd k 2 f v", "xdel k 2", GROUP.replace("0", "1")]],
+];
 
 const jobsOf = ({ result }): string =>
   JSON.stringify(result)
@@ -40,32 +51,27 @@ function popAfterNotice(cluster: Queues, name: string, isAlive = true) {
 }
 
 describe.each(["the leader", "a follower", "all nodes"])("40 workers on %s", (where) => {
-  test.each([
-    ["blpop other k 0", PUSH, []],
-    ["blmove k busy left left 0", PUSH, []],
-    ["a typed pop", PUSH, []],
-    ["bzpopmin k 0", [`zadd k 1 ${JOBS.join(" 1 ")}`], []],
-    [READ, ADDS, [GROUP]],
-    // The deletion makes the lag of the group unknown.
-    [READ.replace(" c ", " unknown-lag "), ADDS, ["xadd k 1 f v", "xadd k 2 f v", "xdel k 2", GROUP.replace("0", "1")]],
-  ])("get their jobs in order within 12 round trips: %s", (pop, pushes, preparations) => {
-    const cluster = new Queues();
-    const { leader, followers, scheduler } = cluster;
-    const names = { "the leader": [leader], "a follower": [followers[0]], "all nodes": NAMES }[where];
-    for (const line of preparations) cluster.ask(leader, line);
-    const waiters = [...JOBS, "none"].map((_, i) => wait(cluster, names[i % names.length], pop));
-    cluster.setRoundTrip(TRIP_MS);
-    using proposals = countProposals();
-    const sinceMs = scheduler.nowMs;
-    for (const line of pushes) cluster.submit(names[0], line, () => undefined);
-    cluster.until(() => waiters.slice(0, -1).every(({ result }) => result !== null));
-    expect((scheduler.nowMs - sinceMs) / TRIP_MS).toBeLessThanOrEqual(12);
-    cluster.settle(2 * TRIP_MS);
-    expect(cluster.running.reduce((sum, { coordinator }) => sum + coordinator.waits.blockedCount, 0)).toBe(1);
-    cluster.settle(200);
-    expect(waiters.map(jobsOf)).toEqual([...JOBS, "-"]);
-    expect(proposals.count).toBe(pushes.length + JOBS.length);
-  });
+  test.each(IS_FULL_SCALE || where === "all nodes" ? BURSTS : BURSTS.slice(0, 1))(
+    "get their jobs in order within 12 round trips: %s",
+    (pop, pushes, preparations) => {
+      const cluster = new Queues();
+      const { leader, followers, scheduler } = cluster;
+      const names = { "the leader": [leader], "a follower": [followers[0]], "all nodes": NAMES }[where];
+      for (const line of preparations) cluster.ask(leader, line);
+      const waiters = [...JOBS, "none"].map((_, i) => wait(cluster, names[i % names.length], pop));
+      cluster.setRoundTrip(TRIP_MS);
+      using proposals = countProposals();
+      const sinceMs = scheduler.nowMs;
+      for (const line of pushes) cluster.submit(names[0], line, () => undefined);
+      cluster.until(() => waiters.slice(0, -1).every(({ result }) => result !== null));
+      expect((scheduler.nowMs - sinceMs) / TRIP_MS).toBeLessThanOrEqual(12);
+      cluster.settle(2 * TRIP_MS);
+      expect(cluster.running.reduce((sum, { coordinator }) => sum + coordinator.waits.blockedCount, 0)).toBe(1);
+      cluster.settle(200);
+      expect(waiters.map(jobsOf)).toEqual([...JOBS, "-"]);
+      expect(proposals.count).toBe(pushes.length + JOBS.length);
+    },
+  );
 });
 
 test("a younger waiter on the leader gets only what the older ones leave of its COUNT", () => {
