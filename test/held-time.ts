@@ -1,5 +1,6 @@
 /** Stops the time of nodes and ports in this process, so that a slow machine cannot pass a short limit too early. */
 import { onTestFinished, spyOn } from "bun:test";
+import { Gathering } from "../src/cluster/writes/gathering.ts";
 import type { Timer } from "../src/env/clock.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 
@@ -16,7 +17,12 @@ export function holdTime(): { release(): void } & Disposable {
     unstarted.add(start);
     return { cancel: () => void (unstarted.delete(start) || timer?.cancel()) };
   }
+  const { waits } = Gathering.prototype;
   const spies = [
+    // Only time would end the wait for writers that do not return.
+    spyOn(Gathering.prototype, "waits").mockImplementation(function (open, underway) {
+      return underway > 0 && waits.call(this, open, underway);
+    }),
     spyOn(RealClock.prototype, "wallMs").mockReturnValue(wallMs),
     spyOn(RealClock.prototype, "monotonicMs").mockReturnValue(monotonicMs),
     spyOn(RealClock.prototype, "after").mockImplementation(after),

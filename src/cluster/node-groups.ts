@@ -21,6 +21,8 @@ import { LeaderCalls } from "./group/leader-calls.ts";
 import { ShardGroup } from "./group/shard-group.ts";
 import type { OpenShard } from "./link/shard-port.ts";
 import { LogLimits } from "./members/log-limits.ts";
+import type { NodeQuestions } from "./peers/node-questions.ts";
+import { Distances } from "./peers/distances.ts";
 import { Heartbeats } from "./peers/heartbeats.ts";
 import type { Identity } from "./members/identity.ts";
 import type { FeatureAgreement } from "./members/feature-agreement.ts";
@@ -53,6 +55,7 @@ export interface GroupsParts extends RoutingParts {
   readonly turns: Turns;
   readonly transport: PeerTransport;
   readonly peerCalls: PeerCalls;
+  readonly questions: NodeQuestions;
   readonly health: NodeHealth;
   readonly membership: { readonly aims: GroupAims };
   readonly subsystems: Subsystems;
@@ -74,6 +77,7 @@ export class NodeGroups implements Subsystem {
   local: ShardGroup | null = null;
   readonly calls = new LeaderCalls();
   readonly heartbeats: Heartbeats;
+  readonly distances: Distances;
   readonly logLimits: LogLimits;
   /** A node ignores Raft's messages until its cluster is founded. */
   readonly frames: Frames = {
@@ -112,6 +116,7 @@ export class NodeGroups implements Subsystem {
     this.#limits = node.settings;
     this.logLimits = new LogLimits(node.features.unloggedValueBytesMax);
     this.heartbeats = new Heartbeats(identity.nodeId, transport, (shard, message) => lanes[shard]?.group.step(message));
+    this.distances = new Distances(node);
     serveLockCalls(this.calls);
     peerCalls.serve(SNAPSHOT_CALL, (ask, from, answer) =>
       lanes[from.shard]?.group.catchUp?.snapshotAsked(from.node, ask, answer),
@@ -198,6 +203,7 @@ export class NodeGroups implements Subsystem {
         // All groups beat at the same ticks, so that their heartbeats share frames.
         if (number % times.heartbeatTicks === 0) group.beat();
       }
+      if (group.accepting) group.roundTripMs = this.distances.majorityMs(group.configuration.voters);
       if (group.accepting) recoverCommits(group, coordinator.dispatcher, this.#node, nowMs, absent);
       if (group.accepting || (group.role === "follower" && group.leader !== NO_NODE)) group.locks.ledMs = nowMs;
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);

@@ -36,6 +36,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     coordinator.cacheSizes,
     new StallWatch(node, (member) => coordinator.inRing?.keeper.awaits(member) === true),
     wantedTimeMarks(node),
+    node.groups.distances,
     node.groups.heartbeats,
   ];
 }

@@ -34,6 +34,7 @@ export class Leadership {
   #uncommittedBytes = 0;
   #heartbeatElapsed = 0;
   #heartbeatDue = false;
+  #isRoundDue = false;
   /** Position of the next follower that may read old entries, so that each gets its turn. */
   #nextReader = 0;
   /** The release index before the members last changed, or one of them gave up its log. */
@@ -105,6 +106,14 @@ export class Leadership {
     if (this.#roster.isAlone) this.#outbox.confirmRead(context, this.#log.commitIndex);
     else this.#rounds.add(context);
     return true;
+  }
+
+  get blockingRoundMs(): number | null {
+    return this.#rounds.blockingMs;
+  }
+
+  overlapRound(): void {
+    this.#isRoundDue = true;
   }
 
   /** The commit index while no other leader can have been elected; otherwise null. */
@@ -267,11 +276,16 @@ export class Leadership {
   /** Creates the messages for everything that has gathered since the last Ready. */
   prepare(nowMs: number): void {
     const renewsLease = this.#heartbeatDue && this.#options.leaseMs > 0 && !this.#roster.isAlone;
-    const newRound = this.#rounds.begin(this.#log.commitIndex, nowMs, this.#heartbeatDue, renewsLease);
+    const newRound = this.#rounds.begin(
+      this.#log.commitIndex,
+      nowMs,
+      this.#heartbeatDue || this.#isRoundDue,
+      renewsLease,
+    );
     // Reads may have been requested while there were other voters.
     if (this.#roster.isAlone && this.#rounds.waiting) this.#confirmReads();
     if (this.#roster.peers.length > 0) this.#prepareMessages(newRound);
-    this.#heartbeatDue = false;
+    this.#heartbeatDue = this.#isRoundDue = false;
   }
 
   #prepareMessages(newRound: boolean): void {

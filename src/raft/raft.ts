@@ -253,6 +253,16 @@ export class Raft {
     return this.#leadership === null ? "notLeader" : this.#leadership.readIndex(context);
   }
 
+  /** When the unanswered round was sent behind which further reads wait; null if none wait. */
+  get blockingRoundMs(): number | null {
+    return this.#leadership?.blockingRoundMs ?? null;
+  }
+
+  /** Leader only: those reads get a round of their own with the next Ready. */
+  overlapRound(): void {
+    this.#leadership?.overlapRound();
+  }
+
   /**
    * Leader only: the index for which a linearizable read must wait, without a round while a lease holds; otherwise
    * null. Call it again after the read, with the time read after it, before the result is returned.

@@ -31,13 +31,18 @@ export class ReadRounds {
     return this.#gathering.length > 0 || this.#open.some(({ contexts }) => contexts.length > 0);
   }
 
+  /** When the newest round was sent, if it is in progress and reads wait for the next one; otherwise null. */
+  get blockingMs(): number | null {
+    return this.#gathering.length === 0 ? null : (this.#open.at(-1)?.sentMs ?? null);
+  }
+
   add(context: number): void {
     this.#gathering.push(context);
   }
 
   /**
    * Starts a round for the waiting reads. False if there are none, or if the last round is still in progress: under
-   * load the next round then serves all reads that have arrived meanwhile. `again`: the last round may have been lost.
+   * load the next round then serves all reads that have arrived meanwhile. `again`: do not wait for the last round.
    * `always`: start a round even without reads. `nowMs`: a time before any message of the round is sent.
    */
   begin(commitIndex: LogIndex, nowMs: number, again: boolean, always: boolean): boolean {

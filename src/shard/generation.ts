@@ -86,7 +86,12 @@ export class Generation {
     this.quarantineEnd = new QuarantineEnd(damaged, env, (ranges) => this.noteRepaired(ranges));
     const provenCommit = (): LogIndex => this.machine.provenCommit;
     parts.applier.pages.commitIndex = provenCommit;
-    this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
+    this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, {
+      provenCommit,
+      written,
+      measured: (ms) => state.setSyncMs(ms),
+      failed,
+    });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
     parts.applier.modules.digests.start(parts, options.stateBytesMax);

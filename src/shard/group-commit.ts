@@ -7,6 +7,7 @@
 import { at } from "../core/assert.ts";
 import { type EnvelopeError, isDiskFull } from "../core/errors.ts";
 import type { LogIndex, Term } from "../core/ids.ts";
+import { RecentLeast } from "../core/recent-least.ts";
 import { RepeatedLine } from "../core/text/repeated-line.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Logger } from "../env/environment.ts";
@@ -26,6 +27,8 @@ export interface GroupCommitEvents {
   provenCommit(): LogIndex;
   /** A group is durable, or written if no more was promised: its last entry, and whether it has any. */
   written(lastIndex: LogIndex, lastTerm: Term, hasEntries: boolean): void;
+  /** The least time that the last few groups have taken until they were `written`. */
+  measured(ms: number): void;
   /** A write or sync has failed; nothing is acknowledged any more. */
   failed(failure: EnvelopeError): void;
 }
@@ -36,6 +39,7 @@ export class GroupCommit {
   readonly #idleProofMs: number;
   readonly #events: GroupCommitEvents;
   readonly #persisted: PersistedIndex;
+  readonly #groupTime = new RecentLeast();
   #stagedBytes = 0;
   /** The strongest promise among the staged entries (core/durability.ts). */
   #stagedDurability = OS_DECIDES;
@@ -130,6 +134,8 @@ export class GroupCommit {
         (failure, lastIndex, lastTerm) => {
           if (failure !== null) return this.#events.failed(failure);
           this.#persisted.endGroup(group);
+          this.#groupTime.add(this.#clock.monotonicMs() - nowMs);
+          this.#events.measured(this.#groupTime.ms ?? 0);
           this.#events.written(lastIndex, lastTerm, hasEntries);
         },
         isSync,

@@ -20,6 +20,7 @@ import { WritePace } from "../writes/write-pace.ts";
 
 export interface GroupCore {
   readonly raft: Raft;
+  readonly gathering: Gathering;
   readonly proposer: Proposer;
   readonly reader: LocalReader;
   readonly disk: DiskRequests;
@@ -41,7 +42,7 @@ export function raftBoot(boot: ShardBoot, firstMembers: Configuration): RaftBoot
 export function openGroupCore(
   context: GroupContext,
   boot: ShardBoot,
-  group: ApplyDemand & { readonly port: ShardPort },
+  group: ApplyDemand & { readonly port: ShardPort; readonly roundTripMs: number },
   seed: number,
 ): GroupCore {
   const { port } = group;
@@ -59,7 +60,17 @@ export function openGroupCore(
     raftBoot(boot, firstMembers),
     new Random(seed + shard),
   );
-  const gathering = new Gathering(clock, events.wake);
+  const gathering = new Gathering(clock, events.wake, {
+    get isAlone() {
+      return raft.isAlone;
+    },
+    get syncMs() {
+      return port.state.syncMs;
+    },
+    get roundTripMs() {
+      return group.roundTripMs;
+    },
+  });
   const pace = new WritePace(port.state, clock, events.wake);
   const extensions = new PendingExtensions(port.state);
   const unapplied = new UnappliedKeys(port.state);
@@ -68,5 +79,5 @@ export function openGroupCore(
   const commits = new CommitDelay({ raft, link: port.link, clock, demand: group, wake: events.wake }, boot.commitIndex);
   const disk = new DiskRequests(port.link, commits, logRetainBytes);
   const reader = new LocalReader({ raft, port, clock, proposer, unapplied, commits, wake: events.wake });
-  return { raft, proposer, reader, disk, commits };
+  return { raft, gathering, proposer, reader, disk, commits };
 }

@@ -41,6 +41,8 @@ export class ShardGroup extends GroupState {
   catchUp: GroupCatchUp | null = null;
   members: GroupMembers | null = null;
   succession: Succession | null = null;
+  /** The round trip to a majority of the voters, as of the last tick at which this node led. */
+  roundTripMs = 0;
   #admission: Admission | null = null;
   /** The setting as of the last tick. */
   #requestTimeoutMs = 0;
@@ -208,13 +210,15 @@ export class ShardGroup extends GroupState {
   /** Answers committed writes, proposes gathered ones, and executes Raft's work. New work touches the group again. */
   drive(): void {
     if (this.core === null || this.hasFailed) return;
-    const { raft, proposer, reader, disk } = this.core;
+    const { raft, gathering, proposer, reader, disk } = this.core;
     if (proposer.pendingCount > 0) proposer.answerCommitted(this.#context.clock.monotonicMs());
     if (proposer.isDue) this.propose();
     // A Ready begins the round of the reads executed by now. Later ones must not join it, not even those that are
     // caused by the answers below: their round has to begin after them.
     reader.executeGathered();
     reader.closeGate();
+    const { blockingRoundMs } = raft;
+    if (blockingRoundMs !== null && !gathering.readsWait(blockingRoundMs)) raft.overlapRound();
     const nowMs = this.#context.clock.monotonicMs();
     const ready = raft.ready(nowMs);
     if (ready !== null) {

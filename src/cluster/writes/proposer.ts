@@ -180,15 +180,12 @@ export class Proposer {
     );
   }
 
-  /**
-   * Whether the open entry is proposed in this turn. It gathers more while other voters are busy, or the shard is
-   * behind.
-   */
+  /** Whether the open entry is proposed in this turn. It waits for more commands, or while the shard is behind. */
   get isDue(): boolean {
     const { commandCount } = this.#batch;
     if (commandCount === 0) return false;
-    const mayGather = !this.entryIsFull && !this.#raft.isAlone;
-    return !(mayGather && this.#gathering.waits(commandCount, this.#writes.uncommittedCount)) && !this.#pace.isHolding;
+    const gathers = !this.entryIsFull && this.#gathering.waits(commandCount, this.#writes.uncommittedCount);
+    return !gathers && !this.#pace.isHolding;
   }
 
   /** Proposes the open entry, if there is one and Raft accepts it. */
@@ -240,8 +237,7 @@ export class Proposer {
     const before = writes.decidedCount;
     writes.committed(this.#raft.commitIndex, (index) => this.#raft.termAt(index), nowMs);
     const answered = writes.decidedCount - before;
-    if (answered > 0 && !this.#raft.isAlone)
-      this.#gathering.committed(answered, this.#batch.commandCount, writes.decidedMs);
+    if (answered > 0) this.#gathering.committed(answered, this.#batch.commandCount, writes.decidedMs);
   }
 
   /** A result of a committed entry. */

@@ -24,8 +24,9 @@
  *       32  keys that the tries of the state buckets still have room for
  *       33  1: the shard may have pages of collections
  *    34–35  i64: a time that the log should reach, because dead data could then go; 0: none
+ *       36  microseconds that the log needs to make a group durable
  *
- * Words 0 to 15 and 32 to 35 are stored by Atomics, which have one total order in JavaScript's memory model. An
+ * Words 0 to 15 and 32 to 36 are stored by Atomics, which have one total order in JavaScript's memory model. An
  * atomic load costs a locked instruction, so some getters use a plain load and say why that is safe.
  * The shard publishes in this order, on which all of main's reads rely:
  *
@@ -59,7 +60,8 @@ const HIDDEN_HALF_WRITTEN = 2;
 const STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
 const PAGES = STATE_ROOM + 1;
 const WANTED_TIME = PAGES + 1;
-const STATE_WORDS = WANTED_TIME + 2;
+const SYNC_TIME = WANTED_TIME + 2;
+const STATE_WORDS = SYNC_TIME + 1;
 const MIB = 1024 * 1024;
 
 export const STATE_BYTES = STATE_WORDS * 4;
@@ -129,6 +131,15 @@ export class SharedState {
 
   wantTime(timeMs: number): void {
     Atomics.store(this.#wantedTime, 0, BigInt(Math.floor(timeMs)));
+  }
+
+  /** A plain load is enough, because the time only decides how long writers gather. */
+  get syncMs(): number {
+    return (this.#words[SYNC_TIME]! >>> 0) / 1000;
+  }
+
+  setSyncMs(ms: number): void {
+    Atomics.store(this.#words, SYNC_TIME, Math.round(ms * 1000));
   }
 
   get mayHavePages(): boolean {
