@@ -3,11 +3,13 @@
  * warm-up it waits for the real ones, which need its compiled code.
  */
 import { parentPort, receiveMessageOnPort } from "node:worker_threads";
+import { startPulse } from "../src/bridge/pulse.ts";
 import { IS_SPARE, type WorkerData, type WorkerShard } from "../src/bridge/worker-data.ts";
 import { pinoLog } from "../src/env/pino-log.ts";
 import { RealClock } from "../src/env/real-clock.ts";
 import { diskUnder } from "../src/env/disk/held-disk.ts";
 import { MemoryDisk } from "../src/env/disk/memory-disk.ts";
+import { ownThread } from "../src/env/threads/system-thread.ts";
 import { startCollecting } from "../src/env/threads/thread-garbage.ts";
 import { moduleLogs } from "../src/env/module-log.ts";
 import { Compactors } from "../src/shard/maintenance/compactors.ts";
@@ -21,6 +23,7 @@ parentPort?.once("message", host);
 
 function host(data: WorkerData<ShardOptions>): void {
   startCollecting(data.plannedBytes);
+  startPulse(data.pulse, ownThread()?.thread ?? 0);
   const output = pinoLog(data.logLevel, { ...data.logFields });
   const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
   const compactors = new Compactors(data.compactors);

@@ -25,7 +25,7 @@ groups:
           severity: critical
         annotations:
           summary: "Shard {{ $labels.shard }} refuses writes through {{ $labels.instance }}"
-          description: Disks are full. Writes resume when there is room.
+          description: Disks are full or hang. Writes resume when they have room and answer.
       - alert: EnvelopeDBMemberUnreachable
         expr: envelopedb_peer_connected == 0
         for: 5m

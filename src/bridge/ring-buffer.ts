@@ -60,6 +60,11 @@ export function ringFill(ring: SharedArrayBuffer): { readonly capacityBytes: num
   return { capacityBytes: ring.byteLength - HEADER_BYTES, usedBytes };
 }
 
+/** Whether the consumer's thread sleeps on the ring, and has not been woken. */
+export function isAsleep(ring: SharedArrayBuffer): boolean {
+  return Atomics.load(new Int32Array(ring, 0, HEADER_BYTES >>> 2), ASLEEP) === 1;
+}
+
 export class RingProducer {
   /** Messages are encoded here, between `open` and `close`. */
   readonly writer: ByteWriter;

@@ -163,6 +163,8 @@ export const RARE_REQUESTS = variants(
     /** Compacts everything into the last level; `done` afterwards. */
     compact: [13, { requestId: u64 }],
     stats: [14, { requestId: u64 }],
+    /** Makes a synced write that changes nothing; `done` afterwards. */
+    probeDisk: [120, { requestId: u64 }],
     /** Main does not read this memtable arena any more. */
     returnArena: [15, { arena: u32 }],
     /** Until this time of the wall clock the shard may do work that shortens its next start. */

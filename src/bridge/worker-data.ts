@@ -41,6 +41,8 @@ export interface WorkerData<Options> {
   /** Present if the directory is encrypted (env/disk.ts). */
   readonly dataKey?: { readonly id: Uint8Array; readonly secret: Uint8Array } | undefined;
   readonly rings: RingPair;
+  /** See pulse.ts. */
+  readonly pulse: SharedArrayBuffer;
   /** Limit of replies that are queued outside the ring; above it the worker waits. */
   readonly queueBytesMax: number;
   /** Cache of unpacked blocks for all shards of the worker. */

@@ -186,7 +186,6 @@ export class NodeGroups implements Subsystem {
 
   tick({ number, nowMs }: Tick): void {
     const { identity, members, membership, transport, health, settings, times, coordinator } = this.#node;
-    const isWell = (id: NodeId): boolean => health.isWell(id);
     const neighbours: Neighbours = { members: members.list(), isConnected: (id) => transport.connected(id) };
     // An operation that runs out of time has waited for a leader or a majority.
     beginAnswers("round", nowMs);
@@ -199,7 +198,7 @@ export class NodeGroups implements Subsystem {
       if (this.#isFounded) {
         group.tick(settings.requestTimeoutMs, this.hasOwnCaller());
         group.reconcile(membership.aims.of(group.shard), neighbours);
-        group.succession?.relieve(isWell);
+        group.succession?.relieve(health);
         // All groups beat at the same ticks, so that their heartbeats share frames.
         if (number % times.heartbeatTicks === 0) group.beat();
       }
@@ -209,7 +208,7 @@ export class NodeGroups implements Subsystem {
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();
-    health.tickRoom();
+    health.tickDisks();
   }
 
   figures(): Readonly<Record<string, number>> {
@@ -281,6 +280,7 @@ export class NodeGroups implements Subsystem {
       firstMembers: { voters, learners: [] },
       heartbeatTicks: times.heartbeatTicks,
       electionTicks: times.electionTicks,
+      hungTicks: times.hungTicks,
       leaseMs: times.leaseMs,
       timeoutFactor: times.timeoutFactor,
       appendBytesMax: settings.appendBytesMax,

@@ -27,8 +27,8 @@ export class Upkeep implements Subsystem {
   tick({ isDue, nowMs, number }: Tick): void {
     const { health, lanes, members, times } = this.#node;
     if (isDue(GOSSIP_MS)) this.#copyBuckets();
-    const next = isDue(BALANCE_MS) ? health.nextHandOver : null;
-    if (next !== null) lanes[next.shard]?.group.succession?.handOverTo(next.to);
+    if (isDue(BALANCE_MS))
+      for (const { shard, to } of health.nextHandOvers) lanes[shard]?.group.succession?.handOverTo(to);
     const intervalMs = Math.min(RESUME_TICKS * times.tickMs, RESUME_MS_MAX);
     // No node can join until the first members are in the catalog.
     if (isDue(intervalMs) || members.version === 0) this.#resumeCatalog(nowMs);

@@ -425,6 +425,7 @@ function clusterSettings(settings: NodeSettings) {
     peerAddress: settings.peer,
     peers: settings.peers,
     rack: settings.rack,
+    leaderPriority: settings.leaderPriority,
     replicationFactor: settings.replicationFactor,
     replaceAfterMs: parseDuration(settings.replaceAfter) ?? undefined,
     heartbeatMs: settings.heartbeatMs,

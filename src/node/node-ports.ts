@@ -162,9 +162,12 @@ function encryptionOf({ environment }: NodeCore, settings: NodeSettings, address
   return { plainPorts };
 }
 
+const HUNG_DISK =
+  "the disk of this node hangs, and no other node can take over its shards: check the volume of its data";
+
 function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): NodeStatus {
   const { addresses, certificate, encryption = null } = ports;
-  const { obstacle } = node.membership.founding;
+  const obstacle = node.health.isStuck ? HUNG_DISK : node.membership.founding.obstacle;
   return {
     certificate,
     encryption,

@@ -20,7 +20,7 @@ import { leastArenaBytes } from "../core/arena-bytes.ts";
 import { assert, at } from "../core/assert.ts";
 import { LOCAL_SHARD, shardDirectory, shardId } from "../core/ids.ts";
 import type { Environment } from "../env/environment.ts";
-import { newThreadName } from "../env/threads/system-thread.ts";
+import { activityOf, newThreadName } from "../env/threads/system-thread.ts";
 import { RealDisk } from "../env/disk/real-disk.ts";
 import { logSpareBytes } from "../engine/wal/disk-room.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -186,6 +186,7 @@ export function shardsInWorkers(
     plannedBytes: settings.requested.memory?.memoryBytes,
     logLevel: logs.levels.memory,
     onEvent: logs.note,
+    activityOf,
     logFields: { node: settings.id },
     ...accessOf(housing),
   };
@@ -220,7 +221,7 @@ export function shardsInWorkers(
       onReply,
     );
     if (shard >= settings.shards && worker.shardCount === 1) worker.start();
-    return { ...parts, link, steps: null };
+    return { ...parts, link, pulse: worker.pulse, steps: null };
   };
   return {
     open,

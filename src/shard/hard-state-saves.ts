@@ -42,15 +42,26 @@ export class HardStateSaves {
     if (this.#unsaved !== null && this.dueInMs === 0) this.#save(this.#unsaved);
   }
 
+  /** Writes the saved state again, unless a newer one waits for room. Throws IO. */
+  probe(): void {
+    if (this.#unsaved === null) this.#write(this.#file);
+  }
+
   #save({ term, vote }: SaveRequest): void {
+    if (!this.#write({ term, vote })) return;
+    this.#unsaved = null;
+    this.#reply({ type: "hardStateSaved", term, vote });
+  }
+
+  /** False if the disk is full. */
+  #write({ term, vote }: Pick<SaveRequest, "term" | "vote">): boolean {
     try {
       this.#file.save(term, vote);
+      return true;
     } catch (failure) {
       if (!isDiskFull(failure)) throw failure;
       this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS;
-      return;
+      return false;
     }
-    this.#unsaved = null;
-    this.#reply({ type: "hardStateSaved", term, vote });
   }
 }

@@ -243,6 +243,9 @@ export class Shard {
         return this.#data.machine.committed(request.commitIndex);
       case "saveHardState":
         return this.#hardStates.save(request);
+      case "probeDisk":
+        this.#hardStates.probe();
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
       case "read":
       case "gets":
         return this.#host.reads.take(request, this.#data.machine.appliedIndex);

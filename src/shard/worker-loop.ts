@@ -10,6 +10,7 @@ import type { WorkerData, WorkerShard } from "../bridge/worker-data.ts";
 import { assert } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
+import { noteProgress } from "../core/progress.ts";
 import type { Clock } from "../env/clock.ts";
 import type { ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -53,6 +54,7 @@ export function runWorker(
   for (const shard of data.shards) host(shard);
   const reader = new ByteReader("PROTOCOL", "the main thread");
   while (all.some((shard) => !shard.stopped)) {
+    noteProgress();
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
       const hosted = shards.get(decodeShard(reader));

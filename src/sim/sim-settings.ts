@@ -41,6 +41,7 @@ export function settingsOf(
     logRetainBytes: shape.logRetainBytes ?? LIMITS.logRetainBytes,
     replicationFactor,
     replaceAfterMs: shape.replaceAfterMs,
+    leaderPriority: shape.leaderPriorities?.[nodeName],
     heartbeatMs,
     electionMs,
     requestTimeoutMs,

@@ -69,6 +69,8 @@ export interface SimClusterShape {
   readonly replicationFactor: number;
   /** Members that are down for so long lose their replicas. */
   readonly replaceAfterMs?: number;
+  /** By the name of a node. The others have the default. */
+  readonly leaderPriorities?: Readonly<Record<string, number>>;
   /** Otherwise each node's clock has an error of its own, in time and in rate. */
   readonly hasExactClocks?: boolean;
   readonly isEncrypted?: boolean;

@@ -144,6 +144,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   readEntries: fc.record({ type: fc.constant("readEntries" as const), from: index, bytesMax: u32 }),
   release: fc.record({ type: fc.constant("release" as const), index, retainedBytes: safe }),
   flush: fc.record({ type: fc.constant("flush" as const), requestId: safe }),
+  probeDisk: fc.record({ type: fc.constant("probeDisk" as const), requestId: safe }),
   compact: fc.record({ type: fc.constant("compact" as const), requestId: safe }),
   stats: fc.record({ type: fc.constant("stats" as const), requestId: safe }),
   returnArena: fc.record({ type: fc.constant("returnArena" as const), arena: u32 }),

@@ -59,6 +59,7 @@ const OPTIONS: GroupOptions = {
   firstMembers: { voters: [nodeId(1), nodeId(2), nodeId(3)], learners: [] },
   electionTicks: 6,
   heartbeatTicks: 3,
+  hungTicks: 40,
   leaseMs: 200,
   appendBytesMax: 256 * 1024,
   inflightBytesMax: 8 * 1024 * 1024,

@@ -39,6 +39,7 @@ type MemberField =
   | "unreachable_since"
   | "suspicion"
   | "leading"
+  | "round_trip_ms"
   | "replaced"
   | "stall";
 type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners" | "differing";
@@ -114,10 +115,11 @@ function ringParagraphs(ring: RingView): readonly string[] {
 function asTables({ members, shards, ring, growth }: ClusterView): string {
   const memberCells = members.map((member) => {
     const { name, id, peer, rack, state, suspicion, leading } = member;
-    return [name, id, peer, rack, state, connectionWords(member), suspicion, leading];
+    const roundTrip = member.round_trip_ms ? `${member.round_trip_ms} ms` : "";
+    return [name, id, peer, rack, state, connectionWords(member), suspicion, leading, roundTrip];
   });
   const shardCells = shards.map((row) => [row.shard, row.leader || "none", row.term, row.voters, row.learners]);
-  const memberTitles = ["member", "id", "peer", "rack", "state", "connected", "suspicion", "leads"];
+  const memberTitles = ["member", "id", "peer", "rack", "state", "connected", "suspicion", "leads", "round trip"];
   const memberTable = textTable([memberTitles, ...memberCells]);
   const shardTable = textTable([["shard", "leader", "term", "voters", "learners"], ...shardCells]);
   const alarms = shards
@@ -157,6 +159,7 @@ function asObject({ members, shards, ring, growth }: ClusterView): object {
       unreachableSince: member.unreachable_since || null,
       suspicion: Number(member.suspicion),
       leads: Number(member.leading),
+      ...(member.round_trip_ms ? { roundTripMs: Number(member.round_trip_ms) } : {}),
       ...(member.replaced ? { replaced: true } : {}),
       ...(member.stall ? { stall: member.stall } : {}),
     })),

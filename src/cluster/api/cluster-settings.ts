@@ -14,6 +14,8 @@ export interface ClusterSettings {
   readonly peers: readonly PeerAddress[];
   /** Nodes with the same rack may fail together; empty: none. */
   readonly rack: string;
+  /** See members/leader-balance.ts. Absent: the default. */
+  readonly leaderPriority?: number | undefined;
   /** Replicas of each shard; must be equal on all nodes. */
   readonly replicationFactor: number;
   /** The replicas of a member that has been down for so long are rebuilt on others. Absent: never. */
@@ -77,6 +79,8 @@ export interface RaftTimes {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
+  /** A disk hangs if one wait for it has taken so long. */
+  readonly hungTicks: number;
   readonly leaseMs: number;
   /** The factor for the limits on a peer's answer, which are written for the default times. */
   readonly timeoutFactor: number;
@@ -92,6 +96,7 @@ const LEASE_SHARE = 0.8;
  */
 const ANSWER_MS = 1_000;
 const TIMEOUT_FACTOR_MAX = 5;
+const HUNG_MS = 2_000;
 
 /** Work that has not advanced for so long is reported. An election, and the wait after it, take less. */
 export function stallMsOf({ electionMs }: Pick<ClusterSettings, "electionMs">): number {
@@ -104,5 +109,6 @@ export function raftTimes(heartbeatMs: number, electionMs: number): RaftTimes {
   const electionTicks = Math.max(TICKS_PER_HEARTBEAT + 1, Math.round(electionMs / tickMs));
   const leaseMs = (electionTicks - 1) * tickMs * LEASE_SHARE;
   const timeoutFactor = Math.min(TIMEOUT_FACTOR_MAX, Math.max(1, electionMs / ANSWER_MS));
-  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, leaseMs, timeoutFactor };
+  const hungTicks = Math.ceil(HUNG_MS / tickMs);
+  return { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks, hungTicks, leaseMs, timeoutFactor };
 }

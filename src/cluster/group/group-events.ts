@@ -24,6 +24,8 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly firstMembers: Configuration;
   /** Bytes of flushed log that are retained for members that are behind. */
   readonly logRetainBytes: number;
+  /** As in RaftTimes. */
+  readonly hungTicks: number;
   /** As in RaftTimes; absent: 1. */
   readonly timeoutFactor?: number;
   /** As in ClusterSettings. */

@@ -52,8 +52,8 @@ export interface Neighbours {
 
 export class GroupMembers {
   /**
-   * The voters to which this leader may hand over for the sake of balance. There are none while the group changes,
-   * because each new leader waits before its first step, and begins every snapshot anew.
+   * The caught-up voters to which this leader may hand over for the sake of balance. There are none while the group
+   * changes, because each new leader waits before its first step, and begins every snapshot anew.
    */
   lastingVoters: readonly NodeId[] = NO_VOTERS;
   readonly #raft: Raft;
@@ -140,7 +140,7 @@ export class GroupMembers {
     const { voters, learners } = raft.configuration;
     const isChanging = step !== null || learners.some((id) => standingOf(id).isHeard);
     const stays = (id: NodeId): boolean => aim.placed.length === 0 || aim.placed.includes(id);
-    this.lastingVoters = isChanging ? NO_VOTERS : voters.filter(stays);
+    this.lastingVoters = isChanging ? NO_VOTERS : voters.filter((id) => stays(id) && standingOf(id).hasCaughtUp);
     if (step?.type === "configure") this.#configure(step.configuration, members);
     return step?.type === "handOver" ? step.to : NO_NODE;
   }

@@ -9,7 +9,9 @@ import { type Configuration, isMember, NO_MEMBERS } from "../../raft/configurati
 import type { Role } from "../../raft/ready.ts";
 import type { ByteRange } from "../../record/command-format.ts";
 import { LockGate } from "../locks/lock-gate.ts";
-import { type DiskCondition, DiskLatency } from "../link/disk-latency.ts";
+import type { DiskCondition } from "../../core/reports/node-figures.ts";
+import { DiskLatency } from "../link/disk-latency.ts";
+import { OwnDisk } from "../link/own-disk.ts";
 import { NO_LATENCIES } from "../../core/reports/histogram.ts";
 import { FenceSet } from "../catalog/fence-set.ts";
 import { IndexGate } from "../writes/index-gate.ts";
@@ -58,6 +60,7 @@ export abstract class GroupState {
   readonly gates: Gate[] = [];
   readonly collector: PageCollector;
   readonly electionCounts = new ElectionCounts();
+  readonly ownDisk: OwnDisk;
   appliedIndex = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */
   hasQuorumRoom = true;
@@ -90,6 +93,7 @@ export abstract class GroupState {
     this.ledgers = new LedgerGate(options.shard);
     this.collector = new PageCollector(clock);
     this.latency = new DiskLatency(clock, log, options.shard, options.leaseMs);
+    this.ownDisk = new OwnDisk(options.electionTicks, options.hungTicks);
   }
 
   /** The parts that follow the shard's system bucket. */
@@ -230,8 +234,8 @@ export abstract class GroupState {
     return raft !== undefined && raft.termAt(raft.commitIndex) === raft.term;
   }
 
-  /** Whether the disk is full, or has lately been slow enough for an election to begin during a write. */
   get diskCondition(): DiskCondition {
+    if (this.ownDisk.isHung) return "hung";
     return this.hasRoom ? this.latency.condition : "full";
   }
 
@@ -274,9 +278,9 @@ export abstract class GroupState {
     return stampMs(this.core?.proposer.clock ?? ZERO_STAMP);
   }
 
-  /** Whether this replica is undamaged, so that everything it has applied can be read. */
+  /** Whether this replica is undamaged and its disk answers, so that everything it has applied can be read. */
   get isWhole(): boolean {
-    return this.core !== null && !this.hasFailed && this.quarantinedCount === 0;
+    return this.core !== null && !this.hasFailed && this.quarantinedCount === 0 && !this.ownDisk.isHung;
   }
 
   /** Whether this is an undamaged replica that follows a leader. */

@@ -145,8 +145,8 @@ export class ShardGroup extends GroupState {
     this.#requestTimeoutMs = requestTimeoutMs;
     if (this.core === null || this.hasFailed) return;
     const { raft, proposer, reader, disk } = this.core;
+    this.#tickDisk();
     this.succession?.tick();
-    this.latency.tick();
     this.#admission?.tick();
     const hasWork = raft.tick();
     const hasReleased = disk.release(raft.releaseIndex);
@@ -159,6 +159,19 @@ export class ShardGroup extends GroupState {
     }
     this.catchUp?.tick(this.quarantinedCount > 0 && !this.isLeaving);
     if (hasWork || hasReleased || isAwaited) this.#events.wake();
+  }
+
+  #tickDisk(): void {
+    const { clock, log } = this.#context;
+    const { ownDisk, shard } = this;
+    const wasHung = ownDisk.isHung;
+    this.latency.tick();
+    ownDisk.tick(!this.hasStopped && this.port.pulse?.isBlocked(clock.monotonicMs()) === true);
+    if (ownDisk.isHung && !wasHung) log.error("the disk hangs", { shard });
+    if (wasHung && !ownDisk.isHung) log.info("the disk answers again", { shard });
+    // The new leader can answer the reads that wait for this disk.
+    if (ownDisk.isHung && this.followedTerm > 0) this.core?.reader.failAll();
+    if (ownDisk.beginProbe()) this.#questions.ask({ type: "probeDisk" }, () => ownDisk.endProbe());
   }
 
   /** Sends the group's heartbeats. All groups of a node do so at the same tick. */

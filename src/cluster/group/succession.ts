@@ -9,10 +9,10 @@
  */
 import type { LostEnd } from "../../bridge/shard-protocol.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
-import { OwnDisk } from "../link/disk-latency.ts";
 
 /**
  * A damaged member campaigns after this many election timeouts without a leader. By then the others have tried more
@@ -22,13 +22,20 @@ const WAIT_ELECTIONS_MAX = 5;
 
 type VoterFilter = (voter: NodeId) => boolean;
 
+/** What this node knows of the other nodes. */
+export interface PeerHealth {
+  /** Whether the node is fit to lead. */
+  isWell(node: NodeId): boolean;
+  /** Whether it is connected, and its disk does not hang. */
+  canVote(node: NodeId): boolean;
+}
+
 export class Succession {
   /** Set if this member's log has lost entries that the member may have acknowledged. */
   lostEnd: LostEnd | null = null;
   readonly #group: GroupState;
   readonly #core: GroupCore;
   readonly #context: GroupContext;
-  readonly #ownDisk: OwnDisk;
   /** The last restraint given to the core; null if that included a lost end. */
   #mayCampaign: boolean | null = true;
   #leaderlessTicks = 0;
@@ -37,24 +44,33 @@ export class Succession {
     this.#group = group;
     this.#core = core;
     this.#context = context;
-    this.#ownDisk = new OwnDisk(context.options.electionTicks);
   }
 
   tick(): void {
     this.#leaderlessTicks = this.#core.raft.leader === NO_NODE ? this.#leaderlessTicks + 1 : 0;
-    this.#ownDisk.tick();
     this.restrain();
   }
 
-  /** Hands over to a healthy voter if this node's disk has been full or slow for long. Called at every tick. */
-  relieve(isWell: VoterFilter): void {
-    const { accepting, hasRoom, shard } = this.#group;
-    if (!accepting) return this.#ownDisk.forget();
+  /** Hands over to a healthy voter if this node's disk has been full, slow or hung for long. Called at every tick. */
+  relieve(peers: PeerHealth): void {
+    const { accepting, hasRoom, ownDisk, shard } = this.#group;
+    if (!accepting) return ownDisk.forget();
     const { commitIndex, persistedIndex } = this.#core.raft;
-    const disk = this.#ownDisk.obstacle(hasRoom, commitIndex, persistedIndex);
-    if (disk === null || !this.handOver(isWell)) return;
-    if (disk === "slow") this.#ownDisk.handedOver();
+    const disk = ownDisk.obstacle(hasRoom, commitIndex, persistedIndex);
+    if (disk === null || (disk === "hung" && !this.isReplaceable(peers))) return;
+    if (!this.handOver((voter) => peers.isWell(voter))) return;
+    if (disk !== "full") ownDisk.handedOver();
     this.#context.log.warn("handing the shard over because of this node's disk", { shard, disk });
+  }
+
+  /**
+   * Whether the others can elect a healthy leader without this node. A hung disk cannot store a vote, so otherwise a
+   * hand-over would only end the reads from memory too.
+   */
+  isReplaceable(peers: PeerHealth): boolean {
+    const { voters } = this.#group.configuration;
+    const others = voters.filter((voter) => voter !== this.#group.self && peers.canVote(voter));
+    return others.length >= majorityOf(voters.length) && others.some((voter) => peers.isWell(voter));
   }
 
   /** Hands over to the eligible voter that has most of the log. False if there is none. */
@@ -88,7 +104,8 @@ export class Succession {
       return raft.restrain({ mayCampaign: false, mayVote: lostEnd.lastIndex > 0, lostEnd });
     }
     const isNeeded = this.#leaderlessTicks >= this.#context.options.electionTicks * WAIT_ELECTIONS_MAX;
-    const mayCampaign = raft.isAlone || ((this.#group.quarantinedCount === 0 || isNeeded) && !this.#group.isLeaving);
+    const isFit = this.#group.quarantinedCount === 0 && !this.#group.ownDisk.isHung;
+    const mayCampaign = raft.isAlone || ((isFit || isNeeded) && !this.#group.isLeaving);
     // Check a candidate again, because its configuration also decides whether it may be elected.
     const campaigns = raft.role === "candidate" || raft.role === "preCandidate";
     if (mayCampaign === this.#mayCampaign && !campaigns) return;

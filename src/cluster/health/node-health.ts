@@ -5,6 +5,8 @@
 import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
+import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { MasterRecord } from "../../record/system/master-format.ts";
@@ -14,8 +16,9 @@ import type { MemberStatus, ShardStatus } from "./status.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import { Gossip, GOSSIP_MS, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
 import type { NodeReport } from "./node-report-format.ts";
-import { nextHandOver, type Standing } from "../members/leader-balance.ts";
+import { type HandOver, nextHandOvers, type Standing } from "../members/leader-balance.ts";
 import type { Members } from "../members/members.ts";
+import type { Distances } from "../peers/distances.ts";
 import { PeerContact } from "../peers/peer-contact.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ShardView } from "../members/removal.ts";
@@ -33,11 +36,14 @@ interface Comparisons {
   heardRoots(from: NodeId, roots: Uint8Array): void;
 }
 
+type DiskReport = Pick<OwnReport, "isWritable" | "isHung" | "isOnProbation">;
+
 interface HealthParts extends LoadParts {
   readonly identity: { readonly nodeId: NodeId };
-  readonly settings: { readonly electionMs: number };
+  readonly settings: Pick<ClusterSettings, "electionMs" | "leaderPriority">;
   readonly members: Members;
   readonly transport: PeerTransport;
+  readonly groups: { readonly distances: Distances };
   readonly random: Random;
   readonly records: {
     readonly access: { expect(version: number): void };
@@ -65,8 +71,8 @@ export class NodeHealth implements Subsystem {
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
   readonly #contact: PeerContact;
-  /** Whether this node's last report said that its disk had room. */
-  #hadRoom = true;
+  /** The state of this node's disk at the last tick. */
+  #lastDisk: DiskReport = { isWritable: true, isHung: false, isOnProbation: false };
   #catalog = { usersVersion: 0, settingsRevision: 0 };
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
@@ -110,6 +116,7 @@ export class NodeHealth implements Subsystem {
     this.load.defects.collect();
     const others = this.#node.members.list().filter(({ id }) => id !== this.#self);
     this.#contact.tick(others, (id) => this.#node.transport.connected(id));
+    this.#contact.checkDistances(this.members(), this.#node.settings.electionMs);
     this.#keepTime();
     this.#gossip.tick(this.#report, this.#connected);
   }
@@ -123,18 +130,43 @@ export class NodeHealth implements Subsystem {
 
   /**
    * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The
-   * others learn at once when this node's disks become full or have room again.
+   * others learn at once when the state of this node's disk changes.
    */
-  tickRoom(): void {
+  tickDisks(): void {
     for (const { group } of this.#node.lanes)
       group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
-    const hadRoom = this.#hadRoom;
-    this.#hadRoom = this.#hasRoom;
-    if (hadRoom !== this.#hadRoom) this.hasNews = true;
+    const disk = this.#disk;
+    if (!Bun.deepEquals(disk, this.#lastDisk)) this.hasNews = true;
+    this.#lastDisk = disk;
   }
 
-  get #hasRoom(): boolean {
-    return this.#node.lanes.every(({ group }) => group.hasRoom || !group.opened);
+  get #disk(): DiskReport {
+    const { lanes } = this.#node;
+    return {
+      isWritable: lanes.every(({ group }) => group.hasRoom || !group.opened),
+      isHung: lanes.some(({ group }) => group.ownDisk.isHung),
+      isOnProbation: lanes.some(({ group }) => group.ownDisk.isOnProbation),
+    };
+  }
+
+  /** Whether this node leads a shard on a hung disk, and no other node can take it over. */
+  get isStuck(): boolean {
+    return this.#node.lanes.some(
+      ({ group }) => group.ownDisk.isHung && group.role === "leader" && group.succession?.isReplaceable(this) === false,
+    );
+  }
+
+  #isHung(node: NodeId, group: ShardGroup): boolean {
+    return node === this.#self ? group.ownDisk.isHung : this.#gossip.reportOf(node)?.isHung === true;
+  }
+
+  /** Whether hung disks stop the writes of a shard: that of its leader, or so many that no majority is left. */
+  #hangs(group: ShardGroup, leader: NodeId): boolean {
+    const { voters } = this.configurationOf(group.shard);
+    const hung = voters.filter((voter) => this.#isHung(voter, group));
+    if (hung.length === 0) return false;
+    const working = voters.filter((voter) => this.isConnected(voter) && !hung.includes(voter));
+    return hung.includes(leader) || working.length < majorityOf(voters.length);
   }
 
   /** False if enough voters for a majority are connected, but too few of them have room. */
@@ -158,7 +190,7 @@ export class NodeHealth implements Subsystem {
     const isOwn = leader === this.#self;
     const readable = isOwn ? group.isLeading : this.#node.transport.connected(leader) && this.#isServing(group, leader);
     const hasLeaderRoom = isOwn ? group.hasRoom : this.#gossip.reportOf(leader)?.isWritable !== false;
-    const writable = readable && hasLeaderRoom && this.#hasQuorumRoom(shard);
+    const writable = readable && hasLeaderRoom && this.#hasQuorumRoom(shard) && !this.#hangs(group, leader);
     return { leader: this.#node.members.nameOf(leader), readable, writable };
   }
 
@@ -284,7 +316,8 @@ export class NodeHealth implements Subsystem {
       pending: this.load.pendingCount + this.load.forwardedCount,
       debtBytes: this.load.debtBytes,
       quarantined: this.load.sum(({ group }) => group.quarantinedCount),
-      isWritable: this.#hasRoom,
+      ...this.#disk,
+      leaderPriority: leaderPriorityOf(this.#node.settings),
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,
       ...this.redisCluster,
@@ -353,23 +386,30 @@ export class NodeHealth implements Subsystem {
     });
   }
 
-  /** The shard that this node should hand over, and the new leader; null if none. Nodes with problems are left out. */
-  get nextHandOver(): { readonly shard: number; readonly to: NodeId } | null {
+  /** The shards that this node should hand over, with their new leaders. Nodes with problems are left out. */
+  get nextHandOvers(): readonly HandOver[] {
     const standings: Standing[] = [];
     for (const { id: node } of this.#node.members.list()) {
-      if (this.isWell(node)) standings.push({ node, leading: this.#gossip.reportOf(node)?.leads.length ?? 0 });
+      const report = this.isWell(node) ? this.#gossip.reportOf(node) : null;
+      if (report !== null) standings.push({ node, priority: leaderPriorityOf(report), leading: report.leads.length });
     }
     const led = this.#node.lanes.filter(({ group }) => group.accepting);
-    return nextHandOver(
+    return nextHandOvers(
+      leaderPriorityOf(this.#node.settings),
       led.map(({ group: { shard, members } }) => ({ shard, voters: members?.lastingVoters ?? [] })),
       standings,
     );
   }
 
-  /** Whether another node is connected, has room, has no known damage, and does not stop. */
+  /** Whether another node is connected, has a prompt disk with room, has no known damage, and does not stop. */
   isWell(node: NodeId): boolean {
     const report = this.#gossip.reportOf(node);
-    return this.#isThere(node) && report?.isWritable === true && report.quarantined === 0 && !report.isStopping;
+    if (report === null || !this.canVote(node)) return false;
+    return report.isWritable && !report.isOnProbation && report.quarantined === 0 && !report.isStopping;
+  }
+
+  canVote(node: NodeId): boolean {
+    return this.#isThere(node) && this.#gossip.reportOf(node)?.isHung !== true;
   }
 
   /** Whether this node, or a member that has sent a report, has a port for Redis Cluster. */
@@ -382,6 +422,7 @@ export class NodeHealth implements Subsystem {
     return this.#node.members.list().map(({ id, name, peerAddress, rack, state }) => {
       const isSelf = id === this.#self;
       const report = isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id);
+      const roundTripMs = isSelf ? null : this.#node.groups.distances.roundTripMs(id);
       return {
         id,
         name,
@@ -390,6 +431,7 @@ export class NodeHealth implements Subsystem {
         state,
         connected: isSelf || this.#node.transport.connected(id),
         unreachableSince: this.#contact.since(id),
+        ...(roundTripMs !== null && { roundTripMs: Math.round(roundTripMs * 100) / 100 }),
         ...(this.#node.members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
         ...(this.stalls.has(id) && { stall: this.stalls.get(id)! }),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,

@@ -61,6 +61,10 @@ const REPORT = mapOf(
     master: mapOf({ epoch: whole(1), node: whole(1, NODE_ID_MAX) }),
     /** It has answered its last clients, and hands over its shards. */
     isStopping: anyBoolean,
+    /** Its disk hangs, or has not been prompt since a hand-over (link/own-disk.ts). */
+    isHung: anyBoolean,
+    isOnProbation: anyBoolean,
+    leaderPriority: count,
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
     usersVersion: count,
     settingsRevision: count,

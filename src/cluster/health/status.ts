@@ -17,6 +17,8 @@ export interface MemberStatus {
   readonly connected: boolean;
   /** Since when this node cannot reach the member, in ISO 8601; null if it is connected. */
   readonly unreachableSince: string | null;
+  /** The round trip from this node. Absent for itself, and while it is not known. */
+  readonly roundTripMs?: number;
   /** Set while its replicas are placed on others, because it has been down for `replaceAfter`. */
   readonly isReplaced?: true;
   /** A sentence, set while the member's removal or the move of its replicas makes no progress. */

@@ -6,6 +6,7 @@
  * its shards on request ends without it. Main thread only.
  */
 import type { Worker } from "node:worker_threads";
+import { Pulse } from "../../bridge/pulse.ts";
 import { createRingPair, MainRingPort } from "../../bridge/ring-port.ts";
 import { decodeReply, decodeShard, encodeRequest, encodeShard, isLentReply } from "../../bridge/shard-codec.ts";
 import type { ShardLink, ShardReply, ShardRequest } from "../../bridge/shard-protocol.ts";
@@ -15,11 +16,12 @@ import type { NodeEvent, RingFigures } from "../../core/reports/node-figures.ts"
 import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import type { ShardId } from "../../core/ids.ts";
+import type { ThreadActivity } from "../../core/progress.ts";
 
 /** A worker blocks while more bytes of replies wait for room in its ring. */
 const REPLY_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface ShardWorkerOptions extends Omit<WorkerData<unknown>, "rings" | "queueBytesMax" | "shards"> {
+export interface ShardWorkerOptions extends Omit<WorkerData<unknown>, "rings" | "pulse" | "queueBytesMax" | "shards"> {
   /** The worker's entry file. */
   readonly entry: string | URL;
   /** Threads that already run this file, and wait for shards. The thread of a scratch node returns here. */
@@ -29,11 +31,14 @@ export interface ShardWorkerOptions extends Omit<WorkerData<unknown>, "rings" | 
   readonly ringBytes: number;
   /** Bytes of requests for each shard that may wait for room in the ring. */
   readonly queueBytesMax: number;
+  /** Asks the operating system about a thread. */
+  readonly activityOf?: (thread: number) => ThreadActivity | null;
   /** Gets the lines of level info and above that the worker logs. */
   readonly onEvent?: (event: Omit<NodeEvent, "id">) => void;
 }
 
 export class ShardWorker {
+  readonly pulse: Pulse;
   readonly #options: ShardWorkerOptions;
   readonly #rings: ReturnType<typeof createRingPair>;
   readonly #port: MainRingPort;
@@ -50,6 +55,7 @@ export class ShardWorker {
     this.#options = options;
     this.#rings = createRingPair(options.ringBytes);
     this.#port = new MainRingPort(this.#rings, options.queueBytesMax);
+    this.pulse = new Pulse(this.#rings.requests, options.activityOf);
     this.#onDeath = onDeath;
     this.#onReplies = onReplies;
   }
@@ -82,6 +88,7 @@ export class ShardWorker {
     const workerData: WorkerData<unknown> = {
       isScratch,
       rings: this.#rings,
+      pulse: this.pulse.memory,
       queueBytesMax: REPLY_QUEUE_BYTES_MAX,
       blockCacheBytes,
       plannedBytes,

@@ -3,6 +3,7 @@
  * shard runs in a worker behind rings or on this thread.
  */
 import type { MemtableSet } from "../../engine/memtable/memtable-set.ts";
+import type { Pulse } from "../../bridge/pulse.ts";
 import type { ShardLink, ShardReply } from "../../bridge/shard-protocol.ts";
 import type { SharedState } from "../../engine/memtable/shared-state.ts";
 
@@ -12,6 +13,8 @@ export interface ShardPort {
   readonly memtables: MemtableSet;
   /** Memory for values from its tables (row-cache.ts). Absent: none. */
   readonly rowCacheBytes?: number;
+  /** The pulse of its worker. Absent if the shard runs on this thread. */
+  readonly pulse?: Pick<Pulse, "isBlocked">;
   /** Null if the shard has a worker. */
   readonly steps: ShardSteps | null;
 }

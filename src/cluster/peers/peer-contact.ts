@@ -1,14 +1,17 @@
 /**
- * Reports to operators since when other members cannot be reached. An isolated node would otherwise show nothing,
- * because its ports are open. Checked once a second. Main thread only.
+ * Reports to operators since when other members cannot be reached, and which ones are too far away for an election. An
+ * isolated node would otherwise show nothing, because its ports are open. Checked once a second. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
+import { advisedElectionMs } from "../../core/settings/election-distance.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 
 /** Shorter absences are not reported, because a restart takes less. */
 const WAIT_MS_MAX = 5_000;
+/** The first measurements of a starting node include its own delays. */
+const DISTANT_CHECKS_MIN = 5;
 
 interface Silence {
   readonly sinceMs: number;
@@ -20,6 +23,10 @@ export class PeerContact {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #silences = new Map<NodeId, Silence>();
+  /** The highest `electionMs` that the log has advised. */
+  #advisedMs = 0;
+  /** The checks in a row that have found a member too far away. */
+  #distantCount = 0;
 
   constructor(clock: Clock, log: Logger) {
     this.#clock = clock;
@@ -40,6 +47,18 @@ export class PeerContact {
         this.#log.warn("a member cannot be reached", { peer: name, address: peerAddress, since: this.since(id) });
       }
     }
+  }
+
+  /** Logs the `electionMs` that the farthest member needs, unless that or a higher one has been advised before. */
+  checkDistances(members: readonly { name: string; roundTripMs?: number }[], electionMs: number): void {
+    const roundTripMs = Math.max(0, ...members.map((member) => member.roundTripMs ?? 0));
+    const advisedMs = advisedElectionMs(electionMs, roundTripMs);
+    this.#distantCount = advisedMs === null ? 0 : this.#distantCount + 1;
+    if (advisedMs === null || advisedMs <= this.#advisedMs || this.#distantCount < DISTANT_CHECKS_MIN) return;
+    this.#advisedMs = advisedMs;
+    const peer = members.find((member) => member.roundTripMs === roundTripMs)?.name;
+    const advice = `set electionMs = ${advisedMs} on every node`;
+    this.#log.warn("a member is too far away for electionMs", { peer, roundTripMs, electionMs, advice });
   }
 
   /** Since when the member is unreachable, in ISO 8601; null if it was connected at the last check. */

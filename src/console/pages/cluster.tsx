@@ -32,6 +32,7 @@ const NODE_COLUMNS: readonly Column<NodeRow>[] = [
   ["Address", 8.5, ({ address }) => <Name text={address ?? UNKNOWN} />],
   ["Leads", 5, ({ leads }) => showCount(leads, "shard"), "number"],
   ["Lag", 5.5, ({ lagEntries }) => showCount(lagEntries, "entry", "entries"), "number"],
+  ["Round trip", 6, ({ roundTripMs }) => showMs(roundTripMs), "number"],
   ["Load", 6.5, ({ opsPerSecond }) => showRate(opsPerSecond), "number"],
   ["CPU", 4, ({ cpu }) => showPercent(cpu), "number"],
   ["Memory", 5.25, ({ residentBytes }) => showBytes(residentBytes), "number"],

@@ -7,6 +7,7 @@
  * The functions of slab-bytes.ts, the growth of a ByteWriter, `concatBytes` and `copyWithRoom` note what they allocate.
  * Other code calls `noteAllocated` where it makes buffers, strings or objects in proportion to its input.
  */
+import { noteProgress } from "../progress.ts";
 
 /** From here on a thread collects when it has answered its clients, because few objects are alive then. */
 const DUE_BYTES = 12 * 1024 * 1024;
@@ -56,8 +57,9 @@ export function allocatedBytes(): number {
   return counts.allocatedBytes;
 }
 
-/** Counts the objects that processing so many bytes of messages leaves behind. */
+/** Counts the objects that processing so many bytes of messages leaves behind, and counts as progress. */
 export function noteWork(byteCount: number): void {
+  noteProgress();
   counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
   if (counts.uncollectedBytes >= counts.overdueBytes) collect();
 }

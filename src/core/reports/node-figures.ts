@@ -85,8 +85,11 @@ export interface NodeFigures {
   readonly memoryBytes: Partial<MemoryFigures["memoryBytes"]>;
   readonly memoryUse?: MemoryFigures["memoryUse"];
   readonly connections: ConnectionFigures;
-  /** The other members. */
-  readonly peers: readonly { readonly name: string; readonly connected: boolean }[];
+  /** These two are settings. Older releases do not report them. */
+  readonly electionMs?: number;
+  readonly leaderPriority?: number;
+  /** The other members. A round trip is absent while it is not known. */
+  readonly peers: readonly { readonly name: string; readonly connected: boolean; readonly roundTripMs?: number }[];
   /** The members whose removal or whose new replicas make no progress, each with a sentence. Absent without any. */
   readonly stalls?: readonly { readonly name: string; readonly stall: string }[];
   /** Sums over all commands and buckets. */
@@ -201,6 +204,9 @@ export interface RingFigures {
   readonly replyBytes: number;
 }
 
+/** A disk is `slow` if a write has lately taken most of an election timeout, and `hung` while it answers nothing. */
+export type DiskCondition = "well" | "slow" | "hung" | "full";
+
 /** The state of a shard as one node sees it. */
 export interface ShardCondition {
   readonly shard: number;
@@ -210,10 +216,10 @@ export interface ShardCondition {
   readonly leader: string | null;
   /** Whether this node can get reads answered. */
   readonly readable: boolean;
-  /** Whether writes are accepted: the disks of the leader and of a majority have room. */
+  /** Whether writes are accepted: the disks of the leader and of a majority have room, and do not hang. */
   readonly writable: boolean;
-  /** Whether this node's own disk is full, or has lately been slower than an election timeout allows. */
-  readonly disk: "well" | "slow" | "full";
+  /** The condition of this node's own disk. */
+  readonly disk: DiskCondition;
   /** Names of the group's members, as far as this node knows. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];

@@ -28,6 +28,7 @@ import {
   shellCommand,
   userName,
 } from "./setting-types.ts";
+import { DEFAULT_LEADER_PRIORITY } from "./leader-priority.ts";
 
 /** The headings of `node --help` and of the console, in the order in which an operator needs them. */
 export const TOPICS = {
@@ -91,6 +92,8 @@ export const SETTINGS = {
     help: "how long a joining node waits until a member accepts it" },
   rack: { type: rack.default(""), topic: "cluster", live: null, option: null,
     help: "nodes with the same rack may fail together" },
+  leaderPriority: { type: count(0, 1000).default(DEFAULT_LEADER_PRIORITY), topic: "cluster", live: null, option: null,
+    help: "leaders move to the healthy nodes with the highest priority" },
   replicationFactor: { type: count(1, 9).default(3), topic: "cluster", live: null, option: null,
     help: "replicas of each shard of a new cluster" },
   replaceAfter: { type: delayOrOff.default("off"), topic: "cluster", live: null, option: null,

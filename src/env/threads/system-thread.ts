@@ -1,6 +1,7 @@
 /** Threads of the operating system: their identity, processor time and priority. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { hostname, setPriority } from "node:os";
+import type { ThreadActivity } from "../../core/progress.ts";
 import type { ThreadSchedule } from "../../core/reports/node-figures.ts";
 import { errnoOf, nullOn } from "../system-error.ts";
 
@@ -132,6 +133,14 @@ function ownSchedule(): ThreadSchedule | undefined {
   const text = nullOn("any", () => readFileSync("/proc/thread-self/schedstat", "latin1")) ?? "";
   const [ranMs = 0, waitedMs = 0] = text.split(" ").map((nanoseconds) => Math.round(Number(nanoseconds) / 1e6));
   return ranMs > 0 ? { ranMs, waitedMs } : undefined;
+}
+
+/** The activity of a thread of this process; null if the system does not report it. */
+export function activityOf(thread: number): ThreadActivity | null {
+  const status = nullOn("any", () => readFileSync(`/proc/self/task/${thread}/status`, "latin1"));
+  if (status === null) return null;
+  const waitCount = Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(status)?.[1] ?? 0);
+  return { isRunnable: /^State:\s*R/m.test(status), waitCount };
 }
 
 // The priority of threads when more of them are ready than there are cores. Linux has a nice value per thread, and sets

@@ -95,6 +95,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["disk_free_bytes", "Free space of the file system with the data.", (n) => n.disk?.freeBytes],
   ["disk_size_bytes", "Size of the file system with the data.", (n) => n.disk?.totalBytes],
   ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
+  ["peer_round_trip_seconds", "The round trip from this node to the member.", (n) => n.peers.flatMap(({ name, roundTripMs }) => (roundTripMs === undefined ? [] : [[{ peer: name }, roundTripMs / 1000] as const]))],
   ["clock_behind_seconds", "How far the wall clock is behind the time of the cluster.", (n) => (n.figures["clock_behind_ms"] ?? 0) / 1000],
   ["certificate_expiry_timestamp_seconds", "End of the TLS certificate, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],
   ["figure", "The figures of /status.", (n) => by("name", n.figures)],
@@ -131,6 +132,7 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
 const OF_STORE: readonly Metric<StoreFigures>[] = [
   ["log_write_duration_seconds", "Time to write a group of entries.", (s) => s.writeTimes],
   ["log_sync_duration_seconds", "Time to sync the log.", (s) => s.syncTimes],
+  ["disk_hung", "1 while the thread of the shard hangs in a wait for the disk.", (s) => Number(s.disk === "hung")],
   ["memtable_fill_ratio", "Used part of the active memtable.", ({ storage: s }) => s.memtableBytes / s.memtableBytesMax],
   ["memtables_in_use", "Active, frozen and still readable memtables.", (s) => s.storage.arenasInUse],
   ["level_tables", "Tables of a level.", (s) => s.levels.map(({ tables }, level) => [{ level }, tables])],

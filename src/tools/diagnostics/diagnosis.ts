@@ -1,8 +1,10 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
 import { quarantineAdvice } from "../../core/reports/damage-advice.ts";
 import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
+import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { busyThreads, emptyNodes } from "./capacity-findings.ts";
+import { distanceFindings } from "./distance-findings.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
@@ -65,8 +67,10 @@ export function diagnose(earlier: Figures | null, figures: Figures): readonly Ch
   const orphans = orphansOf(shards, nodes);
   const evidence = { earlier, figures, nodes, shards, orphans, ring };
   const drops = dropFindings(figures);
+  const distances = distanceFindings(figures);
   const checks = {
     ...CHECKS,
+    ...(distances.length > 0 && { distance: () => distances }),
     ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, orphans.length > 0) }),
     ...(drops.length > 0 && { "dropped-buckets": () => drops }),
     ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
@@ -217,7 +221,10 @@ function* diskSpeed({ earlier, figures, nodes }: Evidence): Iterable<Finding> {
     const before = intervalOf(earlier, figures, node.name)?.before;
     const since = syncCount(node) - syncCount(before) >= SYNC_SAMPLES_MIN ? before : undefined;
     const ms = meanMs("writeTimes", node, since) + meanMs("syncTimes", node, since);
-    if (ms > SYNC_MS_MAX) {
+    if (stores(node).some(({ disk }) => disk === "hung")) {
+      const advice = "Check its volume and the log of the kernel. The node continues by itself when the disk answers.";
+      yield error(node.name, `The disk of ${node.name} hangs.`, advice);
+    } else if (ms > SYNC_MS_MAX) {
       const isStarved = since === undefined ? wasStarved(node, before) : starvedShare(node, since) !== null;
       yield slowWrites(node.name, isStarved, `a synced write takes ${showMs(ms)} on average`);
     } else if (stores(node).some(({ disk }) => disk === "slow")) {
@@ -305,9 +312,10 @@ function* versions({ figures }: Evidence): Iterable<Finding> {
 function* leaderBalance({ nodes, shards }: Evidence): Iterable<Finding> {
   const led = Map.groupBy(shards, ({ leader }) => leader);
   const countOf = (node: string): number => led.get(node)?.length ?? 0;
-  for (const { name } of nodes) {
+  const priorities = new Map(nodes.map((node) => [node.name, leaderPriorityOf(node)]));
+  for (const [name, priority] of priorities) {
     const followers = (led.get(name) ?? []).flatMap(({ replicas }) =>
-      replicas.filter(({ role }) => role === "follower"),
+      replicas.filter(({ node, role }) => role === "follower" && priorities.get(node) === priority),
     );
     const [idlest] = followers.sort((a, b) => countOf(a.node) - countOf(b.node));
     if (idlest === undefined || countOf(name) - countOf(idlest.node) < 2) continue;

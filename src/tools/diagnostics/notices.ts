@@ -8,6 +8,7 @@ import {
   storesOf,
 } from "../../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../../core/text/quantities.ts";
+import { distanceFindings } from "./distance-findings.ts";
 import { stallText } from "./growth-text.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf } from "./overview.ts";
@@ -123,8 +124,8 @@ function* shortMemory({ nodes }: Figures): Iterable<Notice> {
   }
 }
 
-function* frequentElections({ nodes }: Figures, isStarved: boolean): Iterable<Notice> {
-  const frequent = nodes
+function* frequentElections(figures: Figures, isStarved: boolean): Iterable<Notice> {
+  const frequent = figures.nodes
     .flatMap(
       ({ report }) => report?.shards.map((one) => ({ shard: one.shard, count: recentChanges(one, report) })) ?? [],
     )
@@ -137,11 +138,16 @@ function* frequentElections({ nodes }: Figures, isStarved: boolean): Iterable<No
   const cause = isStarved
     ? "A starved node misses heartbeats, so give it processor time first."
     : "Unless you restarted nodes or moved leaders, look for paused processes, slow disks and lost connections in the logs.";
+  const [distance] = distanceFindings(figures);
+  const remedy =
+    distance === undefined
+      ? `${cause}\nIf the machines stay this slow, raise heartbeatMs and electionMs on every node.`
+      : `The nodes are too far apart. ${distance.advice}`;
   yield {
     topic: "elections",
     node: null,
     message: `Elections are frequent${where}: shard ${worst.shard} has had ${worst.count} elections within ${showMs(RECENT_MS)}.`,
-    advice: `Each election delays requests. ${cause}\nIf the machines stay this slow, raise heartbeatMs and electionMs on every node.`,
+    advice: `Each election delays requests. ${remedy}`,
   };
 }
 

@@ -39,6 +39,8 @@ export interface NodeRow extends NamedLoad {
   /** Number of shards. */
   readonly leads: number;
   readonly lagEntries: number | null;
+  /** The round trip from the node that was asked. */
+  readonly roundTripMs: number | null;
   /** 1 is one busy core. */
   readonly cpu: number | null;
   readonly residentBytes: number | null;
@@ -51,7 +53,7 @@ export interface Overview extends Load {
   /** The node that was asked. */
   readonly node: string;
   readonly timeMs: number;
-  /** Unavailable: a shard has no leader. Degraded: a node is silent, a file is damaged, or a disk is slow or full. */
+  /** Unavailable: a shard has no leader. Degraded: a node is silent, a file is damaged, or a disk is not well. */
   readonly health: "healthy" | "degraded" | "unavailable";
   /** Why it is not healthy, as phrases for people. */
   readonly reasons: readonly string[];
@@ -100,7 +102,9 @@ export function overviewOf(earlier: Figures | null, figures: Figures): Overview 
     ...healthOf(figures, intervals, shards),
     ...loadOf(known.flatMap(totalRates)),
     errorsPerSecond: known.length === 0 ? null : sumOf(known, (interval) => rateIn(interval, errorCount)),
-    nodes: figures.nodes.map((member, i) => nodeRow(member, intervals[i] ?? null, shards)),
+    nodes: figures.nodes.map((member, i) =>
+      nodeRow(member, intervals[i] ?? null, shards, figuresOf(figures, figures.node)),
+    ),
     shards,
     buckets: loadsBy("bucket"),
     commands: loadsBy("command"),
@@ -145,7 +149,12 @@ function loadOf(parts: readonly Rates[]): Load {
   };
 }
 
-function nodeRow(member: MemberReport<NodeFigures>, interval: Interval | null, shards: readonly ShardRow[]): NodeRow {
+function nodeRow(
+  member: MemberReport<NodeFigures>,
+  interval: Interval | null,
+  shards: readonly ShardRow[],
+  asked: NodeFigures | null,
+): NodeRow {
   const { name, rack, report } = member;
   return {
     name,
@@ -156,6 +165,7 @@ function nodeRow(member: MemberReport<NodeFigures>, interval: Interval | null, s
     uptimeMs: report?.uptimeMs ?? null,
     leads: shards.filter(({ leader }) => leader === name).length,
     lagEntries: largest(shards.map(({ replicas }) => replicas.find(({ node }) => node === name)?.lagEntries ?? null)),
+    roundTripMs: asked?.peers.find((peer) => peer.name === name)?.roundTripMs ?? null,
     ...loadOf(interval === null ? [] : totalRates(interval)),
     cpu: interval === null ? null : rateIn(interval, ({ cpuMs }) => cpuMs) / 1000,
     residentBytes: report?.residentBytes ?? null,

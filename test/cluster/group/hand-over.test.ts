@@ -4,7 +4,7 @@ import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";
-import { OwnDisk } from "../../../src/cluster/link/disk-latency.ts";
+import { OwnDisk } from "../../../src/cluster/link/own-disk.ts";
 import { LeadingGroup, keyRead, put } from "../leading-group.ts";
 
 const everybody = () => true;
@@ -100,13 +100,13 @@ test("a leader whose disk is full for long hands over to one that is well, and t
   for (let ticks = 0; ticks < 12; ticks++) {
     tick();
     leading.confirm();
-    group.succession.relieve(() => false);
+    group.succession.relieve({ isWell: () => false });
   }
   expect([told(), group.accepting]).toEqual([[], true]);
   for (let ticks = 0; ticks < 6 && told().length === 0; ticks++) {
     tick();
     leading.confirm();
-    group.succession.relieve((peer) => peer === 2);
+    group.succession.relieve({ isWell: (peer) => peer === 2 });
     leading.turn();
   }
   expect(told()).toEqual([2]);
@@ -126,14 +126,14 @@ test("a leader whose disk is much slower than those of a majority hands over to 
   for (let ticks = 0; ticks < 12 && told().length === 0; ticks++) {
     leading.tick();
     leading.confirm(leading.round);
-    group.succession.relieve((peer) => peer === 3);
+    group.succession.relieve({ isWell: (peer) => peer === 3 });
     leading.turn();
   }
   expect(told()).toEqual([3]);
 });
 
 test("a disk is slow if it has not had for long what others have committed without it", () => {
-  const slow = new OwnDisk(3);
+  const slow = new OwnDisk(3, 20);
   const seen = (commit: number, persisted: number): string | null => slow.obstacle(true, commit, persisted);
   expect([seen(5, 5), seen(9, 5), seen(20, 8), seen(30, 8), seen(40, 8)]).toEqual([null, null, null, null, "slow"]);
   // It begins anew; and one that goes on, however far behind, is not slow.
@@ -145,10 +145,14 @@ test("a disk is slow if it has not had for long what others have committed witho
 });
 
 test("a node that has handed over for slowness is more patient, until it has been calm for long", () => {
-  const disk = new OwnDisk(3);
+  const disk = new OwnDisk(3, 20);
   const timeoutFactor = () => Array.from({ length: 100 }).findIndex(() => disk.obstacle(true, 9, 5) === "slow");
   const seen = [1, 2, 3, 4, 5].map(() => [timeoutFactor(), disk.handedOver()][0]);
-  for (let tick = 0; tick < 600; tick++) disk.tick();
+  for (let tick = 0; tick < 100 && disk.isOnProbation; tick++) {
+    disk.tick(false);
+    if (disk.beginProbe()) disk.endProbe();
+  }
+  for (let tick = 0; tick < 600; tick++) disk.tick(false);
   expect([...seen, timeoutFactor()]).toEqual([3, 6, 12, 24, 24, 3]);
 });
 

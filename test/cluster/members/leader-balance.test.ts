@@ -1,9 +1,17 @@
 import { expect, test } from "bun:test";
-import { type Led, nextHandOver } from "../../../src/cluster/members/leader-balance.ts";
+import { type Led, nextHandOvers } from "../../../src/cluster/members/leader-balance.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 
 const everybody = [nodeId(1), nodeId(2), nodeId(3)];
+
+/** Among nodes of one priority, at most one shard moves at a time. */
+function nextHandOver(led, others) {
+  const equals = others.map((other) => ({ ...other, priority: 1 }));
+  const handOvers = nextHandOvers(1, led, equals);
+  expect(handOvers.length).toBeLessThan(2);
+  return handOvers[0] ?? null;
+}
 
 function ledBy(count: number, voters = everybody): Led[] {
   return Array.from({ length: count }, (_, shard) => ({ shard, voters }));
@@ -28,6 +36,17 @@ test("only who votes in a shard is asked to lead it", () => {
   expect(nextHandOver(withoutThird, standings)).toEqual({ shard: 3, to: nodeId(2) });
   const last = { shard: 4, voters: everybody };
   expect(nextHandOver([...withoutThird, last], standings)).toEqual({ shard: 4, to: nodeId(3) });
+});
+
+test("all shards go to the voters with the highest priority, evenly, and none goes to a lower one", () => {
+  const others = [
+    { node: 2, priority: 5, leading: 2 },
+    { node: 3, priority: 5, leading: 0 },
+    { node: 4, priority: 2, leading: 0 },
+  ];
+  const led = [...ledBy(4, [1, 2, 3, 4]), { shard: 4, voters: [1, 4] }, { shard: 5, voters: [1] }];
+  expect(nextHandOvers(1, led, others).map(({ to }) => to)).toEqual([3, 3, 2, 3, 4]);
+  expect(nextHandOvers(6, led, others)).toEqual([]);
 });
 
 test("from any distribution leaders come to rest, evenly spread, in no more moves than needed", () => {

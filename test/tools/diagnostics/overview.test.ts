@@ -80,6 +80,12 @@ test.each([
   ["report", { certificateExpiryMs: 86_400_000 }, /^certificates: .*in 1 d/],
   ["shard", { syncTimes: { count: 10_000, sumMs: 12_000 } }, /^disk-speed: .*n2.*68.7 ms/],
   ["shard", { disk: "slow" }, /^disk-speed: .*n2/],
+  ["shard", { disk: "hung" }, /^disk-speed: The disk of n2 hangs/],
+  [
+    "report",
+    { electionMs: 300, peers: [{ name: "n3", connected: true, roundTripMs: 250 }] },
+    /^distance: .*n2 to n3 takes 250 ms.*electionMs = 1500/,
+  ],
   ["shard", { disk: "full" }, /^disk-space: .*n2 is full/],
   ["shard", { quarantined: 2 }, /^storage: n2 has 2 damaged files/],
   ["shard", { readable: false }, /^replication: .*no leader of shard 1. All members answer/],
@@ -91,6 +97,21 @@ test.each([
   const shard = member.report.shards[1];
   Object.assign({ member, report: member.report, shard, storage: shard.storage }[part], fault);
   expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
+});
+
+test("leaders are compared only among equal priorities, and an older node has the default one", () => {
+  const now = figuresAt(1000, ["n1", "n1", "n1"]);
+  now.nodes[0].report.leaderPriority = 1;
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^leader-balance: /)]);
+  now.nodes[0].report.leaderPriority = 2;
+  expect(findingsOf(now)).toEqual([]);
+});
+
+test("a round trip of a third of the election timeout is shown, and is no finding", () => {
+  const now = figuresAt(1000);
+  Object.assign(now.nodes[0].report, { electionMs: 300, peers: [{ name: "n3", connected: true, roundTripMs: 100 }] });
+  expect(findingsOf(now)).toEqual([]);
+  expect(overviewOf(null, now).nodes.map(({ roundTripMs }) => roundTripMs)).toEqual([null, null, 100]);
 });
 
 test("a cluster time that is ahead of all clocks gives one finding", () => {

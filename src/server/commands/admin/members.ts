@@ -52,6 +52,7 @@ function memberReply(member: MemberStatus): ReplyValue {
     unreachable_since: member.unreachableSince,
     suspicion: String(member.suspicion),
     leading: member.connected ? (member.report?.leads.length ?? 0) : 0,
+    ...(member.roundTripMs !== undefined && { round_trip_ms: String(member.roundTripMs) }),
     ...(member.isReplaced && { replaced: 1 }),
     ...(member.stall !== undefined && { stall: member.stall }),
   };

@@ -8,7 +8,7 @@ const HEALTH = z.object({
   status: z.enum(["ok", "unavailable"]),
   node: z.string(),
   shardsWithoutLeader: z.array(z.int()),
-  writable: z.boolean().describe("False while disks are full or leaders are missing."),
+  writable: z.boolean().describe("False while disks are full or hang, or leaders are missing."),
   problem: z.string().optional().describe("What keeps the node from taking part in its cluster."),
 });
 
