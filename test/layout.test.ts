@@ -103,7 +103,7 @@ const SUBFOLDERS = listsOf({
   server: "port access monitor messages command-api scan admin commands connection binary http resp grpc",
   "server/commands": "connection admin keys strings",
   "server/http": "login calls routes",
-  shard: "store maintenance past changes repair reads apply",
+  shard: "store announce maintenance past changes repair reads apply",
   sim: "world changes bank checks engine clients collections faults",
   tools: "diagnostics backup verify salvage",
   "tools/backup": "locations",

@@ -21,6 +21,8 @@ export interface DiskFile {
   size(): number;
   /** Fills `into` from `position`; returns the bytes read, fewer only at the end of the file. */
   read(into: Uint8Array, position: number): number;
+  /** Starts to read a range into the page cache without waiting, and never fails. */
+  willNeed?(start: number, end: number): void;
   /** Writes all of `bytes` at `position`. */
   write(bytes: Uint8Array, position: number): void;
   /** Durable on return: data and the size needed to read it back (fdatasync). */
@@ -81,6 +83,8 @@ export interface Disk {
   map(path: string, access?: MapAccess): Uint8Array<ArrayBuffer>;
   /** Tells the kernel that this range of a mapping will be read soon, so that it can read ahead. */
   willNeed(view: Uint8Array<ArrayBuffer>, start: number, end: number): void;
+  /** A number that grows whenever the kernel reads from a device for this thread. It costs a system call. */
+  deviceReads?(): number;
   unmap(view: Uint8Array<ArrayBuffer>): void;
   exists(path: string): boolean;
   /** Names (not paths) in a directory, sorted. */

@@ -19,6 +19,7 @@ import { type KeyVersion, type StoredCollection, storedCollection } from "./coll
 import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
 import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
 import { keyExpiryOf, withKeyExpiry } from "../record/collections/field-expiry-format.ts";
+import type { LeafSpan } from "./collections/leaf-span.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
 export const KEY_OVERHEAD_BYTES = 256;
@@ -46,6 +47,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   /** Two u32 that no other transaction on these keys gets: the stamp of its command, or random ones. */
   seed(): readonly [number, number];
   /** See `KeyVersions`. */
+  announceLeaves?(id: string, span: LeafSpan): boolean;
   readonly allowsBulk: boolean;
   readonly allowsFieldExpiry: boolean;
   /** The time for commands on collections, if keys expire by another. */
@@ -270,6 +272,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   page(key: string, id: string, number: number): Uint8Array | null {
     return this.#outer.page(key, id, number);
+  }
+
+  announceLeaves(id: string, span: LeafSpan): boolean {
+    return this.#outer.announceLeaves?.(id, span) ?? true;
   }
 
   change(key: string, value: StoredCollection | Uint8Array | null, expiryMs: number, events: string): void {

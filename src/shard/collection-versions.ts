@@ -14,6 +14,7 @@ import type { Patch } from "../record/collections/patch-format.ts";
 import { copiedValue, VersionKind } from "../record/version.ts";
 import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
+import { announceLeaves } from "./announce/announce-keys.ts";
 
 /** A command that exceeds its reservation asks for this much more, unless the collection is smaller. */
 const PART_BYTES = 16 * 1024 * 1024;
@@ -49,7 +50,13 @@ export function pageReader(
   valueBytesMax: number,
   asOf?: Stamp,
 ): PageReader {
-  return { clockMs, valueBytesMax, keepsHead: false, find: (id, number) => findPage(store, bucket, id, number, asOf) };
+  return {
+    clockMs,
+    valueBytesMax,
+    keepsHead: false,
+    find: (id, number) => findPage(store, bucket, id, number, asOf),
+    announceLeaves: (id, span) => announceLeaves(store, bucket, id, span),
+  };
 }
 
 /** The pages of the collection with this head, which count towards the reservation of a read. */
@@ -64,7 +71,13 @@ export function meteredPages(head: Found, pages: PageReader): PageReader {
     willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES)));
     return page;
   };
-  return { clockMs: pages.clockMs, valueBytesMax: pages.valueBytesMax, keepsHead: pages.keepsHead, find };
+  return {
+    clockMs: pages.clockMs,
+    valueBytesMax: pages.valueBytesMax,
+    keepsHead: pages.keepsHead,
+    find,
+    announceLeaves: pages.announceLeaves,
+  };
 }
 
 /**

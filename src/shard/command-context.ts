@@ -29,6 +29,8 @@ import type { ShardVersion } from "./store/open-versions.ts";
 import type { VersionStore } from "./store/version-store.ts";
 import { type OnlyStrings, onlyStringsIn } from "../keys/collections/only-strings.ts";
 import { keyExpiryOf, withKeyExpiry } from "../record/collections/field-expiry-format.ts";
+import { announceLeaves } from "./announce/announce-keys.ts";
+import type { LeafSpan } from "../keys/collections/leaf-span.ts";
 
 /** One for the thread. */
 const NAME = new Uint8Array(1024);
@@ -135,6 +137,10 @@ export class CommandContext implements KeyContext {
 
   page(_key: string, id: string, number: number): Uint8Array | null {
     return storedPage(this.store, this.command.bucket, id, number);
+  }
+
+  announceLeaves(id: string, span: LeafSpan): boolean {
+    return announceLeaves(this.store, this.command.bucket, id, span);
   }
 
   areTogether(): boolean {

@@ -53,6 +53,10 @@ export class CompanionWrites {
     this.#companions.push(companion);
   }
 
+  follows(bucket: number): boolean {
+    return this.#companions.some(({ buckets }) => buckets.has(bucket));
+  }
+
   /** Whether the present command may write keys of a bucket with a companion. */
   get followsCommand(): boolean {
     const { bucket, type } = this.#context.command;

@@ -13,6 +13,7 @@ import type { SharedState } from "../engine/memtable/shared-state.ts";
 import type { KeyRange } from "../engine/sstable/key-ranges.ts";
 import type { Quarantine } from "./repair/quarantine.ts";
 import type { Scrubbed } from "./repair/scrubber.ts";
+import { type Announcement, together } from "../engine/cold-reads.ts";
 
 /** The log commands that modules apply. node/shard-modules.ts does not compile unless each has its function. */
 const MODULE_COMMANDS = ["indexStep", "checkUnique", "prove", "changeKeyList", "changeSchema"] as const;
@@ -54,6 +55,7 @@ export interface ModulePart {
   learn?(change: SystemChange): void;
   /** One step of a query, for a caller on the shard's thread. Throws CORRUPTION. */
   query?(bucket: number, step: QueryStep, nowMs: number): QueryAnswer | Unready;
+  announceQuery?(bucket: number, step: QueryStep): Announcement;
 }
 
 /** Hashes of whole buckets. They are computed from stored versions, so they depend on the upkeep of the shard. */
@@ -136,6 +138,10 @@ export class ModuleParts {
 
   learn(change: SystemChange): void {
     for (const part of this.#parts) part.learn?.(change);
+  }
+
+  announceQuery(bucket: number, step: QueryStep): Announcement {
+    return together(this.#parts.flatMap((part) => part.announceQuery?.(bucket, step) ?? []));
   }
 
   query(bucket: number, step: QueryStep, nowMs: number): QueryAnswer | Unready {

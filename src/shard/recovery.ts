@@ -135,7 +135,9 @@ export function continueWith(
   };
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD, damage);
   const { flushed } = tree;
-  const applier = new Applier(context, env.modules);
+  const firstIndex = logIndex(flushed.index + 1);
+  const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
+  const applier = new Applier(context, env.modules, pending);
   applier.continueBehind(flushed);
   const isAlone = (): boolean => isLone(options, applier);
   const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
@@ -143,9 +145,7 @@ export function continueWith(
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
   loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
-  const firstIndex = logIndex(flushed.index + 1);
   const commitIndex = logIndex(Math.max(Math.min(log.commitIndex, log.lastIndex), flushed.index));
-  const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
   const { configuration } = flushed;
   const configurations = configuration.index === 0 ? [] : [configuration];
   const parts = { store, state, context, applier, pending, tree, log, commitIndex };

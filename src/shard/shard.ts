@@ -32,6 +32,7 @@ import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
 import { DefectLog } from "../core/defects.ts";
 import type { ModularEnvironment, ShardService } from "./shard-module.ts";
+import { announceRequests } from "./announce/announce-requests.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
@@ -224,13 +225,21 @@ export class Shard {
     do {
       const requests = this.#queue;
       this.#queue = this.#emptyQueue;
-      for (const request of requests) this.#take(request);
+      this.#takeAll(requests);
       this.#data.commit.write(requests.length === 0);
       this.#answerEntryReads();
       requests.length = 0;
       this.#emptyQueue = requests;
     } while (this.#queue.length > 0);
     this.#data.publishRoom();
+  }
+
+  #takeAll(requests: readonly ShardRequest[]): void {
+    const { parts } = this.#data;
+    for (let next = 0, announced = 0; next < requests.length; next++) {
+      if (parts.store.cold.isCold && next >= announced) announced = announceRequests(parts, requests, next);
+      this.#take(requests[next]!);
+    }
   }
 
   #take(request: ShardRequest): void {

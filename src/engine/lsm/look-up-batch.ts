@@ -26,11 +26,6 @@ export class BatchedKey {
 }
 
 export class LookUpBatch {
-  /**
-   * Blocks are probably not in the page cache. The disk then gets all reads of a run at once, not one page fault after
-   * another.
-   */
-  isCold = false;
   count = 0;
   readonly #keys: BatchedKey[] = [];
   /** The first ones are the keys that the current run may contain. */
@@ -108,7 +103,6 @@ export class LookUpBatch {
     for (let i = 0; i < count; i++) {
       const key = active[i]!;
       key.block = key.table.findBlockFrom(key.block, key.lookUp.target, key.lookUp.targetBytes);
-      if (this.isCold) key.table.announceBlock(key.block);
     }
   }
 

@@ -6,6 +6,7 @@ import type { TableReading } from "../sstable/table-blocks.ts";
 import { tableName } from "../sstable/table-format.ts";
 import type { TreeIdentity } from "../tree-options.ts";
 import type { ValueFiles } from "../value-log/value-files.ts";
+import { caught } from "../../core/errors.ts";
 
 /** Throws like `Table.open`, and MISSING_FILE or CORRUPTION if a file to which it points is missing. */
 export function openTable(
@@ -20,4 +21,14 @@ export function openTable(
   const table = Table.open(disk, `${directory}/${tableName(record.number)}`, record, identity, reading, isLenient);
   table.valueFiles = files.all(record.references ?? []);
   return table;
+}
+
+/** Starts the reads of `openTable`, which reports any failure. */
+export function announceOpening(disk: Disk, directory: string, record: TableRecord): void {
+  caught(() => {
+    const file = disk.open(`${directory}/${tableName(record.number)}`, "read");
+    file.willNeed?.(0, record.headerBytes);
+    file.willNeed?.(record.fileBytes - record.footerBytes, record.fileBytes);
+    file.close();
+  });
 }

@@ -14,6 +14,7 @@ import { RunCursor } from "./cursors/run-cursor.ts";
 import type { Table } from "../sstable/table.ts";
 import type { ValueFiles } from "../value-log/value-files.ts";
 import { ValuePointer } from "../value-log/value-pointer-format.ts";
+import type { ColdReads } from "../cold-reads.ts";
 
 export class TreeCursor extends TwoWayMergeCursor implements Disposable {
   #layout: Layout | null;
@@ -59,6 +60,12 @@ export class TreeCursor extends TwoWayMergeCursor implements Disposable {
       if (this.#files.hasDamage) this.#files.requireSound(file);
       return valueBytes;
     });
+  }
+
+  /** Announces the value if it is separate, and returns its length. */
+  announceValue(cold: ColdReads): number {
+    const { kind, value } = this.top;
+    return kind === VersionKind.pointer ? this.#files.announce(value, cold) : value.length;
   }
 
   copyValue(): Uint8Array {

@@ -37,7 +37,7 @@ import type { LookUpBatch } from "./look-up-batch.ts";
 import { Manifest, type StateChange } from "./manifest.ts";
 import type { FlushedPosition, TableRecord } from "../manifest-format.ts";
 import type { KeyRange } from "../sstable/key-ranges.ts";
-import { openTable } from "./open-table.ts";
+import { announceOpening, openTable } from "./open-table.ts";
 import { concernedBy, RangeReplacement } from "./range-replacement.ts";
 import { olderRanges } from "./compaction/older-ranges.ts";
 import { type JobHome, type JobPorts, RewriteJob } from "./compaction/rewrite-job.ts";
@@ -55,6 +55,7 @@ import { TreeValues } from "./tree-values.ts";
 import type { ValueFile } from "../value-log/value-file.ts";
 import { nameOutsideLog } from "../value-log/value-file-names.ts";
 import { ValueFiles } from "../value-log/value-files.ts";
+import { ColdReads } from "../cold-reads.ts";
 
 /** The verified tables of a directory, before any change to it. */
 export interface UnstartedTree {
@@ -76,6 +77,7 @@ interface OpenedFiles {
 
 export class Tree {
   readonly filterCounts: Readonly<FilterCounts>;
+  readonly cold: ColdReads;
   readonly samples: TableSamples;
   readonly #home: JobHome;
   readonly #manifest: Manifest;
@@ -109,6 +111,7 @@ export class Tree {
     this.#urgency = new CompactionUrgency(home.options);
     this.#reading = reading;
     this.filterCounts = reading.filterCounts;
+    this.cold = reading.cold;
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
@@ -135,7 +138,9 @@ export class Tree {
   ): UnstartedTree {
     const direct = options.tableIo === "direct" ? new DirectFiles(disk) : null;
     const filterCounts = { checks: 0, rejections: 0 };
-    const reading = { checks: options.blockChecks, cache, direct, filterCounts, access: "scattered" } as const;
+    // Reads past the page cache cannot be announced, so such a tree never counts as cold.
+    const cold = new ColdReads(direct === null || disk.encryption !== undefined ? disk : {});
+    const reading = { checks: options.blockChecks, cache, direct, filterCounts, cold, access: "scattered" } as const;
     assert(identity.clusterId.length === 16, "a cluster id has 16 bytes");
     if (!disk.exists(directory)) disk.makeDirectory(directory);
     const manifest = Manifest.open(disk, directory, identity);
@@ -144,10 +149,13 @@ export class Tree {
     const tables = new Map<FileNumber, Table>();
     manifest.opening(() => {
       for (const record of manifest.valueFiles.values()) files.open(record);
+      const unannounced = [...manifest.records.values()];
       for (const record of manifest.records.values()) {
+        if (cold.check()) for (const next of unannounced.splice(0)) announceOpening(disk, directory, next);
         tables.set(record.number, openTable(disk, directory, record, identity, reading, files, isLenient));
       }
     });
+    cold.check();
     const takeFileNumber = () => manifest.takeFileNumber();
     const read = (): Tree =>
       new Tree({ disk, directory, options, identity, takeFileNumber }, { manifest, files, tables }, reading, garbage);
@@ -218,6 +226,7 @@ export class Tree {
     const hot = isNow ? this.#values.findHot(bucket, key, keyStart, keyEnd, keyHash) : null;
     if (hot !== null) return hot;
     this.#noteLookUps(1);
+    this.cold.note(1);
     this.#lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
     const found = this.#lookUp.search(this.#layout, asOf);
     return found?.kind === VersionKind.pointer ? this.#values.separate(found, isNow ? keyHash : null) : found;
@@ -227,6 +236,7 @@ export class Tree {
   findMany(batch: LookUpBatch): void {
     this.#noteLookUps(batch.count);
     batch.search(this.#layout);
+    this.cold.note(batch.count);
   }
 
   /** See tree-values.ts. */
@@ -390,6 +400,7 @@ export class Tree {
    */
   cursor(above: readonly TwoWayCursor[] = [], within: KeyPrefix | null = null): TreeCursor {
     this.#noteLookUps(SCAN_LOOK_UPS);
+    this.cold.note(this.#layout.runs.length);
     return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage ? "fails" : "none");
   }
 

@@ -109,6 +109,11 @@ export class BlockCache {
     return this.#bodies[slot]!;
   }
 
+  /** Unlike `get`, this counts as neither a hit nor a miss. */
+  has(table: number, block: number): boolean {
+    return this.#find(table, block, hashOf(table, block)) !== NONE;
+  }
+
   /** Caches a body that `get` did not find. */
   put(table: number, block: number, body: Uint8Array): void {
     if (this.#mayKeep(body.length)) this.#insert(table, block, body, null, body.length);

@@ -48,6 +48,13 @@ export class DirectBlocks implements TableBlocks {
     ahead.note(table, block);
   }
 
+  /** It has an effect in an encrypted directory, whose files are read through the page cache. */
+  announce(block: number): void {
+    if (this.#reading.cache?.has(this.#cacheId, block)) return;
+    const { path, blockOffsets } = this.#table;
+    this.#files.open(path).willNeed?.(blockOffsets[block]!, blockOffsets[block + 1]!);
+  }
+
   close(): void {
     this.#files.close(this.#table.path);
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);

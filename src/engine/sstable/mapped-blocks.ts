@@ -13,6 +13,11 @@ import { checkStoredBlock, checkStoredRange, openStoredBlock, type StoredTable }
 import { CHECKSUM_BYTES, storedType } from "./stored-block-format.ts";
 import type { TableBlocks, TableReading } from "./table-blocks.ts";
 
+/** A block of this length takes so many page faults that it is worth a system call to learn whether it is cached. */
+const LONG_BLOCK_BYTES = 64 * 1024;
+/** Receives the probe of a long block, so that the compiler keeps it. */
+const PROBE = new Uint8Array(1);
+
 export class MappedBlocks implements TableBlocks {
   readonly isDirect = false;
   readonly #disk: Disk;
@@ -39,6 +44,7 @@ export class MappedBlocks implements TableBlocks {
     const start = this.#blockOffsets[block]!;
     const end = this.#blockOffsets[block + 1]!;
     if (ahead !== null && this.#reading.access === "scattered") this.#announceScan(map, block, ahead);
+    if (ahead === null) this.#announceIfCold(map, block, start, end);
     if (this.#isPlain) {
       this.#check(map, block, start, end);
       place.set(map, start, end - CHECKSUM_BYTES);
@@ -53,6 +59,7 @@ export class MappedBlocks implements TableBlocks {
   }
 
   announce(block: number): void {
+    if (!this.#isPlain && this.#reading.cache?.has(this.#cacheId, block)) return;
     this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block]!, this.#blockOffsets[block + 1]!);
   }
 
@@ -60,6 +67,17 @@ export class MappedBlocks implements TableBlocks {
     if (this.#map !== null) this.#disk.unmap(this.#map);
     this.#map = null;
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
+  }
+
+  /** Fetches a block at once. Otherwise each of its missing pages is a fault of its own. */
+  #announceIfCold(map: Uint8Array, block: number, start: number, end: number): void {
+    const { cold } = this.#reading;
+    if (cold === undefined) return;
+    if (end - start >= LONG_BLOCK_BYTES) {
+      PROBE[0] = map[(start + end) >>> 1]!;
+      cold.check();
+    }
+    if (cold.isCold) this.announce(block);
   }
 
   /** Advises the kernel of the next reads of a scan that has reached the end of the range advised last. */
@@ -71,7 +89,7 @@ export class MappedBlocks implements TableBlocks {
       const { firstBlock, endBlock } = ahead;
       if (endBlock - firstBlock > 1) {
         this.#disk.willNeed(map, this.#blockOffsets[firstBlock]!, this.#blockOffsets[endBlock]!);
-      }
+      } else this.#announceIfCold(map, block, this.#blockOffsets[block]!, this.#blockOffsets[block + 1]!);
     }
     ahead.note(table, block);
   }

@@ -5,6 +5,7 @@ import type { BlockCache } from "./block-cache.ts";
 import type { DirectFiles } from "./direct-files.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import type { BlockChecks } from "../tree-options.ts";
+import type { ColdReads } from "../cold-reads.ts";
 
 /** Look-ups that asked a bloom filter, and those that it spared a block. */
 export interface FilterCounts {
@@ -15,6 +16,7 @@ export interface FilterCounts {
 export interface TableReading {
   /** Shared by the tables of a tree. */
   readonly filterCounts?: FilterCounts;
+  readonly cold?: ColdReads;
   readonly checks: BlockChecks;
   /** Holds blocks that had to be read or unpacked; null disables caching. */
   readonly cache: BlockCache | null;

@@ -264,7 +264,11 @@ export class Table {
    * range. `hash` is that of the user key. Throws CORRUPTION at damage.
    */
   find(target: Uint8Array, targetBytes: number, hash: number, asOf: Stamp, found: FoundEntry): boolean {
-    if (!this.mayHold(hash)) return false;
+    return this.mayHold(hash) && this.findUnfiltered(target, targetBytes, asOf, found);
+  }
+
+  /** Like `find`, for a key that has passed the filter. */
+  findUnfiltered(target: Uint8Array, targetBytes: number, asOf: Stamp, found: FoundEntry): boolean {
     if (this.damage !== null && !this.#isReadable(target, targetBytes)) return false;
     const place = found.place;
     this.#blocks.load(this.findBlock(target, targetBytes), place, null);
@@ -281,6 +285,12 @@ export class Table {
     if (bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash)) return true;
     this.#filterCounts.rejections += 1;
     return false;
+  }
+
+  /** Like `mayHold`, without counting as a look-up. */
+  passesFilter(hash: number): boolean {
+    const { region, filterLines, filterProbes } = this.#header;
+    return filterLines === 0 || bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash);
   }
 
   /** False if the table has no key of the bucket with this prefix. True means maybe. */

@@ -124,6 +124,14 @@ export class ValueFile {
     return isSound ? reader : null;
   }
 
+  /** Starts to read a range without waiting. Throws if the file cannot be opened. */
+  announce(start: number, end: number): void {
+    if (this.#isMapped) return this.#disk.willNeed(this.#map ?? this.#mapFile(), start, end);
+    this.#file ??= this.#disk.open(this.#path, "read");
+    this.#file.willNeed?.(start, end);
+    if (!this.#isInLog) this.#close();
+  }
+
   get #isMapped(): boolean {
     return !this.#isInLog && this.#disk.mapsByCopy !== true;
   }

@@ -20,6 +20,7 @@ import type { TreeIdentity } from "../tree-options.ts";
 import { describeValueFile, ValueFile } from "./value-file.ts";
 import { findValueFile, valueFileOfName } from "./value-file-names.ts";
 import { isLogSegment, stemOf, ValuePointer, valueFileOfSegment } from "./value-pointer-format.ts";
+import type { ColdReads } from "../cold-reads.ts";
 
 const POINTER = new ValuePointer();
 
@@ -65,6 +66,19 @@ export class ValueFiles implements SegmentClaims {
   read(pointer: ValuePointer): Uint8Array {
     this.requireSound(pointer.file);
     return this.of(pointer.file).value(pointer);
+  }
+
+  /** Announces the value of an encoded pointer, and returns its length. */
+  announce(pointer: Uint8Array, cold: ColdReads): number {
+    const { file: id, commandOffset, commandBytes, valueBytes } = POINTER.read(pointer, 0);
+    const file = this.of(id);
+    if (file.damage === null && cold.admit(file, commandOffset, commandBytes))
+      file.announce(commandOffset, commandOffset + commandBytes);
+    return valueBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#files.size === 0;
   }
 
   /** Whether a file is quarantined. */

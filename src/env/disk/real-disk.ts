@@ -34,7 +34,7 @@ import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory, lockForReading } from "./directory-lock.ts";
 import { adviseNeeded, adviseScattered } from "../memory-advice.ts";
-import { allocate, startWriteback } from "./page-cache.ts";
+import { allocate, deviceReads, startReading, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { nullOn, reasonOf } from "../system-error.ts";
 import { noteMapped } from "../threads/thread-garbage.ts";
@@ -43,6 +43,8 @@ import { requireDataDirectories } from "../platform.ts";
 
 /** Writeback is started for whole units of this size. */
 const WRITEBACK_BYTES = 512 * 1024;
+/** Linux cuts one advice to the device's read-ahead or its longest request, and either may be as short as this. */
+const ADVICE_BYTES = 128 * 1024;
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export class RealDisk implements Disk {
@@ -73,7 +75,11 @@ export class RealDisk implements Disk {
   }
 
   willNeed(view: Uint8Array<ArrayBuffer>, start: number, end: number): void {
-    adviseNeeded(view, start, end);
+    inAdvisablePieces(start, Math.min(end, view.length), (from, to) => adviseNeeded(view, from, to));
+  }
+
+  deviceReads(): number {
+    return deviceReads();
   }
 
   /** Unmaps at once. Every view of the mapping becomes empty. */
@@ -207,6 +213,10 @@ class RealFile implements DiskFile {
     });
   }
 
+  willNeed(start: number, end: number): void {
+    inAdvisablePieces(start, end, (from, to) => startReading(this.fd, from, to));
+  }
+
   write(bytes: Uint8Array, position: number): void {
     try {
       for (let done = 0; done < bytes.length; ) {
@@ -290,8 +300,19 @@ class DirectlyReadFile extends RealFile {
     this.#reader = reader;
   }
 
+  /** Its reads would not use what the page cache has fetched. */
+  override willNeed(): void {}
+
   override read(into: Uint8Array, position: number): number {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
+  }
+}
+
+function inAdvisablePieces(start: number, end: number, advise: (from: number, to: number) => void): void {
+  for (let from = start; from < end; ) {
+    const to = Math.min(end, from - (from % ADVICE_BYTES) + ADVICE_BYTES);
+    advise(from, to);
+    from = to;
   }
 }
 

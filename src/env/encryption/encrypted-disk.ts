@@ -125,6 +125,7 @@ class EncryptedDisk implements Disk {
     return null;
   }
 
+  readonly deviceReads = (): number => this.#disk.deviceReads?.() ?? 0;
   readonly exists = (path: string): boolean => this.#disk.exists(path);
   readonly list = (directory: string): string[] => this.#disk.list(directory);
   readonly makeDirectory = (directory: string): void => this.#disk.makeDirectory(directory);

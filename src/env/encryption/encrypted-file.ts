@@ -56,6 +56,11 @@ export class EncryptedFile implements DiskFile {
     return done;
   }
 
+  willNeed(start: number, end: number): void {
+    if (this.#found === null) this.#file.willNeed?.(0, FILE_HEADER_BYTES);
+    this.#file.willNeed?.(FILE_HEADER_BYTES + blockStart(start), FILE_HEADER_BYTES + blockEnd(end) + BLOCK_BYTES);
+  }
+
   write(bytes: Uint8Array, position: number): void {
     this.#beginWriting();
     for (let done = 0; done < bytes.length; ) {

@@ -15,6 +15,7 @@ import {
   memberHash,
   u32Text,
 } from "../../record/collections/page-format.ts";
+import type { LeafSpan } from "./leaf-span.ts";
 
 /** The longest leaf in a head, and the longest page. A longer entry has a leaf of its own. */
 export const HEAD_BYTES = 4096;
@@ -36,6 +37,8 @@ export interface PageStore {
   discard(number: number, height: number): void;
   changed(): void;
   willRead(byteCount: number): void;
+  /** See `KeyVersions`. */
+  announceLeaves?(span: LeafSpan): boolean;
 }
 
 /** The effect of one entry's change. Queues grow and shrink at an `edge`, where pages stay full and are not merged. */

@@ -21,6 +21,7 @@ import { Refusal } from "../key-context.ts";
 import type { Order, PageStore } from "./balance.ts";
 import { BTree } from "./tree.ts";
 import type { KeyVersions, StoredCollection } from "./versions.ts";
+import type { LeafSpan } from "./leaf-span.ts";
 
 /** The orders of the first and the second tree. */
 const ORDERS: Record<CollectionKind, readonly [Order, Order]> = {
@@ -41,7 +42,7 @@ export const INCOMPLETE = errorResult(
 );
 
 /** The running command, as a collection needs it. */
-export interface CollectionHost extends Pick<KeyVersions, "page"> {
+export interface CollectionHost extends Pick<KeyVersions, "page" | "announceLeaves"> {
   newId(key: string): string;
   /** These four refuse the command beyond its limits. */
   spend(readBytes: number): void;
@@ -176,6 +177,10 @@ export class Collection implements PageStore {
     this.host.willRead(byteCount);
   }
 
+  announceLeaves(span: LeafSpan): boolean {
+    return this.host.announceLeaves?.(this.#id, span) ?? true;
+  }
+
   /** The collection under another key of the same shard. Only the page that names the owner changes. */
   renamed(key: string): StoredCollection {
     if (this.#id !== "") this.write(OWNER_PAGE, encodePage(key));
@@ -192,6 +197,7 @@ export class Collection implements PageStore {
     for (const name of ["first", "second"] as const) {
       const { height, count, byteCount, root } = this[name];
       Object.assign(copy[name], { height, count, byteCount, root });
+      this[name].announceAll();
       for (const number of this[name].pageNumbers()) copy.write(number, withGap(this.read(number), 0, 0, 0));
     }
     return copy.finish();

@@ -45,6 +45,8 @@ export interface CollectionCommand {
    *   unknown     it shows only when the command has run
    */
   readonly growth?: "arguments" | "scored" | "moves" | "unknown";
+  /** For a command that ends with a list of members: the arguments of each. A shard fetches their pages together. */
+  readonly memberArgs?: 1 | 2;
   /** For a write that answers as many members as its client asks for: that number. The leader weighs it. */
   readonly askedCount?: (args: Args) => number;
   /** Afterwards a group may get entries that were there before, so the leader expects long replies again. */

@@ -23,10 +23,10 @@ const UNORDERED = "nondeterministic_output_order";
 // biome-ignore format: a table
 export const HASH_COMMANDS: readonly CollectionCommand[] = [
   { number: 1, syntax: "hset <key> <field> <value> [<field> <value> ...]", arity: -4, summary: "Sets fields of a hash",
-    flags: WRITE, docs: "hash 2.0.0 O(1)", keySpecs: "RW update", run: setFields },
+    flags: WRITE, docs: "hash 2.0.0 O(1)", keySpecs: "RW update", memberArgs: 2, run: setFields },
   { number: 2, syntax: "hmset <key> <field> <value> [<field> <value> ...]", arity: -4,
     summary: "Sets fields of a hash", flags: WRITE, docs: "hash 2.0.0 O(N)", keySpecs: "RW update",
-    run: (keys, args) => {
+    memberArgs: 2, run: (keys, args) => {
       setFields(keys, args);
       return OK_REPLY;
     } },
@@ -34,7 +34,7 @@ export const HASH_COMMANDS: readonly CollectionCommand[] = [
     flags: WRITE, docs: "hash 2.0.0 O(1)", keySpecs: "RW insert",
     run: (keys, args) => (fieldValue(keys, args) === null ? setFields(keys, args) : 0) },
   { number: 4, syntax: "hdel <key> <field> [<field> ...]", arity: -3, summary: "Removes fields of a hash",
-    flags: "write fast @hash", docs: "hash 2.0.0 O(N)", keySpecs: "RW delete", run: removeFields },
+    flags: "write fast @hash", docs: "hash 2.0.0 O(N)", keySpecs: "RW delete", memberArgs: 1, run: removeFields },
   { number: 5, syntax: "hincrby <key> <field> <increment>", arity: 4, summary: "Adds an integer to a field",
     flags: WRITE, docs: "hash 2.0.0 O(1)", run: addInteger },
   { number: 6, syntax: "hincrbyfloat <key> <field> <increment>", arity: 4, summary: "Adds a decimal number to a field",
@@ -42,7 +42,7 @@ export const HASH_COMMANDS: readonly CollectionCommand[] = [
   { number: 7, syntax: "hget <key> <field>", arity: 3, summary: "The value of a field",
     flags: READ, docs: "hash 2.0.0 O(1)", run: fieldValue },
   { number: 8, syntax: "hmget <key> <field> [<field> ...]", arity: -3, summary: "The values of several fields",
-    flags: READ, docs: "hash 2.0.0 O(N)", run: fieldValues },
+    flags: READ, docs: "hash 2.0.0 O(N)", memberArgs: 1, run: fieldValues },
   { number: 9, syntax: "hexists <key> <field>", arity: 3, summary: "Whether a field exists",
     flags: READ, docs: "hash 2.0.0 O(1)", keySpecs: "RO", run: (keys, args) => Number(fieldValue(keys, args) !== null) },
   { number: 10, syntax: "hstrlen <key> <field>", arity: 3, summary: "The length of a field's value",

@@ -12,6 +12,7 @@ import { Refusal, RESULT_VALUES_MAX, WRONG_TYPE } from "../key-context.ts";
 import { Collection, type CollectionHost } from "./collection.ts";
 import type { KeyVersion, KeyVersions, StoredCollection } from "./versions.ts";
 import { decodeHashTimes, encodeHashTimes, versionExpiryOf } from "../../record/collections/field-expiry-format.ts";
+import type { LeafSpan } from "./leaf-span.ts";
 
 /** The errors of a command beyond its limits, which say what to do instead. */
 interface Excess {
@@ -211,6 +212,10 @@ export class Keyspace implements CollectionHost {
 
   page(key: string, id: string, number: number): Uint8Array | null {
     return this.#versions.page(key, id, number);
+  }
+
+  announceLeaves(id: string, span: LeafSpan): boolean {
+    return this.#versions.announceLeaves?.(id, span) ?? true;
   }
 
   /** Two shards may use the same stamp, so the id also depends on the key. */

@@ -75,6 +75,7 @@ function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call |
       const page = pages.find(id, number);
       return page && copiedValue(page);
     },
+    announceLeaves: pages.announceLeaves,
     nextSeed: () => [0, pages.clockMs, readCount++],
     versionOf: () => version,
     stringOf: () => string,

@@ -31,11 +31,14 @@ import {
 import { type Change, HEAD_BYTES, type Order, PAGE_BYTES, type PageStore, settleChild, splitRoot } from "./balance.ts";
 import { buildTree, type OrderedEntries } from "./build-tree.ts";
 import { OwnPages, ROOT } from "./own-pages.ts";
+import { HASH_LIMIT, type LeafSpan } from "./leaf-span.ts";
 
 /** The bytes that an entry counts as read besides its own, for the objects that it becomes. */
 const ENTRY_OVERHEAD_BYTES = 16;
 /** Most commands change a tree once or twice, and exact copies cost them less than pages with room. */
 const COPYING_CHANGES = 2;
+/** A walk that may stop early announces this many times as much as it has passed. */
+const AHEAD_FACTOR = 4;
 
 /** A place in a page, and the way there from the root. */
 interface Step {
@@ -58,6 +61,8 @@ export class BTree implements TreeRoot {
   readonly pages: PageStore;
   #changeCount = 0;
   #own: OwnPages | null = null;
+  /** The leaves of the present walk, while they seem to be cached. */
+  #unannounced: LeafSpan | null = null;
 
   constructor(order: Order, { height, count, byteCount, root }: TreeRoot, pages: PageStore) {
     this.order = order;
@@ -100,8 +105,9 @@ export class BTree implements TreeRoot {
   /** Like `entries`, for a caller that works on the bytes. */
   forEachLeaf(visit: (leaf: Uint8Array) => void, page = this.root, height = this.height): void {
     if (page === this.root && this.count > 0) this.#willCollect(this.count);
+    if (page === this.root) this.announceAll();
     if (height === 0) visit(page);
-    else for (const child of childrenIn(page)) this.forEachLeaf(visit, this.pages.read(child), height - 1);
+    else for (const child of childrenIn(page)) this.forEachLeaf(visit, this.#readInWalk(child), height - 1);
   }
 
   /** Replaces all entries, without reading the old ones. */
@@ -121,7 +127,9 @@ export class BTree implements TreeRoot {
   /** All entries, leaf by leaf, for a caller that may stop early. */
   *parts(): Generator<readonly Entry[], void> {
     let cursor = 0;
+    let announced = 0;
     do {
+      if (cursor > announced && this.#announce(cursor, AHEAD_FACTOR * cursor)) announced = AHEAD_FACTOR * cursor;
       const part = this.scan(cursor, 1);
       yield part.entries;
       cursor = part.cursor;
@@ -133,10 +141,11 @@ export class BTree implements TreeRoot {
     if (this.height === 0) return { cursor: 0, entries: this.entries() };
     const entries: Entry[] = [];
     let bound: string | null = u32Text(cursor);
+    this.#announce(cursor, cursor + (count / this.count) * HASH_LIMIT);
     // A longer bound divides members of one hash, which a cursor cannot express.
     do {
       const parent: Step = this.#seekParent(bound)!;
-      for (const entry of entriesIn(this.pages.read(parent.at.child)))
+      for (const entry of entriesIn(this.#readInWalk(parent.at.child)))
         if (memberHash(entry.key) >= cursor) entries.push(entry);
       bound = upperBound(parent);
     } while (bound !== null && (entries.length < count || bound.length > HASH_BYTES));
@@ -175,14 +184,23 @@ export class BTree implements TreeRoot {
     const entries: Entry[] = [];
     if (count <= 0) return entries;
     this.#willCollect(count);
+    this.#announce(from, this.order === "hashed" ? HASH_LIMIT : to);
     this.#collect(this.root, this.height, from, to, entries);
     return isReverse ? entries.reverse() : entries;
   }
 
   /** Like `slice`, for a caller that may stop early. The tree must not change during the walk. */
   *range(from: number, to: number, isReverse = false): Generator<Entry, void> {
+    let passed = 0;
+    let announced = 0;
     for (let low = from, high = Math.min(to, this.count), size = 16; low < high; size = Math.min(2 * size, 256)) {
       const count = Math.min(size, high - low);
+      if (passed > announced) {
+        const ahead = Math.min(AHEAD_FACTOR * passed, high - low);
+        const first = isReverse ? high - ahead : low;
+        if (this.#announce(first, first + ahead)) announced = passed + ahead - count;
+      }
+      passed += count;
       yield* isReverse ? this.slice(high - count, high, true) : this.slice(low, low + count);
       if (isReverse) high -= count;
       else low += count;
@@ -219,6 +237,30 @@ export class BTree implements TreeRoot {
       yield child;
       if (height > 1) yield* this.pageNumbers(this.pages.read(child), height - 1);
     }
+  }
+
+  /** The caller is about to read all pages. */
+  announceAll(): void {
+    this.#announce(0, Number.POSITIVE_INFINITY);
+  }
+
+  /** Begins a walk over the leaves with these ranks or hashes. False if they seem to be cached. */
+  #announce(from: number, to: number): boolean {
+    const { root, height } = this;
+    this.#unannounced = height === 0 ? null : { root, height, isHashed: this.order === "hashed", from, to };
+    return this.#offerLeaves();
+  }
+
+  /** The first pages of a walk may show that the collection is not cached after all. */
+  #readInWalk(number: number): Uint8Array {
+    this.#offerLeaves();
+    return this.pages.read(number);
+  }
+
+  #offerLeaves(): boolean {
+    if (this.#unannounced !== null && this.pages.announceLeaves?.(this.#unannounced) === false) return false;
+    this.#unannounced = null;
+    return true;
   }
 
   /** The entry of the key, or the place where it belongs. */
@@ -268,7 +310,7 @@ export class BTree implements TreeRoot {
       // A hashed tree is only collected as a whole.
       const count = this.order === "hashed" ? 0 : at.childCount;
       if (count === 0 || rank + count > from)
-        this.#collect(this.pages.read(at.child), height - 1, from - rank, to - rank, into);
+        this.#collect(this.#readInWalk(at.child), height - 1, from - rank, to - rank, into);
       rank += count;
     }
   }

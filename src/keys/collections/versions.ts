@@ -2,6 +2,7 @@
 import type { Pages } from "../../record/collections/page-format.ts";
 import { type CollectionKind, copiedValue, type FoundVersion } from "../../record/version.ts";
 import type { OnlyStrings } from "./only-strings.ts";
+import type { LeafSpan } from "./leaf-span.ts";
 
 /** A collection between commands. */
 export interface StoredCollection {
@@ -42,6 +43,11 @@ export interface KeyVersions {
   versionOf(key: string): KeyVersion | null;
   /** A stored page, with its revision, from the shard of the key. */
   page(key: string, id: string, number: number): Uint8Array | null;
+  /**
+   * Lets a shard fetch these leaves from its disk together. It has no other effect. False if they seem to be cached:
+   * the caller may then offer them again after it has read some.
+   */
+  announceLeaves?: ((id: string, span: LeafSpan) => boolean) | undefined;
   /** Absent for a read. */
   onlyStrings?(): OnlyStrings | null;
   stringOf(key: string): Uint8Array;
@@ -52,7 +58,7 @@ export interface KeyVersions {
 export type ValueBytes = Pick<FoundVersion, "valueBytes" | "valueStart" | "valueEnd">;
 
 /** Where a read of one key finds the pages of its bucket. */
-export interface PageReader extends Pick<KeyVersions, "clockMs" | "valueBytesMax"> {
+export interface PageReader extends Pick<KeyVersions, "clockMs" | "valueBytesMax" | "announceLeaves"> {
   /** Whether the bytes of the head stay valid while pages are found. */
   readonly keepsHead: boolean;
   /** A page with its revision, where it lies. It is valid until the next call. */

@@ -83,6 +83,8 @@ import { applyDropPages } from "./apply-garbage.ts";
 import { OpenCollections } from "./open-collections.ts";
 import { type ApplyModule, type ModuleCommand, ModuleParts } from "../module-parts.ts";
 import { ComparedPages } from "../repair/compared-pages.ts";
+import { CommandAnnouncer } from "../announce/announce-commands.ts";
+import type { PendingEntries } from "./pending-entries.ts";
 
 /** A replica cannot refuse its log, so it looks for garbage after so many commands. */
 const COMMANDS_PER_LOOK = 64;
@@ -97,6 +99,10 @@ export class Applier {
   readonly changes: ShardChanges;
   readonly pages: ComparedPages;
   readonly modules: ModuleParts;
+  readonly announcer: CommandAnnouncer;
+  readonly #pending: PendingEntries | undefined;
+  /** So many of the next commands have been announced. */
+  #announcedCount = 0;
   /** Index and term of the entry begun last. */
   index = 0 as LogIndex;
   entryTerm = 0 as Term;
@@ -122,9 +128,12 @@ export class Applier {
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
 
-  constructor(context: CommandContext, modules: readonly ApplyModule[]) {
+  /** `pending` is the source of the entries, in which the applier looks ahead. */
+  constructor(context: CommandContext, modules: readonly ApplyModule[], pending?: PendingEntries) {
+    this.#pending = pending;
     this.#context = context;
     this.#companions = new CompanionWrites(context);
+    this.announcer = new CommandAnnouncer(context.store, (bucket) => this.#companions.follows(bucket));
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.pages = new ComparedPages(context, this.#companions);
@@ -172,7 +181,10 @@ export class Applier {
   run(): boolean {
     const context = this.#context;
     const command = context.command;
+    const { cold } = context.store;
     while (this.#ordinal < this.#commandCount) {
+      if (cold.isCold && this.#announcedCount === 0)
+        this.#announcedCount = this.announcer.announce(this.#pending?.held() ?? [], this.#offset);
       if (this.#ordinal % KEYS_AHEAD_MAX === 0) this.#lookAhead();
       if (this.#ordinal % COMMANDS_PER_LOOK === 0) collectIfGrown();
       const next = command.read(this.#offset, this.#entryBytes);
@@ -186,6 +198,7 @@ export class Applier {
       } else context.store.receipts.loseEntry();
       this.#offset = next;
       this.#ordinal += 1;
+      if (this.#announcedCount > 0) this.#announcedCount -= 1;
     }
     return true;
   }

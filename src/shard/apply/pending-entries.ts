@@ -68,6 +68,11 @@ export class PendingEntries {
     return entry;
   }
 
+  /** The entries in memory, from the one that `peek` has returned on. */
+  *held(): Generator<Uint8Array, void> {
+    for (let i = this.#head; i < this.#entries.length; i++) yield this.#entries[i]!;
+  }
+
   /** Whether the results of the entry at `nextIndex` are wanted. */
   get wantResults(): boolean {
     const runs = this.#runs;

@@ -20,6 +20,7 @@ import { ShardIterator } from "./shard-iterator.ts";
 import type { HeldReadPoint, ReadPoint } from "../store/read-points.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { withKeyType } from "../../core/key-types.ts";
+import { announceScan } from "../announce/announce-requests.ts";
 
 /** This many removed keys in a row count as one entry of a page, which bounds the time that a page takes. */
 const PASSED_MAX = 16;
@@ -95,6 +96,9 @@ export function readPage(
   const range = keyRange(bucket, query.prefix, query.lower, query.upper);
   const iterators: ShardIterator[] = [];
   const entries: OwnedEntry[] = [];
+  for (const { store } of shards)
+    if (store.cold.isCold)
+      store.cold.overlap([announceScan(store, { ...query, bucket, entriesMax, bytesMax: PAGE_BYTES })]);
   let shard = 0;
   try {
     for (; shard < shards.length; shard++) {

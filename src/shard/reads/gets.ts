@@ -14,7 +14,6 @@ import { GETS_MAX } from "../../engine/memtable/memtable-set.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import type { Clock } from "../../env/clock.ts";
 import { describe } from "../../keys/collections/reading.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { NIL, type Result, stampedResult } from "../../record/result.ts";
@@ -26,9 +25,6 @@ import type { VersionStore } from "../store/version-store.ts";
 /** A part ends with the value that reaches this size. */
 const PART_BYTES = 32 * 1024;
 const KEPT_BYTES_MAX = 8 * PART_BYTES;
-/** A longer search has probably waited for the disk. A wrong guess costs the next one a system call for each key. */
-const WARM_REQUEST_MS = 0.05;
-const WARM_KEY_MS = 0.01;
 
 /** The receiver of the answers to one request. */
 export interface GetsAnswers {
@@ -38,7 +34,6 @@ export interface GetsAnswers {
 }
 
 export class Gets {
-  readonly #clock: Clock;
   readonly #failure: (cause: unknown) => Result;
   readonly #reader = new ByteReader("PROTOCOL", "the main thread");
   readonly #writer = new ByteWriter();
@@ -51,8 +46,7 @@ export class Gets {
   #answerBytes = 0;
 
   /** `failure` records the error of a look-up and returns its answer. */
-  constructor(clock: Clock, failure: (cause: unknown) => Result) {
-    this.#clock = clock;
+  constructor(failure: (cause: unknown) => Result) {
     this.#failure = failure;
   }
 
@@ -102,9 +96,7 @@ export class Gets {
       this.#batched[i] = this.#batch.add(bucket, keys, start, end, hash);
     }
     try {
-      const begunMs = this.#clock.monotonicMs();
       tree.findMany(this.#batch);
-      this.#batch.isCold = this.#clock.monotonicMs() - begunMs > WARM_REQUEST_MS + count * WARM_KEY_MS;
     } catch (cause) {
       this.#failure(cause);
       this.#batched.fill(null);

@@ -16,6 +16,7 @@ import type { Result } from "../../record/result.ts";
 import { isCollection } from "../../record/version.ts";
 import { storedPage } from "../collection-versions.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import { announceLeaves } from "../announce/announce-keys.ts";
 
 /** The answer ends with the page that reaches this size. */
 const ANSWER_BYTES = 4 * 1024 * 1024;
@@ -49,6 +50,7 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
     versionOf: (key) => (key === name ? version : null),
     stringOf: () => read.key,
     change: () => undefined,
+    announceLeaves: (wanted, span) => announceLeaves(store, bucket, wanted, span),
     page: (_, wanted, number) => {
       if (wanted !== id) return null;
       if (!isNeeded && number === read.number) {

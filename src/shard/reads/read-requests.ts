@@ -112,7 +112,7 @@ export class ReadRequests {
         nowMs,
       );
     const { keys } = request;
-    this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
+    this.#gets ??= new Gets((cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
       send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
       defer: (place, wanted, neededBytes) =>

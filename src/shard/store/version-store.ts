@@ -36,6 +36,7 @@ import { UndecidedKeys } from "./undecided-keys.ts";
 import type { ValuePlaces } from "./value-places.ts";
 import type { WriteObserver } from "./write-observer.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
+import type { ColdReads } from "../../engine/cold-reads.ts";
 
 /** Most bytes of a node and its version besides key and value: 6 + 12 + 7 words, and padding. */
 const VERSION_OVERHEAD_BYTES = 116;
@@ -67,6 +68,7 @@ interface StoreMemory {
 
 export class VersionStore implements FoundValue {
   readonly tree: Tree;
+  readonly cold: ColdReads;
   readonly arenas: ArenaPool;
   readonly memtables: MemtableSet;
   readonly readPoints: ReadPoints;
@@ -116,6 +118,7 @@ export class VersionStore implements FoundValue {
     limits: ReadPointLimits & { readonly receiptBytesMax?: number },
   ) {
     this.tree = tree;
+    this.cold = tree.cold;
     this.places = places;
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
@@ -256,6 +259,11 @@ export class VersionStore implements FoundValue {
 
   #splitGap({ kind, bucket, keyBytes, keyStart, keyEnd }: ShardVersion): void {
     if (kind !== VersionKind.tombstone) this.gaps.split(bucket, keyBytes, keyStart, keyEnd);
+  }
+
+  /** Whether an observer looks up the version that a write replaces. */
+  readsOnWrite(bucket: number): boolean {
+    return this.#observersOf(bucket)?.some(({ needsIsNew, willWrite }) => needsIsNew || willWrite) ?? false;
   }
 
   #observersOf(bucket: number): readonly WriteObserver[] | undefined {

@@ -65,6 +65,7 @@ export class SimDisk implements Disk {
   /** The error codes of the faults that this disk has had, in any life. */
   readonly injectedCodes = new Set<string>();
   readonly #options: SimDiskOptions;
+  readonly #seemsCold: boolean;
   #names = new Namespace();
   /** By the number of a call among all calls, or by its kind and its number among those. */
   readonly #faults = new Map<number | `${DiskCall} ${number}`, PlannedFault>();
@@ -89,6 +90,7 @@ export class SimDisk implements Disk {
   constructor(seed: number, options: SimDiskOptions) {
     this.#random = new Random(seed);
     this.#options = options;
+    this.#seemsCold = seed % 2 === 1;
     this.#capacityBytes = options.capacityBytes;
   }
 
@@ -272,6 +274,11 @@ export class SimDisk implements Disk {
   }
 
   willNeed(): void {}
+
+  /** Half of the disks seem to cache nothing, so that shards run both with and without announcing their reads. */
+  deviceReads(): number {
+    return this.#seemsCold ? this.#callCount : 0;
+  }
 
   /** Like a real disk, empties every view, so that late reads are detected. */
   unmap(view: Uint8Array<ArrayBuffer>): void {

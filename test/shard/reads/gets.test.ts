@@ -10,7 +10,6 @@ import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { murmur3 } from "../../../src/core/bytes/murmur3.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { Random } from "../../../src/core/random.ts";
-import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
 import { parsedCall } from "../../../src/server/binary/calls.ts";
 import { HOT_AND_COLD, separated } from "../store/separation-kit.ts";
@@ -106,29 +105,6 @@ test("a damaged table fails only the keys that need it", () => {
   // The first request finds the damage, the second finds the table quarantined.
   for (let i = 0; i < 2; i++)
     expect(together(harness, [get("b"), get("a"), get("c")])).toEqual([["2", 1, 0], "CORRUPTION", "nil"]);
-});
-
-test("after a slow search the blocks of the next one are announced to the disk, until one is quick again", () => {
-  const disk = new RealDisk();
-  let announcedCount = 0;
-  disk.willNeed = () => void announcedCount++;
-  using harness = new ShardHarness({ disk });
-  const keys = ["a", "b", "c", "d"];
-  harness.run(...keys.map((key) => put(key, key.repeat(600))));
-  harness.maintain("flush");
-
-  const announced = [0, 5, 5, 0, 0].map((searchMs) => {
-    announcedCount = 0;
-    harness.clock.monotonicMs = () => (harness.clock.nowMs += searchMs);
-    expect(
-      together(
-        harness,
-        keys.map((key) => get(key)),
-      ).map(([value]) => value[0]),
-    ).toEqual(keys);
-    return announcedCount;
-  });
-  expect(announced).toEqual([0, 0, 4, 4, 0]);
 });
 
 test("a query on a long value is answered at the shard, and a short value is sent whole", () => {

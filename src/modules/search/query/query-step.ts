@@ -50,7 +50,7 @@ interface Batch {
 
 export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
   const { head, ranges, isReverse, sorted, strays, merge } = step.plan;
-  const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
+  const from = startOf(step);
   const found = new StepHits(rows, step);
   const skips = skipsOf(step.plan);
   const reached =
@@ -62,6 +62,11 @@ export function queryStep(rows: QueriedRows, step: QueryStep): QueryAnswer {
   const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
   const answer = { hits, matchCount: found.matchCount, repeatCount: found.repeatCount, reached, hasWide, hasStrays };
   return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+}
+
+/** The key after which the walk of a step begins; null at the start of its ranges. */
+export function startOf({ plan, from, after }: QueryStep): string | null {
+  return from ?? (plan.sorted === null && after !== null ? plan.head + after : null);
 }
 
 /** Tells by their values which entries of words cannot give a hit. */

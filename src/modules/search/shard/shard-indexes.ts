@@ -34,6 +34,8 @@ import { StoreRows } from "./store-rows.ts";
 import { changesOfStep, nextStep } from "./upkeep.ts";
 import { locksOfAttempt } from "../../../shard/apply/apply-commit.ts";
 import type { ApplyHost, Judge, ModulePart } from "../../../shard/module-parts.ts";
+import type { Announcement } from "../../../engine/cold-reads.ts";
+import { announceQuery } from "./announce-query.ts";
 
 export class ShardIndexes implements ModulePart {
   readonly commands = {
@@ -151,6 +153,10 @@ export class ShardIndexes implements ModulePart {
   query(bucket: number, step: QueryStep, nowMs: number): QueryAnswer | Unready {
     const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
     return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
+  }
+
+  announceQuery(bucket: number, step: QueryStep): Announcement {
+    return announceQuery(this.#context.store, bucket, step);
   }
 
   /** Null if the index with this number has all its entries. */

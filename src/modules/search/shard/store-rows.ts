@@ -20,6 +20,7 @@ import { ShardIterator } from "../../../shard/reads/shard-iterator.ts";
 import type { VersionStore } from "../../../shard/store/version-store.ts";
 import { storedHash } from "../../../record/collections/stored-hash.ts";
 import { hasExpiredFields } from "../../../record/collections/field-expiry-format.ts";
+import { announceKey } from "../../../shard/announce/announce-keys.ts";
 
 const NOTHING = (): void => undefined;
 
@@ -62,6 +63,7 @@ export class StoreRows implements QueriedRows {
     const bucket = this.#bucket;
     for (let first = 0; first < keys.length; first += BATCH_KEYS_MAX) {
       const some = keys.slice(first, first + BATCH_KEYS_MAX);
+      if (store.cold.isCold) store.cold.overlap(some.map((key) => announceKey(store, bucket, key, "value")));
       const batched = this.#searchTables(some);
       for (let at = 0; at < some.length; at++) {
         const key = some[at]!;

@@ -1,0 +1,107 @@
+/**
+ * Overlaps the reads of data that is not in the page cache. A shard is synchronous, so it would wait for one page after
+ * the other, although a disk serves dozens at once. Instead it *announces* what it will read before it waits for any of
+ * it, and the kernel reads in parallel.
+ *
+ * One read may reveal the next: a block has the pointer to a value, or the root of a collection. So an announcement is
+ * a generator that yields before it touches what it has announced, and many of them advance in rounds:
+ *
+ *   key a   block ─┐ value ─┐
+ *   key b   block ─┤ page ──┤ page ─┐
+ *   key c   block ─┤        │       │
+ *                 wait     wait    wait
+ *
+ * An announcement changes no result and raises no error. It repeats the work of a look-up, so it is made only while
+ * the tree is *cold*: the kernel has lately read from a device for this thread. One thread.
+ */
+import { EnvelopeError } from "../core/errors.ts";
+import type { Disk } from "../env/disk.ts";
+
+/** It must end before the tables change. Other announcements run at each `yield`, and reuse shared buffers. */
+export type Announcement<Value = void> = Generator<void, Value, undefined>;
+
+/** Asking the kernel costs a system call. */
+const LOOK_UPS_PER_CHECK = 32;
+/** The tree is warm again after so many look-ups without a read from the device. */
+const COLD_LOOK_UPS = 4096;
+/** Bytes of one `overlap`. Much more could evict the first of them before they are used. */
+const ANNOUNCED_BYTES_MAX = 32 * 1024 * 1024;
+/** A key counts as so many bytes even if it needs no read, which bounds the work on a malformed collection. */
+const KEY_BYTES = 256;
+
+export class ColdReads {
+  isCold = false;
+  readonly #disk: Pick<Disk, "deviceReads">;
+  #deviceReads: number;
+  #uncheckedCount = 0;
+  #coldLookUpsLeft = 0;
+  #bytesLeft = 0;
+  /** The offsets that the present `overlap` has announced, by their file. */
+  readonly #announced = new Map<object, Set<number>>();
+
+  constructor(disk: Pick<Disk, "deviceReads">) {
+    this.#disk = disk;
+    this.#deviceReads = disk.deviceReads?.() ?? 0;
+  }
+
+  /** Counts look-ups, or other work of the same cost. */
+  note(count: number): void {
+    this.#uncheckedCount += count;
+    if (this.#uncheckedCount >= LOOK_UPS_PER_CHECK) this.check();
+  }
+
+  /** Asks the kernel now, and returns `isCold`. */
+  check(): boolean {
+    const deviceReads = this.#disk.deviceReads?.() ?? 0;
+    const left = deviceReads === this.#deviceReads ? this.#coldLookUpsLeft - this.#uncheckedCount : COLD_LOOK_UPS;
+    this.#deviceReads = deviceReads;
+    this.#uncheckedCount = 0;
+    this.#coldLookUpsLeft = Math.max(0, left);
+    this.isCold = left > 0;
+    return this.isCold;
+  }
+
+  /** Runs announcements together. The first round waits for nothing, and each further one for the round before. */
+  overlap(announcements: Iterable<Announcement<unknown>>, roundsMax = Number.POSITIVE_INFINITY): void {
+    this.#bytesLeft = ANNOUNCED_BYTES_MAX;
+    const rounds = together(announcements);
+    for (let round = 0; round < roundsMax && this.#bytesLeft > 0; round++) if (rounds.next().done) break;
+    this.#announced.clear();
+  }
+
+  /** Whether the present `overlap` may follow one more key. */
+  admitKey(): boolean {
+    this.note(1);
+    this.#bytesLeft -= KEY_BYTES;
+    return this.#bytesLeft > 0;
+  }
+
+  /** Whether a range is new in this `overlap` and within its limit. The caller then passes it to the disk. */
+  admit(file: object, offset: number, byteCount: number): boolean {
+    const offsets = this.#announced.getOrInsertComputed(file, () => new Set());
+    if (this.#bytesLeft <= 0 || offsets.has(offset)) return false;
+    offsets.add(offset);
+    this.#bytesLeft -= byteCount;
+    return true;
+  }
+}
+
+/** Advances each announcement by one step in a round. */
+export function* together(announcements: Iterable<Announcement<unknown>>): Announcement {
+  let running: Announcement<unknown>[] = [];
+  for (const announcement of announcements) if (advance(announcement)) running.push(announcement);
+  while (running.length > 0) {
+    yield;
+    running = running.filter(advance);
+  }
+}
+
+/** False at the end. Damage or an invalid request ends it too, and is reported by the read itself. */
+function advance(announcement: Announcement<unknown>): boolean {
+  try {
+    return announcement.next().done !== true;
+  } catch (cause) {
+    if (cause instanceof EnvelopeError) return false;
+    throw cause;
+  }
+}
