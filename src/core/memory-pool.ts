@@ -142,6 +142,11 @@ export class MemoryAccount implements ReadAccount {
     return request;
   }
 
+  /** The size of recent results; 0 if there was none. */
+  get recentBytes(): number {
+    return Math.max(0, this.#recentBytes);
+  }
+
   /** The likely size of the next result. It saves waits, and no limit depends on it. */
   get expectedBytes(): number {
     return this.#recentBytes < 0 ? EXPECTED_BYTES_AT_FIRST : this.#recentBytes;

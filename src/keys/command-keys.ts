@@ -62,19 +62,28 @@ export function transactionKeys({ conditions, operations }: Transaction): readon
 
 /**
  * The same for an encoded transaction. An inner transaction that does not parse has no keys here, because it changes
- * nothing. Throws INVALID_ARGUMENT if the outer one does not parse.
+ * nothing. Throws INVALID_ARGUMENT if the outer one does not parse. If `read` is given, it gets the keys of the
+ * outer reads instead.
  */
-export function encodedKeys(bytes: Uint8Array): readonly Uint8Array[] {
-  return outerKeys(bytes, (inner) => (transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none)));
+export function encodedKeys(bytes: Uint8Array, read?: Uint8Array[]): readonly Uint8Array[] {
+  return outerKeys(
+    bytes,
+    (inner) => (transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none)),
+    read,
+  );
 }
 
 /** The keys of the outer transaction; `inner` finds those of inner ones. */
-function outerKeys(bytes: Uint8Array, inner: (bytes: Uint8Array) => readonly Uint8Array[]): readonly Uint8Array[] {
+function outerKeys(
+  bytes: Uint8Array,
+  inner: (bytes: Uint8Array) => readonly Uint8Array[],
+  read?: Uint8Array[],
+): readonly Uint8Array[] {
   const { conditions, operations } = decodeTransaction(bytes);
   const keys = conditions.map(({ key }) => key);
   const reader = new CommandReader();
   for (const operation of operations) {
-    if (operation.kind === "read") keys.push(...readKeys(operation));
+    if (operation.kind === "read") (read ?? keys).push(...readKeys(operation));
     else {
       reader.readWhole(operation.command);
       const isInner = reader.type === CommandType.transaction;

@@ -40,10 +40,10 @@ export class Evaluation {
   isIncomplete = false;
 
   /** `command`: the reader of the one command that it is going to execute. */
-  constructor(context: KeyState, command?: CommandReader) {
+  constructor(context: KeyState, command?: CommandReader, resultBytesMax = Number.POSITIVE_INFINITY) {
     this.#state = context;
     this.changes = new TransactionContext(context, command);
-    this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
+    this.#resultBytesMax = Math.min(resultBytesMax, RESULT_VALUES_MAX * context.valueBytesMax);
   }
 
   /** The error that fails the whole transaction, or null. */

@@ -3,11 +3,23 @@
  * keeps the outcomes of such commands for a while (shard/store/receipts.ts), so a node that has lost its answers can
  * ask any later leader for them (cluster/routing/settlement.ts). Any thread.
  */
-import { blob, list, nullable, record, u64, type ValueOf } from "../core/bytes/message-fields.ts";
+import {
+  blob,
+  decodeWhole,
+  encodeWhole,
+  list,
+  nullable,
+  record,
+  u64,
+  type ValueOf,
+} from "../core/bytes/message-fields.ts";
 import type { NodeId } from "../core/ids.ts";
 import { stampField } from "../core/stamp.ts";
+import { integerResult, type Result } from "./result.ts";
+import { RESULT } from "./result-format.ts";
 
 const EPOCHS_PER_PROCESS = 2 ** 21;
+const PLACEHOLDER_COUNTS = 2 ** 16;
 const ODD_MULTIPLIER = 0x9e3779b1;
 
 export interface Receipt {
@@ -32,6 +44,34 @@ export interface Note {
 
 /** The modifier of a `noteAnswer` that holds only if the write before it has succeeded. */
 export const MODIFIER_IF_WRITTEN = 1;
+
+/**
+ * Stands for some results of a transaction that has not been applied yet, as the integer `first · 2¹⁶ + count`. In a
+ * note with MODIFIER_IF_WRITTEN, each replica puts its own results in that place, so that they need not be logged.
+ */
+export function placeholder(first: number, count: number): Result {
+  return integerResult(first * PLACEHOLDER_COUNTS + count);
+}
+
+/** Replaces the placeholders among these replies. `written` is the result of their transaction. */
+export function filled(replies: readonly Result[], written: Result): readonly Result[] {
+  const outcome = written.kind === "written" ? written.result : written;
+  if (outcome.kind !== "results" || !replies.some(({ kind }) => kind === "integer")) return replies;
+  return replies.map((reply) => {
+    if (reply.kind !== "integer") return reply;
+    const place = Number(reply.value);
+    const first = Math.floor(place / PLACEHOLDER_COUNTS);
+    return { kind: "results", results: outcome.results.slice(first, first + (place % PLACEHOLDER_COUNTS)) };
+  });
+}
+
+/** The same for the encoded answer of a note. */
+export function filledNote(answer: Uint8Array, written: Result): Uint8Array {
+  const noted = decodeWhole(RESULT, answer);
+  if (noted?.kind !== "results") return answer;
+  const results = filled(noted.results, written);
+  return results === noted.results ? answer : encodeWhole(RESULT, { kind: "results", results });
+}
 
 /** A safe integer that differs between nodes, their processes and their epochs. `session` is random. */
 export function epochId(node: NodeId, session: number, epoch: number): number {

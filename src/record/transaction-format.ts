@@ -33,6 +33,13 @@ export const TRANSACTION_OPERATIONS_MAX = 1024;
 /** The same limit for a two-phase commit, whose coordinator keeps about a kilobyte for each key. */
 export const TRANSACTION_KEYS_MAX = 131_072;
 
+/**
+ * The modifier of a transaction with commands that their clients have sent singly. Its reads pass the locks that plain
+ * reads pass, and it fails with TOO_LARGE if its results have more than JOINED_RESULT_BYTES_MAX.
+ */
+export const MODIFIER_JOINED = 1;
+export const JOINED_RESULT_BYTES_MAX = 8 * 1024 * 1024;
+
 /** A key. `bucket` names another bucket than that of the transaction; it is never encoded. */
 interface KeyIn {
   readonly key: Uint8Array;
@@ -85,6 +92,8 @@ export interface Transaction {
   readonly ranges?: readonly RangeCondition[] | undefined;
   /** It is one command of a client with only plain puts, deletes or reads, and may exceed the limits of bytes. */
   readonly isBulk?: boolean | undefined;
+  /** See MODIFIER_JOINED. */
+  readonly isJoined?: boolean | undefined;
   /** Whether the keys between which its patches pass pages still share a shard. It is not encoded. */
   readonly keepsPagesTogether?: (() => boolean) | undefined;
 }

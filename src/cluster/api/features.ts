@@ -127,6 +127,8 @@ export const Feature = {
   expiringCounters: EXPIRING_COUNTERS_FEATURE,
   /** A bucket with history or changes moves without consent if the read `written` finds nothing under its lock. */
   unusedPast: 92,
+  /** Commands share the calls and commits of scripts: MODIFIER_JOINED, and notes with placeholders. */
+  joinedCommands: 100,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

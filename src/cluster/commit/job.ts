@@ -83,12 +83,13 @@ export function isUnlogged(
 
 /** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction(transaction: Transaction): Transaction {
-  const { conditions, operations, ranges, isBulk, keepsPagesTogether } = transaction;
+  const { conditions, operations, ranges, isBulk, isJoined, keepsPagesTogether } = transaction;
   return {
     conditions: conditions.map(owned),
     operations: operations.map(owned),
     ranges: ranges?.map((range) => ({ ...range, low: slabCopy(range.low), high: range.high && slabCopy(range.high) })),
     isBulk,
+    isJoined,
     keepsPagesTogether,
   };
 }

@@ -111,7 +111,8 @@ export class ShardLocks {
   }
 
   readonly #delay: Delay = (write, { keys }) => {
-    for (const { bucket, key } of keys) {
+    for (const { bucket, key, isExclusive } of keys) {
+      if (!isExclusive) continue;
       for (const { id } of this.#table.holdersOf(lockName(bucket, key))) {
         const lease = this.#leases.get(id);
         // A transaction that arrives now may be the holder's own commit.

@@ -12,6 +12,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
 import { compactLock, decodeLock, type Lock, Wanted } from "../../record/system/commit-format.ts";
+import { MODIFIER_JOINED } from "../../record/transaction-format.ts";
 import type { LockedKey, LockedRange } from "../../record/system/commit-lists-format.ts";
 import { bucketOf, CallType, keyOf, type Work } from "../api/operation.ts";
 
@@ -69,9 +70,12 @@ export function claimOf(work: Work): Claim | null {
     return ownClaim(work.value) ?? lockClaim(decodeLock(bytesIn(work.value)));
   const key = keyOf(work);
   if (key === null || bucket === SYSTEM_BUCKET) return null;
-  const keys = isExclusive && work.type === CommandType.transaction ? validKeys(bytesIn(work.value)) : [bytesIn(key)];
+  if (!isExclusive || work.type !== CommandType.transaction)
+    return claimOn([{ bucket, key: bytesIn(key), isExclusive }], null);
+  const read: Uint8Array[] = [];
+  const others = validKeys(bytesIn(work.value), (work.modifiers & MODIFIER_JOINED) === 0 ? undefined : read);
   return claimOn(
-    keys.map((one) => ({ bucket, key: one, isExclusive })),
+    [...others, ...read].map((one, place) => ({ bucket, key: one, isExclusive: place < others.length })),
     null,
   );
 }
@@ -90,9 +94,9 @@ function claimOn(keys: readonly KeyClaim[], lock: Lock | null): Claim {
 }
 
 /** An invalid transaction changes nothing. */
-export function validKeys(transaction: Uint8Array): readonly Uint8Array[] {
+export function validKeys(transaction: Uint8Array, read?: Uint8Array[]): readonly Uint8Array[] {
   try {
-    return encodedKeys(transaction);
+    return encodedKeys(transaction, read);
   } catch (cause) {
     if (cause instanceof EnvelopeError) return [];
     throw cause;

@@ -66,11 +66,11 @@ function decoded(answer: Uint8Array): Result {
   return decodeWhole(RESULT, answer) ?? LOST;
 }
 
-/** The replies of scripts from two notes. */
+/** The replies of scripts from two notes. The first note that has a reply has it in full. */
 function merged(earlier: Result, later: Result): Result {
   if (earlier.kind !== "results" || later.kind !== "results") return LOST;
-  const results = later.results.map((reply, place) =>
-    reply.kind === "nil" ? (earlier.results[place] ?? reply) : reply,
+  const results = earlier.results.map((reply, place) =>
+    reply.kind === "nil" ? (later.results[place] ?? reply) : reply,
   );
   return { kind: "results", results };
 }

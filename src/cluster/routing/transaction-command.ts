@@ -8,7 +8,12 @@ import { encodedKeys, plainCommands, transactionKeys } from "../../keys/command-
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result } from "../../record/result.ts";
-import { type Transaction, TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
+import {
+  MODIFIER_JOINED,
+  type Transaction,
+  TRANSACTION_KEYS_MAX,
+  TRANSACTION_OPERATIONS_MAX,
+} from "../../record/transaction-format.ts";
 import type { BucketPlace, TokenTable } from "../../core/token-table.ts";
 import type { BucketRef } from "../api/request.ts";
 import { movesMember } from "../writes/collection-growth.ts";
@@ -67,7 +72,8 @@ export function hasLateChecks(bucket: BucketRef, { operations }: Transaction): b
 }
 
 /** Tells the admission what it would otherwise have to decode the transaction for. */
-export function describe(write: Write, { conditions, operations }: Transaction): Write {
+export function describe(write: Write, { conditions, operations, isJoined }: Transaction): Write {
+  if (isJoined === true) write.modifiers |= MODIFIER_JOINED;
   let putCount = 0;
   for (const one of operations) {
     if (one.kind === "read" || one.modifiers !== 0 || one.value.length >= LONG_BYTES_MIN) return write;

@@ -103,6 +103,15 @@ export class ScriptRoutes implements Subsystem {
     return isInOneShard && isEncodable(bucket.name, transaction) && !hasLateChecks(bucket, transaction);
   }
 
+  /**
+   * Whether the shard may execute joined commands within one commit (ports/passed-jobs.ts). A follower may not know yet
+   * that the bucket records each write. A read that meets damage would fail the whole commit.
+   */
+  takesPassedJobs(bucket: BucketRef): boolean {
+    const { historyMs, changesMs } = bucket.settings;
+    return historyMs === 0 && changesMs === 0 && this.#onlyLane(bucket)?.group.quarantinedCount === 0;
+  }
+
   /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
   isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
     return this.#host.interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;

@@ -9,7 +9,8 @@
  */
 import type { Bulk } from "../../cluster/commit/job.ts";
 import type { BucketRef, QuorumOptions, Waiter } from "../../cluster/api/request.ts";
-import type { Coordinator } from "../../cluster/coordinator.ts";
+import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
+import type { Coordinator, Keys } from "../../cluster/coordinator.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
@@ -147,8 +148,8 @@ export interface TransactionState {
   endQueue(): QueuedCommands | null;
   /** Executes the queued commands under these conditions, and answers EXEC. */
   run(queue: QueuedCommands, conditions: readonly Condition[]): void;
-  /** Within EXEC, runs this if and when the transaction has committed; otherwise now. */
-  afterCommit(run: () => void): void;
+  /** Sends a message after the earlier commands, and answers. Within EXEC, the transaction must commit first. */
+  publish(message: Publication): void;
   /** Forgets the queued commands and the watched keys. */
   drop(): void;
 }
@@ -156,6 +157,7 @@ export interface TransactionState {
 export interface QueuedCommands {
   /** A command could not be queued, so EXEC must do nothing. */
   readonly isSpoiled: boolean;
+  readonly publishes: boolean;
   readonly count: number;
   /** The size of all arguments. */
   readonly byteCount: number;
@@ -215,11 +217,15 @@ export interface ShownClient {
   readonly queuedBytes: number;
 }
 
+export type CommandKeyRequests = Pick<Keys, "read" | "write" | "transact" | "putAtOnce" | "readAtOnce">;
+
 export interface ConnectedClient
   extends CommandClient,
     ListedClient,
     Pick<Receiver, "isSubscribed" | "isNotifiedOf" | "push"> {
   readonly coordinator: Coordinator;
+  /** The keys of the selected bucket, on the path of the running command. */
+  readonly keys: CommandKeyRequests;
   readonly session: Session;
   /** The IP address at which the client has reached this node, if it has a socket. */
   readonly localHost: string | undefined;

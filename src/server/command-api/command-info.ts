@@ -64,8 +64,11 @@ export interface CommandFacts {
   readonly exclusive?: boolean;
   /** An exclusive command that MULTI may queue, because it then runs as a script. */
   readonly isQueuedAsScript?: boolean;
-  /** The command waits until all earlier ones are answered. Unlike an exclusive command it may be queued. */
-  readonly ordered?: boolean;
+  /**
+   * A command that is not on keys waits for earlier scripts and messages, unless it only reads, only publishes, or is
+   * local to the connection (resp/pipeline-order.ts).
+   */
+  readonly order?: "read" | "message" | "local";
   /** Between MULTI and EXEC the command is executed at once instead of being queued. */
   readonly immediate?: boolean;
   /** Allowed between BEGIN and COMMIT. Other commands would bypass the interactive transaction. */

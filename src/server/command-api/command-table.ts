@@ -38,7 +38,7 @@ export const ALL_KEYS: CommandKeys = [1, -1, 1];
 /** Every row gets all fields in one order, so that the JavaScript engine sees one shape on the hot path. */
 // biome-ignore format: a list
 const ABSENT_FACTS: object = Object.fromEntries([
-  "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "ordered", "immediate", "afterBegin",
+  "rights", "flags", "audit", "keys", "docs", "keySpecs", "tips", "exclusive", "order", "immediate", "afterBegin",
   "whileSubscribed", "selectsBucket", "isScript", "takesList", "timedAs", "hasNoSecrets", "hidden", "forms",
   "findKeys", "needsScript", "collection",
 ].map((fact) => [fact, undefined]));

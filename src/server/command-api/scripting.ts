@@ -51,8 +51,12 @@ export type Step = Invocation | TransactionOperation;
 /** Returns the note for the commit of a batch, from the results that its jobs will get. */
 export type NoteOf = (results: ReadonlyMap<Job, Result>) => Note;
 
-/** Steps that take effect together: one script, or the commands of a MULTI that has scripts. */
+/** The most operations of a joined command that shares a commit. */
+export const JOINED_STEPS_MAX = 256;
+
+/** Steps that take effect together: one script, a MULTI that has scripts, or a joined command. */
 export interface Job {
+  readonly isJoined?: true;
   readonly caller: Caller;
   readonly bucket: string;
   readonly steps: readonly Step[];
@@ -66,6 +70,21 @@ export interface Job {
    * Gets an error, or `results` with one result for each step. The result of a script is `bytes`, its encoded reply.
    */
   finish(result: Result): void;
+}
+
+/** A command or a MULTI without scripts, which keeps its place among the scripts of its caller. */
+export interface JoinedJob extends Job {
+  readonly isJoined: true;
+  readonly steps: readonly TransactionOperation[];
+  readonly isReadOnly: boolean;
+  /** Whether it must run directly. */
+  readonly isAlone: boolean;
+  /** Executes and answers it outside of a batch. `finish` then ignores its result. A forwarded job lacks this. */
+  runDirectly?(done: () => void): void;
+}
+
+export function isJoined(job: Job): job is JoinedJob {
+  return job.isJoined === true;
 }
 
 export interface ScriptStore {

@@ -43,7 +43,7 @@ const CLASSES = {
 
 /** Whether the setting asks for events other than those of expiry. */
 export function notifiesOfWrites(setting: string): boolean {
-  return /[KE]/.test(setting) && /[g$nlshzt]/.test(expandedFlags(setting));
+  return setting !== "" && /[KE]/.test(setting) && /[g$nlshzt]/.test(expandedFlags(setting));
 }
 
 export class KeyspaceNotifications implements KeyEventSink {

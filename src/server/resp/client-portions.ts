@@ -31,14 +31,14 @@ export class ClientPortions implements Portions {
   putAtOnce(request: RequestArguments, waiter: Waiter): boolean {
     if (request.count > ARGUMENTS_AT_ONCE || !this.#isTransaction(request.count >>> 1, false)) return false;
     const { bucket, ordering } = this.#client.session;
-    return this.#client.coordinator.keysOf(bucket).putAtOnce?.(ordering, bucket, request, waiter) === true;
+    return this.#client.keys.putAtOnce?.(ordering, bucket, request, waiter) === true;
   }
 
   readAtOnce(request: RequestArguments, count: number, metadataOnly: boolean, waiter: Waiter): boolean {
     if (request.count > ARGUMENTS_AT_ONCE || !this.#isTransaction(count, true)) return false;
     const { bucket, ordering } = this.#client.session;
     const { bytes, starts, ends } = request;
-    const keys = this.#client.coordinator.keysOf(bucket);
+    const { keys } = this.#client;
     return (
       keys.readAtOnce?.(ordering, bucket, { bytes, starts, ends, count: 1 + count }, metadataOnly, waiter) === true
     );
@@ -54,13 +54,12 @@ export class ClientPortions implements Portions {
   }
 
   together(bulk: Bulk, done: (result: Result) => void): boolean {
-    const { coordinator, session } = this.#client;
+    const { coordinator, session, keys } = this.#client;
     const { count } = bulk;
     if (!this.#isTransaction(count, bulk.operationAt(0).kind === "read")) return false;
     const waiter = waiterOf(done);
     const { bucket, ordering } = session;
-    const keys = coordinator.keysOf(bucket);
-    if (count > ARGUMENTS_AT_ONCE) keys.transactBulk(ordering, bucket, bulk, waiter, 0);
+    if (count > ARGUMENTS_AT_ONCE) coordinator.keysOf(bucket).transactBulk(ordering, bucket, bulk, waiter, 0);
     else {
       const operations = Array.from({ length: count }, (_, place) => bulk.operationAt(place));
       keys.transact(ordering, bucket, { conditions: [], operations, isBulk: true }, waiter, 0);

@@ -3,6 +3,7 @@
  * started, and the interactive transaction since BEGIN. Main thread only.
  */
 import { type BucketRef, type Waiter, waiterOf } from "../../cluster/api/request.ts";
+import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
 import type { InteractiveTransaction } from "../../cluster/interactive/interactive.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -19,6 +20,7 @@ import type { ConnectedClient, QueuedCommands, TransactionState } from "../comma
 import { CommandQueue, queueSelection } from "./command-queue.ts";
 import type { CommandInfo } from "../command-api/command-info.ts";
 import { EXECUTED_COMMAND_BYTES, type UnderwayAccount } from "../port/underway.ts";
+import type { ClientOutbox } from "./client-outbox.ts";
 import type { ReplyStream } from "./reply-stream.ts";
 import { TransactionRun } from "./transaction-run.ts";
 import type { WatchList } from "../command-api/watch-list.ts";
@@ -31,7 +33,7 @@ const COMMAND_BYTES = 256;
 const MULTI_REPLY_BYTES = "+OK\r\n".length;
 const QUEUED_REPLY_BYTES = "+QUEUED\r\n".length;
 
-type TransactingClient = ConnectedClient & { readonly underway: UnderwayAccount };
+type TransactingClient = ConnectedClient & { readonly underway: UnderwayAccount; readonly outbox: ClientOutbox };
 
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
@@ -71,13 +73,9 @@ export class ClientTransactions implements TransactionState {
     return this.#runBytes + this.#readCount * this.#client.account.expectedBytes;
   }
 
-  /**
-   * Whether EXEC would only read and write keys. The coordinator keeps such a transaction in the order of its
-   * connection, as it keeps an MSET, so EXEC need not be exclusive. Watches need their answers first, and other
-   * commands have effects outside the coordinator.
-   */
-  get isPlain(): boolean {
-    return this.#queue?.isOnKeys === true && this.watches === null;
+  /** The commands since MULTI. */
+  get queue(): CommandQueue | null {
+    return this.#queue;
   }
 
   get isGathering(): boolean {
@@ -155,7 +153,7 @@ export class ClientTransactions implements TransactionState {
   run(queue: QueuedCommands, conditions: readonly Condition[]): void {
     const { count, byteCount, heldBytes } = queue;
     const client = this.#client;
-    const { coordinator, session } = client;
+    const { session } = client;
     const acknowledgedBytes = MULTI_REPLY_BYTES + count * QUEUED_REPLY_BYTES;
     const holdsReplies = this.#replies.openCount === 0 && this.#replies.unsentBytes <= acknowledgedBytes;
     this.holdsReplies ||= holdsReplies;
@@ -190,6 +188,11 @@ export class ClientTransactions implements TransactionState {
       run.effects.push(() => client.isGone || client.useBucket(last));
     }
     const { steps } = run;
+    if (queue.publishes) {
+      const writes = steps.some(({ kind }) => kind !== "read");
+      client.outbox.expect(slot, byteCount);
+      run.inTurn = (conclude) => client.outbox.inTurn(slot, writes, conclude);
+    }
     if (isTooLarge())
       run.resolve(
         0,
@@ -197,9 +200,7 @@ export class ClientTransactions implements TransactionState {
       );
     else if (steps.length + conditions.length === 0) run.decided();
     else if (steps.every((step) => step.kind !== "script")) {
-      coordinator
-        .keysOf(session.bucket)
-        .transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
+      client.keys.transact(session.ordering, session.bucket, { conditions, operations: steps }, run, 0);
     } else {
       const finish = (result: Result): void => run.resolve(0, result);
       client.port.scripts.submit({ caller: client, bucket: client.bucketName, steps, conditions, byteCount, finish });
@@ -215,9 +216,12 @@ export class ClientTransactions implements TransactionState {
     this.gathering!.followUps.push((next) => followUp(() => this.#client.port.clock.soon(next)));
   }
 
-  afterCommit(run: () => void): void {
-    if (this.gathering === null) run();
-    else this.gathering.effects.push(run);
+  publish(message: Publication): void {
+    const { outbox } = this.#client;
+    if (this.gathering === null) return outbox.publish(message);
+    const tag = this.#client.defer();
+    // A queued command owns its bytes.
+    this.gathering.effects.push(() => outbox.send(message, tag));
   }
 
   /** Adds several operations as one. The result is that of `Coordinator.transact`. */

@@ -5,7 +5,7 @@
  *
  * Pipelines mostly repeat one command. A repetition skips the checks whose outcome does not depend on its arguments.
  *
- * A command waits while an act is recorded or a redirect is confirmed, and before and after an exclusive command.
+ * A command waits while an act is recorded or a redirect is confirmed, and where pipeline-order.ts says so.
  * port-connection.ts lists the other reasons for a stall. Received bytes stay in the parser meanwhile.
  * Main thread only.
  */
@@ -22,11 +22,13 @@ import type { RecordedAct } from "../access/audit-log.ts";
 import { ARGUMENT_BYTES, type UnderwayAccount } from "../port/underway.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
+import type { ClientOutbox } from "./client-outbox.ts";
+import { PipelineOrder, type Role } from "./pipeline-order.ts";
 import { Redirects, TO_CONFIRM } from "./redirects.ts";
 import type { RespPort } from "./resp-port.ts";
 import { CommandTimer } from "./command-timer.ts";
 import { ClientWait, type WaitingClient } from "./client-wait.ts";
-import { type CommandInfo, longKey, takesManyKeys, addsData, runsAsScript } from "../command-api/command-info.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command-api/command-info.ts";
 import { chosenSubcommand, type CommandEntry, isNamed, subcommandProblem } from "../command-api/command-table.ts";
 import { quorumRefusal } from "../command-api/quorum-refusals.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
@@ -56,6 +58,7 @@ interface IntakeClient extends WaitingClient {
   readonly port: RespPort;
   readonly resumedMs: number;
   readonly transactions: ClientTransactions;
+  readonly outbox: ClientOutbox;
   readonly underway: UnderwayAccount;
   /** Takes further commands, unless the connection is still stalled. */
   tryContinue(): void;
@@ -64,6 +67,7 @@ interface IntakeClient extends WaitingClient {
 export class CommandIntake {
   readonly parser: RespParser;
   readonly timer: CommandTimer;
+  readonly order: PipelineOrder;
   commandCount = 0;
   lastCommand = "NULL";
   readonly #client: IntakeClient;
@@ -73,7 +77,6 @@ export class CommandIntake {
   /** The command that waits for its turn: an exclusive one, or an act that is being recorded. */
   #waiting: CommandEntry | null = null;
   #exclusive = false;
-  #isAfterScript = false;
   #recording = false;
   #isConfirming = false;
   /** The command that waits is this act. */
@@ -87,6 +90,7 @@ export class CommandIntake {
     this.#redirects = client.isClusterClient ? new Redirects(client) : null;
     this.timer = new CommandTimer(client.port.operations, client, replies);
     this.parser = new RespParser(client.port.respLimits);
+    this.order = new PipelineOrder(client, this.parser);
   }
 
   /** The next command must wait: for the answers of those before it, for the audit log or for a redirect. */
@@ -174,13 +178,19 @@ export class CommandIntake {
     if (this.#redirects !== null && this.#isDiverted(this.#redirects, entry, request)) return;
     if (this.#client.transactions.takes(entry, request)) this.#afterSilence();
     else if (this.#isRecorded(entry, request)) this.#recordFirst(entry, request);
-    else if (this.#replies.openCount > 0 && (request.count > ARGUMENTS_AT_ONCE || this.#mustFollow(entry, request)))
+    else this.#runInOrder(entry, request);
+  }
+
+  #runInOrder(entry: CommandEntry, request: RequestArguments): void {
+    const role = this.order.roleOf(entry, request);
+    if (this.#replies.openCount > 0 && !this.order.admit(role)) {
       this.#waiting = entry;
-    else {
-      this.#run(entry, request);
-      const { tracker, session } = this.#client;
-      if (isSimple(entry) && !this.#exclusive && tracker === null && session.replies === "on") this.#repeatable = entry;
+      return;
     }
+    this.#run(entry, request, role);
+    const { tracker, session } = this.#client;
+    const isDirect = (role === "read" || role === "write") && !this.order.isQueued;
+    if (isDirect && isSimple(entry) && tracker === null && session.replies === "on") this.#repeatable = entry;
   }
 
   #isRepetition(entry: CommandEntry, request: RequestArguments, byteCount: number): boolean {
@@ -223,20 +233,12 @@ export class CommandIntake {
     return true;
   }
 
-  /** Scripts keep their order among each other, but their keys are not known in advance. */
-  #mustFollow(entry: CommandEntry, request: RequestArguments): boolean {
-    return this.#isExclusive(entry) || entry.ordered === true || runsAsScript(entry, request) !== this.#isAfterScript;
-  }
-
-  #isExclusive({ exclusive, name }: CommandEntry): boolean {
-    return exclusive === true && !(name === "exec" && this.#client.transactions.isPlain);
-  }
-
-  /** The memory of the scripts, or of the blocking command, that have no answer yet. */
+  /** The memory of the jobs, and of the blocking command, that have no answer yet. */
   get commandBytes(): number {
-    return this.#isAfterScript
-      ? this.#client.port.scripts.heldBytesOf(this.#client)
-      : (this.#client.wait?.heldBytes ?? 0);
+    const { port, wait } = this.#client;
+    return (
+      (this.order.isQueued || this.#exclusive ? port.scripts.heldBytesOf(this.#client) : 0) + (wait?.heldBytes ?? 0)
+    );
   }
 
   /** Rejects a command with an error. */
@@ -322,16 +324,15 @@ export class CommandIntake {
     return false;
   }
 
-  #run(entry: CommandEntry, request: RequestArguments): void {
+  #run(entry: CommandEntry, request: RequestArguments, role: Role): void {
     this.lastCommand = entry.subcommands.length === 0 ? entry.name : fullName(entry, request);
-    // The keys of a long command stay in the parser while they are submitted in portions (gather.ts).
-    this.#exclusive = this.#isExclusive(entry) || request.count > ARGUMENTS_AT_ONCE;
+    this.#exclusive = role === "exclusive";
+    this.order.begin(role, entry, request);
     const run = this.timer.begin(this.lastCommand, this.#client.session.bucket.name, entry, request);
     this.#handle(entry, request);
     this.#charge(request);
     if (this.#client.tracker !== null) this.#afterTracked(this.#client.tracker, entry);
-    this.#isAfterScript = runsAsScript(entry, request);
-    if (this.#isAfterScript) this.#exclusive ||= this.#client.port.scripts.isBusyWith(this.#client);
+    if (this.order.isQueued) this.#exclusive ||= this.#client.port.scripts.isBusyWith(this.#client);
     run.awaited = this.#replies.lastTag;
     if (this.#client.session.replies !== "on") this.#afterSilence();
   }
@@ -375,7 +376,7 @@ export class CommandIntake {
   #runAfterWait(entry: CommandEntry, request: RequestArguments): void {
     const isRecorded = this.#act !== null;
     this.#beginAct();
-    if (this.#isPermitted(entry, request)) this.#run(entry, request);
+    if (this.#isPermitted(entry, request)) this.#run(entry, request, this.order.roleOf(entry, request));
     else this.#afterSilence();
     // Later commands must see the effect of an act.
     this.#exclusive ||= isRecorded;
@@ -389,8 +390,8 @@ export class CommandIntake {
 }
 
 /** Whether the command changes only keys, and its arguments cannot change how it is ordered. */
-function isSimple({ isOnKeys, keys, subcommands, ordered, needsScript }: CommandInfo): boolean {
-  return isOnKeys && keys[0] !== 0 && subcommands.length === 0 && ordered !== true && needsScript === undefined;
+function isSimple({ isOnKeys, keys, subcommands, needsScript }: CommandInfo): boolean {
+  return isOnKeys && keys[0] !== 0 && subcommands.length === 0 && needsScript === undefined;
 }
 
 /** Whether the arguments may be shown. Those of any other command might hold a password or a token. */

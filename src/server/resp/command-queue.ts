@@ -35,8 +35,11 @@ export class CommandQueue implements QueuedCommands {
   bucket: string | null = null;
   /** The size of all arguments. */
   byteCount = 0;
-  /** Whether all commands only read and write keys. */
-  isOnKeys = true;
+  /** Whether all commands only use keys, run scripts or publish, and which of that they do. */
+  isOnData = true;
+  writes = false;
+  hasScript = false;
+  publishes = false;
   #bytes: Uint8Array = EMPTY_BYTES;
   #usedBytes = 0;
   /** For each command the number of its arguments, and then their lengths. */
@@ -54,7 +57,11 @@ export class CommandQueue implements QueuedCommands {
     const problem = this.#problemWith(entry, request);
     if (problem === null) {
       this.#pack(request);
-      this.isOnKeys &&= entry.isOnKeys && !runsAsScript(entry, request);
+      const isScript = runsAsScript(entry, request);
+      this.isOnData &&= entry.isOnKeys || isScript || entry.order !== undefined;
+      this.writes ||= entry.isWrite;
+      this.hasScript ||= isScript;
+      this.publishes ||= entry.order === "message";
     } else this.isSpoiled = true;
     return problem;
   }

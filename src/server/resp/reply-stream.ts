@@ -223,6 +223,11 @@ export class ReplyStream {
     return taken === unsent ? "more" : "full";
   }
 
+  /** The tag of the oldest open slot, or of the next one if none is open. */
+  get firstTag(): number {
+    return this.#slots.head;
+  }
+
   /** The tag of the newest slot, which may have been answered. */
   get lastTag(): number {
     return this.#slots.tail - 1;

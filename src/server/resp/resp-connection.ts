@@ -27,13 +27,15 @@ import { RespWriter } from "../../wire/resp-writer.ts";
 import { ValueReply } from "../command-api/row-command.ts";
 import { ArgumentRange } from "../port/argument-range.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
-import type { ConnectedClient, ShownClient, ValueWrite } from "../command-api/command-client.ts";
+import type { CommandKeyRequests, ConnectedClient, ShownClient, ValueWrite } from "../command-api/command-client.ts";
 import type { Feature } from "../../cluster/api/features.ts";
 import type { Subscriptions } from "../messages/channels.ts";
 import type { Message } from "../messages/push.ts";
 import type { Tracker } from "../messages/tracker.ts";
 import { ClientTransactions, WITHIN_TRANSACTION } from "./client-transactions.ts";
 import { CommandIntake } from "./command-intake.ts";
+import { JoinedKeys } from "./joined-keys.ts";
+import { ClientOutbox } from "./client-outbox.ts";
 import { PortConnection } from "../connection/port-connection.ts";
 import { ReplyShape } from "../command-api/reply-shape.ts";
 import { ClientPortions } from "./client-portions.ts";
@@ -63,10 +65,12 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   readonly session: Session;
   readonly isClusterClient: boolean;
   readonly transactions: ClientTransactions;
+  readonly outbox: ClientOutbox;
   subscriptions: Subscriptions | null = null;
   tracker: Tracker | null = null;
   readonly #intake: CommandIntake;
   protected readonly replies: ReplyStream;
+  readonly #joinedKeys = new JoinedKeys(this);
   #isGreeted = false;
 
   constructor(id: number, port: RespPort, connection: Connection, isClusterClient: boolean) {
@@ -74,6 +78,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.isClusterClient = isClusterClient;
     this.coordinator = port.coordinator;
     this.replies = this.#newReplies(0);
+    this.outbox = new ClientOutbox(this, this.replies);
     this.transactions = new ClientTransactions(this, this.replies, (firstTag) => this.#newReplies(firstTag));
     this.#intake = new CommandIntake(this, this.replies);
     this.session = {
@@ -123,6 +128,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     // A blocked command has no slot. It has outlived `finish` only if its attempt is under way.
     if (this.wait?.isBlocked === true) this.defer();
     this.transactions.holdsReplies = false;
+    this.outbox.close();
     this.replies.failAll(errorReply("UNKNOWN_OUTCOME", STOPPED_BEFORE_RESULT));
   }
 
@@ -133,6 +139,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
 
   protected release(): void {
     this.#intake.timer.closed();
+    this.outbox.close();
     this.replies.release();
     this.replies.messages?.clear();
     this.transactions.end();
@@ -253,6 +260,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
     else this.transactions.resolve(tag, result);
     this.touchAfter(result instanceof ValueInPlace ? result.valueBytes : 0);
+    if (this.outbox.isWaiting) this.outbox.advance();
   }
 
   get isSubscribed(): boolean {
@@ -319,6 +327,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     return this.session.bucket.name;
   }
 
+  get keys(): CommandKeyRequests {
+    return this.#intake.order.isQueued ? this.#joinedKeys : this.coordinator.keysOf(this.session.bucket);
+  }
+
   isAgreed(feature: Feature): boolean {
     return this.coordinator.status.features.isAgreed(feature);
   }
@@ -362,6 +374,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     else this.transactions.answer(tag, write, readBytes);
     if (this.replies.unsentBytes > LONG_REPLY_BYTES) this.settle();
     this.touch();
+    if (this.outbox.isWaiting) this.outbox.advance();
   }
 
   newWriter(): RespWriter {
@@ -433,8 +446,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.touch();
     if (this.transactions.isInside)
       this.transactions.add({ kind: "read", key: request.copy(at), metadataOnly, query: onlyCall(query) }, waiter, tag);
-    else
-      this.coordinator.keysOf(bucket).read(ordering, bucket, KEY.point(request, at), metadataOnly, waiter, tag, query);
+    else this.keys.read(ordering, bucket, KEY.point(request, at), metadataOnly, waiter, tag, query);
   }
 
   writeFor(write: Write, waiter: Waiter, tag: number): void {
@@ -444,7 +456,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
         this.tracker?.options.noLoop === true
           ? this.port.messaging.tracking.ownWrite(this.tracker, write, waiter)
           : waiter;
-      return this.coordinator.keysOf(session.bucket).write(session.ordering, session.bucket, write, own, tag);
+      return this.keys.write(session.ordering, session.bucket, write, own, tag);
     }
     const { type, modifiers, expiryMs } = write;
     const [key, value] = [copyOf(write.key), copyOf(write.value)];
@@ -456,7 +468,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const { session } = this;
     const tag = this.#open(shape, false);
     if (this.transactions.isInside) this.transactions.addAll(transaction, this, tag);
-    else this.coordinator.keysOf(session.bucket).transact(session.ordering, session.bucket, transaction, this, tag);
+    else this.keys.transact(session.ordering, session.bucket, transaction, this, tag);
   }
 
   numberedBucket(number: string): string {

@@ -27,6 +27,8 @@ export class TransactionRun implements Waiter {
   /** Work that follows the effects, one piece after the other. */
   readonly followUps: ((next: () => void) => void)[] = [];
   readonly steps: Step[] = [];
+  /** Set if the effects must wait for the earlier commands of the connection. */
+  inTurn: ((conclude: () => void) => void) | null = null;
   readonly #waiters: Waiter[] = [];
   readonly #tags: number[] = [];
   readonly #finish: Finish;
@@ -54,6 +56,11 @@ export class TransactionRun implements Waiter {
 
   /** Every operation is decided, or there is none. */
   decided(): void {
+    if (this.inTurn === null) this.#conclude();
+    else this.inTurn(() => this.#conclude());
+  }
+
+  #conclude(): void {
     for (const run of this.effects) run();
     this.#runFollowUp();
     this.#isDecided = true;

@@ -14,7 +14,12 @@ import { PAGE_KEY_BYTES } from "../../record/collections/page-format.ts";
 import { PAGE_OVERHEAD_BYTES } from "../../record/collections/patch-format.ts";
 import { type ByteRange, CommandReader, CommandType, FLAG_SESSION } from "../../record/command-format.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
-import { type EncodedTransaction, transactionIn } from "../../record/transaction-format.ts";
+import {
+  type EncodedTransaction,
+  JOINED_RESULT_BYTES_MAX,
+  MODIFIER_JOINED,
+  transactionIn,
+} from "../../record/transaction-format.ts";
 import { OUTCOME_BYTES_MAX, OUTCOME_VERSIONS_MAX } from "./apply-session.ts";
 import type { CommandContext, WaitingOutcome } from "../command-context.ts";
 import { longResultBytes } from "../../record/system/session-format.ts";
@@ -49,7 +54,8 @@ export function applyTransaction(context: CommandContext): Result | null {
 }
 
 function applyOperations(context: CommandContext, transaction: EncodedTransaction): Result | null {
-  const run = new Evaluation(context);
+  const isJoined = (context.command.modifiers & MODIFIER_JOINED) !== 0;
+  const run = new Evaluation(context, undefined, isJoined ? JOINED_RESULT_BYTES_MAX : undefined);
   return writeChanges(context, run.changes, run.outer(transaction));
 }
 

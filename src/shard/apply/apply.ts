@@ -190,8 +190,7 @@ export class Applier {
       const next = command.read(this.#offset, this.#entryBytes);
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
-        if (command.type === CommandType.noteAnswer)
-          context.store.receipts.note(command, this.#result.kind !== "error");
+        if (command.type === CommandType.noteAnswer) context.store.receipts.note(command, this.#result);
         else if (!this.#applyAndKeep(next - this.#offset)) return false;
         this.stampHigh = command.stampHigh;
         this.stampLow = command.stampLow;

@@ -14,7 +14,7 @@ import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { isAbove, laterStamp, type Stamp, stampBefore, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type CommandReader, FLAG_AFTER_READ, FLAG_RUN, FLAG_VERSIONED } from "../../record/command-format.ts";
-import { type FoundReceipts, MODIFIER_IF_WRITTEN, type Outcome } from "../../record/receipt-format.ts";
+import { filledNote, type FoundReceipts, MODIFIER_IF_WRITTEN, type Outcome } from "../../record/receipt-format.ts";
 import { OK, type Result, writtenResult } from "../../record/result.ts";
 import { encodeResult, RESULT } from "../../record/result-format.ts";
 
@@ -129,14 +129,15 @@ export class Receipts {
     if (results.length >= PAGE_BYTES) this.#splitRun();
   }
 
-  /** Applies the command `noteAnswer`. `isWritten`: the write before it has succeeded. */
-  note(command: CommandReader, isWritten: boolean): void {
-    const holds = isWritten || (command.modifiers & MODIFIER_IF_WRITTEN) === 0;
+  /** Applies the command `noteAnswer`. `written` is the result of the write before it. */
+  note(command: CommandReader, written: Result): void {
+    const isOfWrite = (command.modifiers & MODIFIER_IF_WRITTEN) !== 0;
+    const holds = written.kind !== "error" || !isOfWrite;
     if (!holds || (command.flags & FLAG_RUN) === 0 || this.#index < this.#wholeFromIndex) return;
     this.#beginRun(command);
     this.#open!.count = 1;
     this.#results.u32(command.requestNumber);
-    this.#results.blob(command.value());
+    this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
   }
 
   /** From the present command to the end of its entry, this replica's results may differ from those of the others. */

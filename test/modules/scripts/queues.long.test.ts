@@ -11,6 +11,8 @@ import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts
 import { forwardedJobs } from "../../../src/modules/scripts/ports/forwarded-scripts.ts";
 import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-queue.ts";
 import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-format.ts";
+import { CommandType } from "../../../src/record/command-format.ts";
+import { OK } from "../../../src/record/result.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
@@ -119,13 +121,18 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
   const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
   const host = { settings: {}, coordinator, clock: { after: () => ({ cancel() {} }) } };
   const job = { script: 0, user: 1, isReadOnly: false, isResp3: true, keys: ["k\xff"], args: ["", "a"] };
+  const key = Uint8Array.of(7);
+  const operations = [
+    { kind: "read", key, metadataOnly: true },
+    { kind: "write", type: CommandType.rename, modifiers: 1, key, value: key, expiryMs: 0 },
+  ];
   const grants = [{ bucket: "*", prefix: Uint8Array.of(1), rights: 3 }];
   const whole = encodeWhole(SCRIPT_CALL, {
     ...{
       bucket: "b",
       scriptSettings: scriptSettingsOf(host),
       scripts: [{ sha: "", source: "return 1" }],
-      jobs: [job, job],
+      jobs: [job, job, { script: null, user: 0, isReadOnly: false, operations }],
     },
     users: [null, { name: "ann", grants, limits: grants }],
   });
@@ -138,8 +145,11 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
       isSharing: () => false,
     });
     if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
-    for (const { caller, steps, finish } of jobs)
-      finish({ kind: "results", results: [caller.login, steps[0].script.sha] });
+    if (round === 0) expect(jobs[2].steps).toEqual(operations);
+    for (const { caller, steps, finish } of jobs) {
+      expect([caller.login, steps[0].key ?? steps[0].script.sha]).not.toContain(undefined);
+      finish({ kind: "results", results: [OK] });
+    }
     if (answerCount !== 1) throw new Error(`seed ${seed}, round ${round}: ${answerCount} answers`);
   }
 });

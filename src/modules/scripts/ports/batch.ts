@@ -11,13 +11,17 @@ import { CONFLICT } from "../../../keys/evaluation.ts";
 import { type BucketKey, isBlind, keysOf } from "../../../keys/overlay.ts";
 import { Halt } from "../lua/errors.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
+import { resultBytes } from "../../../record/result-bytes.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
 import { type Haste, KeyView } from "./key-view.ts";
 import { IN_PARTS } from "./listings.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
-import type { Job } from "../../../server/command-api/scripting.ts";
+import { isJoined, type Job } from "../../../server/command-api/scripting.ts";
+import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
+import { ScriptRoutes } from "../node.ts";
+import { isLongRead } from "./forwarded-scripts.ts";
 
 /** A batch takes no further job after so many bytes of replies. */
 const OUTPUT_BYTES = 1024 * 1024;
@@ -51,8 +55,10 @@ export class Batch implements Stage {
   readonly scheduler: ScriptScheduler;
   readonly view: KeyView;
   readonly effects: (() => void)[] = [];
-  /** The results of the finished jobs. */
+  /** The results of the finished jobs. A job that has passed the view has a placeholder. */
   readonly results: Result[] = [];
+  /** For each of those jobs, the number of effects up to its end. */
+  readonly effectEnds: number[] = [];
   outputBytes = 0;
   /** Whether the last finished job needs a version of its own. */
   isClosed = false;
@@ -64,6 +70,7 @@ export class Batch implements Stage {
   readonly #onSlow: () => void;
   #slow: SlowJob | null = null;
   #spentMs = 0;
+  #isPassable: boolean | undefined;
   /** The unchecked guesses after the last slice, and the slices in a row that have added none. */
   #guessCount = 0;
   #quietSliceCount = 0;
@@ -105,8 +112,9 @@ export class Batch implements Stage {
         if (this.results.length > 0) break;
         yield* this.#account.keepInTurn(replyBytes);
       }
+      const passed = isJoined(job) && this.#mayPass(job) ? view.passed.add(job) : null;
       const results: Result[] = [];
-      for (const step of job.steps) {
+      for (const step of passed === null ? job.steps : []) {
         if (view.failure !== null) return;
         if (!scheduler.hasTime) yield scheduler.nextSlice(this.#slow !== null);
         results.push(
@@ -117,11 +125,25 @@ export class Batch implements Stage {
       }
       if (job.caller.forwarded?.isGone === true) view.failure ??= NOT_AT_HOME;
       if (view.failure !== null) return;
-      this.results.push({ kind: "results", results });
+      const result = passed ?? { kind: "results", results };
+      // In the next batch the read passes the view, so its reply is not logged.
+      if (job.noteOf !== undefined && this.results.length > 0 && isLongRead(job, result)) break;
+      if (isJoined(job)) this.outputBytes += resultBytes(result);
+      this.results.push(result);
+      this.effectEnds.push(this.effects.length);
       this.isClosed = !view.endJob();
       if (this.isClosed) break;
       if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
+  }
+
+  #mayPass({ bucket }: Job): boolean {
+    const { coordinator, settings } = this.scheduler.host;
+    this.#isPassable ??=
+      !this.#isLocked &&
+      !notifiesOfWrites(settings.notifyKeyspaceEvents) &&
+      coordinator.partOf(ScriptRoutes).takesPassedJobs(coordinator.buckets.ref(bucket));
+    return this.#isPassable;
   }
 
   /** The size of a reply is known only after the run, so a script waits for as much room as it took last time. */
@@ -136,13 +158,13 @@ export class Batch implements Stage {
     return SLOW_SHARE * this.scheduler.host.settings.scriptStallMs;
   }
 
-  /** The keys of an operation were declared, so only a locked batch can miss one. */
+  /** The keys of a MULTI with scripts were declared, so only a locked batch can miss one. */
   *#operation(job: Job, operation: TransactionOperation): Waiting<Result> {
     const { view, scheduler } = this;
     scheduler.start();
     const result = view.execute(job.bucket, operation);
     this.#spentMs += scheduler.stop();
-    if (result === null && view.missing.length === 0) {
+    if (result === null && (view.missing.length === 0 || isJoined(job))) {
       yield* view.fetchMissing();
       if (view.failure === null) return yield* this.#operation(job, operation);
     }
@@ -222,6 +244,7 @@ export class Batch implements Stage {
   }
 }
 
+/** Joined commands declare no keys, because most of them pass the view. */
 export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
   const keys: BucketKey[] = [];
   const seen = new Map<string, string>();
@@ -231,6 +254,7 @@ export function declaredKeys(jobs: readonly Job[]): BucketKey[] {
     keys.push({ bucket, key: bytesOf(name) });
   };
   for (const job of jobs) {
+    if (isJoined(job)) continue;
     for (const step of job.steps) {
       if (step.kind === "script") for (const name of step.keys) add(step.bucket, name);
       else if (!isBlind(step)) for (const { bucket, key } of keysOf(job.bucket, step)) add(bucket, byteString(key));

@@ -7,20 +7,34 @@
  * lost, the notes are the answer, and the jobs that they lack have had no effect. Main thread only.
  */
 import { type ScriptCall, ScriptRoutes } from "../node.ts";
+import { ownedResult } from "../../../cluster/commit/read-results.ts";
+import { READ_LOST } from "../../../cluster/routing/settlement.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
+import type { Timer } from "../../../env/clock.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../record/result.ts";
+import { resultBytes } from "../../../record/result-bytes.ts";
 import { RESULT } from "../../../record/result-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
-import type { Caller, Invocation, Job, NoteOf, ScriptStore } from "../../../server/command-api/scripting.ts";
+import {
+  type Caller,
+  type Invocation,
+  isJoined,
+  type Job,
+  type NoteOf,
+  type Script,
+  type ScriptStore,
+} from "../../../server/command-api/scripting.ts";
 import { ABANDONED, type QueueOwner } from "./script-queue.ts";
 import { scriptSettingsOf } from "./remote-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
-import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-format.ts";
 
 /** The replies of one call together. */
 const REPLY_BYTES_MAX = 8 * 1024 * 1024;
 /** Jobs that have waited for this share of `requestTimeoutMs` are returned, before the follower gives up. */
 const WAIT_SHARE_MAX = 0.2;
+/** A longer reply of a joined read is never logged. */
+const NOTED_READ_BYTES_MAX = 512;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
@@ -31,7 +45,9 @@ export function forwardedJobs(
   queues: QueueOwner,
 ): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
-  const isValid = sent?.jobs.every(({ script, user }) => script < sent.scripts.length && user < sent.users.length);
+  const isValid = sent?.jobs.every(
+    ({ script, user }) => (script === null || script < sent.scripts.length) && user < sent.users.length,
+  );
   if (sent === null || !isValid || sent.jobs.length === 0) return refused(call, MALFORMED);
   if (sent.scriptSettings !== scriptSettingsOf(host)) return refused(call, NIL);
   const ref = host.coordinator.buckets.ref(sent.bucket);
@@ -46,52 +62,101 @@ export function forwardedJobs(
   });
   if (scripts.includes(null)) return refused(call, NIL);
   const { bucket } = sent;
-  const results = new Array<Result>(sent.jobs.length).fill(NIL);
-  /** Infinite once the call is answered. */
-  let openCount = results.length;
-  const { receipt = null, isCurrent } = call;
-  /** The unfinished jobs whose commit may be under way. */
-  const noted = new Set<Job>();
-  const timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
-    for (const forwarded of callers) forwarded.dismiss();
-    // Their batch may wait for memory for a long time, and will commit nothing for them any more.
-    if (receipt !== null && noted.size === 0) answer();
-  });
-  const answer = (): void => {
-    openCount = Number.POSITIVE_INFINITY;
-    timer.cancel();
-    // The next leader may know more, from the notes.
-    const unknown = results.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
-    if (unknown !== undefined && receipt !== null && !isCurrent()) return call.answer(unknown);
-    const charges = callers.map(({ micros }) => integerResult(Math.round(micros)));
-    call.answer({ kind: "results", results: results.concat(charges, queues.isSharing(bucket) ? [OK] : []) });
-  };
-  const noteOf: NoteOf | undefined =
-    receipt === null
-      ? undefined
-      : (batch) => {
-          for (const job of jobs) if (batch.has(job)) noted.add(job);
-          const soFar = jobs.map((job, place) => replyIn(batch.get(job) ?? results[place]!));
-          return { receipt, answer: encodeWhole(RESULT, { kind: "results", results: soFar }), isAwaited: isCurrent };
-        };
-  const jobs = sent.jobs.map(({ script: number, user, isReadOnly, isResp3, keys, args }, place): Job => {
-    const script = scripts[number]!;
-    const version = isResp3 ? 3 : 2;
-    const step: Invocation = { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version };
-    const finish = (result: Result): void => {
-      results[place] = replyIn(result);
-      noted.delete(jobs[place]!);
-      if (--openCount === 0) answer();
-    };
-    const byteCount = call.body.length / results.length;
-    return { caller: callers[user]!, bucket, steps: [step], conditions: [], noteOf, byteCount, finish };
-  });
-  return jobs;
+  const replies = new CallReplies(call, callers, host, () => queues.isSharing(bucket));
+  const byteCount = call.body.length / sent.jobs.length;
+  for (const [place, one] of sent.jobs.entries()) {
+    const finish = (result: Result): void => replies.finished(place, result);
+    const { user, isReadOnly } = one;
+    const { noteOf } = replies;
+    const steps = one.script === null ? one.operations : [invocationOf(one, scripts[one.script]!, bucket)];
+    const job = { caller: callers[user]!, bucket, steps, conditions: [], noteOf, byteCount, finish };
+    replies.add(
+      one.script === null ? Object.assign(job, { isJoined: true as const, isReadOnly, isAlone: false }) : job,
+    );
+  }
+  return replies.jobs;
 }
 
-/** A forwarded script has one step. Nil: it was not executed. */
-function replyIn(result: Result): Result {
-  return result === ABANDONED ? NIL : result.kind === "results" ? result.results[0]! : result;
+/** Whether this result of a joined read is too long to be logged. */
+export function isLongRead(job: Job, result: Result): boolean {
+  return isJoined(job) && job.isReadOnly && resultBytes(result) > NOTED_READ_BYTES_MAX;
+}
+
+function invocationOf(sent: Extract<SentJob, { script: number }>, script: Script, bucket: string): Invocation {
+  const { keys, args, isReadOnly, isResp3 } = sent;
+  return { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version: isResp3 ? 3 : 2 };
+}
+
+/** Collects the replies of a call's jobs for its notes and its answer. */
+class CallReplies {
+  readonly jobs: Job[] = [];
+  readonly noteOf: NoteOf | undefined;
+  readonly #call: ScriptCall;
+  readonly #callers: readonly ForwardedCaller[];
+  readonly #isSharing: () => boolean;
+  readonly #timer: Timer;
+  readonly #replies: Result[] = [];
+  /** The unfinished jobs whose commit may be under way. */
+  readonly #noted = new Set<Job>();
+  /** Infinite once the call is answered. */
+  #openCount = 0;
+  #byteCount = 0;
+
+  constructor(call: ScriptCall, callers: readonly ForwardedCaller[], host: ScriptHost, isSharing: () => boolean) {
+    const { receipt = null } = call;
+    this.#call = call;
+    this.#callers = callers;
+    this.#isSharing = isSharing;
+    this.noteOf =
+      receipt === null ? undefined : (batch) => ({ receipt, answer: this.#note(batch), isAwaited: call.isCurrent });
+    this.#timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
+      for (const forwarded of callers) forwarded.dismiss();
+      // Their batch may wait for memory for a long time, and will commit nothing for them any more.
+      if (receipt !== null && this.#noted.size === 0) this.#answer();
+    });
+  }
+
+  add(job: Job): void {
+    this.jobs.push(job);
+    this.#replies.push(NIL);
+    this.#openCount += 1;
+  }
+
+  finished(place: number, result: Result): void {
+    const job = this.jobs[place]!;
+    this.#replies[place] = replyIn(job, isJoined(job) ? ownedResult(result) : result);
+    this.#noted.delete(job);
+    this.#byteCount += resultBytes(result);
+    if (this.#byteCount > REPLY_BYTES_MAX) for (const forwarded of this.#callers) forwarded.dismiss();
+    if (--this.#openCount === 0) this.#answer();
+  }
+
+  /** An earlier note has the reply of a long read, unless the batch of that read has written nothing. */
+  #note(batch: ReadonlyMap<Job, Result>): Uint8Array {
+    const results = this.jobs.map((job, place) => {
+      const result = batch.get(job);
+      if (result !== undefined) this.#noted.add(job);
+      const reply = result === undefined ? this.#replies[place]! : replyIn(job, result);
+      return isLongRead(job, reply) ? READ_LOST : reply;
+    });
+    return encodeWhole(RESULT, { kind: "results", results });
+  }
+
+  #answer(): void {
+    const call = this.#call;
+    this.#openCount = Number.POSITIVE_INFINITY;
+    this.#timer.cancel();
+    // The next leader may know more, from the notes.
+    const unknown = this.#replies.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
+    if (unknown !== undefined && this.noteOf !== undefined && !call.isCurrent()) return call.answer(unknown);
+    const charges = this.#callers.map(({ micros }) => integerResult(Math.round(micros)));
+    call.answer({ kind: "results", results: this.#replies.concat(charges, this.#isSharing() ? [OK] : []) });
+  }
+}
+
+/** A forwarded script has one step. Nil: the job was not executed. */
+function replyIn(job: Job, result: Result): Result {
+  return result === ABANDONED ? NIL : result.kind === "results" && !isJoined(job) ? result.results[0]! : result;
 }
 
 function refused(call: ScriptCall, answer: Result): readonly Job[] {

@@ -13,23 +13,24 @@
  */
 import { releaseLater } from "../../../core/bytes/allocation.ts";
 import { shownToWriter } from "../../../cluster/writes/schema-gate.ts";
-import { type Ordering, type Waiter, waiterOf } from "../../../cluster/api/request.ts";
+import { type Ordering, resultOf, waiterOf } from "../../../cluster/api/request.ts";
+import { ownedResult } from "../../../cluster/commit/read-results.ts";
 import type { KeyHold } from "../../../cluster/interactive/interactive.ts";
 import type { WantedLock } from "../../../cluster/interactive/lock-set.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { MemoryAccount } from "../../../core/memory-pool.ts";
-import { type Wait, type Waiting, awaited } from "../../../core/waiting.ts";
+import type { Wait, Waiting } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
 import type { BucketKey } from "../../../keys/overlay.ts";
-import { errorResult, type Result } from "../../../record/result.ts";
-import type { Note } from "../../../record/receipt-format.ts";
+import { errorResult, OK, type Result } from "../../../record/result.ts";
+import { filled, type Note } from "../../../record/receipt-format.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD, OVERLAP } from "./key-view.ts";
 import { Batch, declaredKeys, NO_MEMORY } from "./batch.ts";
-import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
+import { areDirect, BATCH_JOBS_MAX, isAlone, nextJobs, ScriptQueue } from "./script-queue.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
-import type { Caller, Job } from "../../../server/command-api/scripting.ts";
+import { type Caller, isJoined, type Job } from "../../../server/command-api/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
 import { ScriptRoutes } from "../node.ts";
 
@@ -135,6 +136,7 @@ export class JobQueue extends ScriptQueue {
   }
 
   *#runBatch(jobs: Job[]): Waiting {
+    if (areDirect(jobs)) return yield* this.runDirectly(jobs);
     const haste = this.#misreadCount < MISREADS_MAX ? "guesses" : "peeks";
     const batch = this.#newBatch(haste, () => this.#isolate(jobs));
     const known = this.#conflictCount > 0 ? [...this.#usedKeys, ...this.#coldKeys] : this.#coldKeys;
@@ -171,7 +173,7 @@ export class JobQueue extends ScriptQueue {
     if (jobs.some(({ caller }) => caller.forwarded?.isGone)) return;
     const isCalm = this.way === "together" && this.#hold === null && this.#conflictCount + this.#chanceCount === 0;
     const refusal =
-      isCalm && transaction !== null && transaction.operations.length > 0
+      isCalm && transaction !== null && writes(transaction)
         ? yield* this.#commitAndRunAhead(batch, jobs, transaction, notes)
         : yield* this.#commitAlone(batch, transaction, notes);
     this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
@@ -198,11 +200,11 @@ export class JobQueue extends ScriptQueue {
   /** If the commit cannot have their notes, the forwarded scripts that rely on them are dismissed. */
   #notesForForwarded(transaction: Transaction | null, jobs: readonly Job[], results: readonly Result[]): Notes {
     const calls = new Set(jobs.slice(0, results.length).flatMap(({ noteOf }) => noteOf ?? []));
-    if (calls.size === 0 || transaction === null || transaction.operations.length === 0) return undefined;
+    if (calls.size === 0 || transaction === null || !writes(transaction)) return undefined;
     const { coordinator } = this.scheduler.host;
     const scripts = coordinator.partOf(ScriptRoutes);
-    const resultOf = new Map(results.map((result, place) => [jobs[place]!, result]));
-    const notes = Array.from(calls, (noteOf) => noteOf(resultOf));
+    const byJob = new Map(results.map((result, place) => [jobs[place]!, result]));
+    const notes = Array.from(calls, (noteOf) => noteOf(byJob));
     const byteCount = notes.reduce((sum, { answer }) => sum + answer.length, 0);
     if (byteCount > NOTE_BYTES_MAX || !scripts.isOneCommand(coordinator.buckets.ref(jobs[0]!.bucket), transaction))
       dismissNoted(jobs);
@@ -211,9 +213,10 @@ export class JobQueue extends ScriptQueue {
 
   /** Returns the error, or null after it has finished the jobs. */
   *#commitAlone(batch: Batch, transaction: Transaction | null, notes: Notes): Waiting<Result | null> {
-    const refusal = transaction === null ? yield* batch.view.confirm() : yield* this.#commit(transaction, notes);
-    if (refusal === null) this.#committed(batch);
-    return refusal;
+    const outcome = transaction === null ? yield* batch.view.confirm() : yield* this.#commit(transaction, notes);
+    if (outcome?.kind === "error") return outcome;
+    this.#committed(batch, outcome ?? OK);
+    return null;
   }
 
   /** Like `#commitAlone`. While the shard works, this thread runs the jobs of other callers. */
@@ -230,7 +233,7 @@ export class JobQueue extends ScriptQueue {
     let resume = (): void => undefined;
     const waiter = waiterOf((result) => {
       commit.outcome = result;
-      if (result.kind !== "error") this.#committed(batch);
+      if (result.kind !== "error") this.#committed(batch, result);
       resume();
     });
     coordinator
@@ -249,7 +252,7 @@ export class JobQueue extends ScriptQueue {
   /** The other callers come first after the commit, so their jobs are the next batch. */
   *#runAhead(commit: Predecessor, busy: ReadonlySet<Caller>): Waiting {
     const jobs = this.#nextJobs(this.jobs.filter(({ caller }) => !busy.has(caller)));
-    if (jobs.length === 0 || jobs[0]!.conditions.length > 0) return;
+    if (areDirect(jobs) || isAlone(jobs[0]!)) return;
     const batch: Batch = new Batch(this.scheduler, this.#ordering, "guesses", () => (batch.view.failure = CONFLICT));
     batch.view.predecessor = commit;
     this.#ahead = { jobs, batch };
@@ -261,7 +264,7 @@ export class JobQueue extends ScriptQueue {
 
   #meetsLock(bucket: string, view: KeyView): boolean {
     const { coordinator } = this.scheduler.host;
-    const keys = (): Uint8Array[] => view.usedKeys().map(({ key }) => key);
+    const keys = (): Uint8Array[] => [...view.usedKeys(), ...view.passed.writtenKeys].map(({ key }) => key);
     const ms = this.stuckMs(bucket);
     return this.#hold === null && coordinator.partOf(ScriptRoutes).isDelayed(coordinator.buckets.ref(bucket), keys, ms);
   }
@@ -278,7 +281,7 @@ export class JobQueue extends ScriptQueue {
     const { bucket, caller } = jobs[place]!;
     if (caller.forwarded !== undefined) caller.forwarded.dismiss();
     else if (this.way === "together") this.scatter(bucket);
-    else if (place > 0) this.#batchSize = place;
+    else if (place > 0 || isJoined(jobs[0]!)) this.#batchSize = Math.max(1, place);
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
     else this.#fail(failure, hasCode(failure, "UNAVAILABLE", ...OF_ONE_JOB) ? jobs.length : 1);
   }
@@ -290,12 +293,12 @@ export class JobQueue extends ScriptQueue {
     const work = last.hasListed
       ? bucketWork(last.usedBuckets(), jobs, newBatch, this.#waitMsMax)
       : lockedWork(this.#usedKeys, jobs, newBatch);
-    const refusal = yield* refusalOf((waiter) =>
+    const outcome = yield* resultOf((waiter) =>
       this.scheduler.host.coordinator.transactLocked(this.#ordering, work, waiter, 0),
     );
-    if (refusal === null) this.#committed(this.#batches.at(-1)!);
-    else if (!hasCode(refusal, "CONFLICT", ...OF_ONE_JOB) && !(yield* this.#repeats(refusal, jobs)))
-      this.#fail(refusal, jobs.length);
+    if (outcome.kind !== "error") this.#committed(this.#batches.at(-1)!, outcome);
+    else if (!hasCode(outcome, "CONFLICT", ...OF_ONE_JOB) && !(yield* this.#repeats(outcome, jobs)))
+      this.#fail(outcome, jobs.length);
   }
 
   #newBatch(haste: Haste, onSlow: () => void): Batch {
@@ -305,36 +308,32 @@ export class JobQueue extends ScriptQueue {
     return batch;
   }
 
-  #committed({ effects, results }: Batch): void {
-    for (const effect of effects) effect();
-    this.finish(results);
+  /** An answer may release messages of its connection, so each job's effects come directly before its answer. */
+  #committed({ effects, effectEnds, results }: Batch, outcome: Result): void {
+    let next = 0;
+    this.finish(filled(results, outcome), (place) => {
+      while (next < effectEnds[place]!) effects[next++]!();
+    });
   }
 
-  /** A job with conditions is alone, because they must not fail others. */
   #nextJobs(waiting: readonly Job[]): Job[] {
-    const jobs: Job[] = [];
-    let byteCount = 0;
-    for (const job of waiting) {
-      if (job.conditions.length > 0) return jobs.length === 0 ? [job] : jobs;
-      byteCount += job.byteCount;
-      if (jobs.push(job) === this.#batchSize || byteCount > BATCH_BYTES) break;
-    }
-    return jobs;
+    return nextJobs(waiting, this.#batchSize, BATCH_BYTES);
   }
 
-  #commit(transaction: Transaction, notes?: Notes): Waiting<Result | null> {
+  #commit(transaction: Transaction, notes?: Notes): Waiting<Result> {
     const { coordinator } = this.scheduler.host;
     const bucket = coordinator.buckets.ref(this.jobs[0]!.bucket);
     const options = notes && { once: undefined, isVersioned: false, notes };
-    return refusalOf((waiter) =>
-      coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0, options),
+    return resultOf(
+      (waiter) => coordinator.keysOf(bucket).transact(this.#ordering, bucket, transaction, waiter, 0, options),
+      ownedResult,
     );
   }
 
   *#conflicted({ view, results }: Batch): Waiting {
     const { conditions } = this.jobs[0]!;
     const unmet = conditions.length === 0 ? null : yield* this.#commit({ conditions, operations: [] });
-    if (unmet !== null) return this.finish([unmet]);
+    if (unmet?.kind === "error") return this.finish([unmet]);
     this.#usedKeys = view.usedKeys();
     const isByChance = this.#waryCount <= 0 && results.length > 1 && this.#usedKeys.length >= results.length;
     if (isByChance && this.way === "together") this.#batchSize = Math.ceil(results.length / 2);
@@ -353,12 +352,15 @@ export class JobQueue extends ScriptQueue {
   }
 
   #fail(error: Result, jobCount: number): void {
-    if (jobCount === 1 || !hasCode(error, ...OF_ONE_JOB)) this.finish(new Array<Result>(jobCount).fill(error));
+    // A joined command gets its own refusal only when it has run directly.
+    const isFinal = jobCount === 1 && !isJoined(this.jobs[0]!);
+    if (isFinal || !hasCode(error, ...OF_ONE_JOB)) this.finish(new Array<Result>(jobCount).fill(error));
     else if (this.way === "together") this.scatter(this.jobs[0]!.bucket);
-    else this.#batchSize = jobCount >>> 1;
+    else if (this.jobs[0]!.caller.forwarded !== undefined) this.jobs[0]!.caller.forwarded.dismiss();
+    else this.#batchSize = Math.max(1, jobCount >>> 1);
   }
 
-  protected override finish(results: readonly Result[]): void {
+  protected override finish(results: readonly Result[], before?: (place: number) => void): void {
     this.#conflictCount = 0;
     this.#chanceCount = 0;
     this.#misreadCount = 0;
@@ -366,7 +368,7 @@ export class JobQueue extends ScriptQueue {
     this.#coldKeys = [];
     this.#waryCount -= 1;
     this.#batchSize = Math.min(BATCH_JOBS_MAX, Math.ceil(BATCH_GROWTH * this.#batchSize));
-    super.finish(results);
+    super.finish(results, before);
   }
 
   /** Lets other callers pass a slow job. It keeps its locks only if it has run to its end before. */
@@ -416,7 +418,6 @@ function hasCode(result: Result, ...codes: ErrorCode[]): boolean {
   return result.kind === "error" && codes.includes(result.code);
 }
 
-/** The error of a request, or null. */
-function* refusalOf(request: (waiter: Waiter) => void): Waiting<Result | null> {
-  return yield* awaited((done) => request({ resolve: (_, result) => done(result.kind === "error" ? result : null) }));
+function writes(transaction: Transaction | null): boolean {
+  return transaction?.operations.some(({ kind }) => kind === "write") === true;
 }

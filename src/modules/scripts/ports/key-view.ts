@@ -31,6 +31,7 @@ import {
 import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
 import { bytesOf } from "./conversions.ts";
 import { KEYS_MAX, Listings, TOO_MUCH } from "./listings.ts";
+import { PassedJobs } from "./passed-jobs.ts";
 import type { Predecessor } from "./predecessor.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
@@ -69,9 +70,10 @@ export class KeyView {
   byteCount = 0;
   /** Keys that `has` has missed. */
   readonly missing: BucketKey[] = [];
-  /** Keys that were guessed to be absent, and exist. */
+  /** Keys that were guessed to be absent and exist, or to be unused and were used. The next run fetches them. */
   readonly coldKeys: BucketKey[] = [];
   readonly listings: Listings;
+  readonly passed: PassedJobs;
   readonly #guessed: BucketKey[] = [];
   /** Set before the first use if the view begins while another is committed. */
   predecessor: Predecessor | null = null;
@@ -100,6 +102,7 @@ export class KeyView {
     this.listings = new Listings(this, scheduler.host.coordinator);
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.partOf(ScriptRoutes).newPeeks();
     this.#mayGuess = haste === "guesses";
+    this.passed = new PassedJobs(this, this.#mayGuess);
     this.#writers = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents) ? new Map() : null;
   }
 
@@ -149,6 +152,15 @@ export class KeyView {
   /** Whether the workspace has the key. If not, it is added to `missing`. */
   has(bucket: string, key: Uint8Array): boolean {
     return this.hasNamed(bucket, byteString(key));
+  }
+
+  knows({ bucket, key }: BucketKey): boolean {
+    const name = byteString(key);
+    return this.#fetched.get(bucket)?.has(name) === true || this.workspace.hasNamed(bucket, name);
+  }
+
+  hasWritten({ bucket, key }: BucketKey): boolean {
+    return this.workspace.hasWritten(bucket, key);
   }
 
   /** Like `has`, for a key with one character for each byte. */
@@ -257,6 +269,7 @@ export class KeyView {
     };
     while (this.#guessed.length > 0)
       yield (resume) => this.#read(this.#guessed.splice(-TRANSACTION_OPERATIONS_MAX), true, take, resume);
+    for (const key of this.passed.wrongGuesses()) this.coldKeys.push(key);
     if (this.coldKeys.length > 0) this.failure = MISREAD;
   }
 
@@ -269,7 +282,8 @@ export class KeyView {
 
   /** Whether a further job might make the commit too long for one command. */
   get isFull(): boolean {
-    const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, this.workspace.writtenCount);
+    const operationCount = this.workspace.writtenCount + this.passed.operations.length;
+    const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, operationCount);
     return (keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX) || this.#commandCount >= FULL_COMMANDS;
   }
 
@@ -330,7 +344,7 @@ export class KeyView {
 
   /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
   transaction(watched: readonly Condition[]): Transaction | null {
-    const operations = this.workspace.plainWrites();
+    const operations = this.passed.operations.concat(this.workspace.plainWrites());
     const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
     const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
     const needsCheck = !isOneMoment || this.predecessor?.isRead === true || this.workspace.isIncomplete;
@@ -339,6 +353,7 @@ export class KeyView {
     return {
       conditions: this.predecessor?.stamped(conditions) ?? conditions,
       operations,
+      isJoined: this.passed.operations.length > 0,
       ranges: this.listings.ranges,
       keepsPagesTogether: this.#keepsPagesTogether,
     };

@@ -35,6 +35,8 @@ export class Listings {
   /** What the commit has to check. */
   readonly conditions: (Condition & BucketKey)[] = [];
   readonly ranges: (RangeCondition & { readonly bucket: string })[] = [];
+  /** Whether a script has asked for a listing or a page. */
+  isUsed = false;
   readonly #view: View;
   readonly #coordinator: Coordinator;
   readonly #listings = new Map<string, readonly string[]>();
@@ -48,6 +50,7 @@ export class Listings {
 
   /** The keys with this prefix; null until `fetch` has got them. */
   of(bucket: string, prefix: string): ReadonlySet<string> | null {
+    this.isUsed = true;
     const stored = this.#listings.get(`${bucket}/${prefix}`);
     if (stored === undefined) return null;
     return this.#withOwnWrites(bucket, bytesOf(prefix), new Set(stored));
@@ -58,6 +61,7 @@ export class Listings {
    * written.
    */
   page(bucket: string, stored: readonly Uint8Array[], isLast: boolean): ReadonlySet<string> {
+    this.isUsed = true;
     const { workspace } = this.#view;
     const left = stored.filter((key) => !workspace.has(bucket, key) || workspace.entryOf(bucket, key, true) !== null);
     const keys = new Set(left.map((key) => byteString(key)));

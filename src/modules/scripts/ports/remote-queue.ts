@@ -10,10 +10,10 @@ import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { NIL, type Result } from "../../../record/result.ts";
 import { ANYBODY, type Principal } from "../../../server/access/principal.ts";
-import type { Invocation, Job, Script } from "../../../server/command-api/scripting.ts";
-import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
+import { type Invocation, isJoined, type Job, type Script } from "../../../server/command-api/scripting.ts";
+import { areDirect, BATCH_JOBS_MAX, nextJobs, ScriptQueue } from "./script-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
-import { SCRIPT_CALL, type SentScripts } from "./script-call-format.ts";
+import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-format.ts";
 import { ScriptRoutes } from "../node.ts";
 
 /** The most bytes of arguments in a call, but for its last job, and in one job. */
@@ -28,8 +28,11 @@ const SHARING_RETURNS_MAX = 4;
 const informedOf = new WeakMap<Script, Set<unknown>>();
 const returnsOf = new WeakMap<Job, number>();
 
-/** Whether a job can run on another node. The commands of a MULTI stay with their connection. */
-export function isPortable({ steps, bucket, byteCount }: Job): boolean {
+/** Whether a job can run on another node. A MULTI with scripts stays with its connection. */
+export function isPortable(job: Job, { aheadMs }: ScriptRoutes): boolean {
+  // The results in a note have the cluster's time, and nothing converts them.
+  if (isJoined(job)) return aheadMs === 0;
+  const { steps, bucket, byteCount } = job;
   const step = steps[0]!;
   if (steps.length > 1 || step.kind !== "script" || byteCount > CALL_BYTES) return false;
   return step.script !== null && step.earlierEffects === undefined && step.bucket === bucket;
@@ -44,17 +47,13 @@ export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: Scri
 
 export class RemoteQueue extends ScriptQueue {
   protected *attempt(): Waiting {
-    const jobs: Job[] = [];
-    let byteCount = 0;
     const { coordinator } = this.scheduler.host;
     const scripts = coordinator.partOf(ScriptRoutes);
     const isLeader = scripts.leaderOf(coordinator.buckets.ref(this.jobs[0]!.bucket)) === "self";
-    for (const job of this.way === "away" && !isLeader ? this.jobs : []) {
-      if (!isPortable(job) || job.conditions.length > 0) break;
-      byteCount += job.byteCount;
-      if (jobs.push(job) === BATCH_JOBS_MAX || byteCount > CALL_BYTES) break;
-    }
-    if (jobs.length > 0) yield* this.watched(jobs, this.#send(jobs));
+    const jobs = this.way === "away" && !isLeader ? nextJobs(this.jobs, BATCH_JOBS_MAX, CALL_BYTES) : [];
+    const end = jobs.findIndex((job) => !isPortable(job, scripts) || job.conditions.length > 0);
+    if (end >= 0) jobs.length = end;
+    if (jobs.length > 0) yield* this.watched(jobs, areDirect(jobs) ? this.runDirectly(jobs) : this.#send(jobs));
     if (jobs.length === 0 || this.way !== "away") this.release([]);
   }
 
@@ -64,9 +63,10 @@ export class RemoteQueue extends ScriptQueue {
     const leader = host.coordinator.partOf(ScriptRoutes).leaderOf(bucket);
     const scripts = new Numbering<Script>();
     const users = new Numbering<Principal>();
-    const sent = jobs.map(({ steps, caller }) => {
-      const { script, isReadOnly, version, keys, args } = steps[0] as Invocation;
-      const user = users.of(caller.login.principal);
+    const sent = jobs.map((job): SentJob => {
+      const user = users.of(job.caller.login.principal);
+      if (isJoined(job)) return { script: null, user, isReadOnly: job.isReadOnly, operations: job.steps };
+      const { script, isReadOnly, version, keys, args } = job.steps[0] as Invocation;
       return { script: scripts.of(script!), user, isReadOnly, isResp3: version === 3, keys, args };
     });
     const body = encodeWhole(SCRIPT_CALL, {
@@ -91,7 +91,7 @@ export class RemoteQueue extends ScriptQueue {
     const returned = jobs.filter((_, place) => outcomes[place] === NIL);
     const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
     if (returned.length > 0) this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
-    for (const { steps } of returned) informedOf.delete((steps[0] as Invocation).script!);
+    for (const { steps } of returned) if (steps[0]!.kind === "script") informedOf.delete(steps[0]!.script!);
     this.finish(outcomes.filter((outcome) => outcome !== NIL));
     return returned;
   }
@@ -114,7 +114,9 @@ export class RemoteQueue extends ScriptQueue {
     if (results.length > jobs.length && results.at(-1)!.kind === "ok") this.owner.noteSharing(bucket);
     const outcomes = jobs.map((_, place) => resultAt(place));
     const figures = this.scheduler.host.coordinator.partOf(ScriptRoutes).counts;
-    figures.scripts_run_by_leader += outcomes.filter(({ kind }) => kind === "results").length;
+    figures.scripts_run_by_leader += outcomes.filter(
+      ({ kind }, place) => kind === "results" && !isJoined(jobs[place]!),
+    ).length;
     const returned = this.#finishSome(jobs, outcomes);
     if (hadFailover) return;
     for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);

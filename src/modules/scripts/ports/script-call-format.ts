@@ -3,10 +3,12 @@
  * body is SCRIPT_CALL, encoded by core/bytes/message-fields.ts.
  *
  * The result is nil if no job was executed. Otherwise it is `results`: one for each job, and then an integer for each
- * user, the microseconds of that user's scripts. A job's result is `bytes` with its encoded reply, an error, or nil if
- * the job was not executed. After nil, all later jobs of the same user have nil too. A last `ok`, which older
- * builds ignore, says that the bucket's scripts share their keys (script-queue.ts). Any thread.
+ * user, the microseconds of that user's scripts. A job's result is `bytes` with the encoded reply of its script,
+ * `results` with those of its operations, an error, or nil if the job was not executed. After nil, all later jobs of
+ * the same user have nil too. A last `ok`, which older builds ignore, says that the bucket's scripts share their keys
+ * (script-queue.ts). Any thread.
  */
+import { decodedOperation } from "../../../cluster/routing/own-times.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import {
   blob,
@@ -19,6 +21,9 @@ import {
   type ValueOf,
   words,
 } from "../../../core/bytes/message-fields.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { transactionKeys } from "../../../keys/command-keys.ts";
+import { encodeTransaction, transactionIn, type TransactionOperation } from "../../../record/transaction-format.ts";
 
 /** A string with one character for each byte, as a blob. */
 const characters: Field<string> = {
@@ -28,6 +33,48 @@ const characters: Field<string> = {
 
 const GRANTS = list(record({ bucket: words, prefix: blob, rights: u32 }), 12);
 
+const INVOCATION = record({
+  user: u32,
+  isReadOnly: flag,
+  isResp3: flag,
+  keys: list(characters, 4),
+  args: list(characters, 4),
+});
+
+/** A blob with a transaction that has no conditions. */
+const OPERATIONS: Field<readonly TransactionOperation[]> = {
+  write: (operations, into) => into.blob(encodeTransaction({ conditions: [], operations })),
+  read(from) {
+    const transaction = transactionIn(from.blob());
+    if (transaction instanceof EnvelopeError || transaction.operations.length === 0)
+      throw from.invalid("a joined command that does not parse");
+    const operations = transaction.operations.map(decodedOperation);
+    // Throws if the keys of a command do not parse.
+    transactionKeys({ conditions: [], operations });
+    return operations;
+  },
+};
+const JOINED = record({ user: u32, isReadOnly: flag, operations: OPERATIONS });
+/** In the place of a script, this marks a joined command (`Feature.joinedCommands`). */
+const NO_SCRIPT = 0xffff_ffff;
+
+/** `script` and `user` are positions in the lists of the call. */
+export type SentJob =
+  | ({ readonly script: number } & ValueOf<typeof INVOCATION>)
+  | ({ readonly script: null } & ValueOf<typeof JOINED>);
+
+const JOB: Field<SentJob> = {
+  write(job, into) {
+    into.u32(job.script ?? NO_SCRIPT);
+    if (job.script === null) JOINED.write(job, into);
+    else INVOCATION.write(job, into);
+  },
+  read(from) {
+    const script = from.u32();
+    return script === NO_SCRIPT ? { script: null, ...JOINED.read(from) } : { script, ...INVOCATION.read(from) };
+  },
+};
+
 export const SCRIPT_CALL = record({
   bucket: words,
   /** The settings that decide the outcome of a script. A leader with other settings executes nothing. */
@@ -36,18 +83,7 @@ export const SCRIPT_CALL = record({
   scripts: list(record({ sha: characters, source: nullable(characters) }), 5),
   /** Null is the user of an open node. `limits` are those of the token with which the user has logged in. */
   users: list(nullable(record({ name: words, grants: GRANTS, limits: nullable(GRANTS) })), 1),
-  /** `script` and `user` are positions in the lists above. */
-  jobs: list(
-    record({
-      script: u32,
-      user: u32,
-      isReadOnly: flag,
-      isResp3: flag,
-      keys: list(characters, 4),
-      args: list(characters, 4),
-    }),
-    18,
-  ),
+  jobs: list(JOB, 18),
 });
 
 export type SentScripts = ValueOf<typeof SCRIPT_CALL>;

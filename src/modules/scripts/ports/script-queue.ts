@@ -9,9 +9,9 @@
  * In the first two ways one job could hold up the whole bucket. So as soon as a job is slow, fails or waits for a lock,
  * the queue *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
  */
-import type { Waiting } from "../../../core/waiting.ts";
-import { errorResult, type Result } from "../../../record/result.ts";
-import type { Caller, Job } from "../../../server/command-api/scripting.ts";
+import { gather, type Waiting } from "../../../core/waiting.ts";
+import { errorResult, OK, type Result } from "../../../record/result.ts";
+import { type Caller, isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptRoutes } from "../node.ts";
 
@@ -43,6 +43,31 @@ export interface QueueOwner {
   isSharing(bucket: string): boolean;
   /** The queue takes no more jobs of other callers, and gives these back. */
   closed(queue: ScriptQueue, jobs: readonly Job[]): void;
+}
+
+/** The conditions of a job must not fail others. */
+export function isAlone(job: Job): boolean {
+  return isJoined(job) ? job.isAlone : job.conditions.length > 0;
+}
+
+/** Whether these jobs need no batch, because they are a single joined command, or joined reads. */
+export function areDirect(jobs: readonly Job[]): boolean {
+  return jobs.every((job) => isJoined(job) && job.runDirectly !== undefined && (job.isReadOnly || jobs.length === 1));
+}
+
+/** The first of the waiting jobs that may run together. The last one may exceed the bytes. */
+export function nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
+  const jobs: Job[] = [];
+  let byteCount = 0;
+  let isDirect = false;
+  for (const job of waiting) {
+    const mustBeDirect: boolean = isDirect || isAlone(job);
+    if (mustBeDirect && jobs.length > 0 && !areDirect([...(isDirect ? [jobs[0]!] : jobs), job])) break;
+    isDirect = mustBeDirect;
+    byteCount += job.byteCount;
+    if (jobs.push(job) === countMax || byteCount > bytesMax) break;
+  }
+  return jobs;
 }
 
 export abstract class ScriptQueue {
@@ -89,10 +114,17 @@ export abstract class ScriptQueue {
   /** Runs the first jobs. It need not finish any. */
   protected abstract attempt(): Waiting;
 
-  /** Ends the first jobs with these results. */
-  protected finish(results: readonly Result[]): void {
+  /** Gives the first jobs to the coordinator. They must be `areDirect`. */
+  protected *runDirectly(jobs: readonly Job[]): Waiting {
+    yield (resume) => gather(jobs.length, (place, done) => (jobs[place] as JoinedJob).runDirectly!(done), resume);
+    this.finish(jobs.map(() => OK));
+  }
+
+  /** Ends the first jobs with these results. `before` is called with the place of each. */
+  protected finish(results: readonly Result[], before?: (place: number) => void): void {
     const jobs = this.jobs.splice(0, results.length);
     for (let i = 0; i < jobs.length; i++) {
+      before?.(i);
       this.#served.add(jobs[i]!.caller);
       this.owner.finished(jobs[i]!, results[i]!);
     }

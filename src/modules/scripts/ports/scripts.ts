@@ -4,6 +4,7 @@
  * Main thread only.
  */
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
 import type { Result } from "../../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
@@ -88,7 +89,7 @@ export class Scripts implements Scripting, QueueOwner {
     const scripts = coordinator.partOf(ScriptRoutes);
     const leader = scripts.leaderOf(coordinator.buckets.ref(job.bucket));
     if (leader === "self") return "together";
-    return leader !== null && isPortable(job) ? "away" : "apart";
+    return leader !== null && isPortable(job, scripts) ? "away" : "apart";
   }
 
   scatter(bucket: string): void {
@@ -152,10 +153,8 @@ export class Scripts implements Scripting, QueueOwner {
     return state;
   }
 
-  /** Without declared keys, the script itself is the best hint at its keys. */
   #queueFor({ steps, bucket }: Job, way: Way): ScriptQueue {
-    const { keys, sha } = steps.find((step) => step.kind === "script")!;
-    const name = way === "apart" ? `${bucket}/${keys[0] ?? sha}` : `/${way}/${bucket}`;
+    const name = way === "apart" ? `${bucket}/${keyHint(steps)}` : `/${way}/${bucket}`;
     let queue = this.#queues.get(name);
     if (queue === undefined) {
       queue = new (way === "away" ? RemoteQueue : JobQueue)(name, way, this.#scheduler, this);
@@ -173,6 +172,12 @@ export class Scripts implements Scripting, QueueOwner {
     }
     return state;
   }
+}
+
+/** Without declared keys, the script itself is the best hint at its keys. */
+function keyHint(steps: readonly Step[]): string {
+  const step = steps.find(({ kind }) => kind === "script") ?? steps[0]!;
+  return step.kind === "script" ? (step.keys[0] ?? step.sha) : byteString(step.key);
 }
 
 function lacksScript(step: Step): step is Invocation {

@@ -113,7 +113,20 @@ function select(client: ConnectedClient, request: RequestArguments): void {
   else if (client.transactions.isGathering) {
     client.useBucket(numberedBucket(client.coordinator, String(number)));
     client.replyOk();
-  } else replyOutcome(client, selectNumber(client, String(number)));
+  } else if (selectsSameBucket(client, request)) client.replyOk();
+  else replyOutcome(client, selectNumber(client, String(number)));
+}
+
+/**
+ * Whether a SELECT or USE within a pipeline chooses the bucket that is in use, as far as this node knows. It then needs
+ * no look-up, for which the pipeline would have to stop.
+ */
+export function selectsSameBucket(client: ConnectedClient, request: RequestArguments): boolean {
+  const { id, name } = client.session.bucket;
+  if (client.unansweredCount === 0 || id === 0 || !client.login.principal.sees(name)) return false;
+  if (request.word(0) === "use") return bucketName(request.view(1)) === name;
+  const number = NUMBERED_BUCKETS[Number(request.integer(1) ?? -1)];
+  return number !== undefined && numberedBucket(client.coordinator, number).name === name;
 }
 
 /**

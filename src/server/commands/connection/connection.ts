@@ -15,10 +15,10 @@ const PONG = status("PONG");
 export const CONNECTION_COMMANDS: readonly CommandEntry[] = [
   command("ping [<message>]", -1, "PONG, or the argument", ping,
     { rights: LOGIN, flags: "fast @connection", afterBegin: true, whileSubscribed: true, docs: "connection 1.0.0 O(1)",
-      tips: "request_policy:all_shards response_policy:all_succeeded", hasNoSecrets: true }),
+      tips: "request_policy:all_shards response_policy:all_succeeded", hasNoSecrets: true, order: "local" }),
   command("echo <message>", 2, "The argument", (client, request) => reply(client, request.view(1)),
     { rights: LOGIN, flags: "loading stale fast @connection", afterBegin: true, docs: "connection 1.0.0 O(1)",
-      hasNoSecrets: true }),
+      hasNoSecrets: true, order: "local" }),
   command("quit", -1, "Closes the connection",
     (client) => {
       client.replyOk();

@@ -18,7 +18,6 @@ import {
 import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
 import { notificationRefusal } from "../../command-api/quorum-refusals.ts";
-import { afterReceivers } from "../../messages/publisher-pace.ts";
 import { unknownForm } from "../../command-api/texts.ts";
 import { reply, replyLater } from "../../command-api/replies.ts";
 
@@ -60,9 +59,9 @@ export const PUBSUB_COMMANDS: readonly CommandEntry[] = [
     { rights: LOGIN, flags: "pubsub noscript loading stale", takesList: true, whileSubscribed: true,
       docs: "pubsub 7.0.0 O(N)", keySpecs: "not_key" }),
   command("publish <channel> <message>", 3, "Sends a message to subscribers on all nodes", publish(false),
-    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", ordered: true, docs: "pubsub 2.0.0 O(N)" }),
+    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", order: "message", docs: "pubsub 2.0.0 O(N)" }),
   command("spublish <channel> <message>", 3, "The same for a sharded channel", publish(true),
-    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", ordered: true, docs: "pubsub 7.0.0 O(N)",
+    { rights: { kind: "publish" }, flags: "pubsub loading stale fast", order: "message", docs: "pubsub 7.0.0 O(N)",
       keySpecs: "not_key" }),
   containerCommand("pubsub", "The subscriptions on this node",
     { rights: LOGIN, flags: "", docs: "pubsub 2.8.0", help: { flags: "loading stale", docs: "pubsub 6.2.0 O(1)" } }, [
@@ -122,13 +121,7 @@ function publish(isSharded: boolean): CommandHandler {
     const message = { bucket: client.bucketName, channel: request.view(1), payload: request.view(2), isSharded };
     const problem = lengthProblem("channel", [message.channel]);
     if (problem !== null) return client.replyError(problem);
-    const answer = replyLater(client);
-    // A queued command owns its bytes.
-    client.transactions.afterCommit(() => {
-      const count = client.port.messaging.channels.publish(message);
-      client.share.worked(count);
-      afterReceivers(client.port, message, () => answer(null, count));
-    });
+    client.transactions.publish(message);
   };
 }
 

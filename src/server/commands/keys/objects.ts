@@ -16,7 +16,7 @@ const SECOND: CommandKeys = [2, 2, 1];
 // biome-ignore format: a table
 export const OBJECT_COMMANDS: readonly CommandEntry[] = [
   containerCommand("object", "How the value of a key is kept",
-    { rights: READ_KEYS, flags: "", docs: "generic 2.2.3",
+    { rights: READ_KEYS, flags: "", order: "read", docs: "generic 2.2.3",
       help: { rights: LOGIN, flags: "loading stale @keyspace", docs: "generic 6.2.0 O(1)" } }, [
     subcommand("encoding <key>", 3, ENCODING_COMMAND.summary, encoding,
       { flags: "readonly @keyspace", keys: SECOND, docs: "generic 2.2.3 O(1)", keySpecs: "RO",
@@ -32,7 +32,8 @@ export const OBJECT_COMMANDS: readonly CommandEntry[] = [
         tips: "nondeterministic_output" }),
   ]),
   containerCommand("memory", "Memory use of keys and of the node",
-    { rights: LOGIN, flags: "", docs: "server 4.0.0", help: { flags: "loading stale", docs: "server 4.0.0 O(1)" } }, [
+    { rights: LOGIN, flags: "", order: "read", docs: "server 4.0.0",
+      help: { flags: "loading stale", docs: "server 4.0.0 O(1)" } }, [
     subcommand("usage <key> [SAMPLES <count>]", -3, "Bytes of a key in a memtable, with all members of a collection.", usage,
       { rights: READ_KEYS, flags: "readonly", keys: SECOND, docs: "server 4.0.0 O(N)", keySpecs: "RO" }),
     subcommand("doctor", 2, "Whether memory is in order.",

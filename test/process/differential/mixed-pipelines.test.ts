@@ -1,0 +1,81 @@
+/** Pipelines that mix scripts, transactions, messages and plain commands get the replies and messages of Redis. */
+import { expect, onTestFinished, test } from "bun:test";
+import { Random } from "../../../src/core/random.ts";
+import { RespPeer } from "../../cluster/changes/resp-peer.ts";
+import { scaled } from "../../scale.ts";
+import { FIRST_SEED } from "../../seed.ts";
+import { CALL, times } from "../../server/resp/counted-node.ts";
+import { TestCluster } from "../test-cluster.ts";
+import { REDIS_SERVER, startRedis } from "./redis-process.ts";
+
+const PIPELINES = scaled(200);
+/** A small letter stands for a key of its type, x for any key, # for a number and @ for a value. */
+// biome-ignore format: a list
+const COMMANDS = [
+  "SET s @", "SET s # NX", "SET s # GET", "SET x # PXAT 9000000000000", "GET x", "GET s", "INCR s", "APPEND s #",
+  "GETDEL s", "STRLEN s", "GETRANGE s 0 #", "MGET s x s", "MSET s # s @", "MSETNX s # s #", "DEL x x", "EXISTS x x",
+  "TYPE x", "RENAME s x", "RENAME l l", "COPY h h REPLACE", "PEXPIREAT x 9000000000001", "PERSIST x", "PEXPIRETIME x",
+  "HSET h # @", "HINCRBY h # 1", "HMGET h # #", "HDEL h #", "HLEN x", "RPUSH l @ @", "LPOP l", "LRANGE l 0 -1",
+  "LMOVE l l LEFT RIGHT", "SADD e # #", "SREM e #", "SINTERCARD 2 e e", "SUNIONSTORE e e e", "SMOVE e e #",
+  "ZADD z # #", "ZPOPMIN z", "ZUNION 2 z z", "ZRANGE z 0 -1",
+];
+/** These leave the queue of the leader, or end the joining. */
+const RARE = [`EVAL ${CALL} 0 PUBLISH news #`, "EVAL return(#redis.call('keys','*')) 0", "DBSIZE", "COPY s s DB 1"];
+const LIGHT = ["PUBLISH news #", "PUBLISH news @", "SELECT 0", "PING", "GET"];
+
+function pipelineOf(random: Random): string[] {
+  const keyCount = random.pick([1, 3, 12]);
+  const word = (letter: string): string => {
+    if (letter === "#") return String(random.below(9));
+    if (letter === "@") return `v${random.below(99)}`.repeat(random.pick([1, 1, 300]));
+    return (letter === "x" ? random.pick([..."shlez"]) : letter) + random.below(keyCount);
+  };
+  const filled = (templates: string[]): string => random.pick(templates).replace(/(?<= )[shlezx#@](?= |$)/g, word);
+  const scriptShare = random.pick([0, 0.05, 0.4]);
+  const rareShare = random.chance(0.1) ? 0.05 : 0;
+  const one = (mayBeScript: boolean): string => {
+    const command = filled(COMMANDS);
+    if (random.chance(rareShare)) return filled(RARE);
+    if (random.chance(0.15)) return filled(LIGHT);
+    if (!mayBeScript || !random.chance(scriptShare)) return command;
+    const declared = random.chance(0.5) ? "0" : `1 ${command.split(" ")[1]}`;
+    return `EVAL ${CALL.replace("call", "pcall")} ${declared} ${command}`;
+  };
+  const multi = (): string[] => ["MULTI", ...times(random.below(4), () => [one(rareShare > 0)]), "EXEC"];
+  return times(random.between(2, 200), () => (random.chance(0.1) ? multi() : [one(true)]));
+}
+
+/** Returns a function that sends a pipeline in two parts, and returns its replies and then its messages. */
+async function connect(port: number): Promise<(commands: string[], cut: number) => Promise<string[]>> {
+  const [client, subscriber] = [new RespPeer(port), new RespPeer(port)];
+  onTestFinished(() => void [client, subscriber].map(({ socket }) => socket.destroy()));
+  await subscriber.ask("SUBSCRIBE news");
+  return async (commands, cut) => {
+    client.send(...commands.slice(0, cut));
+    const first = await client.next();
+    client.send(...commands.slice(cut), "PUBLISH news end");
+    const lines = [first, ...(await client.take(commands.length))].map((reply, i) => `${commands[i]}: ${reply}`);
+    while (lines.at(-1) !== "message news end") lines.push(await subscriber.next());
+    return lines;
+  };
+}
+
+test.skipIf(REDIS_SERVER === null).each([
+  ["a single node", 1, 0],
+  ["a leader", 3, 0],
+  ["a follower", 3, 1],
+])("random mixed pipelines through %s get the replies of redis-server", async (_, nodes, distance) => {
+  const redis = await startRedis();
+  onTestFinished(() => redis.stop());
+  // A queue that has scattered is soon shared again.
+  const cluster = await TestCluster.start({ nodes, shards: 1, flags: ["--script-stall-ms", "10"] });
+  onTestFinished(() => cluster.stop());
+  const ours = await connect(cluster.clientPorts[((await cluster.leader()) + distance) % nodes]!);
+  const theirs = await connect(redis.port);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + PIPELINES; seed++) {
+    const random = new Random(seed);
+    const commands = pipelineOf(random);
+    const cut = random.between(1, commands.length);
+    expect(await ours(commands, cut), `seed ${seed}`).toEqual(await theirs(commands, cut));
+  }
+});

@@ -1,0 +1,116 @@
+/** Commands that share the commits of scripts, and messages within pipelines, behave as they do alone. */
+import { expect, spyOn, test } from "bun:test";
+import { Proposer } from "../../../src/cluster/writes/proposer.ts";
+import { text } from "../../../src/core/bytes/bytes.ts";
+import { bytesIn, CommandType } from "../../../src/record/command-format.ts";
+import { decodeTransaction } from "../../../src/record/transaction-format.ts";
+import { longTest } from "../../scale.ts";
+import { CALL, countedNode, times } from "./counted-node.ts";
+
+const COUNT = `EVAL ${CALL} 1 n incr n`;
+
+test("only the keys of scripts are conditions of the commit, so other writers cause no conflict", async () => {
+  await using node = await countedNode();
+  const { write } = Proposer.prototype;
+  const conditions = new Set<string>();
+  using _ = spyOn(Proposer.prototype, "write").mockImplementation(function (this: Proposer, ...args) {
+    if (args[0].type === CommandType.transaction)
+      for (const { key } of decodeTransaction(bytesIn(args[0].value)).conditions) conditions.add(text(key));
+    return write.apply(this, args);
+  });
+  const { replies } = await node.pipeline([COUNT, "GET first", "INCR hits", "HSET h f v", "HGETALL h", "GET n"]);
+  expect(replies).toEqual(["1", "1", "1", "1", "f v", "1"]);
+  expect([...conditions]).toEqual(["n"]);
+});
+
+test("a script sees earlier writes to keys that it does not declare or that it lists, and no later ones", async () => {
+  await using node = await countedNode();
+  const get = `EVAL ${CALL} 0 get k`;
+  const undeclared = await node.pipeline([COUNT, "GET k", "SET k a", get, "APPEND k b", get, "DEL k"]);
+  expect(undeclared.replies).toEqual(["1", "nil", "OK", "a", "2", "ab", "1"]);
+  const listed = await node.pipeline([COUNT, "SET k1 a", `EVAL ${CALL} 0 keys k*`, "SET k2 a"]);
+  expect(listed.replies).toEqual(["2", "OK", "k1", "OK"]);
+});
+
+test("a joined read does not wait for the lock of an interactive transaction", async () => {
+  await using node = await countedNode();
+  const holder = node.connect();
+  await holder.ask("BEGIN", "LOCK EXCLUSIVE first", "SET first 2");
+  // This write is delayed for a second, and the read would be delayed behind it.
+  const writer = node.connect();
+  writer.send("PING", "SET first 3");
+  await writer.next();
+  expect((await node.pipeline([COUNT, "GET first"])).replies).toEqual(["1", "1"]);
+});
+
+test("messages leave in their order, and only after the writes before them", async () => {
+  await using node = await countedNode();
+  const [subscriber, holder, publisher] = [node.connect(), node.connect(), node.connect()];
+  await subscriber.ask("SUBSCRIBE news");
+  await holder.ask("BEGIN", "LOCK EXCLUSIVE k");
+  publisher.send(
+    ...["PING", "SET k 1", "PUBLISH news 1", "MULTI", "PUBLISH news 2", "EXEC", "SET later 1", COUNT],
+    ...["PUBLISH news 3", `EVAL ${CALL} 0 publish news 4`, "MULTI", "INCR k", "PUBLISH news 5", "EXEC"],
+  );
+  await publisher.next();
+  expect(await node.peer.ask("PUBLISH news 0", "GET later")).toBe("nil");
+  await holder.ask("ROLLBACK");
+  expect(await subscriber.take(6)).toEqual(times(6, (i) => [`message news ${i}`]));
+});
+
+test("a subscription does not get a message that its connection has published before", async () => {
+  await using node = await countedNode();
+  const { replies } = await node.pipeline(["SET k 1", "PUBLISH news early", "SUBSCRIBE news"]);
+  expect(replies).toEqual(["OK", "0", "subscribe news 1"]);
+});
+
+test("commands that together exceed the limits of a transaction succeed", async () => {
+  await using node = await countedNode({}, { valueBytesMax: 4096 });
+  const value = "v".repeat(4096);
+  const reads = [...times(6, () => ["GET a"]), "MGET a b a b a b"];
+  const { replies } = await node.pipeline([COUNT, `SET a ${value}`, `SET b ${value}`, "APPEND a x", ...reads, COUNT]);
+  const tooLong = await node.peer.ask("APPEND a x");
+  const values = times(6, () => [value]);
+  expect(replies).toEqual(["1", "OK", "OK", tooLong, ...values, values.join(" "), "2"]);
+});
+
+longTest("long replies behind a script wait for their reader instead of ending its connection", async () => {
+  await using node = await countedNode({ outputBytesMax: 32 * 1024 * 1024 });
+  await node.peer.ask(`SETRANGE long ${1024 * 1024} x`);
+  const reader = node.connect();
+  reader.socket.pause();
+  reader.send(...times(60, () => [COUNT, "GET long"]));
+  for (let i = 0; i < 100; i++) await node.peer.ask("INCR turns");
+  reader.socket.resume();
+  expect((await reader.take(120)).at(-2)).toBe("60");
+});
+
+test("a failing script does not fail the commands around it", async () => {
+  await using node = await countedNode();
+  const { replies } = await node.pipeline([COUNT, "INCR k", "EVAL string.rep('x',1e10) 0", "INCR k", "GET k"]);
+  expect(replies).toEqual(["1", "1", expect.stringContaining("bytes of memory"), "2", "2"]);
+});
+
+test("joined reads count as hits and misses", async () => {
+  await using node = await countedNode();
+  await node.pipeline([COUNT, "HSET h f v", "HGET h other", "HGET absent f", "GET absent", "MGET first n"]);
+  expect([await node.figure("keyspace_hits"), await node.figure("keyspace_misses")]).toEqual([3, 2]);
+});
+
+test("the commands of a cache share the syncs of scripts", async () => {
+  await using node = await countedNode();
+  await node.database.createBucket("cache", { quotaKeys: 1000, evict: "lru" });
+  await node.peer.ask("USE cache", "SET first 1");
+  expect((await node.pipeline(times(20, (i) => [`SET k${i} 1`, COUNT]))).syncCount).toBeWithin(1, 9);
+});
+
+test("a history and notifications show every write between scripts", async () => {
+  await using node = await countedNode();
+  const writes = times(3, (i) => [COUNT, `SET k value${i}`]);
+  await node.database.createBucket("past", { history: "1h" });
+  expect((await node.connect().ask("USE past", ...writes, "VERSIONS k")).match(/value\d/g)).toHaveLength(3);
+  const subscriber = node.connect();
+  await subscriber.ask("CONFIG SET notify-keyspace-events KA", "SUBSCRIBE __keyspace@0__:k");
+  await node.peer.ask(...writes, "DEL k");
+  expect((await subscriber.take(4)).map((line) => line.split(" ")[2])).toEqual(["set", "set", "set", "del"]);
+});
