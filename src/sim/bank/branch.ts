@@ -12,6 +12,7 @@ import { readAtOnce, write, writing } from "../requests.ts";
 import { createBucket, type Task, type Tasks } from "../tasks.ts";
 import type { Scheduler } from "../world/scheduler.ts";
 import { Books } from "./books.ts";
+import { mixedPipeline } from "./mixed-pipelines.ts";
 import { pipeline, type ScriptCall, startScripts } from "./script-requests.ts";
 import { noteOutcome } from "./teller.ts";
 
@@ -51,10 +52,12 @@ export function openBranch(tasks: Tasks, scheduler: Scheduler, options: BranchOp
   const stallMs = options.hasLongStalls ? STALL_MS.long : STALL_MS.short;
   const { random } = scheduler;
   const books = new Books(tasks);
+  let mixedCount = 0;
+  const mix = (): Task => mixedPipeline(books, random, BUCKET, `mixed/${mixedCount++}`);
   function* work(): Task {
     yield* createBucket(BUCKET, { placement: "single", ...(hasHistory && { historyMs: HISTORY_MS }) });
     while (!tasks.isClosing && books.transferCount < TRANSFERS_MAX)
-      yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly])(books, random);
+      yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly, mix])(books, random);
     while (!(yield* transfer(books, random, true)));
     if (hasHistory) yield* countVersions(books, random.below(BUSY_COUNT));
   }

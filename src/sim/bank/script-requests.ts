@@ -2,6 +2,7 @@
  * Scripts of tellers. They go to the real scripts of a node, without a connection. Their values have a random part,
  * because a run that conflicts is in the log too, and committed-writes.ts tells writes apart by their values.
  */
+import { waiterOf } from "../../cluster/api/request.ts";
 import { ownedResult } from "../../cluster/commit/read-results.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
@@ -9,6 +10,8 @@ import type { Clock } from "../../env/clock.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
 import { type ErrorCode, ERRORS } from "../../core/errors.ts";
 import { type ErrorResult, errorResult, type Result } from "../../record/result.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
+import { JoinedKeys } from "../../server/resp/joined-keys.ts";
 import { ANYBODY } from "../../server/access/principal.ts";
 import { commandTable } from "../../server/commands.ts";
 import { ScanCursors } from "../../server/command-api/scan-cursors.ts";
@@ -59,6 +62,12 @@ export interface ScriptCall {
   readonly args: readonly string[];
 }
 
+/** A transaction that joins the scripts of its pipeline. */
+export interface JoinedCall {
+  readonly bucket: string;
+  readonly operations: readonly TransactionOperation[];
+}
+
 /** Gives a node its scripts, once in each life. */
 export function startScripts(
   coordinator: Coordinator,
@@ -87,27 +96,41 @@ export function startScripts(
   scriptsOf.set(coordinator, scripts);
 }
 
-/** Sends the calls as one pipeline. Result: for each an error, or `bytes` with its encoded reply. */
-export function pipeline(calls: readonly ScriptCall[]): Request {
+/**
+ * Sends the calls as one pipeline. Result: for each an error, `bytes` with the encoded reply of its script, or the
+ * result of its first operation.
+ */
+export function pipeline(calls: readonly (ScriptCall | JoinedCall)[]): Request {
   return (coordinator, waiter) => {
     const scripts = scriptsOf.get(coordinator)!;
-    const caller = { ...CALLER };
+    const caller = { ...CALLER, coordinator, port: { scripts, settings: SETTINGS } };
+    const ordering = coordinator.clients.newOrdering();
     const results: Result[] = [];
-    for (const [place, { source, ...call }] of calls.entries()) {
-      const script = scripts.cache.add(source);
-      assert(typeof script !== "string", "the scripts of tellers compile");
-      const judge = promiseOf(coordinator, `a script in bucket ${call.bucket}`);
+    let endedCount = 0;
+    for (const [place, call] of calls.entries()) {
+      const { bucket } = call;
+      const judge = promiseOf(coordinator, `a script or joined command in bucket ${bucket}`);
       const finish = (result: Result): void => {
-        assert(results.length === place, "the scripts of a caller end once each, in their order");
+        // Joined reads that run directly may end in any order.
+        const isInOrder = "operations" in call ? results[place] === undefined : endedCount === place;
+        assert(isInOrder, "the scripts of a caller end once each, in their order");
         const own = ownedResult(result.kind === "results" ? result.results[0]! : result);
         const reply = own.kind === "bytes" ? byteString(own.bytes) : "";
         const error = reply.startsWith("-") ? scriptError(reply.slice(1)) : null;
         if (error !== null) waiter.judge?.(error);
         judge(error ?? own);
-        if (results.push(own) === calls.length) waiter.resolve(0, { kind: "results", results });
+        results[place] = own;
+        if (++endedCount === calls.length) waiter.resolve(0, { kind: "results", results });
       };
+      if ("operations" in call) {
+        const transaction = { conditions: [], operations: call.operations };
+        new JoinedKeys(caller).transact(ordering, coordinator.buckets.ref(bucket), transaction, waiterOf(finish), 0);
+        continue;
+      }
+      const script = scripts.cache.add(call.source);
+      assert(typeof script !== "string", "the scripts of tellers compile");
       const step = { kind: "script", sha: script.sha, script, ...call, isReadOnly: false, version: 2 } as const;
-      scripts.submit({ caller, bucket: call.bucket, steps: [step], conditions: [], byteCount: 0, finish });
+      scripts.submit({ caller, bucket, steps: [step], conditions: [], byteCount: 0, finish });
     }
   };
 }

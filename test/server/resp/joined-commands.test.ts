@@ -1,9 +1,11 @@
 /** Commands that share the commits of scripts, and messages within pipelines, behave as they do alone. */
 import { expect, spyOn, test } from "bun:test";
+import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { Proposer } from "../../../src/cluster/writes/proposer.ts";
 import { text } from "../../../src/core/bytes/bytes.ts";
 import { bytesIn, CommandType } from "../../../src/record/command-format.ts";
 import { decodeTransaction } from "../../../src/record/transaction-format.ts";
+import { holdTime } from "../../held-time.ts";
 import { longTest } from "../../scale.ts";
 import { CALL, countedNode, times } from "./counted-node.ts";
 
@@ -36,11 +38,9 @@ test("a joined read does not wait for the lock of an interactive transaction", a
   await using node = await countedNode();
   const holder = node.connect();
   await holder.ask("BEGIN", "LOCK EXCLUSIVE first", "SET first 2");
-  // This write is delayed for a second, and the read would be delayed behind it.
-  const writer = node.connect();
-  writer.send("PING", "SET first 3");
-  await writer.next();
+  using parkings = spyOn(LockGate.prototype, "park");
   expect((await node.pipeline([COUNT, "GET first"])).replies).toEqual(["1", "1"]);
+  expect(parkings.mock.calls.length).toBe(0);
 });
 
 test("messages leave in their order, and only after the writes before them", async () => {
@@ -48,12 +48,14 @@ test("messages leave in their order, and only after the writes before them", asy
   const [subscriber, holder, publisher] = [node.connect(), node.connect(), node.connect()];
   await subscriber.ask("SUBSCRIBE news");
   await holder.ask("BEGIN", "LOCK EXCLUSIVE k");
+  const time = holdTime();
   publisher.send(
     ...["PING", "SET k 1", "PUBLISH news 1", "MULTI", "PUBLISH news 2", "EXEC", "SET later 1", COUNT],
     ...["PUBLISH news 3", `EVAL ${CALL} 0 publish news 4`, "MULTI", "INCR k", "PUBLISH news 5", "EXEC"],
   );
   await publisher.next();
   expect(await node.peer.ask("PUBLISH news 0", "GET later")).toBe("nil");
+  time.release();
   await holder.ask("ROLLBACK");
   expect(await subscriber.take(6)).toEqual(times(6, (i) => [`message news ${i}`]));
 });
@@ -99,7 +101,7 @@ test("joined reads count as hits and misses", async () => {
 
 test("the commands of a cache share the syncs of scripts", async () => {
   await using node = await countedNode();
-  await node.database.createBucket("cache", { quotaKeys: 1000, evict: "lru" });
+  await node.database.buckets.create("cache", { quotaKeys: 1000, evict: "lru" });
   await node.peer.ask("USE cache", "SET first 1");
   expect((await node.pipeline(times(20, (i) => [`SET k${i} 1`, COUNT]))).syncCount).toBeWithin(1, 9);
 });
@@ -107,7 +109,7 @@ test("the commands of a cache share the syncs of scripts", async () => {
 test("a history and notifications show every write between scripts", async () => {
   await using node = await countedNode();
   const writes = times(3, (i) => [COUNT, `SET k value${i}`]);
-  await node.database.createBucket("past", { history: "1h" });
+  await node.database.buckets.create("past", { history: "1h" });
   expect((await node.connect().ask("USE past", ...writes, "VERSIONS k")).match(/value\d/g)).toHaveLength(3);
   const subscriber = node.connect();
   await subscriber.ask("CONFIG SET notify-keyspace-events KA", "SUBSCRIBE __keyspace@0__:k");

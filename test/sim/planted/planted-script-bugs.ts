@@ -35,6 +35,19 @@ export const PLANTED_SCRIPT_BUGS = {
     "this.isClosed = !view.endJob();",
     "view.endJob();",
   ),
+  "a script overtakes a joined write": bug(20, "modules/scripts/ports/key-view", "this.passed.wrongGuesses()", "[]"),
+  "a joined read overtakes a script": bug(
+    20,
+    "modules/scripts/ports/passed-jobs",
+    "this.#view.hasWritten(key)",
+    "false",
+  ),
+  "the receipt of a joined command lacks its result": bug(
+    100,
+    "shard/store/receipts",
+    "filledNote(command.value(), written)",
+    "command.value()",
+  ),
   "a script overtakes one that the leader has returned": bug(
     50,
     "modules/scripts/ports/forwarded-scripts",
