@@ -26,6 +26,7 @@ import {
 } from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
+import { UNCACHED } from "./uncached-rows.ts";
 
 const DOCS = join(import.meta.dir, "../../docs/reference");
 const README = join(import.meta.dir, "../../README.md");
@@ -34,7 +35,7 @@ const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("1k", 1_000, 100_000),
   suite("64k", 65_536, 2_000),
 ]);
-const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, APPLICATIONS, ...ENGINE, MEMORY, ...MATRIX];
+const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, APPLICATIONS, UNCACHED, ...ENGINE, MEMORY, ...MATRIX];
 const ROWS = SUITES.flatMap(({ rows }) => rows);
 const NAMES = ROWS.map(({ name }) => name);
 

@@ -48,13 +48,16 @@ export function remarksOf(result: Result): string {
   const remarks = peers.slice(1).map((peer) => named(result.row, peer));
   const micros = [result.figures[0]!, ...peers].flatMap(({ serverMicros }) => serverMicros ?? []);
   if (micros.length > 0) remarks.push(`processor ${micros.map(figure).join(", ")} µs`);
+  if (result.condition !== undefined) remarks.push(result.condition);
+  for (const { contestant, remark } of result.figures) if (remark) remarks.push(`${contestant}: ${remark}`);
   return remarks.join("; ");
 }
 
 /** The page with this result in its table. `order` has the names of all rows. */
 export function withResult(page: string, result: Result, order: readonly string[]): string {
   const { start, end, lines } = tableIn(page);
-  const { name, work } = result.row;
+  const { name } = result.row;
+  const work = result.row.work + (result.condition === undefined ? "" : `, ${result.condition}`);
   // Goals guide our own work, so only the terminal shows them.
   const [own, peer, ratio, , generator] = cellsOf(result);
   lines.set(name, `| ${[name, work, own, peer, ratio, generator].join(" | ")} |\n`);

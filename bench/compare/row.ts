@@ -22,12 +22,16 @@ export interface Figures {
   readonly generatorShare?: number;
   /** The server's processor time for an operation. */
   readonly serverMicros?: number;
+  /** Further figures, for the terminal. */
+  readonly remark?: string;
 }
 
 export interface Result {
   readonly row: Row;
   /** EnvelopeDB's, then the peers'. */
   readonly figures: readonly Figures[];
+  /** A measured property of the machine, without which the figures say little. */
+  readonly condition?: string;
 }
 
 export interface Plan {

@@ -105,18 +105,22 @@ export async function startReplicatedValkey(): Promise<Server> {
 }
 
 export async function startKvrocks(isSynced: boolean): Promise<Server> {
-  const ports = await freePorts(1);
   const workersFor = (isReadOnly: boolean): number => KVROCKS_WORKERS[isSynced && !isReadOnly ? "writing" : "reading"];
-  const command = [
-    ...["kvrocks", "--bind", HOST, "--port", String(ports[0]), "--dir", ".", "--workers", String(workersFor(false))],
-    ...(isSynced ? ["--rocksdb.write_options.sync", "yes", "--rocksdb.enable_pipelined_write", "yes"] : []),
-  ];
+  const syncing = isSynced ? ["--rocksdb.write_options.sync", "yes", "--rocksdb.enable_pipelined_write", "yes"] : [];
+  const server = await startKvrocksIn(".", ["--workers", String(workersFor(false)), ...syncing]);
   return {
-    ...(await startPeer("resp", ports, [command], acceptsConnections)),
+    ...server,
     async prepareFor(isReadOnly) {
-      await ask(ports[0]!, `CONFIG SET workers ${workersFor(isReadOnly)}`);
+      await ask(server.ports[0]!, `CONFIG SET workers ${workersFor(isReadOnly)}`);
     },
   };
+}
+
+/** The directory "." is a temporary one that ends with the server. */
+export async function startKvrocksIn(directory: string, flags: readonly string[]): Promise<Server> {
+  const ports = await freePorts(1);
+  const command = ["kvrocks", "--bind", HOST, "--port", String(ports[0]), "--dir", directory, ...flags];
+  return await startPeer("resp", ports, [command], acceptsConnections);
 }
 
 /** Sends commands on one connection, and returns the texts of their replies. Throws if one fails. */

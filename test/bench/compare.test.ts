@@ -133,7 +133,7 @@ describe("the commands", () => {
   }
 
   test("compare measures the selected rows and cleans up", async () => {
-    const only = "embedded-tables-get,ycsb-[de],tables-get-16,disk-space";
+    const only = "embedded-tables-get,ycsb-[de],tables-get-16,uncached-incr,disk-space";
     const rows = await rowsOf(`compare --only ${only} --peers sqlite --scale 0.0001 --seconds 0.01 --rounds 1`);
     expect(rows.map((row) => row.split(" ")[1]).join()).toBe(only.replace("[de]", "d,ycsb-e"));
     expect(rows[1]).toMatch(/k\/s +\| sqlite: .* k\/s +\| \d+\.\d\d /);

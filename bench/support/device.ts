@@ -1,0 +1,65 @@
+/** The device below a directory: its read time, its counters, and its files in the page cache. Linux only. */
+import { FFIType } from "bun:ffi";
+import { randomBytes, randomInt } from "node:crypto";
+import {
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { cFunctions } from "../../src/env/c-library.ts";
+import { median } from "./turns.ts";
+
+const POSIX_FADV_DONTNEED = 4;
+const PAGE_BYTES = 4096;
+const PROBE_PAGES = 256;
+const PROBE_READS = 21;
+
+const library = cFunctions({
+  posix_fadvise: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.i32], returns: FFIType.i32 },
+});
+
+/** Drops the files below a directory from the page cache. Mapped pages stay, so their server must have ended. */
+export function evict(directory: string): void {
+  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const fd = openSync(join(entry.parentPath, entry.name), "r");
+    evictFile(fd);
+    closeSync(fd);
+  }
+}
+
+function evictFile(fd: number): void {
+  fdatasyncSync(fd);
+  if (library?.posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED) !== 0) throw new Error("cannot empty the page cache");
+}
+
+/** The median time of one read of a page that is not cached. */
+export function readMs(directory: string): number {
+  const path = join(directory, "read.probe");
+  writeFileSync(path, randomBytes(PROBE_PAGES * PAGE_BYTES));
+  const fd = openSync(path, "r");
+  const times = Array.from({ length: PROBE_READS }, () => {
+    evictFile(fd);
+    const startMs = performance.now();
+    readSync(fd, new Uint8Array(PAGE_BYTES), 0, PAGE_BYTES, randomInt(1, PROBE_PAGES) * PAGE_BYTES);
+    return performance.now() - startMs;
+  });
+  closeSync(fd);
+  rmSync(path);
+  return median(times);
+}
+
+/** The reads that the device has served for all programs. NaN for a file system without a block device of its own. */
+export function readCount(directory: string): number {
+  const { dev } = statSync(directory);
+  const path = `/sys/dev/block/${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}/stat`;
+  return existsSync(path) ? Number.parseInt(readFileSync(path, "utf8"), 10) : Number.NaN;
+}
