@@ -16,14 +16,16 @@
  */
 import { EnvelopeError } from "../core/errors.ts";
 import type { Disk } from "../env/disk.ts";
+import { noteProgress } from "../core/progress.ts";
 
 /** It must end before the tables change. Other announcements run at each `yield`, and reuse shared buffers. */
 export type Announcement<Value = void> = Generator<void, Value, undefined>;
 
 /** Asking the kernel costs a system call. */
 const LOOK_UPS_PER_CHECK = 32;
-/** The tree is warm again after so many look-ups without a read from the device. */
-const COLD_LOOK_UPS = 4096;
+/** Each page from the device keeps the tree cold for so many look-ups. Rarer misses have nothing to overlap with. */
+const LOOK_UPS_PER_PAGE = 64;
+const COLD_LOOK_UPS_MAX = 4096;
 /** Bytes of one `overlap`. Much more could evict the first of them before they are used. */
 const ANNOUNCED_BYTES_MAX = 32 * 1024 * 1024;
 /** A key counts as so many bytes even if it needs no read, which bounds the work on a malformed collection. */
@@ -53,12 +55,21 @@ export class ColdReads {
   /** Asks the kernel now, and returns `isCold`. */
   check(): boolean {
     const deviceReads = this.#disk.deviceReads?.() ?? 0;
-    const left = deviceReads === this.#deviceReads ? this.#coldLookUpsLeft - this.#uncheckedCount : COLD_LOOK_UPS;
+    const gained = LOOK_UPS_PER_PAGE * Math.max(0, deviceReads - this.#deviceReads);
+    const left = Math.max(0, this.#coldLookUpsLeft - this.#uncheckedCount) + gained;
+    noteProgress();
     this.#deviceReads = deviceReads;
     this.#uncheckedCount = 0;
-    this.#coldLookUpsLeft = Math.max(0, left);
+    this.#coldLookUpsLeft = Math.min(COLD_LOOK_UPS_MAX, left);
     this.isCold = left > 0;
     return this.isCold;
+  }
+
+  /** Runs the work, and returns whether it has made the kernel read from the device. */
+  readsDevice(work: () => void): boolean {
+    const before = this.#disk.deviceReads?.();
+    work();
+    return this.#disk.deviceReads?.() !== before;
   }
 
   /** Runs announcements together. The first round waits for nothing, and each further one for the round before. */
@@ -98,6 +109,7 @@ export function* together(announcements: Iterable<Announcement<unknown>>): Annou
 
 /** False at the end. Damage or an invalid request ends it too, and is reported by the read itself. */
 function advance(announcement: Announcement<unknown>): boolean {
+  noteProgress();
   try {
     return announcement.next().done !== true;
   } catch (cause) {

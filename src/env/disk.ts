@@ -83,7 +83,7 @@ export interface Disk {
   map(path: string, access?: MapAccess): Uint8Array<ArrayBuffer>;
   /** Tells the kernel that this range of a mapping will be read soon, so that it can read ahead. */
   willNeed(view: Uint8Array<ArrayBuffer>, start: number, end: number): void;
-  /** A number that grows whenever the kernel reads from a device for this thread. It costs a system call. */
+  /** About the number of pages that the kernel has read from devices for this thread. It costs a system call. */
   deviceReads?(): number;
   unmap(view: Uint8Array<ArrayBuffer>): void;
   exists(path: string): boolean;

@@ -32,7 +32,7 @@ import { ShardReader } from "./reads/shard-reader.ts";
 import { statsOf } from "./published-figures.ts";
 import { DefectLog } from "../core/defects.ts";
 import type { ModularEnvironment, ShardService } from "./shard-module.ts";
-import { announceRequests } from "./announce/announce-requests.ts";
+import { announceRequests, WINDOW_READS } from "./announce/announce-requests.ts";
 
 type ReadEntries = Extract<ShardRequest, { type: "readEntries" }>;
 
@@ -58,6 +58,8 @@ export class Shard {
   #queue: ShardRequest[] = [];
   /** The next queue while the requests of the last one are taken. */
   #emptyQueue: ShardRequest[] = [];
+  /** The first reads of so many queued requests have begun. */
+  #begunCount = 0;
   #entryReads: ReadEntries[] = [];
   #isWorking = false;
   /** The last step in the background has left more to do. */
@@ -164,6 +166,17 @@ export class Shard {
     this.applyCommitted();
   }
 
+  /** Starts the first reads of newly queued requests without waiting. True if the device has got work. */
+  beginReads(): boolean {
+    const { parts } = this.#data;
+    const { cold } = parts.store;
+    if (!cold.isCold || this.#isStopped || this.#isRecalled) return false;
+    if (this.#begunCount >= Math.min(this.#queue.length, WINDOW_READS)) return false;
+    return cold.readsDevice(() => {
+      this.#begunCount = announceRequests(parts, this.#queue, this.#begunCount, 1);
+    });
+  }
+
   /** The first half of a turn: takes the requests, and writes and syncs their entries. */
   takeAndWrite(): void {
     this.#isTurnAsked = this.#isWorking;
@@ -225,6 +238,7 @@ export class Shard {
     do {
       const requests = this.#queue;
       this.#queue = this.#emptyQueue;
+      this.#begunCount = 0;
       this.#takeAll(requests);
       this.#data.commit.write(requests.length === 0);
       this.#answerEntryReads();

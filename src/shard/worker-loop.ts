@@ -19,6 +19,7 @@ import type { DirectShard, ShardReply } from "../bridge/shard-protocol.ts";
 import { HeldReport } from "./held-report.ts";
 import { Shard } from "./shard.ts";
 import type { ModularEnvironment, SideThread } from "./shard-module.ts";
+import { ReadGathering } from "./announce/read-gathering.ts";
 
 /** Values are copied without an object for each, so a reply `values` counts as this much work that leaves garbage. */
 const VALUES_WORK_BYTES = 512;
@@ -53,6 +54,7 @@ export function runWorker(
   };
   for (const shard of data.shards) host(shard);
   const reader = new ByteReader("PROTOCOL", "the main thread");
+  const gathering = new ReadGathering(env.clock, (timeoutMs) => port.wait(timeoutMs));
   while (all.some((shard) => !shard.stopped)) {
     noteProgress();
     port.drain((bytes, start, end) => {
@@ -66,16 +68,25 @@ export function runWorker(
       hosted.report.noteRequest(request);
       hosted.shard.handle(request);
     });
+    if (beginAllReads(all) && gathering.gather()) continue;
     sideThread?.drain();
     for (const shard of all) shard.takeAndWrite();
     port.flush();
     for (const shard of all) shard.applyCommitted();
     for (const report of reports) report.sendIfDue();
     port.flush();
+    gathering.endTurn();
     if (!stepAll(all)) sleep(port, all, reports, env.clock, sideThread);
   }
   sideThread?.stop();
   sendRest(port);
+}
+
+/** The reads of all shards overlap. True if the device has got work. */
+function beginAllReads(shards: readonly HostedShard[]): boolean {
+  let isReading = false;
+  for (const shard of shards) if (shard.beginReads()) isReading = true;
+  return isReading;
 }
 
 /** One background step of each shard. True if any has more to do. */
@@ -111,7 +122,7 @@ function sendRest(port: WorkerRingPort): void {
 // Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later
 // errors, and an inert shard takes its place.
 
-type HostedShard = DirectShard & Pick<Shard, "stopped">;
+type HostedShard = DirectShard & Pick<Shard, "stopped" | "beginReads">;
 
 function openShard(
   env: ModularEnvironment,
@@ -133,6 +144,7 @@ const UNOPENED: HostedShard = {
   stopped: true,
   idleMs: Number.POSITIVE_INFINITY,
   handle: () => undefined,
+  beginReads: () => false,
   takeAndWrite: () => undefined,
   applyCommitted: () => undefined,
   backgroundStep: () => false,

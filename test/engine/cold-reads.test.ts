@@ -28,3 +28,19 @@ test("damage ends only the announcement that meets it", () => {
   new ColdReads({}).overlap(["a", "damaged", "b"].map(announce));
   expect(steps).toEqual(["a", "b"]);
 });
+
+test.each([
+  [1, 0.9, 1.1],
+  [20, 0.9, 1.1],
+  [2000, 0.01, 0.1],
+])("if one look-up in %d reads a page, a share of %d to %d is announced", (period, least, most) => {
+  let pages = 0;
+  const cold = new ColdReads({ deviceReads: () => pages });
+  let coldCount = 0;
+  for (let i = 0; i < 10_000; i++) {
+    if (i % period === 0) pages += 1;
+    cold.note(1);
+    if (cold.isCold) coldCount += 1;
+  }
+  expect(coldCount / 10_000).toBeWithin(least, most);
+});

@@ -8,7 +8,8 @@ const RUSAGE_THREAD = 1;
 /** A `struct rusage` in words of 32 bits, and the lower halves of its `ru_majflt` and `ru_inblock`. */
 const USAGE = new Int32Array(new ArrayBuffer(144));
 const MAJOR_FAULTS = 18;
-const BLOCKS_READ = 22;
+const SECTORS_READ = 22;
+const SECTORS_PER_PAGE = 8;
 const FUNCTIONS = {
   posix_fadvise: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.i32], returns: FFIType.i32 },
   getrusage: { args: [FFIType.i32, FFIType.ptr], returns: FFIType.i32 },
@@ -38,7 +39,7 @@ export function startReading(fd: number, start: number, end: number): void {
 export function deviceReads(): number {
   if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
   symbols?.getrusage(RUSAGE_THREAD, USAGE);
-  return USAGE[MAJOR_FAULTS]! + USAGE[BLOCKS_READ]!;
+  return USAGE[MAJOR_FAULTS]! + USAGE[SECTORS_READ]! / SECTORS_PER_PAGE;
 }
 
 /** Reserves the blocks of a file without writing zeros (fallocate(2) on Linux). False if it cannot. */

@@ -13,13 +13,18 @@ import type { VersionStore } from "../store/version-store.ts";
 import { announceCall, announceKey } from "./announce-keys.ts";
 
 /** A window ends with the request that reaches so many reads. */
-const WINDOW_READS = 256;
+export const WINDOW_READS = 256;
 
 const READER = new ByteReader("PROTOCOL", "the main thread");
 const WANTED = new WantedKey();
 
 /** Announces a window of requests from `first` on. Returns the position after it. */
-export function announceRequests(parts: Recovered, requests: readonly ShardRequest[], first: number): number {
+export function announceRequests(
+  parts: Recovered,
+  requests: readonly ShardRequest[],
+  first: number,
+  roundsMax?: number,
+): number {
   const { store, applier } = parts;
   const reads: Announcement<unknown>[] = [];
   const entries: (readonly Uint8Array[])[] = [];
@@ -36,7 +41,7 @@ export function announceRequests(parts: Recovered, requests: readonly ShardReque
       }
   }
   if (entries.length > 0) applier.announcer.begin(entries.flat());
-  store.cold.overlap(reads);
+  store.cold.overlap(reads, roundsMax);
   return end;
 }
 

@@ -54,3 +54,14 @@ test("plain puts read nothing", () => {
   harness.run(...KEYS.map((key) => put(key, "2")));
   expect(cache.fetchedPages).toBe(before);
 });
+
+test("a shard begins the reads of its queue without waiting, and tells whether they need the device", () => {
+  using cache = new PageCacheModel();
+  using harness = coldShard(cache);
+  const begun = [KEYS[100], KEYS[200], KEYS[100]].map((key) => {
+    harness.append([increment(key)]);
+    return harness.shard.beginReads();
+  });
+  expect(begun).toEqual([true, true, false]);
+  expect(cache.waitCount).toBe(0);
+});
