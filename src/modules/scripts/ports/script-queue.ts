@@ -12,6 +12,7 @@
 import { gather, type Waiting } from "../../../core/waiting.ts";
 import { errorResult, OK, type Result } from "../../../record/result.ts";
 import { type Caller, isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
+import type { JobGathering } from "./job-gathering.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptRoutes } from "../node.ts";
 
@@ -78,9 +79,12 @@ export abstract class ScriptQueue {
   protected readonly owner: QueueOwner;
   /** The callers of the jobs that the present attempt has finished. */
   readonly #served = new Set<Caller>();
-  #attemptDeadlineMs = 0;
+  /** Null for a queue that runs apart from the start. */
+  readonly #gathering: JobGathering | null;
+  #attemptBeganMs = 0;
 
-  constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: QueueOwner) {
+  constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: QueueOwner, gathering: JobGathering | null) {
+    this.#gathering = gathering;
     this.name = name;
     this.way = way;
     this.scheduler = scheduler;
@@ -89,17 +93,17 @@ export abstract class ScriptQueue {
 
   add(job: Job): void {
     this.jobs.push(job);
+    this.#gathering?.wake();
   }
 
   *run(): Waiting {
-    const { clock, coordinator } = this.scheduler.host;
+    const { clock } = this.scheduler.host;
     // A job that is being repeated stays, because its queue counts its conflicts.
     do {
-      // The requests of this turn join the batch.
-      if (!this.hasBatch) yield this.scheduler.nextSlice(false);
+      if (!this.hasBatch) yield* this.#gather();
       this.#served.clear();
       this.#dropAbandoned();
-      this.#attemptDeadlineMs = clock.monotonicMs() + coordinator.partOf(ScriptRoutes).requestTimeoutMs;
+      this.#attemptBeganMs = clock.monotonicMs();
       if (this.jobs.length > 0) yield* this.attempt();
       if (this.way !== "apart") this.#rotate();
     } while (this.jobs.length > 0 && (this.#served.size === 0 || this.owner.wayOf(this.jobs[0]!) === this.way));
@@ -123,6 +127,7 @@ export abstract class ScriptQueue {
   /** Ends the first jobs with these results. `before` is called with the place of each. */
   protected finish(results: readonly Result[], before?: (place: number) => void): void {
     const jobs = this.jobs.splice(0, results.length);
+    this.#gathering?.finished(jobs, this.jobs.length, this.#attemptBeganMs);
     for (let i = 0; i < jobs.length; i++) {
       before?.(i);
       this.#served.add(jobs[i]!.caller);
@@ -132,7 +137,9 @@ export abstract class ScriptQueue {
 
   /** Whether a job that has certainly had no effect may run again instead of failing. */
   protected mayRepeat(job: Job): boolean {
-    return this.scheduler.host.clock.monotonicMs() < deadlineOf.getOrInsert(job, this.#attemptDeadlineMs);
+    const { clock, coordinator } = this.scheduler.host;
+    const deadlineMs = this.#attemptBeganMs + coordinator.partOf(ScriptRoutes).requestTimeoutMs;
+    return clock.monotonicMs() < deadlineOf.getOrInsert(job, deadlineMs);
   }
 
   protected *pause(): Waiting {
@@ -169,6 +176,15 @@ export abstract class ScriptQueue {
     const timer = this.way === "apart" ? null : clock.after(this.stuckMs(batched[0]!.bucket), scatter);
     yield* work;
     timer?.cancel();
+  }
+
+  /** The requests of this turn join the batch, and perhaps those of the next turns. */
+  *#gather(): Waiting {
+    yield this.scheduler.nextSlice(false);
+    while (this.jobs.length < BATCH_JOBS_MAX && this.#gathering?.waits(this.jobs.length) === true) {
+      yield this.#gathering.change;
+      yield this.scheduler.nextSlice(false);
+    }
   }
 
   #dropAbandoned(): void {

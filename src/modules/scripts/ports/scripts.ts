@@ -3,6 +3,7 @@
  * serves many. A caller stays in its queue while it has jobs there, which keeps its order whatever keys they touch.
  * Main thread only.
  */
+import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
@@ -10,6 +11,7 @@ import type { Result } from "../../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
 import { forwardedJobs } from "./forwarded-scripts.ts";
+import { JobGathering } from "./job-gathering.ts";
 import { JobQueue } from "./job-queue.ts";
 import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
 import { isPortable, RemoteQueue } from "./remote-queue.ts";
@@ -40,6 +42,8 @@ export class Scripts implements Scripting, QueueOwner {
   readonly #scattered = new Set<string>();
   readonly #sharing = new Set<string>();
   readonly #callers = new WeakMap<Caller, CallerState>();
+  /** They outlive the queues, which end whenever they are empty. */
+  readonly #gatherings = new WeakMap<BucketRef, JobGathering>();
 
   constructor(host: ScriptHost) {
     this.#scheduler = new ScriptScheduler(host);
@@ -157,11 +161,17 @@ export class Scripts implements Scripting, QueueOwner {
     const name = way === "apart" ? `${bucket}/${keyHint(steps)}` : `/${way}/${bucket}`;
     let queue = this.#queues.get(name);
     if (queue === undefined) {
-      queue = new (way === "away" ? RemoteQueue : JobQueue)(name, way, this.#scheduler, this);
+      const gathering = way === "apart" ? null : this.#gatheringOf(bucket);
+      queue = new (way === "away" ? RemoteQueue : JobQueue)(name, way, this.#scheduler, this, gathering);
       this.#queues.set(name, queue);
       run(queue.run());
     }
     return queue;
+  }
+
+  #gatheringOf(bucket: string): JobGathering {
+    const { coordinator, clock } = this.#scheduler.host;
+    return this.#gatherings.getOrInsertComputed(coordinator.buckets.ref(bucket), () => new JobGathering(clock));
   }
 
   #stateOf(caller: Caller): CallerState {
