@@ -20,6 +20,11 @@ export function typedCommand(line: string): string {
   return isOnPath() ? `envelopedb ${line}` : `npx bun run ${line}`;
 }
 
+/** Quotes a word with blanks or other characters that a shell would interpret, such as a key command. */
+export function shellWord(word: string): string {
+  return /^[\w./:=,~@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
 /** Whether the command `envelopedb` is a link to this program, as in the Docker image. */
 function isOnPath(): boolean {
   const found = Bun.which("envelopedb");

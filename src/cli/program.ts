@@ -12,7 +12,7 @@ import type { BenchOptions } from "./bench/bench.ts";
 import { addConfig } from "./config-command.ts";
 import { addDataOptions, withData } from "./data-option.ts";
 import { addCompletion } from "./completion.ts";
-import { addClusterChanges } from "./cluster/cluster-commands.ts";
+import { addClusterChanges, CLUSTER_DATA, FIRST_PORT, NODES } from "./cluster/cluster-commands.ts";
 import { addTrust } from "./cluster/trust.ts";
 import type { LocalMember } from "./cluster/cluster-layout.ts";
 import { addCheckpointOptions, addLedger } from "./ledger/command.ts";
@@ -41,8 +41,6 @@ import type { InspectFlags, VerifyFlags } from "./check-files.ts";
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
-const FIRST_PORT = 9_001;
-const NODES = 3;
 const PORT = wholeNumber(1, 65_535);
 
 /** The sections of `--help`, with the common tasks first. */
@@ -62,6 +60,7 @@ const finish = (code: number): void => {
 
 /** Runs the command in `args` (without the program's name) and returns the exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
+  if (args[0] === "node" && args[1] === "cluster") return runProgram(args.slice(1));
   unsetEmptyVariables();
   // A node logs its warnings, and completion must stay silent.
   if (args[0] !== "node" && args[0] !== "complete") warnOfVariables(printWarning);
@@ -146,7 +145,11 @@ function addNode(parent: Command): void {
     .addOption(new Option("--exit-with-parent").hideHelp())
     .addOption(new Option("--lead").hideHelp())
     .addOption(new Option("--memory-shares <count>").argParser(wholeNumber(1, 99)).hideHelp())
-    .argument("[port]", "run the member with this client port of what `cluster` starts: 9001 is n1", PORT)
+    .argument(
+      "[port]",
+      "run the member with this client port of what `cluster` starts: 9001 is n1; the word cluster runs them all",
+      PORT,
+    )
     .action(async (port: number | undefined, options: NodeFlags) => {
       const { precompiled } = await import("../env/precompiled.ts");
       const { runNode } = precompiled<typeof import("./node.ts")>("node") ?? (await import("./node.ts"));
@@ -167,7 +170,7 @@ function addCluster(parent: Command): void {
     .description("run several nodes on this machine, each a process of its own")
     .option("--nodes <count>", "how many", wholeNumber(1, 99), NODES)
     .option("--base-port <port>", "client port of the first; peer is 100 above, HTTP 200", PORT, FIRST_PORT)
-    .option("--data <directory>", "data of node n1 is in n1 below it", "./data")
+    .option("--data <directory>", "data of node n1 is in n1 below it", CLUSTER_DATA)
     .option("--clear", "delete the data of these nodes first", false)
     .option("--shards <count>", "number of shards of a new cluster (default: see node)", wholeNumber(1, 1_024))
     .option("--workers <count>", "threads of each node that host shards (default: see node)", wholeNumber(0, 256))

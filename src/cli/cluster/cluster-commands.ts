@@ -12,6 +12,11 @@ import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options
 import type { KeySettings } from "../../node/directory-keys.ts";
 import { addKeyOptions } from "../security/key-options.ts";
 
+/** The defaults of a cluster on this machine. */
+export const NODES = 3;
+export const FIRST_PORT = 9_001;
+export const CLUSTER_DATA = "./data";
+
 /** Without a subcommand, `cluster` starts one on this machine. */
 export function addClusterChanges(cluster: Command, finish: (exitCode: number) => void): void {
   const change = async (flags: TargetFlags, ...command: string[]): Promise<void> => {

@@ -4,10 +4,11 @@
  */
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
+import { splitAddress } from "../../core/address.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { isNodeFile } from "../../env/disk/private-files.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
-import { flagName } from "../../node/config.ts";
+import { flagName, type NodeSettings } from "../../node/config.ts";
 import { type GivenSettings, hasDatabase } from "../node-settings.ts";
 import { typedCommand } from "../own-command.ts";
 import { homePath } from "../surroundings.ts";
@@ -28,11 +29,14 @@ export interface NodePlace {
   readonly data: string;
 }
 
-/** The arguments of `node <port>`. */
-export interface LocalMember {
-  readonly port: number;
+export interface Layout {
   readonly nodes: number;
   readonly basePort: number;
+}
+
+/** The arguments of `node <port>`. */
+export interface LocalMember extends Layout {
+  readonly port: number;
   readonly clear: boolean;
 }
 
@@ -60,6 +64,15 @@ export function layOutCluster(
     ...(hasRedisCluster && { redisCluster: `${HOST}:${basePort + REDIS_CLUSTER_OFFSET + i}` }),
     data: `${parent}/n${i + 1}`,
   }));
+}
+
+/** The layout of the local cluster with these members. Null until they have recorded their addresses. */
+export function layoutOf(members: NodeSettings["peers"], data: string): Layout | null {
+  const local = members.filter(({ name }) => /^n\d+$/.test(name) && hasDatabase(join(data, name)));
+  const known = local.find(({ address }) => address !== "");
+  if (known === undefined) return null;
+  const position = Number(known.name.slice(1)) - 1;
+  return { nodes: local.length, basePort: splitAddress(known.address).port - PEER_OFFSET - position };
 }
 
 /** The flags of `node` for one of the nodes. */
@@ -122,7 +135,7 @@ export function refuseInsideDatabase(memberData: string): void {
   throw new EnvelopeError("CONFIG", `${found}. ${growth}. For a new cluster, give another --data`);
 }
 
-function membersIn(data: string): string[] {
+export function membersIn(data: string): string[] {
   return ["n1", "n2", "n3"].filter((name) => hasDatabase(join(data, name)));
 }
 

@@ -20,7 +20,7 @@ import {
 } from "./cluster-layout.ts";
 import { describeLeaders, shardLeaders } from "./cluster-status.ts";
 import { launcherGone } from "../launcher.ts";
-import { ownProcess, typedCommand } from "../own-command.ts";
+import { ownProcess, shellWord, typedCommand } from "../own-command.ts";
 import { STOP_MS_MAX, stopSignals, whenAborted } from "../stop-signals.ts";
 import { textTable } from "../text-table.ts";
 import { LOG_WARN, parseLogLine, readableEntry } from "../../core/text/log-line.ts";
@@ -99,11 +99,6 @@ function requireKey(places: readonly NodePlace[], options: ClusterOptions): void
     const key = masterKeyOf(source, data);
     if (!options.clear && (key !== undefined || !hasOtherSettings)) findDataKey(new RealDisk(), data, key);
   }
-}
-
-/** Quotes a word with blanks or other characters that a shell would interpret, such as a key command. */
-function shellWord(word: string): string {
-  return /^[\w./:=,~@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 function flagOf(name: (typeof NODE_OPTIONS)[number]): string {

@@ -8,16 +8,15 @@ import { dirname, join, resolve } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
 import { RealDisk } from "../../env/disk/real-disk.ts";
 import { type NodeSettings, settingDocs, settingsForShards } from "../../node/config.ts";
-import { withStoredShape } from "../../node/stored-shape.ts";
 import { growShards, shardCountOf } from "../cluster/cluster-shards.ts";
 import { targetList } from "../options.ts";
-import { settingsOf } from "../node-settings.ts";
-import { typedCommand } from "../own-command.ts";
+import { shellWord, typedCommand } from "../own-command.ts";
 import { stopSignals } from "../stop-signals.ts";
 import { type TargetFlags, targetsOf } from "../target-options.ts";
 import { describeMachine } from "./machine.ts";
 import { writeVerdicts } from "./settings-file.ts";
 import { type Bench, type Mix, runTrial } from "./trial.ts";
+import { type TunedDatabase, tunedDatabase } from "./tuned-database.ts";
 import { curveOf, judge, ROUNDS, type Tried, type Value, type Verdict } from "./verdict.ts";
 import { requireNodePlatform } from "../../env/platform.ts";
 
@@ -60,26 +59,30 @@ const KNOBS = Object.keys(CANDIDATES) as Knob[];
 /** Returns the exit code. Throws CONFIG, UNAVAILABLE. */
 export async function runTune(options: TuneOptions): Promise<number> {
   checkOptions(options);
-  const stored = currentSettings(options.config);
+  const database = tunedDatabase(options.config);
   if (!options.apply) {
-    await tune(stored, options);
+    await tune(database, options);
     return 0;
   }
-  const own = (): TargetFlags["target"] => targetList(stored.client.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:"));
-  const targets = targetsOf({ ...options, target: options.hasTarget ? options.target : own() });
+  const target = options.hasTarget ? options.target : targetList(ownAddress(database.settings));
+  const targets = targetsOf({ ...options, target });
   // A wrong address or login must not show only after the trials.
   const presentCount = await shardCountOf(targets);
-  const count = await tune(settingsForShards(stored, presentCount), options);
+  const count = await tune({ ...database, settings: settingsForShards(database.settings, presentCount) }, options);
   if (count === presentCount) return 0;
   console.log();
   return growShards(targets, count, { yes: true, forgetPast: false });
 }
 
+function ownAddress({ client }: NodeSettings): string {
+  return client.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
+}
+
 /** Returns the number of shards for which the written settings are best. */
-async function tune(settings: NodeSettings, options: TuneOptions): Promise<number> {
+async function tune({ settings, data, startAdvice }: TunedDatabase, options: TuneOptions): Promise<number> {
   const { config, dryRun } = options;
   const stop = stopSignals();
-  const directory = temporaryDirectory(options.directory ?? besideData(resolve(settings.data)));
+  const directory = temporaryDirectory(options.directory ?? besideData(resolve(data)));
   try {
     console.log(`${await describeMachine(directory)}\nThe trials take up to ${options.seconds} s, in ${directory}.`);
     const { verdicts, shards, isCut } = await search({ directory, mix: options, stop }, settings, options);
@@ -90,7 +93,7 @@ async function tune(settings: NodeSettings, options: TuneOptions): Promise<numbe
       return shards;
     }
     writeVerdicts(config, verdicts);
-    console.log(`\nWritten to ${config}. Start the node with: ${typedCommand(`node --config ${config}`)}`);
+    console.log(`\nWritten to ${config}. ${startAdvice}`);
     for (const { name, variable } of settingDocs()) {
       if (verdicts.has(name) && variable in process.env) console.log(`${variable} is set and overrides the file.`);
     }
@@ -115,7 +118,8 @@ interface Deadline {
   readonly signal: AbortSignal;
 }
 
-async function search(bench: Bench, start: NodeSettings, { only, seconds, apply }: TuneOptions): Promise<Outcome> {
+async function search(bench: Bench, start: NodeSettings, options: TuneOptions): Promise<Outcome> {
+  const { only, seconds, apply } = options;
   const endMs = performance.now() + seconds * 1000;
   const deadline = { endMs, signal: AbortSignal.timeout(seconds * 1000) };
   const knobs = KNOBS.filter((knob) => only?.includes(knob) ?? true);
@@ -155,7 +159,7 @@ async function search(bench: Bench, start: NodeSettings, { only, seconds, apply 
     const verdict = judge(current, tried.toSpliced(tried.indexOf(current), 1));
     console.log(`${curveOf(tried)}\n  ${verdict.reason}`);
     if (knob === "shards" && isBorn) {
-      console.log(`  ${shardsAdvice(start.shards, verdict, apply)}`);
+      console.log(`  ${shardsAdvice(start, verdict, options)}`);
       if (apply && verdict.better !== null) best = withValue(best, knob, verdict.better);
       continue;
     }
@@ -202,10 +206,12 @@ async function runRounds(
 }
 
 /** The settings file does not decide the number of shards of a database that exists. */
-function shardsAdvice(presentCount: number, { better }: Verdict, isApplied: boolean): string {
-  if (better === null) return `shards stays ${presentCount}`;
-  if (isApplied) return `the database will grow to ${better} shards after the trials`;
-  return `to add the shards, repeat this with --apply, or run: ${typedCommand(`cluster shards ${better}`)}`;
+function shardsAdvice(present: NodeSettings, { better }: Verdict, options: TuneOptions): string {
+  if (better === null) return `shards stays ${present.shards}`;
+  if (options.apply) return `the database will grow to ${better} shards after the trials`;
+  const target = options.hasTarget ? options.target.map(({ address }) => address).join() : ownAddress(present);
+  const command = typedCommand(`cluster shards ${better} --yes --target ${shellWord(target)}`);
+  return `to add the shards, repeat this with --apply, or run: ${command}`;
 }
 
 function withValue(settings: NodeSettings, knob: Knob, value: Value): NodeSettings {
@@ -213,11 +219,6 @@ function withValue(settings: NodeSettings, knob: Knob, value: Value): NodeSettin
   // More shards gain only with workers of their own.
   const requested = { ...settings.requested, workers: undefined, compactors: settings.compactors };
   return settingsForShards({ ...settings, requested }, Number(value));
-}
-
-function currentSettings(config: string): NodeSettings {
-  const settings = settingsOf({ flags: {}, configFile: existsSync(config) ? config : null });
-  return withStoredShape(settings, new RealDisk());
 }
 
 function checkOptions({ only, clients, pipeline, valueBytes, config, dryRun, apply }: TuneOptions): void {
