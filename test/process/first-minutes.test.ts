@@ -184,4 +184,6 @@ test("bench says what missed; with --scratch nothing does, and after Ctrl-C it r
   const { ops, readCount, misses, errorCount } = JSON.parse((await out.until(/.*\n/))[0]);
   expect([ops > 0, readCount > 0, misses, errorCount]).toEqual([true, true, 0, 0]);
   expect([await server.ask("LIST", "BUCKETS"), await server.ask("DBSIZE")]).toEqual([buckets, "0"]);
+  const written = await runMain(["bench", "-t", server.address, "--reads", "0", "--ops", "50"]);
+  expect(written.out).toContain("stay in the bucket 0");
 });

@@ -81,7 +81,7 @@ export async function runBench(options: BenchOptions): Promise<number> {
     throw cause;
   });
   if (result.ops === 0 && !stop.aborted) await ping();
-  process.stdout.write(options.json ? `${JSON.stringify(result)}\n` : describe(result, options.scratch));
+  process.stdout.write(options.json ? `${JSON.stringify(result)}\n` : describe(result, options));
   if (stop.aborted) return exitCodeOf(stop.reason);
   return result.errorCount === 0 ? 0 : 1;
 }
@@ -229,7 +229,7 @@ function summarize(
   };
 }
 
-function describe(result: BenchResult, isFilled: boolean): string {
+function describe(result: BenchResult, { scratch, bucket = "0" }: BenchOptions): string {
   const { latencyMicros: latency } = result;
   const figure = (value: number): string => value.toLocaleString("en-US");
   const lines = [
@@ -247,8 +247,10 @@ function describe(result: BenchResult, isFilled: boolean): string {
     lines.push(`  ${code} ${figure(count)}: ${first}`);
   if (result.misses > 0) {
     const share = `${round((100 * result.misses) / result.readCount, 1)}% of ${figure(result.readCount)} reads missed`;
-    lines.push(isFilled ? share : `${share}, which is cheaper than a hit; --scratch fills a bucket first`);
+    lines.push(scratch ? share : `${share}, which is cheaper than a hit; --scratch fills a bucket first`);
   }
+  if (!scratch && result.ops > result.readCount)
+    lines.push(`the keys that it wrote (key:…) stay in the bucket ${bucket}; --scratch leaves nothing behind`);
   return `${lines.join("\n")}\n`;
 }
 

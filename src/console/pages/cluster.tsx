@@ -133,11 +133,12 @@ function Checks({ live, unusual }: { readonly live: Live; readonly unusual: read
     answering.length === figures.nodes.length ? "each node" : `each of ${answering.join(", ")}`,
   );
   const passed = checks.filter(({ status }) => status === "ok").map(({ check }) => check);
+  // Notices and unusual figures belong to no check, so a count of checks would contradict them.
+  const summary =
+    shown.length === 0 ? `${passed.length} of ${checks.length} checks pass` : showCount(shown.length, "finding");
   const verdict = (
-    <span title={passed.join(", ")}>
-      <Badge tone={findings.length === 0 ? "good" : "plain"}>
-        {passed.length} of {checks.length} checks pass
-      </Badge>
+    <span title={`These checks pass: ${passed.join(", ")}`}>
+      <Badge tone={shown.length === 0 ? "good" : "plain"}>{summary}</Badge>
     </span>
   );
   return (
