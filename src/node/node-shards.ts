@@ -337,6 +337,7 @@ export function shardOptions(owner: ShardOwner, shard: number): ShardOptions {
     valueBytesMax: node.features.valueBytesMax ?? settings.valueBytesMax,
     pendingBytesMax: Math.max(PENDING_BYTES_MIN, Math.min(PENDING_BYTES_MAX, settings.uncommittedBytes)),
     groupBytesMax: GROUP_BYTES_MAX,
+    inflightBytesMax: settings.inflightBytes,
     idleProofMs: IDLE_PROOF_MS,
     debtBytesMax: settings.debtBytes,
     snapshotsMax: settings.snapshotsMax,

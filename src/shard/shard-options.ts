@@ -31,6 +31,8 @@ export interface ShardOptions {
   readonly pendingBytesMax: number;
   /** Appended bytes after which a turn writes its group instead of gathering more. */
   readonly groupBytesMax: number;
+  /** The memory for data on its way to other members. Absent: repairs use the shortest pieces. */
+  readonly inflightBytesMax?: number;
   /** Quiet time after which an idle shard writes a group that proves the last one durable. */
   readonly idleProofMs: number;
   /** Compaction debt from which on writers are slowed. */

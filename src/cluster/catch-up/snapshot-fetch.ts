@@ -1,27 +1,27 @@
 /**
  * Fetches a snapshot from the leader. The follower asks for the description and lets its shard begin an installation,
- * which reports how much of each file an earlier attempt has left. It fetches the missing pieces one by one, as fast as
- * its own disk permits. When everything is there, Raft is asked whether the snapshot is still needed, and the shard
- * installs it. A new offer replaces the former one. Main thread only.
+ * which reports how much of each file an earlier attempt has left. It asks for a window of the missing pieces at a
+ * time, and writes them in order. When everything is there, Raft is asked whether the snapshot is still needed, and the
+ * shard installs it. A new offer replaces the former one. Main thread only.
  *
  *   begin ──► describing ──► fetching ──► ending ──► installed
  *                 └──────────────┴───────────┴─────► abandoned: the next offer begins again
  */
 import type { InstallFile, ShardBoot } from "../../bridge/shard-protocol.ts";
-import { at } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
+import { TransferWindow } from "../../core/transfer-window.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import { type Answer, type Question, whyNot } from "../link/shard-questions.ts";
-import { SNAPSHOT_CALL } from "./snapshot-frame-format.ts";
+import { SNAPSHOT_CALL, type SnapshotAsk } from "./snapshot-frame-format.ts";
 import type { PeerCalls } from "../peers/peer-calls.ts";
 
 /** Bytes of a piece: one frame, small enough not to delay heartbeats. */
 const PIECE_BYTES = 128 * 1024;
-/** Number of pieces that may wait for the disk before the next one is requested. */
-const UNWRITTEN_MAX = 2;
-/** An answer that takes longer was lost with a connection; the piece is requested again. */
+/** One piece travels while another is written. */
+const WINDOW_BYTES_MIN = 2 * PIECE_BYTES;
+/** An answer that comes this much later than the one before it was lost; the piece is requested again. */
 const ASK_AGAIN_MS = 2_000;
 /** Longest silence of the leader. If it still leads, it will make another offer. */
 const GIVE_UP_MS = 30_000;
@@ -40,6 +40,8 @@ export interface SnapshotFetchPorts {
   readonly peerCalls: PeerCalls;
   /** The factor for the limits on a peer's answer. */
   readonly timeoutFactor: number;
+  /** The most bytes that are requested and not yet written. */
+  readonly windowBytesMax: number;
   /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
@@ -48,16 +50,17 @@ export interface SnapshotFetchPorts {
   abandoned(): void;
 }
 
+type Piece = NonNullable<SnapshotAsk["piece"]>;
+
 interface Fetching {
   readonly offer: FetchedSnapshot;
-  /** Null until the shard has begun. */
-  files: readonly InstallFile[] | null;
-  /** The file and offset of the piece that was requested last, or is requested next. */
-  file: number;
-  offset: number;
-  isAsked: boolean;
+  readonly window: TransferWindow;
+  /** The pieces that have not been requested yet. */
+  missing: Iterator<Piece, undefined>;
+  /** The requested pieces that the shard has not got yet, in order, with their bytes once they have arrived. */
+  readonly asked: { readonly piece: Piece; bytes: Uint8Array | null }[];
+  /** Number of pieces that are requested or wait for the disk. */
   unwritten: number;
-  isEnding: boolean;
 }
 
 export class SnapshotFetch {
@@ -65,6 +68,7 @@ export class SnapshotFetch {
   pieceCount = 0;
   readonly #shard: number;
   readonly #ports: SnapshotFetchPorts;
+  readonly #clock: Clock;
   readonly #log: Logger;
   readonly #beganLine: RepeatedLine;
   readonly #abandonedLine: RepeatedLine;
@@ -72,6 +76,7 @@ export class SnapshotFetch {
 
   constructor(shard: number, clock: Clock, log: Logger, ports: SnapshotFetchPorts) {
     this.#shard = shard;
+    this.#clock = clock;
     this.#log = log;
     this.#ports = ports;
     // These lines are rate-limited, because with a full disk every heartbeat offers the snapshot again.
@@ -81,74 +86,80 @@ export class SnapshotFetch {
 
   begin(offer: FetchedSnapshot): void {
     this.#beganLine.write({ shard: this.#shard, from: offer.from, index: offer.index });
-    this.#fetching = { offer, files: null, file: 0, offset: 0, isAsked: false, unwritten: 0, isEnding: false };
-    this.#ask(this.#fetching);
+    const window = new TransferWindow(WINDOW_BYTES_MIN, this.#ports.windowBytesMax);
+    const fetching = { offer, window, missing: missingPieces([]), asked: [], unwritten: 0 };
+    this.#fetching = fetching;
+    this.#ask(fetching, null, (description) => this.#describe(fetching, description));
   }
 
-  #ask(fetching: Fetching): void {
-    const { offer, files, file, offset } = fetching;
-    const byteCount = files === null ? 0 : Math.min(PIECE_BYTES, at(files, file).byteCount - offset);
-    const question = { snapshot: offer.id, piece: files === null ? null : { file, offset, byteCount } };
+  #ask(fetching: Fetching, piece: Piece | null, take: (bytes: Uint8Array) => void): void {
+    const { offer } = fetching;
+    const question = { snapshot: offer.id, piece };
     const { timeoutFactor } = this.#ports;
-    const repeatMs = ASK_AGAIN_MS * timeoutFactor;
+    const answerMs = ASK_AGAIN_MS * timeoutFactor;
+    const repeatMs = answerMs * Math.max(1, fetching.asked.length);
     // A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch.
     const isOver = (waitedMs: number): boolean =>
       this.#fetching !== fetching ||
-      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * timeoutFactor : repeatMs);
-    fetching.isAsked = true;
+      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * timeoutFactor : answerMs);
     const asking = { node: offer.from, shard: this.#shard, question, repeatMs, isOver };
     this.#ports.peerCalls.ask(SNAPSHOT_CALL, asking, (given) => {
       if (this.#fetching !== fetching) return;
-      fetching.isAsked = false;
       if (given === null) this.#abandon(fetching, "the leader does not answer");
       else if (given.kind === "gone") this.#abandon(fetching, "the leader no longer has it");
-      else if (given.kind === "description") this.#describe(fetching, given.description);
-      else this.#take(fetching, given.bytes);
+      else take((given.kind === "description" ? given.description : given.bytes).slice());
     });
   }
 
   #describe(fetching: Fetching, description: Uint8Array): void {
-    this.#ports.ask({ type: "installBegin", description: description.slice() }, (answer) => {
+    this.#ports.ask({ type: "installBegin", description }, (answer) => {
       if (this.#fetching !== fetching) return;
       if (answer.type !== "installBegun") return this.#abandon(fetching, whyNot(answer));
-      fetching.files = answer.files;
-      fetching.file = -1;
+      fetching.missing = missingPieces(answer.files);
       this.#goOn(fetching);
     });
   }
 
-  #take(fetching: Fetching, bytes: Uint8Array): void {
-    this.pieceCount += 1;
-    const { file, offset } = fetching;
-    if (bytes.length === 0) return this.#abandon(fetching, "the leader's file is shorter than it was said to be");
-    fetching.unwritten += 1;
-    fetching.offset += bytes.length;
-    this.#ports.ask({ type: "installPiece", file, offset, bytes: bytes.slice() }, (answer) => {
-      if (this.#fetching !== fetching) return;
-      fetching.unwritten -= 1;
-      if (answer.type !== "done" || answer.result.kind === "error") this.#abandon(fetching, whyNot(answer));
-      else this.#goOn(fetching);
-    });
-    this.#goOn(fetching);
+  /** Fills the window, or lets the shard install the complete snapshot. */
+  #goOn(fetching: Fetching): void {
+    while ((fetching.unwritten + 1) * PIECE_BYTES <= fetching.window.bytes) {
+      const piece = fetching.missing.next().value;
+      if (piece === undefined) break;
+      this.#fetch(fetching, piece);
+    }
+    if (fetching.unwritten === 0) this.#end(fetching);
   }
 
-  /** Requests the next piece, or lets the shard install the complete snapshot. */
-  #goOn(fetching: Fetching): void {
-    const { files } = fetching;
-    if (files === null || fetching.isAsked || fetching.isEnding) return;
-    while (fetching.file < 0 || fetching.offset >= at(files, fetching.file).byteCount) {
-      if (fetching.file === files.length - 1) {
-        if (fetching.unwritten === 0) this.#end(fetching);
-        return;
-      }
-      fetching.file += 1;
-      fetching.offset = at(files, fetching.file).heldBytes;
+  #fetch(fetching: Fetching, piece: Piece): void {
+    const asked: Fetching["asked"][number] = { piece, bytes: null };
+    const askedMs = this.#clock.monotonicMs();
+    fetching.asked.push(asked);
+    fetching.unwritten += 1;
+    this.#ask(fetching, piece, (bytes) => {
+      if (bytes.length !== piece.byteCount)
+        return this.#abandon(fetching, "the leader's file is shorter than it was said to be");
+      this.pieceCount += 1;
+      asked.bytes = bytes;
+      fetching.window.answered(this.#clock.monotonicMs() - askedMs, PIECE_BYTES);
+      this.#writeArrived(fetching);
+    });
+  }
+
+  /** A piece that was lost and requested again arrives after later ones. */
+  #writeArrived(fetching: Fetching): void {
+    for (let first = fetching.asked[0]; first?.bytes; first = fetching.asked[0]) {
+      fetching.asked.shift();
+      const { file, offset } = first.piece;
+      this.#ports.ask({ type: "installPiece", file, offset, bytes: first.bytes }, (answer) => {
+        if (this.#fetching !== fetching) return;
+        fetching.unwritten -= 1;
+        if (answer.type !== "done" || answer.result.kind === "error") this.#abandon(fetching, whyNot(answer));
+        else this.#goOn(fetching);
+      });
     }
-    if (fetching.unwritten < UNWRITTEN_MAX) this.#ask(fetching);
   }
 
   #end(fetching: Fetching): void {
-    fetching.isEnding = true;
     if (!this.#ports.startInstall()) return this.#abandon(fetching, "it is not wanted any more");
     this.#ports.ask({ type: "installEnd" }, (answer) => {
       if (this.#fetching !== fetching) return;
@@ -164,5 +175,12 @@ export class SnapshotFetch {
     this.#fetching = null;
     this.#abandonedLine.write({ shard: this.#shard, index: fetching.offer.index, why });
     this.#ports.abandoned();
+  }
+}
+
+function* missingPieces(files: readonly InstallFile[]): Generator<Piece, undefined> {
+  for (const [file, { heldBytes, byteCount }] of files.entries()) {
+    for (let offset = heldBytes; offset < byteCount; offset += PIECE_BYTES)
+      yield { file, offset, byteCount: Math.min(PIECE_BYTES, byteCount - offset) };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * How a follower fetches a snapshot from its leader: the bodies of `snapshotAsk` and `snapshotGiven` frames. It asks
- * for the description, then for one piece of a file after the other. Each question is answered once; if a broken
+ * for the description, then for the pieces of its files. Each question is answered once; if a broken
  * connection loses an answer, the follower asks again.
  *
  *   snapshotAsk     u64 snapshot, u8 0                                               the description

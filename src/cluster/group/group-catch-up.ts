@@ -54,6 +54,8 @@ export class GroupCatchUp {
       ask,
       peerCalls,
       timeoutFactor,
+      // A member that needs a snapshot gets no appends, so on both nodes the pieces take their memory.
+      windowBytesMax: options.inflightBytesMax,
       leader: () => (raft.isLed ? raft.leader : NO_NODE),
       startInstall: () => raft.startInstall(),
       installed,

@@ -37,6 +37,8 @@ import { successorOf } from "../../core/key-bounds.ts";
 
 /** Moves of the cursor after which a page takes no further key: about a millisecond. */
 const MOVES_MAX = 4096;
+/** A longer page is for a long link, and may take one move for so many of its bytes. */
+const BYTES_PER_MOVE = 64;
 const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
@@ -86,7 +88,8 @@ class PageWalk {
   /** Returns the place of the next page. */
   run(): RowPlace | null {
     const cursor = this.#cursor;
-    const { bucket, place, since, stamp } = this.#read;
+    const { bucket, place, since, stamp, bytesMax } = this.#read;
+    const movesMax = Math.max(MOVES_MAX, bytesMax / BYTES_PER_MOVE);
     cursor.seek(bucket, place === null ? EMPTY_BYTES : place.beforeMs === 0 ? successorOf(place.key) : place.key);
     while (cursor.valid && cursor.bucket === bucket) {
       const key = cursor.key.slice();
@@ -100,7 +103,7 @@ class PageWalk {
           if (beforeMs !== 0) return { key, beforeMs };
         }
       }
-      if (this.#isFull || this.#moveCount >= MOVES_MAX) return { key, beforeMs: 0 };
+      if (this.#isFull || this.#moveCount >= movesMax) return { key, beforeMs: 0 };
       for (let passed = 0; this.#isOnKey && passed < NEIGHBOURS_MAX; passed++) this.#move();
       if (this.#isOnKey) cursor.seek(bucket, successorOf(key));
     }

@@ -68,7 +68,7 @@ export class MemberExchange {
       position: () => this.#present.securePosition(),
       repaired: (ranges) => this.#present.noteRepaired(ranges),
     });
-    this.#sources = new RangeSources(clock);
+    this.#sources = new RangeSources(clock, options.inflightBytesMax ?? 0);
   }
 
   /** The data that will replace the present ones as soon as nothing reads these; null if there are none. */

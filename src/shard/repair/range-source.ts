@@ -13,6 +13,7 @@ import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { LogIndex } from "../../core/ids.ts";
 import { compareStamps, stampMs, stampOf } from "../../core/stamp.ts";
+import { TransferWindow } from "../../core/transfer-window.ts";
 import type { Clock } from "../../env/clock.ts";
 import { RangePieceWriter } from "../../record/range-piece-format.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../record/version.ts";
@@ -27,8 +28,9 @@ import type { VersionStore } from "../store/version-store.ts";
 
 const SOURCES_MAX = 2;
 const IDLE_MS_MAX = 60_000;
-/** A piece ends after this size, so that heartbeats do not wait long behind it. */
-const PIECE_BYTES = 128 * 1024;
+/** The other member asks for one piece in each round trip, so the pieces grow on a long link. */
+const PIECE_BYTES_MIN = 128 * 1024;
+const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 /** Versions examined for one piece, so that it takes no longer if most of them are left out. */
 const VERSIONS_PER_PIECE_MAX = 16_384;
 
@@ -44,10 +46,14 @@ interface Source {
   readonly point: HeldReadPoint;
   readonly late: LateWrites;
   readonly index: LogIndex;
+  /** A piece ends after the bytes of this window. */
+  readonly window: TransferWindow;
   /** The last piece, its start, and that of the next one; null if there is no next one. */
   ordinal: number;
   from: Place | null;
   next: Place | null;
+  /** When the last piece was first asked for, and when it was last. */
+  begunMs: number;
   usedMs: number;
   /** The last piece itself: after a compaction it could end at another key. */
   piece?: Uint8Array | undefined;
@@ -57,9 +63,12 @@ export class RangeSources {
   readonly #clock: Clock;
   readonly #writer = new RangePieceWriter();
   readonly #sources = new Map<number, Source>();
+  readonly #pieceBytesMax: number;
   #lastId = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, inflightBytesMax: number) {
+    // Each source keeps its last piece, and the connection has a copy.
+    this.#pieceBytesMax = Math.min(PIECE_BYTES_MAX, inflightBytesMax / (2 * SOURCES_MAX));
     this.#clock = clock;
   }
 
@@ -77,9 +86,11 @@ export class RangeSources {
       point: store.readPoints.take(store.lastStamp, late),
       late,
       index,
+      window: new TransferWindow(PIECE_BYTES_MIN, this.#pieceBytesMax),
       ordinal: -1,
       from: null,
       next,
+      begunMs: usedMs,
       usedMs,
     });
     return this.#lastId;
@@ -90,6 +101,8 @@ export class RangeSources {
     const source = this.#sources.get(id);
     if (source === undefined) throw new EnvelopeError("MISSING_FILE", `there is no source ${id}`);
     if (ordinal === source.ordinal + 1 && source.next !== null) {
+      if (ordinal > 0) source.window.answered(this.#clock.monotonicMs() - source.begunMs);
+      source.begunMs = this.#clock.monotonicMs();
       source.from = source.next;
       source.ordinal = ordinal;
       source.piece = undefined;
@@ -136,7 +149,7 @@ export class RangeSources {
         if (start !== null) cursor.seek(start.bucket, start.key);
         continue;
       }
-      if (writer.byteCount >= PIECE_BYTES || looks >= VERSIONS_PER_PIECE_MAX) {
+      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX) {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }

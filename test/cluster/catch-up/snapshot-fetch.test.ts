@@ -27,6 +27,7 @@ class Follower {
       },
       peerCalls: this.calls.peerCalls,
       timeoutFactor: 1,
+      windowBytesMax: 1 << 20,
       leader: () => this.leader,
       startInstall: () => true,
       installed: () => this.events.push("installed"),
@@ -98,4 +99,26 @@ test("a silent source that no longer leads is given up after seconds", () => {
   expect(follower.take()).toEqual(["ask what it is"]);
   follower.calls.pass(2_500);
   expect(follower.take()).toEqual(["abandoned"]);
+});
+
+test("pieces that arrive out of order are written in order, and a slow disk stops the requests", () => {
+  const pieceBytes = 128 * 1024;
+  const follower = new Follower();
+  const give = (place: number) =>
+    follower.calls.give(LEADER, {
+      kind: "piece",
+      snapshot: 7,
+      file: 0,
+      offset: place * pieceBytes,
+      bytes: new Uint8Array(pieceBytes),
+    });
+  follower.fetch.begin({ from: LEADER, id: 7, index: logIndex(5) });
+  follower.calls.give(LEADER, { kind: "description", snapshot: 7, description: new Uint8Array(1) });
+  follower.answer({ type: "installBegun", requestId: 1, files: [{ byteCount: 9 * pieceBytes, heldBytes: 0 }] });
+  give(1);
+  expect(follower.take().slice(2)).toEqual(["ask at 0", `ask at ${pieceBytes}`]);
+  give(0);
+  expect(follower.take()).toEqual(["installPiece", "installPiece"]);
+  follower.answer({ type: "done", requestId: 2, result: OK });
+  expect(follower.take()).toEqual([`ask at ${2 * pieceBytes}`]);
 });

@@ -235,3 +235,18 @@ test("a compaction is given up as soon as a read finds one of its tables damaged
   expect(replica.shown(KEYS)).toContain("CORRUPTION");
   expect(tables()).toEqual(before);
 });
+
+test.each([
+  ["stay short on a near link", 1, [128, 128, 128, 128]],
+  ["grow on a long link, within the planned memory", 100, [128, 256, 512, 512]],
+])("the pieces of a repair %s", (_, roundTripMs, expectedKib) => {
+  using replicas = new Replicas(1, { inflightBytesMax: 2048 * KIB });
+  const [source] = replicas.all;
+  for (let i = 0; i < 200; i++) replicas.write(put(`k${i}`, "v".repeat(8 * KIB)));
+  const ranges = [{ smallest: tableKeyOf(BUCKET, utf8("k")), largest: tableKeyOf(BUCKET, utf8("l")) }];
+  const { id } = source.ask({ type: "rangeOpen", requestId: 0, minIndex: replicas.lastIndex, ranges });
+  for (const [ordinal, kib] of expectedKib.entries()) {
+    expect(source.ask({ type: "rangeRead", requestId: 0, id, ordinal }).bytes.length / KIB).toBeWithin(kib, kib + 9);
+    source.clock.nowMs += roundTripMs;
+  }
+});

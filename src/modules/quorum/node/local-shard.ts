@@ -136,7 +136,7 @@ export class LocalShard {
     return ownMs + Math.max(0, (this.group?.admission?.readingMs() ?? 0) - this.#clock.wallMs());
   }
 
-  /** The coordinator of a scan holds its account, and a sweep reads one page at a time. */
+  /** The coordinator of a scan holds its account, and a sweep reads a few pages at a time. */
   #options(minIndex: number, account: ReadAccount = UNCHARGED): ReplicaReadOptions {
     return { minIndex, requester: this.group!.self, proof: "round", account };
   }

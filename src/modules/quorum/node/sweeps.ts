@@ -1,13 +1,14 @@
 /**
- * The sweep walks over all keys of this node, one page at a time and at a set rate (page-sweep.ts). It repairs other
+ * The sweep walks over all keys of this node, in pages and at a set rate (page-sweep.ts). It repairs other
  * owners, fills new ones, and purges tombstones. One begins at every interval, and whenever owners may have come to
  * differ: after the start, when a peer connects or is lost, when a hint is dropped, and in each phase of a move. Main
  * thread only.
  */
 import type { NodeId } from "../../../core/ids.ts";
 import type { EndedSweep, QuorumFigures } from "../../../core/reports/quorum-report.ts";
-import { run, type Waiting } from "../../../core/waiting.ts";
-import type { Result } from "../../../record/result.ts";
+import { TransferWindow } from "../../../core/transfer-window.ts";
+import { run, runAll, type Waiting } from "../../../core/waiting.ts";
+import type { Result, ScanEntry } from "../../../record/result.ts";
 import type { Layout } from "../../../record/system/ring-format.ts";
 import { SWEEP_PAGE } from "./replica-frame-format.ts";
 import { PageSweep, type SweepParts } from "./page-sweep.ts";
@@ -20,6 +21,14 @@ const ABANDONED_MAX = 3;
 const ABANDONED_RETRY_MS = 1_000;
 /** A single node has nothing to repair, and first sweeps after this time to purge tombstones. */
 const FIRST_ALONE_MS = 60_000;
+/** A page with differences takes two round trips, so on a long link up to this many are swept at once. */
+const PAGES_AT_ONCE_MAX = 8;
+
+/** Consecutive pages of a bucket. */
+interface Pages {
+  readonly pages: readonly (readonly ScanEntry[])[];
+  readonly end: "more" | "last" | "failed";
+}
 
 interface Pass {
   readonly number: number;
@@ -145,26 +154,43 @@ export class Sweeps {
   }
 
   *#sweepBucket(pass: Pass, id: number): Waiting {
-    const { node, local, limits, counts } = this.#parts;
+    const { node, limits, counts } = this.#parts;
+    const bytesMax = Math.min(PAGES_AT_ONCE_MAX * SWEEP_PAGE.bytesMax, node.settings.inflightBytesMax);
+    const window = new TransferWindow(SWEEP_PAGE.bytesMax, bytesMax);
     for (let after: Uint8Array | null = null, isCut = true; isCut && !this.#isOvertaken(pass); ) {
       const ring = node.ring.current!;
       const bucket = ring.buckets.get(id);
       if (bucket === undefined) return;
       const beganMs = this.#nowMs;
       const sweep = new PageSweep(this.#parts, ring, bucket, pass.missed);
-      const page: Result = yield* local.page({ bucket: id, ...SWEEP_PAGE }, after);
-      if (page.kind === "entries") yield* sweep.run(page.entries);
-      // The peers may have refused the page for its epoch, so it is swept again.
+      const { sentKeys } = counts;
+      const { pages, end }: Pages = yield* this.#readPages(id, after, Math.floor(window.bytes / SWEEP_PAGE.bytesMax));
+      yield* runAll(pages.map((page) => sweep.run(page)));
+      // Digests alone say nothing about the bandwidth.
+      if (counts.sentKeys > sentKeys) window.answered(this.#nowMs - beganMs);
+      // The peers may have refused the pages for their epoch, so they are swept again.
       if (node.ring.current !== ring) continue;
       pass.missed = sweep.missed;
-      if (page.kind !== "entries") return void sweep.missed.add(node.identity.nodeId);
-      pass.keyCount += page.entries.length;
-      counts.sweptKeys += page.entries.length;
-      after = page.entries.at(-1)?.key ?? null;
-      isCut = page.isCut;
+      if (end === "failed") return void sweep.missed.add(node.identity.nodeId);
+      const entries = pages.flat();
+      pass.keyCount += entries.length;
+      counts.sweptKeys += entries.length;
+      after = entries.at(-1)?.key ?? null;
+      isCut = end === "more";
       this.#abandonIfFutile(pass);
       const rate = pass.isUrgent ? limits.moveBytesPerSecond : limits.sweepBytesPerSecond;
-      yield* pause(node, beganMs + paceMs(page.entries, rate) - this.#nowMs);
+      yield* pause(node, beganMs + paceMs(entries, rate) - this.#nowMs);
     }
+  }
+
+  *#readPages(bucket: number, after: Uint8Array | null, count: number): Waiting<Pages> {
+    const pages: (readonly ScanEntry[])[] = [];
+    while (pages.length < count) {
+      const page: Result = yield* this.#parts.local.page({ bucket, ...SWEEP_PAGE }, pages.at(-1)?.at(-1)?.key ?? after);
+      if (page.kind !== "entries") return { pages, end: "failed" };
+      pages.push(page.entries);
+      if (!page.isCut) return { pages, end: "last" };
+    }
+    return { pages, end: "more" };
   }
 }

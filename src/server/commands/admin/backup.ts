@@ -31,8 +31,13 @@ import { createBucket } from "../../admin/buckets.ts";
 import { givenIn } from "./buckets.ts";
 import { administer, errorText, replyOutcome } from "../../admin/login-actor.ts";
 import { isPageSpace } from "../../../core/companions.ts";
+import { TransferWindow } from "../../../core/transfer-window.ts";
 
-const PAGE_BYTES_MAX = 256 * 1024;
+/** A backup asks for one page in each round trip, so the pages grow on a long link. */
+const PAGE_BYTES_MIN = 256 * 1024;
+const PAGE_BYTES_MAX = 2 * 1024 * 1024;
+/** The window of each connection that reads pages, and when it asked for the last one. */
+const READERS = new WeakMap<ConnectedClient, { readonly window: TransferWindow; readonly askedMs: number }>();
 /** The limit for the number of buckets times the number of shards in one request. */
 const PROBES_MAX = 1024;
 /** A ledger that is restored again and again forgets its oldest origins. */
@@ -148,8 +153,18 @@ function read(client: ConnectedClient, request: RequestArguments): void {
   if (span === null || shard === null || bucket === null) return client.replyError(SYNTAX);
   if (beforeMs === null && request.count > 6) return client.replyError(SYNTAX);
   const place = beforeMs === null ? null : { key: new Uint8Array(request.view(6)), beforeMs };
-  const bytesMax = Math.min(PAGE_BYTES_MAX, Math.floor(client.limits.outputBytesMax / 4));
+  const bytesMax = Math.min(nextPageBytes(client, place === null), Math.floor(client.limits.outputBytesMax / 4));
   answer(client, coordinator.backups.read(shard, { type: "backup", bucket, ...span, place, bytesMax }));
+}
+
+/** Each walk begins with a new window, because its shard may have a nearer or a more distant leader. */
+function nextPageBytes(client: ConnectedClient, isFirst: boolean): number {
+  const askedMs = client.port.clock.monotonicMs();
+  const last = isFirst ? undefined : READERS.get(client);
+  last?.window.answered(askedMs - last.askedMs);
+  const window = last?.window ?? new TransferWindow(PAGE_BYTES_MIN, PAGE_BYTES_MAX);
+  READERS.set(client, { window, askedMs });
+  return window.bytes;
 }
 
 function users(client: ConnectedClient, request: RequestArguments): void {
