@@ -34,6 +34,9 @@ import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { PeerCalls } from "./peers/peer-calls.ts";
 import type { NodeHealth } from "./health/node-health.ts";
 
+/** After so many request timeouts behind one frame, a leader serves no client, and another may have a better link. */
+const EXCUSED_TIMEOUTS_MAX = 2;
+
 /** The code that runs a node's shards. */
 export interface ShardHost {
   readonly openShard: OpenShard;
@@ -193,14 +196,19 @@ export class NodeGroups implements Subsystem {
       .map(({ id }) => id)
       .filter((id) => id === identity.nodeId || neighbours.isConnected(id));
     const absent = absentNodes(members.catalogList.nextId, present);
+    // All groups beat at the same ticks, so that their heartbeats share frames.
+    const isHeartbeat = number % times.heartbeatTicks === 0;
+    const excusedTicksMax = (EXCUSED_TIMEOUTS_MAX * settings.requestTimeoutMs) / times.tickMs;
+    transport.tick(isHeartbeat, (peer, excusedTicks) => {
+      for (const { group } of this.lanes) group.noteSignOfLife(peer, Math.min(excusedTicks, excusedTicksMax));
+    });
     for (const lane of this.lanes) {
       const { group } = lane;
       if (this.#isFounded) {
         group.tick(settings.requestTimeoutMs, this.hasOwnCaller());
         group.reconcile(membership.aims.of(group.shard), neighbours);
         group.succession?.relieve(health);
-        // All groups beat at the same ticks, so that their heartbeats share frames.
-        if (number % times.heartbeatTicks === 0) group.beat();
+        if (isHeartbeat) group.beat();
       }
       if (group.accepting) group.roundTripMs = this.distances.majorityMs(group.configuration.voters);
       if (group.accepting) recoverCommits(group, coordinator.dispatcher, this.#node, nowMs, absent);

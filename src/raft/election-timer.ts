@@ -11,6 +11,8 @@ export class ElectionTimer {
   #timeout = 0;
   #quietTicks: number;
   #promisedTicks = 0;
+  /** Ticks since the last message of a leader. */
+  silentTicks = 0;
 
   constructor(random: Random, leastTicks: number, quietTicks: number) {
     this.#random = random;
@@ -21,12 +23,19 @@ export class ElectionTimer {
 
   tick(): void {
     this.#elapsed += 1;
+    this.silentTicks += 1;
     if (this.#quietTicks > 0) this.#quietTicks -= 1;
     if (this.#promisedTicks > 0) this.#promisedTicks -= 1;
   }
 
   /** Restarts the timeout after a message of a leader. For the least timeout this member then helps in no election. */
   hear(): void {
+    this.silentTicks = 0;
+    this.prolong();
+  }
+
+  /** As `hear`, for a message that is still on its way. A longer promise cannot break a lease. */
+  prolong(): void {
     this.reset();
     this.#promisedTicks = this.#leastTicks;
   }

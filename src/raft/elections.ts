@@ -143,6 +143,14 @@ export class Elections {
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
   }
 
+  /** See `Raft.noteSignOfLife`. True if the sign takes the place of an overdue heartbeat. */
+  onSignOfLife(from: NodeId, excusedTicks: number): boolean {
+    const { silentTicks } = this.#timer;
+    if (from !== this.leader || silentTicks < this.#options.heartbeatTicks || silentTicks > excusedTicks) return false;
+    this.#timer.prolong();
+    return true;
+  }
+
   get #mayVote(): boolean {
     return this.#restraint.mayVote && this.#log.isWhole;
   }

@@ -73,7 +73,7 @@ export class Following {
     this.noteRelease(message.releaseIndex);
     // Otherwise this member replies when the disk reports.
     const isOnDisk = this.#log.persistedIndex >= this.#verifiedIndex;
-    if (isOnDisk || isNewRound || message.entries.length === 0) this.#acknowledge(message.from);
+    if (isOnDisk || isNewRound || message.entries.length === 0) this.acknowledge(message.from);
   }
 
   /**
@@ -99,7 +99,7 @@ export class Following {
     }
     this.#verifiedIndex = Math.max(this.#verified(), index);
     this.#log.commitTo(index);
-    this.#acknowledge(from);
+    this.acknowledge(from);
   }
 
   /** False if the last snapshot is not needed any more, or if a newer one has been offered. */
@@ -140,7 +140,7 @@ export class Following {
     this.installAbandoned();
     this.#verifiedIndex = this.#log.commitIndex;
     this.#acknowledgedIndex = 0;
-    if (leader !== NO_NODE) this.#acknowledge(leader);
+    if (leader !== NO_NODE) this.acknowledge(leader);
   }
 
   onHeartbeat(message: Heartbeat): void {
@@ -164,7 +164,7 @@ export class Following {
 
   /** The disk has reported: acknowledges entries that the leader does not know of yet. */
   onPersisted(leader: NodeId): void {
-    if (this.#match() > this.#acknowledgedIndex) this.#acknowledge(leader);
+    if (this.#match() > this.#acknowledgedIndex) this.acknowledge(leader);
   }
 
   noteRelease(releaseIndex: LogIndex): void {
@@ -216,7 +216,8 @@ export class Following {
     return true;
   }
 
-  #acknowledge(to: NodeId): void {
+  /** Tells the leader what this member has received. Repeating that confirms no new round and causes no resend. */
+  acknowledge(to: NodeId): void {
     this.#acknowledgedIndex = this.#match();
     this.#outbox.send({
       type: "appendReply",

@@ -32,6 +32,7 @@ export class Leadership {
   readonly #roster: Roster;
   readonly #rounds = new ReadRounds();
   #uncommittedBytes = 0;
+  #ledTicks = 0;
   #heartbeatElapsed = 0;
   #heartbeatDue = false;
   #isRoundDue = false;
@@ -154,6 +155,7 @@ export class Leadership {
     const wasTransferring = this.#transfer.isOn;
     this.#transfer.tick();
     for (const peer of this.#roster.peers) peer.silentTicks += 1;
+    this.#ledTicks += 1;
     this.#heartbeatElapsed += 1;
     if (this.#heartbeatElapsed < this.#options.heartbeatTicks) return wasTransferring;
     return this.beat();
@@ -164,7 +166,7 @@ export class Leadership {
     if (this.#heartbeatElapsed === 0) return false;
     this.#heartbeatElapsed = 0;
     this.#heartbeatDue = true;
-    for (const peer of this.#roster.peers) peer.beat();
+    for (const peer of this.#roster.peers) peer.beat(this.#rounds.number);
     return true;
   }
 
@@ -179,6 +181,12 @@ export class Leadership {
   }
 
   // ---- what the followers answer
+
+  /** Counts only for the quorum check. */
+  onSignOfLife(from: NodeId, excusedTicks: number): void {
+    const peer = this.#roster.find(from);
+    if (peer !== undefined && Math.min(peer.silentTicks, this.#ledTicks) <= excusedTicks) peer.active = true;
+  }
 
   onAppendReply(message: AppendReply): void {
     const peer = this.#heardFrom(message.from, message.readRound);
@@ -197,19 +205,23 @@ export class Leadership {
     if (peer.state === "snapshot") this.#goOnAfterSnapshot(peer, message.hintIndex);
   }
 
-  /** The reply tells how far the follower's memory matches. Entries beyond that were lost and are sent again. */
+  /**
+   * The reply tells how far the follower's memory matches. Entries beyond that were lost if the heartbeat was sent
+   * after them, and are sent again.
+   */
   onHeartbeatReply(message: HeartbeatReply): void {
     const peer = this.#heardFrom(message.from, message.readRound);
     peer.isStarved = false;
     if (message.lastIndex > this.#log.lastIndex) return;
+    const isLater = message.readRound > peer.awaitedRound;
     if (peer.state === "probe") {
-      if (!peer.found(message.lastIndex)) peer.paused = false;
+      if (!peer.found(message.lastIndex) && isLater) peer.paused = false;
       return;
     }
     if (peer.state === "snapshot") return this.#goOnAfterSnapshot(peer, message.lastIndex);
-    if (!peer.stalled) return;
+    if (!peer.stalled || !isLater) return;
     peer.stalled = false;
-    if (message.lastIndex < peer.nextIndex - 1) this.#resume(peer, message.lastIndex);
+    if (message.lastIndex < peer.awaitedIndex) this.#resume(peer, message.lastIndex);
     else this.#sendAppend(peer, NO_ENTRIES);
   }
 
@@ -275,17 +287,22 @@ export class Leadership {
 
   /** Creates the messages for everything that has gathered since the last Ready. */
   prepare(nowMs: number): void {
-    const renewsLease = this.#heartbeatDue && this.#options.leaseMs > 0 && !this.#roster.isAlone;
+    const needsRound = this.#heartbeatDue && this.#needsHeartbeatRound;
     const newRound = this.#rounds.begin(
       this.#log.commitIndex,
       nowMs,
       this.#heartbeatDue || this.#isRoundDue,
-      renewsLease,
+      needsRound,
     );
     // Reads may have been requested while there were other voters.
     if (this.#roster.isAlone && this.#rounds.waiting) this.#confirmReads();
     if (this.#roster.peers.length > 0) this.#prepareMessages(newRound);
     this.#heartbeatDue = this.#isRoundDue = false;
+  }
+
+  /** A heartbeat begins a round to renew the lease, or so that its answers can show lost entries. */
+  get #needsHeartbeatRound(): boolean {
+    return (this.#options.leaseMs > 0 && !this.#roster.isAlone) || this.#roster.peers.some((peer) => peer.isAwaited);
   }
 
   #prepareMessages(newRound: boolean): void {
@@ -397,7 +414,7 @@ export class Leadership {
     if (entries.length === 0) return;
     let bytes = 0;
     for (const entry of entries) bytes += entry.bytes.length;
-    peer.sent(previousIndex + entries.length, bytes);
+    peer.sent(previousIndex + entries.length, bytes, this.#rounds.number);
   }
 
   #sendHeartbeat(peer: Progress, readRound: number): void {

@@ -8,7 +8,8 @@
  *
  * Replies may be repeated and out of order. So matchIndex only rises, and a refusal counts only if it answers a
  * question of the present state. Heartbeats detect lost messages: a follower that answers them but has acknowledged
- * nothing during an interval, although appends were in flight, is `stalled`.
+ * nothing during an interval, although appends were in flight, is `stalled`. Its entries may only be slow, so they
+ * count as lost only when it answers a later read round without having them.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Inflight } from "./inflight.ts";
@@ -31,6 +32,9 @@ export class Progress {
   /** Ticks since its last message; infinite before the first one. */
   silentTicks = Number.POSITIVE_INFINITY;
   stalled = false;
+  /** The read round in which the probe was sent or the stall began, and the last entry sent before the stall. */
+  awaitedRound = 0;
+  awaitedIndex = 0;
   /** The snapshot offered to it. */
   snapshot: Snapshot | null = null;
   /** The offer must be sent before the next heartbeat. */
@@ -57,9 +61,15 @@ export class Progress {
     return this.state === "probe" ? !this.paused : !this.inflight.full;
   }
 
-  sent(lastIndex: number, bytes: number): void {
+  /** Whether the leader needs to learn if its entries were lost. */
+  get isAwaited(): boolean {
+    return this.state === "probe" ? this.paused : this.stalled;
+  }
+
+  sent(lastIndex: number, bytes: number, round: number): void {
     if (this.state === "probe") {
       this.paused = true;
+      this.awaitedRound = round;
       return;
     }
     this.nextIndex = lastIndex + 1;
@@ -128,8 +138,12 @@ export class Progress {
     this.isOfferDue = true;
   }
 
-  /** Called once a heartbeat interval. */
-  beat(): void {
+  /** Called once a heartbeat interval, before the heartbeat ends the read round `round`. */
+  beat(round: number): void {
+    if (this.state === "replicate" && !this.stalled) {
+      this.awaitedRound = round;
+      this.awaitedIndex = this.nextIndex - 1;
+    }
     // In-flight appends do not show this: they are reset when sending restarts, and an acknowledgement may be lost
     // after that.
     const waiting = this.state === "replicate" && this.matchIndex < this.nextIndex - 1;

@@ -169,6 +169,19 @@ export class Raft {
   }
 
   /**
+   * Bytes of this member are arriving, and its messages of the last `excusedTicks` may be waiting behind them. Such a
+   * silence causes no election and no step-down. The bytes may be of any age, so they never confirm a read or extend a
+   * lease. True if `ready` has new work.
+   */
+  noteSignOfLife(from: NodeId, excusedTicks: number): boolean {
+    this.#leadership?.onSignOfLife(from, excusedTicks);
+    if (!this.#elections.onSignOfLife(from, excusedTicks) || this.#following.isInstalling) return false;
+    // The leader cannot see that its bytes arrive.
+    this.#following.acknowledge(from);
+    return true;
+  }
+
+  /**
    * Leader only: sends heartbeats with the next Ready, and then at the usual interval. False if they have just been
    * sent.
    */

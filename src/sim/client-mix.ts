@@ -69,8 +69,8 @@ const NO_TASKS: ClientMix = {
 export function clientMixOf(seed: number, weather: Weather, scenario: Scenario): ClientMix {
   if (weather === "everything") return EVERYTHING;
   if (weather === "caches") return { ...NO_TASKS, hasCaches: true, hasMoves: seed % 3 === 0 };
-  // Tasks have their own pace, so their cost would grow with the drawn times.
-  if (weather === "times") return NO_TASKS;
+  // Tasks have their own pace, so their cost would grow with the long times of these weathers.
+  if (weather === "times" || weather === "distances") return NO_TASKS;
   if (weather === "failover") return failoverMixOf(seed);
   if (weather === "growth" && seed % 8 !== 0) return movingMixOf(seed, scenario);
   return {

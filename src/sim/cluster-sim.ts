@@ -33,6 +33,7 @@ import { Divergence } from "./faults/divergence.ts";
 import { drawTimes, slowed, stretchedWire } from "./faults/drawn-times.ts";
 import { wrongEntry } from "./checks/replica-entries.ts";
 import { Witness } from "./checks/witness.ts";
+import { CalmWatch } from "./checks/calm-watch.ts";
 import { FailoverPromise } from "./checks/failover-promise.ts";
 import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
@@ -54,11 +55,13 @@ import {
   clientOf,
   hasTurnover,
   targetsLeaders,
+  isCalm,
   isPlaced,
   type Scenario,
   scenarioOf,
   shapeInWeather,
   shapeOf,
+  spreadOut,
   syncDelayOf,
   type ScenarioOptions,
   optionsOf,
@@ -117,7 +120,7 @@ class ClusterSim {
   readonly #nemesis: Nemesis;
   readonly #watch: NodeChecker;
   readonly #masters: MasterWatch;
-  readonly #promise: FailoverPromise;
+  readonly #promise: FailoverPromise | CalmWatch;
   readonly #watchClients: WatchClients;
   readonly #tasks: Tasks;
   readonly #players: Players;
@@ -141,7 +144,7 @@ class ClusterSim {
     const { random } = this.#scheduler;
     const scenario = scenarioOf(weather, random);
     const mix = clientMixOf(seed, weather, scenario);
-    const usualOptions = optionsOf(weather, scenario);
+    const usualOptions = optionsOf(weather, scenario, seed);
     const { options, stretch } =
       weather === "times"
         ? drawTimes(random, usualOptions)
@@ -150,11 +153,12 @@ class ClusterSim {
     this.#troubledMs = Math.min(options.troubledMs, shortening.troubledMsMax);
     const shape = shapeOf(random, scenario, mix.quorumClientCount > 0, options);
     this.#shape = {
+      stretch,
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
-      stretch,
     };
     const wire = new Wire(this.#scheduler, stretchedWire(wireOf(random, scenario), stretch));
+    if (scenario === "distances") spreadOut(wire, shape.memberNames);
     this.#syncDelayMs = slowed(syncDelayOf(random, scenario), stretch);
     this.#scenario = scenario;
     const world = {
@@ -168,7 +172,7 @@ class ClusterSim {
     this.#nodes = this.#shape.memberNames.map((name) => new SimNode(name, world));
     this.#watch = new NodeChecker(this.#nodes, this.#rules, this.#states);
     this.#masters = new MasterWatch(this.#nodes, this.#shape.electionMs);
-    this.#promise = new FailoverPromise(this.#nodes, world);
+    this.#promise = isCalm(scenario, seed) ? new CalmWatch(this.#nodes) : new FailoverPromise(this.#nodes, world);
     for (const node of this.#nodes) node.start();
     const usedCount = options.usedNodeCount;
     const usedNodes = usedCount < this.#nodes.length ? this.#nodes.slice(0, usedCount) : this.#nodes;

@@ -314,7 +314,13 @@ export class SimNode {
     const { env, identity, shards } = life;
     const hasPeers = identity.members.members.length > 1;
     const { hasModules = true, receiptBytesMax = RECEIPT_BYTES_MAX } = shape;
-    const ofShards = { directory: DIRECTORY, hasPeers, receiptBytesMax, modules: hasModules ? SHARD_MODULES : [] };
+    const ofShards = {
+      sizeFactor: shape.sizeFactor ?? 1,
+      directory: DIRECTORY,
+      hasPeers,
+      receiptBytesMax,
+      modules: hasModules ? SHARD_MODULES : [],
+    };
     const openShard = (shard: number, onReply: (reply: ShardReply) => void): ShardPort => {
       const log = this.logOf(shard);
       const opened = openSimShard(env, ofShards, identity, shard, log, (reply) => {

@@ -8,13 +8,6 @@ import type { SimClusterShape } from "./weathers.ts";
 export const CLUSTER = "simulated";
 const PEER_PORT = 9101;
 const KIB = 1024;
-const LIMITS = {
-  logRetainBytes: 64 * KIB,
-  appendBytesMax: 4 * KIB,
-  inflightBytesMax: 16 * KIB,
-  inflightCountMax: 16,
-  tailBytesMax: 32 * KIB,
-};
 /** A leader compares its shards four times a second. */
 export const COMPARE_BYTES_PER_SECOND = 2 * KIB ** 3;
 /** The steps of queries and builds in the lives of a node. Writes and faults come between the short ones. */
@@ -34,11 +27,14 @@ export function settingsOf(
   { nodeName, features, openedShardCount }: Identity,
   lifeCount: number,
 ) {
-  const { memberNames, replicationFactor, heartbeatMs, electionMs, requestTimeoutMs } = shape;
+  const { memberNames, replicationFactor, heartbeatMs, electionMs, requestTimeoutMs, sizeFactor = 1 } = shape;
   const names = memberNames.includes(nodeName) ? memberNames : [nodeName];
   return {
-    ...LIMITS,
-    logRetainBytes: shape.logRetainBytes ?? LIMITS.logRetainBytes,
+    logRetainBytes: shape.logRetainBytes ?? 64 * KIB * sizeFactor,
+    appendBytesMax: 4 * KIB * sizeFactor,
+    inflightBytesMax: 16 * KIB * sizeFactor,
+    inflightCountMax: 16,
+    tailBytesMax: 32 * KIB * sizeFactor,
     replicationFactor,
     replaceAfterMs: shape.replaceAfterMs,
     leaderPriority: shape.leaderPriorities?.[nodeName],
@@ -46,8 +42,9 @@ export function settingsOf(
     electionMs,
     requestTimeoutMs,
     // When the cluster permits different settings, each life of a node has another one.
-    valueBytesMax: VALUE_BYTES_MAX - (features.valueBytesMax === undefined ? 0 : lifeCount % SETTINGS_COUNT) * KIB,
-    uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES) / openedShardCount),
+    valueBytesMax:
+      VALUE_BYTES_MAX * sizeFactor - (features.valueBytesMax === undefined ? 0 : lifeCount % SETTINGS_COUNT) * KIB,
+    uncommittedBytesMax: Math.floor(leadershipReserveBytes(SEGMENT_BYTES * sizeFactor) / openedShardCount),
     poolBytes: shape.poolBytes ?? POOL_BYTES,
     clusterName: CLUSTER,
     durability: SYNC,

@@ -22,25 +22,26 @@ interface SimShardOptions {
   readonly directory: string;
   readonly hasPeers: boolean;
   readonly receiptBytesMax: number;
+  readonly sizeFactor: number;
   readonly modules: readonly ShardModule[];
 }
 
 /** All limits are small, so that a short run has rotations, flushes and compactions. */
 export function openSimShard(
   env: Environment,
-  { directory, hasPeers, receiptBytesMax, modules }: SimShardOptions,
+  { directory, hasPeers, receiptBytesMax, sizeFactor, modules }: SimShardOptions,
   identity: Identity,
   shard: number,
   log: NodeLog,
   reply: (reply: ShardReply) => void,
 ): { shard: Shard; port: ShardPort } {
   const id = shardId(shard === LOCAL_SHARD ? identity.shardCount : shard);
-  const memory = createShardMemory(64 * KIB, 3);
+  const memory = createShardMemory(64 * KIB * sizeFactor, 3);
   const clusterId = new Uint8Array(Buffer.from(identity.clusterId, "hex"));
   const options = {
     shard: id,
     directory: `${directory}/${shardDirectory(shard)}`,
-    log: { shard: id, clusterId, segmentBytes: SEGMENT_BYTES, isDirect: false },
+    log: { shard: id, clusterId, segmentBytes: SEGMENT_BYTES * sizeFactor, isDirect: false },
     tree: {
       blockBytes: 512,
       bloomBitsPerKey: 10,
@@ -51,22 +52,23 @@ export function openSimShard(
       prefixFilterBytes: 0,
       blockChecks: "first" as const,
       tableIo: "mmap" as const,
-      levelBytesBase: 64 * KIB,
+      levelBytesBase: 64 * KIB * sizeFactor,
       level0Tables: 2,
       level0TablesMax: 4,
-      tableBytesMax: 16 * KIB,
+      tableBytesMax: 16 * KIB * sizeFactor,
       spareBytes: logSpareBytes(SEGMENT_BYTES),
     },
     memtableAgeMs: 1500,
-    valueBytesMax: identity.features.valueBytesMax ?? VALUE_BYTES_MAX,
-    replayBytesMax: 1024 * KIB,
-    pendingBytesMax: 16 * KIB,
-    groupBytesMax: 64 * KIB,
+    valueBytesMax: identity.features.valueBytesMax ?? VALUE_BYTES_MAX * sizeFactor,
+    replayBytesMax: 1024 * KIB * sizeFactor,
+    pendingBytesMax: 16 * KIB * sizeFactor,
+    groupBytesMax: 64 * KIB * sizeFactor,
+    inflightBytesMax: 16 * KIB * sizeFactor,
     idleProofMs: 50,
-    debtBytesMax: 1024 * KIB,
+    debtBytesMax: 1024 * KIB * sizeFactor,
     snapshotsMax: 16,
     snapshotAgeMs: 0,
-    stepBytes: 4 * KIB,
+    stepBytes: 4 * KIB * sizeFactor,
     scrubBytesPerSecond: 0,
     hasPeers: hasPeers && shard !== LOCAL_SHARD,
     scrubIntervalMs: 0,

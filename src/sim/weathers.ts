@@ -29,6 +29,8 @@
  *   growth     shards are added, and new buckets use them (growth-clients.ts), under the faults of other weathers
  *   everything all these clients and all kinds of bucket in one encrypted cluster, in short runs with dense faults
  *   times      heartbeats and elections take any permitted time, mostly while members change (faults/drawn-times.ts)
+ *   distances  one or all of three nodes are far away, behind links on which a value takes as long as an election;
+ *              even seeds have no faults, and must see no election and no error (calm-watch.ts)
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -56,6 +58,7 @@ export const WEATHERS = [
   "growth",
   "everything",
   "times",
+  "distances",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 
@@ -76,6 +79,8 @@ export interface SimClusterShape {
   readonly isEncrypted?: boolean;
   /** With the default, clients that write much make snapshots overtake the repairs of ranges. */
   readonly logRetainBytes?: number;
+  /** The factor for the small limits of nodes and shards in bytes, for tests with large values. */
+  readonly sizeFactor?: number;
   /** A small limit makes replicas evict receipts. */
   readonly receiptBytesMax?: number;
   /** In a small pool, even reads of a few bytes wait for their accounts. */

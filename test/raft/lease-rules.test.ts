@@ -32,6 +32,18 @@ describe("leases", () => {
     expect(one.raft.leaseIndex(1100)).toBeNull();
   });
 
+  test("signs of life keep a leader, but confirm no read and give no lease", () => {
+    const one = leader(3, {}, LEASE);
+    tell(one, accepted(1, 1));
+    one.raft.readIndex(7);
+    for (let ticks = 0; ticks < 50; ticks++) {
+      one.raft.noteSignOfLife(2 as NodeId, Infinity);
+      one.raft.tick();
+      expect(one.collect()?.readStates ?? []).toEqual([]);
+      expect([one.raft.role, one.raft.leaseIndex(one.nowMs)]).toEqual(["leader", null]);
+    }
+  });
+
   test("lease safety: it takes a majority", () => {
     const one = leader(5, {}, LEASE);
     tell(one, accepted(1, 1));

@@ -140,6 +140,11 @@ export class ShardGroup extends GroupState {
     this.#events.wake();
   }
 
+  /** See `Raft.noteSignOfLife`. */
+  noteSignOfLife(from: NodeId, excusedTicks: number): void {
+    if (!this.hasFailed && this.core?.raft.noteSignOfLife(from, excusedTicks) === true) this.#events.wake();
+  }
+
   /** With `isPatient`, reads and writes that the shard has accepted do not time out. */
   tick(requestTimeoutMs: number, isPatient = false): void {
     this.#requestTimeoutMs = requestTimeoutMs;

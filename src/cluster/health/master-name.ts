@@ -17,7 +17,6 @@ import { CATALOG_SHARD, NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { isNewerMaster, MASTER, MASTER_KEY, type MasterRecord, NO_MASTER } from "../../record/system/master-format.ts";
-import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import type { RaftTimes } from "../api/cluster-settings.ts";
 import { Feature, type Features } from "../api/features.ts";
 import type { SystemAccess } from "../catalog/system-access.ts";
@@ -92,16 +91,13 @@ export class MasterName {
   }
 
   tick({ nowMs }: Tick): void {
-    const { lanes, times, transport, members } = this.#host;
+    const { lanes, transport } = this.#host;
     const isHeard = (node: NodeId): boolean => node === this.#self || transport.heardMs(node) >= this.#lastTickMs;
     const hearsHolder = isHeard(this.#holder);
     this.#silentTicks = hearsHolder ? 0 : this.#silentTicks + 1;
     this.#lonelyTicks = hearsHolder || isHeard(lanes[CATALOG_SHARD]!.leader) ? 0 : this.#lonelyTicks + 1;
     this.#lastTickMs = nowMs;
     this.#tickCount += 1;
-    // A holder that shares no shard with a peer would be silent for too long.
-    if (this.#holder === this.#self && this.#tickCount % times.heartbeatTicks === 0)
-      for (const { id } of members.list()) transport.frame(id, FrameType.alive, NO_SHARD, () => undefined);
     this.#review();
   }
 

@@ -1,7 +1,7 @@
 /**
  * Measures the round trip to each peer. The probe is a question (node-questions.ts), so it needs no leader and no disk,
- * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds. Main
- * thread only.
+ * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds, or
+ * about 40 on a loaded link. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { RecentLeast } from "../../core/recent-least.ts";
@@ -14,6 +14,21 @@ import type { PeerTransport } from "./peer-transport.ts";
 /** No node serves this topic, so the answer is nil. */
 const PROBE_TOPIC = "ping";
 const PROBE_INTERVAL_MS = 300;
+/** A probe may have waited behind this much traffic. Of such probes, only one in LOADED_PERIOD may raise the result. */
+const LOADED_BYTES = 128 * 1024;
+const LOADED_PERIOD = 16;
+
+class Distance {
+  readonly least = new RecentLeast();
+  /** The link's traffic when the last answered probe was sent. No later probe waits behind those bytes. */
+  passedBytes = 0;
+  #loadedCount = 0;
+
+  add(ms: number, isLoaded: boolean): void {
+    const isLonger = this.least.ms !== null && ms > this.least.ms;
+    if (!isLoaded || !isLonger || ++this.#loadedCount % LOADED_PERIOD === 0) this.least.add(ms);
+  }
+}
 
 interface DistanceHost {
   readonly identity: { readonly nodeId: NodeId };
@@ -24,7 +39,7 @@ interface DistanceHost {
 
 export class Distances implements Subsystem {
   readonly #node: DistanceHost;
-  readonly #roundTrips = new Map<NodeId, RecentLeast>();
+  readonly #roundTrips = new Map<NodeId, Distance>();
 
   constructor(node: DistanceHost) {
     this.#node = node;
@@ -32,7 +47,7 @@ export class Distances implements Subsystem {
 
   /** 0 for this node. Null for a peer that is not connected, and in about the first second of its connection. */
   roundTripMs(node: NodeId): number | null {
-    return node === this.#node.identity.nodeId ? 0 : (this.#roundTrips.get(node)?.ms ?? null);
+    return node === this.#node.identity.nodeId ? 0 : (this.#roundTrips.get(node)?.least.ms ?? null);
   }
 
   /** The round trip within which a majority of these voters answers; 0 if it is unknown. */
@@ -52,10 +67,14 @@ export class Distances implements Subsystem {
   }
 
   #probe(peer: NodeId): void {
-    const least = this.#roundTrips.get(peer) ?? new RecentLeast();
-    this.#roundTrips.set(peer, least);
-    this.#node.questions.ask(peer, PROBE_TOPIC, null, ({ roundTripMs }) => {
-      if (roundTripMs > 0) least.add(roundTripMs);
+    const { transport, questions } = this.#node;
+    const distance = this.#roundTrips.getOrInsertComputed(peer, () => new Distance());
+    const { passedBytes } = distance;
+    const sentBytes = transport.trafficBytes(peer);
+    questions.ask(peer, PROBE_TOPIC, null, ({ roundTripMs }) => {
+      if (roundTripMs === 0) return;
+      distance.passedBytes = sentBytes;
+      distance.add(roundTripMs, transport.trafficBytes(peer) - passedBytes >= LOADED_BYTES);
     });
   }
 }

@@ -16,7 +16,6 @@ import {
   type Frame,
   FrameReader,
   FrameType,
-  NO_SHARD,
   nodeFrame,
   UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
@@ -48,6 +47,8 @@ export interface OutboxOptions {
 }
 
 export class PeerOutbox {
+  /** The bytes of all frames so far. */
+  byteCount = 0;
   readonly #clock: Clock;
   readonly #network: Network;
   readonly #log: Logger;
@@ -92,6 +93,7 @@ export class PeerOutbox {
     const start = beginFrame(this.#pending, type, shard);
     write(this.#pending);
     endFrame(this.#pending, start);
+    this.byteCount += this.#pending.length - start;
     return true;
   }
 
@@ -115,8 +117,8 @@ export class PeerOutbox {
   }
 
   /**
-   * Called at regular intervals: sends a sign of life, and closes a connection that has been silent for long. It counts
-   * beats instead of time, so a process that was stopped itself does not blame its peers.
+   * Called at regular intervals: closes a connection that has been silent for long. It counts beats instead of time, so
+   * a process that was stopped itself does not blame its peers.
    */
   beat(): void {
     const connection = this.#connection;
@@ -127,8 +129,6 @@ export class PeerOutbox {
       return;
     }
     this.#silentBeats += 1;
-    this.frame(FrameType.alive, NO_SHARD, () => undefined);
-    this.flush();
   }
 
   /** Removes sent bytes, because a peer that never catches up completely would let them accumulate. */

@@ -2,8 +2,9 @@
  * All connections between this node and its peers: an outbox for each, and a listener for incoming ones. New members
  * are dialed, and removed ones are disconnected. An incoming connection is accepted for a peer only after its hello has
  * been checked: cluster, member, incarnation, protocol version, number of shards. There is one such connection for each
- * peer. A newer one replaces the older one, which is closed, so nothing sent over it can arrive late. At every *beat*
- * both ends send a sign of life, and close the connection if nothing has arrived for several beats. Main thread only.
+ * peer. A newer one replaces the older one, which is closed, so nothing sent over it can arrive late. The dialing end
+ * sends `alive` at every heartbeat, and the other end at every *beat*. Both close the connection if nothing has arrived
+ * for several beats. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
@@ -17,12 +18,14 @@ import {
   FRAME_BYTES_MAX,
   FrameReader,
   FrameType,
+  NO_SHARD,
   nodeFrame,
   UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import { Feature, OWN_FEATURES } from "../api/features.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
 import { PEER_SILENT, PeerOutbox, SILENT_BEATS_MAX } from "./peer-outbox.ts";
+import { SignsOfLife } from "./signs-of-life.ts";
 import { newDirectory, otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
 import type { MemberParts } from "../members/member-admin.ts";
 
@@ -75,6 +78,7 @@ interface Voice {
   readonly session: number;
   /** Beats since the last received bytes. */
   silentBeats: number;
+  readonly signs: SignsOfLife;
 }
 
 type TransportParts = Omit<MemberParts, "settings">;
@@ -159,6 +163,21 @@ export class PeerTransport {
     return this.#heardMs.get(peer) ?? -1;
   }
 
+  /** A count of the bytes to and from a peer. It may fall when a connection is lost. */
+  trafficBytes(peer: NodeId): number {
+    return (this.#outboxes.get(peer)?.byteCount ?? 0) + (this.#voices.get(peer)?.signs.byteCount ?? 0);
+  }
+
+  /** Called at every tick. Reports the peers that have given a sign of life (signs-of-life.ts). */
+  tick(isHeartbeat: boolean, onSign: (peer: NodeId, excusedTicks: number) => void): void {
+    if (isHeartbeat)
+      for (const outbox of this.#outboxes.values()) outbox.frame(FrameType.alive, NO_SHARD, () => undefined);
+    for (const { peer, signs } of this.#voices.values()) {
+      const excusedTicks = signs.tick();
+      if (excusedTicks > 0) onSign(peer, excusedTicks);
+    }
+  }
+
   /** Adds a frame for a peer to this turn's bytes; false if it cannot be sent now. */
   frame(to: NodeId, type: FrameType, shard: number, write: (writer: ByteWriter) => void): boolean {
     return this.#outboxes.get(to)?.frame(type, shard, write) ?? false;
@@ -237,7 +256,8 @@ export class PeerTransport {
     }
   }
 
-  #noteSignOfLife(voice: Voice): void {
+  #noteBytes(voice: Voice, byteCount: number): void {
+    voice.signs.byteCount += byteCount;
     voice.silentBeats = 0;
     this.#heardMs.set(voice.peer, this.#node.environment.clock.monotonicMs());
   }
@@ -259,7 +279,8 @@ export class PeerTransport {
     const onFrame = (frame: Frame): void => {
       if (isClosing) return;
       if (voice !== null) {
-        if (frame.type !== FrameType.alive) this.#events.onFrame(voice.peer, voice.session, frame);
+        if (frame.type === FrameType.alive) voice.signs.beat();
+        else this.#events.onFrame(voice.peer, voice.session, frame);
         return;
       }
       if (frame.type === FrameType.join) {
@@ -278,7 +299,7 @@ export class PeerTransport {
     };
     return {
       onData: (bytes) => {
-        if (voice !== null) this.#noteSignOfLife(voice);
+        if (voice !== null) this.#noteBytes(voice, bytes.length);
         try {
           reader.push(bytes, onFrame);
         } catch (error) {
@@ -320,7 +341,14 @@ export class PeerTransport {
     if (hello !== null && objection === null) {
       const { incarnation, session, peerAddress } = hello;
       this.#node.members.announced(nodeId(hello.nodeId), peerAddress);
-      const voice = { connection, peer: nodeId(hello.nodeId), incarnation, session, silentBeats: 0 };
+      const voice = {
+        connection,
+        peer: nodeId(hello.nodeId),
+        incarnation,
+        session,
+        silentBeats: 0,
+        signs: new SignsOfLife(),
+      };
       this.#heard(voice);
       return voice;
     }

@@ -113,6 +113,17 @@ const RATES = {
     delayRequests: 4,
     cutStreams: 5,
   },
+  // Leaders and links fail in the middle of long frames.
+  distances: {
+    congestLeader: 12,
+    isolateLeader: 3,
+    freezeLeader: 2,
+    oneWayPartition: 2,
+    cutStreams: 2,
+    handOver: 2,
+    powerCut: 3,
+    kill: 2,
+  },
   expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
   quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 20 },
   moves: { ...ORDINARY_RATES, ...CALENDAR_RATES, wipe: 0, join: 25, leave: 25, replace: 12 },

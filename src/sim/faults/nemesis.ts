@@ -29,6 +29,9 @@ const DOWN_MS: Range = { min: 20, max: 600 };
 /** Longer than the fencing of an emptied bucket: the node does not know the name's new id but serves clients. */
 const SLOW_SYNC_MS: Range = { min: 50, max: 300 };
 const SLOW_LINK_MS: Range = { min: 20, max: 200 };
+/** The long frame of a congested link takes two to four seconds. */
+const CONGESTED_BYTES_PER_MS: Range = { min: 10, max: 20 };
+const LONG_FRAME_BYTES = 40_000;
 const PARTITION_MS: Range = { min: 100, max: 1200 };
 /** About an election. */
 const MUTE_MS: Range = { min: 60, max: 160 };
@@ -92,7 +95,7 @@ export class Nemesis {
     });
     this.#failovers = new Failovers(stage, this);
     for (const node of stage.nodes) this.#watched(node);
-    if (isStruck(scenario)) this.#strikeLater(options.calmMs);
+    if (isStruck(scenario, seed)) this.#strikeLater(options.calmMs);
   }
 
   /**
@@ -208,6 +211,7 @@ export class Nemesis {
     bridge: (victim, random) => this.#bridge(victim, random),
     muteLeader: (victim, random) => this.#mute(this.#leaderOr(victim), random),
     slowLink: (victim, random) => this.#slowLinks(victim, random),
+    congestLeader: (victim, random) => this.#congest(this.#leaderOr(victim), random),
     cutStreams: (victim) => this.#stage.wire.cutStreams(victim.name),
     pause: (victim, random) => victim.pause(drawn(random, this.#stretched(PAUSE_MS))),
     freezeLeader: (victim, random) => this.#freeze(this.#leaderOr(victim), random, (node, ms) => node.pause(ms)),
@@ -411,6 +415,21 @@ export class Nemesis {
   #mute(leader: SimNode, random: Random): void {
     for (const { name } of this.#stage.nodes) if (name !== leader.name) this.#stage.wire.block(leader.name, name);
     this.#later(random, MUTE_MS, () => this.#stage.wire.healAll());
+  }
+
+  /** No node receives its messages, and the news of its successor waits behind a long frame. */
+  #congest(leader: SimNode, random: Random): void {
+    const { wire, scheduler } = this.#stage;
+    const id = leader.running?.identity.nodeId;
+    if (id === undefined) return;
+    for (const { name, process, running } of this.#running().filter((node) => node !== leader)) {
+      wire.block(leader.name, name);
+      wire.narrow(name, leader.name, drawn(random, CONGESTED_BYTES_PER_MS));
+      scheduler.schedule(0, process, () =>
+        running?.questions.ask(id, "padding", new Uint8Array(LONG_FRAME_BYTES), () => undefined),
+      );
+    }
+    this.#healLater(random);
   }
 
   #healLater(random: Random): void {

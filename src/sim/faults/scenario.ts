@@ -8,7 +8,7 @@ import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
 import type { Range } from "../world/scheduler.ts";
 import type { ClientOptions } from "../clients/sim-client.ts";
 import { isEncryptedSeed } from "../world/sim-encryption.ts";
-import type { WireOptions } from "../world/sim-network.ts";
+import type { Wire, WireOptions } from "../world/sim-network.ts";
 import type { SimClusterShape, Weather } from "../weathers.ts";
 import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
@@ -98,6 +98,9 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
 };
 
 const PADDING_BYTES = 6000;
+const LONG_PADDING_BYTES = 13_000;
+/** Makes faults outlast an election with the default times. */
+const DISTANCES_STRETCH = 4;
 const FEW_RECEIPTS_BYTES = 1024;
 /** Chance that a client opens sessions. */
 const SESSION_CHANCE = 0.4;
@@ -186,6 +189,17 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
     timings: { heartbeatMs: 20, electionMs: 60, requestTimeoutMs: 4000 },
   },
   moves: { ...QUORUM, nodeCounts: [1, 3, 3, 4, 5], troubledMs: 6000 },
+  // The default times of Raft. Values are about a hundred times smaller than large real ones, and so is the bandwidth.
+  distances: {
+    ...ORDINARY,
+    nodeCounts: [3],
+    thinkMsMax: 200,
+    giveUpMs: 500,
+    troubledMs: 20_000,
+    calmMs: 2000,
+    betweenMs: { min: 1000, max: 5000 },
+    timings: { heartbeatMs: 150, electionMs: 300, requestTimeoutMs: 20_000 },
+  },
 };
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
@@ -207,7 +221,9 @@ const SHORT_AND_DENSE = {
   timings: { heartbeatMs: 30, electionMs: 90, requestTimeoutMs: 600 },
 };
 
-export function optionsOf(weather: Weather, scenario: Scenario): ScenarioOptions {
+export function optionsOf(weather: Weather, scenario: Scenario, seed: number): ScenarioOptions {
+  // Clients that give up and send new requests can overload a narrow link, which would be a fault.
+  if (isCalm(scenario, seed)) return { ...SCENARIOS[scenario], giveUpMs: Infinity };
   return { ...SCENARIOS[scenario], ...(weather === "everything" && SHORT_AND_DENSE) };
 }
 
@@ -220,9 +236,14 @@ export function optionsOfMoveWorkload(options: ScenarioOptions, seed: number): S
   return { ...options, nodeCounts, troubledMs: 3000, betweenMs: { min: 300, max: 2500 } };
 }
 
+/** Whether the run has no faults at all. */
+export function isCalm(scenario: Scenario, seed: number): boolean {
+  return scenario === "distances" && seed % 2 === 0;
+}
+
 /** Whether faults occur at random times. Otherwise they follow from other events. */
-export function isStruck(scenario: Scenario): boolean {
-  return !targetsLeaders(scenario) && scenario !== "full";
+export function isStruck(scenario: Scenario, seed: number): boolean {
+  return !targetsLeaders(scenario) && scenario !== "full" && !isCalm(scenario, seed);
 }
 
 /** Whether leaders are isolated: one shard, and no other faults. */
@@ -270,7 +291,7 @@ export function shapeOf(
       ? 1
       : scenario === "transfers" || scenario === "expiries"
         ? 3
-        : random.between(1, 2),
+        : random.between(1, scenario === "distances" ? 3 : 2),
     replicationFactor: isPlaced(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
     ...options.timings,
@@ -298,6 +319,7 @@ export function shapeInWeather(
     ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
     ...(isPlaced(scenario) && seed % 3 === 0 && { replaceAfterMs: REPLACE_AFTER_MS }),
     ...(weather === "growth" && { finalShardCount: shape.shardCount + 2 }),
+    ...(weather === "distances" && { stretch: DISTANCES_STRETCH }),
     // Leaders are balanced only if one node leads two shards more than another.
     ...(weather === "times" && { shardCount: 2 * shape.shardCount }),
     ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
@@ -327,6 +349,7 @@ const FAILOVER_WIRE: WireOptions = { ...EXPIRIES_WIRE, slowChance: 0.001, notice
 
 export function wireOf(random: Random, scenario: Scenario): WireOptions {
   if (scenario === "expiries") return EXPIRIES_WIRE;
+  if (scenario === "distances") return { ...EXPIRIES_WIRE, slowChance: 0 };
   if (scenario === "ballots") return BALLOTS_WIRE;
   if (scenario === "failover") return { ...FAILOVER_WIRE, delayMs: { min: 0.1, max: random.between(1, 6) } };
   const isHard = random.chance(0.3);
@@ -338,6 +361,19 @@ export function wireOf(random: Random, scenario: Scenario): WireOptions {
     frames: isHard ? { loss: 0.03, reordering: 0.05, duplication: 0.05, standsAlone: isRaftOnly } : null,
     windowBytes: 1 << 20,
   };
+}
+
+/** Moves the last node, or all nodes, 20 to 100 ms of round trip away from the others. */
+export function spreadOut(wire: Wire, names: readonly string[]): void {
+  const { random } = wire.scheduler;
+  const nearCount = random.pick([1, names.length - 1]);
+  for (let far = nearCount; far < names.length; far++) {
+    for (const other of names.slice(0, far)) {
+      const link = { delayMs: random.between(10, 50), bytesPerMs: random.between(25, 50) };
+      wire.setLink(names[far]!, other, link);
+      wire.setLink(other, names[far]!, link);
+    }
+  }
 }
 
 const RAFT_FRAMES: ReadonlySet<FrameType> = new Set([FrameType.raft, FrameType.heartbeats, FrameType.heartbeatReplies]);
@@ -374,7 +410,7 @@ export function workloadOf(random: Random, scenario: Scenario, shardCount: numbe
   const named = keyCount % 2 === 0 ? SINGLE_BUCKET : "named";
   return {
     keyCount,
-    paddingBytes: PADDING_BYTES,
+    paddingBytes: scenario === "distances" ? LONG_PADDING_BYTES : PADDING_BYTES,
     paddingChance: targetsLeaders(scenario) ? 0.7 : scenario === "rot" ? 0.8 : 0.2,
     otherBuckets: isCrowded ? [keyCount % 5 === 0 ? SINGLE_BUCKET : "1"] : random.chance(0.4) ? ["1", named] : [],
     otherBucketChance: isCrowded ? 1 : 0.5,

@@ -4,6 +4,8 @@
  * A stream delivers data in order after a delay. A blocked direction delays it, and a stream that is delayed too long
  * breaks on both sides. As with TCP, nothing arrives behind a gap.
  *
+ * A direction with a `Link` has a distance and a bandwidth. Its chunks arrive in packets, each behind all earlier ones.
+ *
  * In `frames` mode a chunk (the bytes of one `write`) that stands alone may be lost, duplicated or reordered, unlike in
  * real streams. This is the harder network of the Raft papers. The first chunks of a stream, with the hello, are not
  * affected.
@@ -37,6 +39,15 @@ export interface FrameFaults {
   readonly standsAlone: (chunk: Uint8Array) => boolean;
 }
 
+/** One direction between two hosts. Each stream has the whole bandwidth, because nodes send their data on only one. */
+export interface Link {
+  /** In addition to the wire's delay. */
+  readonly delayMs: number;
+  readonly bytesPerMs: number;
+}
+
+/** A packet has the bytes that its link carries in this time, so that fast links need few events. */
+const PACKET_MS = 10;
 const SPARED_CHUNKS = 2;
 const BROKEN_AFTER_MS: Range = { min: 800, max: 3000 };
 const RETRY_MS = 10;
@@ -55,6 +66,8 @@ export class Wire {
   readonly #blocked = new Set<string>();
   /** `from>to` pairs with an additional delay. */
   readonly #slow = new Map<string, Range>();
+  readonly #links = new Map<string, Link>();
+  readonly #narrowed = new Map<string, Link>();
   readonly #hosts = new Map<string, Host>();
 
   constructor(scheduler: Scheduler, options: WireOptions) {
@@ -74,11 +87,27 @@ export class Wire {
   healAll(): void {
     this.#blocked.clear();
     this.#slow.clear();
+    this.#narrowed.clear();
   }
 
   /** Adds a delay to this direction from now on. */
   slowDown(from: string, to: string, moreMs: Range): void {
     this.#slow.set(`${from}>${to}`, moreMs);
+  }
+
+  /** Sets the link of one direction. It is no fault, so `healAll` leaves it. */
+  setLink(from: string, to: string, link: Link): void {
+    this.#links.set(`${from}>${to}`, link);
+  }
+
+  /** Lowers the bandwidth of this direction until `healAll`. */
+  narrow(from: string, to: string, bytesPerMs: number): void {
+    this.#narrowed.set(`${from}>${to}`, { delayMs: this.linkOf(from, to)?.delayMs ?? 0, bytesPerMs });
+  }
+
+  linkOf(from: string, to: string): Link | undefined {
+    if (this.#links.size + this.#narrowed.size === 0) return undefined;
+    return this.#narrowed.get(`${from}>${to}`) ?? this.#links.get(`${from}>${to}`);
   }
 
   /** Breaks every stream of a host with its data in flight. Peers may dial again at once. */
@@ -128,7 +157,7 @@ export class Wire {
     const slow = random.chance(this.options.slowChance) ? this.scheduler.duration(this.options.slowMs) : 0;
     const moreMs = this.#slow.get(`${from}>${to}`);
     const more = moreMs === undefined ? 0 : this.scheduler.duration(moreMs);
-    return this.scheduler.duration(this.options.delayMs) + slow + more;
+    return this.scheduler.duration(this.options.delayMs) + slow + more + (this.linkOf(from, to)?.delayMs ?? 0);
   }
 }
 
@@ -201,6 +230,8 @@ class Endpoint implements Connection {
   #bytesOnTheWay = 0;
   #chunkCount = 0;
   #lastArrivalMs = 0;
+  /** When the link has sent the last packet so far. */
+  #sentMs = 0;
   /** Chunks in flight, in order. */
   readonly #line: Passage[] = [];
   #isHeld = false;
@@ -300,6 +331,8 @@ class Endpoint implements Connection {
     if (this.#hasGap) return;
     this.#hasGap = !spared && random.chance(options.cutChance);
     if (this.#hasGap) return this.cut();
+    const link = this.#wire.linkOf(this.#host.name, this.#remoteHost);
+    if (link !== undefined) return this.#sendPackets(chunk, link);
     const { frames } = options;
     const arrivalMs = scheduler.nowMs + this.#delayMs();
     const isFree = frames !== null && !spared && frames.standsAlone(chunk);
@@ -312,6 +345,16 @@ class Endpoint implements Connection {
     if (isFree && random.chance(frames.duplication)) {
       this.#bytesOnTheWay += chunk.length;
       this.#passAlone(chunk.slice(), this.#lastArrivalMs + this.#delayMs());
+    }
+  }
+
+  #sendPackets(chunk: Uint8Array, { bytesPerMs }: Link): void {
+    const packetBytes = Math.ceil(bytesPerMs * PACKET_MS);
+    for (let start = 0; start < chunk.length; start += packetBytes) {
+      const packet = chunk.slice(start, start + packetBytes);
+      this.#sentMs = Math.max(this.#sentMs, this.#wire.scheduler.nowMs) + packet.length / bytesPerMs;
+      this.#lastArrivalMs = Math.max(this.#lastArrivalMs, this.#sentMs + this.#delayMs());
+      this.#passInLine(packet, false, false);
     }
   }
 

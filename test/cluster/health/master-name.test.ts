@@ -144,7 +144,8 @@ test("a node with an emptied directory is outside its cluster, and the nodes tha
 });
 
 test("a node of another cluster is outside until a member welcomes it", () => {
-  const { nodes, pass } = start();
+  const { wire, nodes, pass } = start();
+  wire.options = { ...WIRE, noticeChance: 1 };
   const [n1, n2, n3] = nodes;
   const { exclusion } = n1.running.membership;
   exclusion.refusedBy("n2", "n1 belongs to another cluster");

@@ -326,6 +326,8 @@ test("a connection on which a peer falls silent is closed, at whichever end of i
   const heard = { ownVoice: ownVoice.written, voice: voice.written };
   for (let i = 0; i < BEATS_MAX; i++) beat();
   expect([ownVoice.ended, voice.ended]).toEqual([false, false]);
+  transport.tick(true, () => undefined);
+  transport.flush();
   expect(ownVoice.written).toBeGreaterThan(heard.ownVoice);
   expect(voice.written).toBeGreaterThan(heard.voice);
   beat();

@@ -33,7 +33,8 @@ longTest(
 );
 
 test("an MGET whose bucket has been spread meanwhile is repeated as one transaction", () => {
-  const cluster = new SimulatedCluster(3);
+  // The election, the move and the new connections can take more than two seconds.
+  const cluster = new SimulatedCluster(3, { requestTimeoutMs: 5_000 });
   const keys = [..."abcdefgh"];
   cluster.create("n1", "one", "none");
   for (const key of keys) cluster.put("n1", "one", key, key);

@@ -23,7 +23,7 @@ function afterCommit() {
   return { clock, gathering, commit, runs, looks: () => looks };
 }
 
-test("behind an entry that is under way the next one always gathers", () => {
+test("on a short link, the next entry gathers until the one under way has committed", () => {
   const { gathering, clock } = afterCommit();
   clock.nowMs += 1000;
   expect(gathering.waits(100, 1)).toBe(true);
@@ -84,4 +84,16 @@ test("waits in vain become rare, and one that was worth it makes them usual agai
   expect(inVain.map(Number).join("")).toBe("101001000010");
   const rest = Array.from({ length: 200 }, () => waitsAfter(20));
   expect(rest.slice(-5)).toEqual([true, true, true, true, true]);
+});
+
+test("a lone writer whose pipelines differ in length is soon not held back any more", () => {
+  const { gathering, clock, commit } = afterCommit();
+  const waits = Array.from({ length: 100 }, () => {
+    commit(2, 0);
+    const did = gathering.waits(1, 0);
+    clock.nowMs += 2;
+    gathering.waits(1, 0);
+    return did;
+  });
+  expect(waits.filter(Boolean).length).toBeLessThan(8);
 });

@@ -168,3 +168,26 @@ test("a cluster without quorum buckets has no ring and no local shard", () => {
   for (const { quorum } of cluster.running)
     expect([quorum.local.group, quorum.report().epoch, quorum.links.sentBytes]).toEqual([null, 0, 0]);
 });
+
+test("a sweep over a long link sends more than a page in each round trip", () => {
+  const [pageCount, tripMs] = [24, 100];
+  const cluster = new QuorumCluster(2, { replicationFactor: 2, sizeFactor: 256 });
+  const { wire, scheduler } = cluster;
+  cluster.setLimits({ hintBytes: 0, sweepBytesPerSecond: 1 << 30 });
+  cluster.kill("n2");
+  for (let page = 0; page < pageCount; page++)
+    cluster.pipeline(
+      "n1",
+      numbered(16, (key) => `set ${page}.${key} ${"v".repeat(32 * 1024)}`),
+      "one",
+    );
+  wire.options = { ...wire.options, windowBytes: 1 << 24 };
+  wire.setLink("n1", "n2", { delayMs: tripMs, bytesPerMs: 125_000 });
+  cluster.start("n2");
+  const { counts } = cluster.nodes.n1.quorum;
+  cluster.until(() => counts.sentKeys > 0);
+  const beganMs = scheduler.nowMs;
+  cluster.until(() => counts.sentKeys >= 16 * pageCount);
+  expect((scheduler.nowMs - beganMs) / tripMs).toBeLessThan(pageCount);
+  expect(Object.keys(cluster.stored("n2"))).toHaveLength(16 * pageCount);
+});

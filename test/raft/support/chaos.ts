@@ -102,6 +102,7 @@ export class Chaos {
     const member = this.members[this.random.below(this.members.length)]!;
     const dice = this.random.below(1000);
     if (dice < 550) this.#network(hostile);
+    else if (dice < 560 && hostile) member.raft.noteSignOfLife(this.random.pick(this.members).id, Infinity);
     else if (dice < 690) member.persist(this.random.between(1, 3));
     else if (dice < 800) this.#passTime(member);
     else if (dice < 880) this.propose(member);

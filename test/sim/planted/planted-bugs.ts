@@ -232,6 +232,17 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seedCount: 500,
     weather: "leases",
   },
+  "a sign of life confirms a read": {
+    changes: [
+      {
+        file: "src/raft/leadership.ts",
+        text: "<= excusedTicks) peer.active = true;",
+        replacement: "<= excusedTicks) this.#heardFrom(from, this.#rounds.number);",
+      },
+    ],
+    seedCount: 40,
+    weather: "distances",
+  },
   "a lease is timed by a clock that stands still while the machine is suspended": {
     changes: [
       {
