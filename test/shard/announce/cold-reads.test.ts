@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { RedisClient } from "bun";
+import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { longTestEach } from "../../scale.ts";
 import { temporaryDirectory, withoutSamples } from "../shard-harness.ts";
@@ -43,7 +44,8 @@ const DATA = {
 
 async function serve(directory: string, variant: string) {
   const db = await open(directory, { shards: 1, workers: 0, scrubBytesPerSecond: 0, ...OPTIONS[variant] });
-  const redis = new RedisClient(`redis://${(await db.serve({ client: "127.0.0.1:0" })).client}`);
+  const { client } = await db.serve({ client: "127.0.0.1:0" });
+  const redis = new RedisClient(`redis://${client}`);
   await redis.connect();
   const send = (lines: string[]) =>
     Promise.all(lines.map((line) => line.split(" ")).map(([name, ...words]) => redis.send(name, words)));
@@ -51,7 +53,7 @@ async function serve(directory: string, variant: string) {
     redis.close();
     return db.close();
   };
-  return { db, send, [Symbol.asyncDispose]: close };
+  return { db, client, redis, send, [Symbol.asyncDispose]: close };
 }
 
 const originals = new Set<string>();
@@ -62,8 +64,7 @@ async function directoryOf(data: string, variant: string): Promise<string> {
   const original = join(TOP, `${data} ${variant}`);
   if (!originals.has(original)) {
     await using node = await serve(original, variant);
-    for (const line of DATA[data]().slice(0, 1)) await node.send([line]);
-    await node.send(DATA[data]().slice(1));
+    await node.send(DATA[data]());
     await node.db.compact();
     originals.add(original);
   }
@@ -118,7 +119,16 @@ test.each(["plain", "two shards"])("the keys of a transaction share their waits 
 
 test("the documents of a query share their waits", async () => {
   await using node = await coldNode("documents");
-  expect(await node.waitsOf(() => node.send([`FT.SEARCH docs * SORTBY n LIMIT 0 ${COUNT}`]))).toBeLessThanOrEqual(10);
+  const query = () => node.redis.send("FT.SEARCH", ["docs", "@n:[0 99]", "LIMIT", "0", "99"]);
+  expect(await node.waitsOf(query)).toBeLessThanOrEqual(6);
+});
+
+test("queries for one document each share their waits", async () => {
+  await using node = await coldNode("documents");
+  // The embedded database would answer each query at once, without a queue.
+  await using remote = await connect(`envelopedb://${node.client}`);
+  const query = (n: number) => remote.bucket("0").find({ where: { n } });
+  expect(await node.waitsOf(() => Promise.all(times(COUNT, query)))).toBeLessThanOrEqual(COUNT / 4);
 });
 
 test("the separate values of a scan share their waits", async () => {
