@@ -7,6 +7,7 @@
  */
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import manifest from "../../package.json" with { type: "json" };
+import { withoutRemedy } from "../client/remedies.ts";
 import { addBackup, addRestore } from "./backup/command.ts";
 import type { BenchOptions } from "./bench/bench.ts";
 import { addConfig } from "./config-command.ts";
@@ -118,7 +119,7 @@ function failure(cause: unknown): number {
     process.stderr.write(`${cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)}\n`);
     return EXIT_FAILED;
   }
-  process.stderr.write(`envelopedb: ${cause.code}: ${visibleLines(cause.message)}\n`);
+  process.stderr.write(`envelopedb: ${cause.code}: ${visibleLines(withoutRemedy(cause.message))}\n`);
   return cause.code === "CONFIG" || cause.code === "INVALID_ARGUMENT" ? EXIT_USAGE : EXIT_FAILED;
 }
 

@@ -28,19 +28,16 @@ import { errorFrom, judge } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
 import { jsonFields } from "./result-json.ts";
 
-type Put = Extract<KeyOperation, { readonly type: "put" }>;
-
-interface Step<T> {
-  /** A put gets its bytes when the batch is committed, because a schema may be asynchronous. */
-  readonly operation: Exclude<KeyOperation, Put> | (Omit<Put, "value"> & { value: Uint8Array });
-  /** The value of a put, or the amount of an increment, whose result has the same type. */
-  readonly given: T | number | bigint;
-}
+const NO_VALUE: Uint8Array = EMPTY_BYTES;
 
 export class WriteBatch<T> implements Batch<T> {
   readonly #calls: KeyCalls;
   readonly #values: Values<T>;
-  readonly #steps: Step<T>[] = [];
+  readonly #steps: KeyOperation[] = [];
+  /** The amounts of the increments by step. Each result has the type of its amount. */
+  readonly #amounts: (number | bigint)[] = [];
+  /** The encodings that have failed or wait for a schema. `commit` awaits them, and so reports their errors. */
+  readonly #encodings: Promise<unknown>[] = [];
   #isCommitted = false;
 
   constructor(calls: KeyCalls, values: Values<T>) {
@@ -56,10 +53,23 @@ export class WriteBatch<T> implements Batch<T> {
     checkOptions("batch.put", options);
     const condition = wireCondition(options, this.#values);
     const expiry = wireExpiry(options);
-    return this.#add(
-      { type: "put", key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false },
-      value,
-    );
+    const operation = {
+      type: "put" as const,
+      key: keyBytes(key),
+      value: NO_VALUE,
+      expiry,
+      condition,
+      returnOld: false,
+    };
+    this.#add(operation);
+    try {
+      const encoded = this.#values.encode(value);
+      if (encoded instanceof Uint8Array) operation.value = encoded;
+      else this.#awaitAtCommit(encoded.then((stored) => (operation.value = stored)));
+    } catch (cause) {
+      this.#awaitAtCommit(Promise.reject(cause));
+    }
+    return this;
   }
 
   delete(key: Key, options: Condition<T> = {}): this {
@@ -71,7 +81,9 @@ export class WriteBatch<T> implements Batch<T> {
 
   increment(key: Key, by: number | bigint = 1, options: Lifetime = {}): this {
     checkOptions("batch.increment", options);
-    return this.#add(wireIncrement(key, by, options), by);
+    this.#add(wireIncrement(key, by, options));
+    this.#amounts[this.size - 1] = by;
+    return this;
   }
 
   append(key: Key, piece: string | Uint8Array): this {
@@ -90,15 +102,14 @@ export class WriteBatch<T> implements Batch<T> {
 
   async commit(given: CommitOptions = {}): Promise<readonly StepResult[]> {
     checkOptions("commit", given);
-    return await this.#calls.whole(given, () => this.#commit(given));
+    return await this.#calls.whole(given, (options) => this.#commit(options));
   }
 
   async #commit({ atomic, ...options }: CommitOptions): Promise<readonly StepResult[]> {
     if (this.#isCommitted) throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
-    const operations = this.#values.mayBeAsynchronous
-      ? await Promise.all(this.#steps.map(async (step) => this.#encoded(step)))
-      : (this.#steps.map((step) => this.#encoded(step)) as KeyOperation[]);
+    if (this.#encodings.length > 0) await Promise.all(this.#encodings);
+    const operations = this.#steps;
     if (atomic === true) {
       const replies = await this.#atomically(operations, options);
       // Inside the process the puts of a batch share one reply, and so they share its result.
@@ -121,17 +132,15 @@ export class WriteBatch<T> implements Batch<T> {
     return results;
   }
 
-  #encoded({ operation, given }: Step<T>): KeyOperation | Promise<KeyOperation> {
-    if (operation.type !== "put") return operation;
-    const encoded = this.#values.encode(given as T);
-    if (!(encoded instanceof Uint8Array)) return encoded.then((value) => ({ ...operation, value }));
-    operation.value = encoded;
-    return operation;
+  #awaitAtCommit(encoding: Promise<unknown>): void {
+    // The commit may come much later, or never.
+    encoding.catch(() => undefined);
+    this.#encodings.push(encoding);
   }
 
-  #add(operation: Step<T>["operation"], given: Step<T>["given"] = 0n): this {
+  #add(operation: KeyOperation): this {
     if (this.#isCommitted) throw new InvalidArgumentError("the batch has been committed");
-    this.#steps.push({ operation, given });
+    this.#steps.push(operation);
     return this;
   }
 
@@ -180,7 +189,7 @@ export class WriteBatch<T> implements Batch<T> {
       case "flag":
         return { kind: "deleted", existed: reply.value };
       case "integer": {
-        const value = sumLike(this.#steps[place]?.given as number | bigint, reply.value);
+        const value = sumLike(this.#amounts[place] ?? 0n, reply.value);
         const result = withVersion({ kind: "number", value }, reply.version);
         return typeof value === "bigint" ? jsonFields(result) : result;
       }

@@ -1,4 +1,5 @@
 /** Implements `Bucket` (database.ts): converts arguments to operations of the protocol, and replies to values. */
+import { captured } from "./captured.ts";
 import type { Head, Proof, VerifiedHead } from "../proofs/proof.ts";
 import type { OperationReply, ScanReplyEntry } from "../wire/binary-messages.ts";
 import { WriteBatch } from "./batch.ts";
@@ -60,7 +61,6 @@ import {
   checkedEntries,
   checkedEntry,
   checkedList,
-  copiedKey,
   dateOf,
   keyBytes,
   pieceBytes,
@@ -112,7 +112,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     const origin = callOrigin();
     try {
       if (wantsVerification(options)) {
-        const { value } = await fetchVerified(this.calls, copiedKey(key), options);
+        const { value } = await fetchVerified(this.calls, keyBytes(key), options);
         return value === null ? undefined : this.values.decode(value, key, true);
       }
       const operation = { type: "get", key: keyBytes(key), versioned: false } as const;
@@ -135,8 +135,8 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     if (!wantsVerification(options))
       return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
     const values: (T | undefined)[] = [];
-    await this.calls.whole(options, () =>
-      inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+    await this.calls.whole(options, (options) =>
+      inParallel(checkedList(captured(keys), "keys").entries(), async ([i, key]) => {
         values[i] = await this.get(key, options);
       }),
     );
@@ -156,8 +156,8 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     checkOptions(of, options);
     const isVersioned = of === "key";
     const chosen: ReadOptions = isVersioned ? { ...options, read: "linearizable" } : options;
-    return this.calls.whole(options, () =>
-      readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode),
+    return this.calls.whole(chosen, (options) =>
+      readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, options, decode),
     );
   }
 
@@ -203,11 +203,11 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   scanPage(options: PageOptions & { readonly keysOnly: true }): Promise<Page<KeyEntry>>;
   scanPage(options?: PageOptions & { readonly keysOnly?: false }): Promise<Page<Entry<T>>>;
   scanPage(options: PageOptions = {}): Promise<Page<KeyEntry>> {
-    return this.calls.whole(options, () => scanPage((range) => this.pages(range), this.values, options));
+    return this.calls.whole(options, (options) => scanPage((range) => this.pages(range), this.values, options));
   }
 
   count(options: CountOptions = {}): Promise<number> {
-    return this.calls.whole(options, () => countKeys(this.calls, (range) => this.pages(range), options));
+    return this.calls.whole(options, (options) => countKeys(this.calls, (range) => this.pages(range), options));
   }
 
   at(time: PastTime): PastBucket<T> {
@@ -217,7 +217,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   versions(key: Key, options: VersionsOptions = {}): AsyncIterableIterator<KeyVersion<T>> {
-    return keyVersions(this.calls, this.values, key, options);
+    return keyVersions(this.calls, this.values, captured(key), captured(options));
   }
 
   changes(
@@ -225,7 +225,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     to: PastTime = Date.now(),
     options: DifferenceOptions = {},
   ): AsyncIterableIterator<Difference<T>> {
-    return differences(this.calls, this.values, from, to, options);
+    return differences(this.calls, this.values, captured(from), captured(to), captured(options));
   }
 
   protected pages(options: ScanOptions): AsyncIterable<readonly ScanReplyEntry[]> {
@@ -243,7 +243,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   async prove(key: Key, options: VerifyOptions = {}): Promise<Proof> {
-    return (await documentOf(this.calls, copiedKey(key), options)) as Proof;
+    return (await documentOf(this.calls, keyBytes(key), options)) as Proof;
   }
 
   async acceptOrigin(options: CallOptions = {}): Promise<VerifiedHead> {
@@ -255,10 +255,11 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     checkOptions("key", options);
     const call = { type: "call", key: keyBytes(key), name: "add" } as const;
     const encoded = this.values.encode(value);
-    const send = (stored: Uint8Array) => this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
+    const send = (stored: Uint8Array, terms = options) =>
+      this.calls.write({ ...call, arguments: [stored] }, terms, "integer", "done");
     const reply = await (encoded instanceof Uint8Array
       ? send(encoded)
-      : this.calls.whole(options, () => encoded.then(send)));
+      : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms))));
     // Only a transaction gets `done`, and `TransactionBucket` promises no number.
     return (reply.type === "integer" ? Number(reply.value) : undefined) as number;
   }
@@ -278,7 +279,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
 
   update(key: Key, change: Updater<T>, options: KeyOptions & Expiry = {}): Promise<T> {
     const { caller } = this.calls;
-    return caller.openCalls.run(options, () => update(this, caller, key, change, options), "call");
+    return caller.openCalls.run(options, () => update(this, caller, key, change, captured(options)), "call");
   }
 
   setPath(key: Key, path: string, value: unknown, options: KeyOptions = {}): Promise<boolean> {
@@ -291,7 +292,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
 
   migrate<Old>(change: Migration<T, Old>, options: MigrateOptions = {}): Promise<MigrationProgress> {
     const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
-    return this.calls.whole(options, () => migrate(stored, this.values, change, options));
+    return this.calls.whole(options, (options) => migrate(stored, this.values, change, options));
   }
 
   async swap(key: Key, value: T, options: PutOptions<T> = {}): Promise<T | undefined> {
@@ -301,7 +302,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
 
   async putMany(entries: Iterable<readonly [Key, T]>, options: KeyOptions & Expiry = {}): Promise<void> {
     checkOptions("putMany", options);
-    await this.calls.whole(options, () =>
+    await this.calls.whole(options, (options) =>
       inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)),
     );
   }
@@ -318,8 +319,8 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   async deleteMany(keys: readonly Key[], options: KeyOptions = {}): Promise<number> {
     checkOptions("key", options);
     let count = 0;
-    await this.calls.whole(options, () =>
-      inParallel(checkedList(keys, "keys"), async (key) => {
+    await this.calls.whole(options, (options) =>
+      inParallel(checkedList(captured(keys), "keys"), async (key) => {
         if (await this.delete(key, options)) count += 1;
       }),
     );
@@ -327,7 +328,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
   }
 
   async clear(options: CountOptions = {}): Promise<number> {
-    return await this.calls.whole(options, () => clearKeys((range) => this.pages(range), this, options));
+    return await this.calls.whole(options, (options) => clearKeys((range) => this.pages(range), this, options));
   }
 
   async append(key: Key, piece: string | Uint8Array, options: KeyOptions = {}): Promise<number> {
@@ -370,7 +371,9 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     );
   }
 
-  watch(target: WatchTarget, options: WatchOptions = {}): Watcher<T> {
+  watch(...given: [] | [target: WatchTarget, options?: WatchOptions | undefined]): Watcher<T> {
+    // A key that is undefined by mistake must not deliver the changes of all keys.
+    const [target, options = {}] = given.length === 0 ? [{ prefix: "" }] : given;
     return new BucketWatcher(this.calls, this.values, target, options);
   }
 
@@ -410,12 +413,14 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     const bytes = keyBytes(key);
     const expiry = wireExpiry(options);
     const condition = wireCondition(options, this.values);
-    const send = (stored: Uint8Array): Promise<ReplyOf<Type>> => {
+    const send = (stored: Uint8Array, terms = options): Promise<ReplyOf<Type>> => {
       const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld } as const;
-      return this.calls.send(operation, !returnOld, options, types);
+      return this.calls.send(operation, !returnOld, terms, types);
     };
     const encoded = this.values.encode(value);
-    return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send));
+    return encoded instanceof Uint8Array
+      ? send(encoded)
+      : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms)));
   }
 
   #delete(key: Key, options: DeleteOptions<T>, returnOld: boolean) {

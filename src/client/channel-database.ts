@@ -1,4 +1,5 @@
 /** A database over any kind of channel: sockets to a cluster, or calls inside the process. */
+import { captured } from "./captured.ts";
 import { isLedger, supports } from "../core/bucket-kinds.ts";
 import {
   BUCKET_SETTINGS,
@@ -136,7 +137,7 @@ class ChannelBuckets implements Buckets {
 
   async create(name: string, given: CreateOptions = {}): Promise<void> {
     checkOptions("buckets.create", given);
-    await this.#caller.openCalls.run(given, () => this.#create(name, given));
+    await this.#caller.openCalls.run(given, () => this.#create(name, captured(given)));
   }
 
   async #create(name: string, given: CreateOptions): Promise<void> {

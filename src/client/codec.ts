@@ -21,6 +21,9 @@ const SHORT_BYTES_MAX = 4096;
 /** Up to this length a loop is faster than the calls of the runtime that check and encode text. */
 const SHORT_TEXT_MAX = 32;
 
+/** The encoders that always return new bytes. Any other may return the program's own array, or reuse one. */
+export const ALLOCATING_ENCODERS = new Set<unknown>([encodeText, encodeJson]);
+
 /** Stores bytes unchanged. A long array with its own buffer is returned without a copy. */
 export const bytes: Codec<Uint8Array> = {
   name: "bytes",

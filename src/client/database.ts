@@ -250,7 +250,8 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
   swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
   /**
    * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
-   * written.
+   * written. It copies only the list of an array, Map or Set, so leave the entries, keys and values unchanged until the
+   * call ends. A generator is read as the writes proceed, and may reuse its objects.
    */
   putMany(entries: Iterable<readonly [Key, T]>, options?: KeyOptions & Expiry): Promise<void>;
   /** Deletes a key, and returns whether it existed. */
@@ -289,6 +290,8 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
    */
   call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
   batch(): Batch<T>;
+  /** Watches all keys of the bucket. */
+  watch(): Watcher<T, K>;
   /**
    * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
    * failovers and lost connections. The bucket needs the setting `changes`.
@@ -334,7 +337,7 @@ export type WatchTarget = Key | { readonly prefix: Key };
 /** `timeoutMs` applies only to the start of the watch. `signal` ends the loop with CancelledError. */
 export interface WatchOptions extends CallOptions {
   /** The token after which the watch begins (default: now). */
-  readonly since?: string | undefined;
+  readonly since?: string | null | undefined;
   /** Whether events include the key's previous value (default: false). */
   readonly previous?: boolean;
 }

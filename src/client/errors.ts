@@ -185,11 +185,17 @@ const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {
   CANCELLED: CancelledError,
 };
 
+function newError(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError {
+  // Bun prints these lines above an uncaught error of EnvelopeDB.
+  // The message below says what went wrong, and the stack leads to the call in your program.
+  return new CLASSES[code](message, retry, cause);
+}
+
 /**
  * Creates the error of a code.
  *
  * @deprecated for programs: it is internal to the client. To distinguish errors use `instanceof` or `code`.
  */
 export function errorOf(code: ErrorCode, message: string, retry?: Retry, cause?: unknown): EnvelopeError {
-  return new CLASSES[code](message, retry, cause);
+  return newError(code, message, retry, cause);
 }

@@ -1,4 +1,5 @@
 /** Builds and performs the requests for operations on the keys of one bucket. */
+import { captured } from "./captured.ts";
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Level, NO_PARTITIONS, levelProblem } from "../core/levels.ts";
@@ -42,7 +43,7 @@ export class KeyCalls {
   constructor(caller: RetryingCaller, bucket: string, { read, level }: HandleDefaults = {}) {
     this.caller = caller;
     this.bucket = checkedText(bucket);
-    this.readMode = read ?? caller.settings.read;
+    this.readMode = captured(read) ?? caller.settings.read;
     this.level = checked({ level }).level;
   }
 
@@ -55,9 +56,13 @@ export class KeyCalls {
     return false;
   }
 
-  /** Runs a call of several steps, all of which `close` waits for. */
-  whole<Result>(options: CallOptions, steps: () => Promise<Result>): Promise<Result> {
-    return this.caller.openCalls.run(options, steps);
+  /** Runs a call of several steps, all of which `close` waits for. The steps get a copy of the options. */
+  whole<Options extends CallOptions, Result>(
+    given: Options,
+    steps: (options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    const options = captured(given);
+    return this.caller.openCalls.run(options, () => steps(options));
   }
 
   read<Type extends OperationReply["type"]>(

@@ -12,22 +12,18 @@ import type { Condition, Expiry, Key, Lifetime, ReadMode, Version } from "./data
 import { InvalidArgumentError } from "./errors.ts";
 import { checkOptions, warnIfUndefined } from "./known-options.ts";
 
+/** Returns bytes that the program cannot change. They are never a Buffer, whose `slice` does not copy. */
 export function keyBytes(key: Key): Uint8Array {
   if (typeof key === "string") return encodeText(key);
-  if (key instanceof Uint8Array) return key;
+  if (key instanceof Uint8Array) return new Uint8Array(key);
   if (!Array.isArray(key)) throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
   if (key.length === 0) throw new InvalidArgumentError("a tuple that is a key has at least one part");
   return encodeTuple(key);
 }
 
-/** Returns a copy that the program cannot change. It is never a Buffer, whose `slice` does not copy. */
-export function copiedKey(key: Key): Uint8Array {
-  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
-}
-
-/** Like `copiedKey`, for a prefix or a bound, which may be the empty tuple. */
+/** Like `keyBytes`, for a prefix or a bound, which may be the empty tuple. */
 export function rangeKey(key: Key): Uint8Array {
-  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
+  return Array.isArray(key) ? encodeTuple(key) : keyBytes(key);
 }
 
 /** Returns the bytes under which a tuple is stored, for other protocols. */
@@ -45,7 +41,7 @@ export function decodeTuple(key: Uint8Array): Tuple {
 }
 
 export function pieceBytes(piece: string | Uint8Array): Uint8Array {
-  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
+  return typeof piece === "string" ? encodeText(piece) : new Uint8Array(checkedBytes(piece));
 }
 
 /** For display only: invalid UTF-8 is replaced. */
@@ -143,7 +139,9 @@ export function checkedList<T>(list: readonly T[], what: string): readonly T[] {
   throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
 }
 
-export function checkedEntries<Entries extends Iterable<unknown>>(entries: Entries): Entries {
+/** Copies the list of a collection, but not its entries. Other iterables, such as generators, stay lazy. */
+export function checkedEntries<Entry>(entries: Iterable<Entry>): Iterable<Entry> {
+  if (Array.isArray(entries) || entries instanceof Map || entries instanceof Set) return [...entries];
   if (typeof entries?.[Symbol.iterator] === "function") return entries;
   throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
 }

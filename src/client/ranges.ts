@@ -4,6 +4,7 @@
  *
  *   cursor   base64url of: direction u8 (1 ascending, 2 descending) · last key · MurmurHash3 of both, u32
  */
+import { captured } from "./captured.ts";
 import { compareBytes, concatBytes, viewOf } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { fromBase64, toBase64 } from "../proofs/note-format.ts";
@@ -48,8 +49,9 @@ export function decodedValue<T>(values: Values<T>, { key, value, keyType, isOwne
 export function scanEntries<T>(
   pages: Pages,
   values: Values<T>,
-  options: ScanOptions,
+  given: ScanOptions,
 ): AsyncGenerator<KeyEntry, void, undefined> {
+  const options = captured(given);
   const origin = callOrigin();
   let page: readonly ScanReplyEntry[] = [];
   let place = 0;

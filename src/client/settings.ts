@@ -1,4 +1,5 @@
 /** The options of `connect` and their defaults. */
+import { captured } from "./captured.ts";
 import { TIMER_MS_MAX } from "../core/text/units.ts";
 import type { ReadMode, TrustOptions } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -74,7 +75,12 @@ export const DEFAULTS = {
 export function settingsOf(options: ConnectOptions): Settings {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
   const trust = trustStateOf(options);
-  const settings: Settings = { ...DEFAULTS, ...(hasOwnLimit ? { waitingMax: 0 } : {}), ...options, trust };
+  const settings: Settings = {
+    ...DEFAULTS,
+    ...(hasOwnLimit ? { waitingMax: 0 } : {}),
+    ...captured({ ...options }),
+    trust,
+  };
   if (settings.nodes.length === 0) throw new InvalidArgumentError("at least one node is needed");
   if (settings.token !== undefined && settings.user !== undefined) {
     throw new InvalidArgumentError("either a token or a user, not both");

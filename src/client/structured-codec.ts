@@ -10,7 +10,7 @@
  */
 import { decode, ExtensionCodec, encode } from "@msgpack/msgpack";
 import { text, utf8 } from "../core/bytes/bytes.ts";
-import type { Codec } from "./codec.ts";
+import { ALLOCATING_ENCODERS, type Codec } from "./codec.ts";
 import { InvalidArgumentError } from "./errors.ts";
 import { findLoss } from "./lost-values.ts";
 import { messageOf } from "../core/errors.ts";
@@ -19,6 +19,8 @@ const MAP = 1;
 const SET = 2;
 const BIG_INT = 3;
 const DEPTH_MAX = 512;
+
+ALLOCATING_ENCODERS.add(encodeStructured);
 
 const extensionCodec = new ExtensionCodec();
 const options = { extensionCodec, maxDepth: DEPTH_MAX, ignoreUndefined: true } as const;

@@ -5,7 +5,7 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { RetryingCaller } from "./transport/retrying-caller.ts";
 import type { Bucket, CallOptions, Expiry, Key, Updater } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
-import { copiedKey, wireExpiry } from "./keys.ts";
+import { keyBytes, wireExpiry } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import { deadlineError } from "./transport/retry-policy.ts";
 
@@ -25,7 +25,7 @@ export async function update<T>(
   checkOptions("update", options);
   if (typeof change !== "function") throw new InvalidArgumentError("update needs a function that gives the new value");
   if (caller.isClosed) throw caller.closedError();
-  const key = copiedKey(given);
+  const key = keyBytes(given);
   const expiry = wireExpiry(options).kind === "none" ? ({ keepTtl: true } as const) : {};
   const { signal, traceparent } = options;
   const deadline = caller.deadline(options);

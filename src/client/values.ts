@@ -2,10 +2,11 @@
  * Converts the values of one bucket through its schema and codec to bytes, and back. A result is a promise only if the
  * schema validates asynchronously.
  */
-import { bytes, type Codec, checkedBytes, json } from "./codec.ts";
+import { captured } from "./captured.ts";
+import { ALLOCATING_ENCODERS, bytes, type Codec, checkedBytes, json } from "./codec.ts";
 import type { BucketOptions, Key } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
-import { copiedKey, decodeTuple, keyText, shownKey } from "./keys.ts";
+import { keyBytes, decodeTuple, keyText, shownKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
 import { jsonItems } from "./result-json.ts";
@@ -16,6 +17,9 @@ export class Values<T> {
   readonly #codec: Codec<T>;
   readonly #schema: StandardSchema<T> | null;
   readonly #hasTuples: boolean;
+  readonly #allocates: boolean;
+  /** Whether the schema has validated every written value synchronously; null before the first. */
+  #isSynchronous: boolean | null = null;
 
   /** Throws INVALID_ARGUMENT for invalid options. */
   constructor(options: Omit<BucketOptions<T>, "keys"> & { readonly keys?: unknown }) {
@@ -31,6 +35,7 @@ export class Values<T> {
       throw new InvalidArgumentError('keys is "tuple" or absent');
     this.#hasTuples = options.keys === "tuple";
     this.#codec = codec;
+    this.#allocates = ALLOCATING_ENCODERS.has(codec.encode);
     this.#schema = options.schema ?? null;
   }
 
@@ -46,7 +51,7 @@ export class Values<T> {
   /** Stores the output of the schema, which may have added defaults. */
   encode(value: T): Uint8Array | Promise<Uint8Array> {
     if (this.#schema === null) return this.encodeUnchecked(value);
-    const valid = validated(this.#schema, value, "the value to be written");
+    const valid = this.#validatedForWrite(this.#schema, value);
     return valid instanceof Promise
       ? valid.then((output) => this.encodeUnchecked(output))
       : this.encodeUnchecked(valid);
@@ -54,7 +59,25 @@ export class Values<T> {
 
   /** Encodes a value for a condition, which compares bytes, without the schema. */
   encodeUnchecked(value: T): Uint8Array {
-    return checkedBytes(this.#codec.encode(value));
+    const encoded = this.#codec.encode(value);
+    return this.#allocates ? encoded : new Uint8Array(checkedBytes(encoded));
+  }
+
+  /** Like `encode`, for a value that the program must leave unchanged. The result may be the value itself. */
+  encodeBorrowed(value: T): Uint8Array | Promise<Uint8Array> {
+    const isRaw = this.#codec === (bytes as Codec<unknown>) && this.#schema === null;
+    return isRaw ? checkedBytes(value as Uint8Array) : this.encode(value);
+  }
+
+  /** An asynchronous schema gets a copy, because the program may change the value before the verdict. */
+  #validatedForWrite(schema: StandardSchema<T>, value: T): T | Promise<T> {
+    const isCopied = this.#isSynchronous !== true;
+    const valid = validated(schema, isCopied ? captured(value) : value, "the value to be written");
+    this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
+    if (isCopied || !(valid instanceof Promise)) return valid;
+    // The verdict on a copy replaces this one.
+    valid.catch(() => undefined);
+    return this.#validatedForWrite(schema, value);
   }
 
   /** The key of an entry. It is a tuple if the program has asked for that, and then `Database.bucket` types it so. */
@@ -99,11 +122,11 @@ const FIRST_MESSAGES = new WeakMap<Error, string>();
 function withKey(cause: unknown, key: Key): Error {
   const isUsable = cause instanceof Error && Object.isExtensible(cause);
   const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
-  const keyBytes = copiedKey(key);
+  const copy = keyBytes(key);
   FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
-  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(keyBytes)})`;
+  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(copy)})`;
   const stack = error.stack?.replace(error.message, () => message);
-  for (const [name, value] of Object.entries({ message, stack, key: keyText(keyBytes), keyBytes }))
+  for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
     Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
   return error;
 }

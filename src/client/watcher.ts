@@ -6,7 +6,7 @@ import { onAbort } from "./transport/call-deadline.ts";
 import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
-import { copiedKey, dateOf, rangeKey } from "./keys.ts";
+import { keyBytes, dateOf, rangeKey } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { Values } from "./values.ts";
 import { WatchPages } from "./watch-pages.ts";
@@ -34,7 +34,7 @@ export class BucketWatcher<T> implements Watcher<T> {
     const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
     // An option such as `since` beside the prefix would be lost, and changes with it.
     if (isPrefix) checkOptions("the target of a watch", target);
-    const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
+    const key = isPrefix ? rangeKey(target.prefix) : keyBytes(target);
     this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
     const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
     this.token = since ?? undefined;

@@ -2,6 +2,7 @@
  * A bucket of a database inside the process. Gets and scans bypass requests where they can (direct-reader.ts), and
  * `putMany` sends its entries together. Single writes have a fast path too (direct-writes.ts). Main thread.
  */
+import { captured } from "../client/captured.ts";
 import { TypedBucket } from "../client/bucket.ts";
 import { writeAscii } from "../client/codec.ts";
 import type { CallOptions, Entry, Expiry, GetOptions, Key, KeyEntry, ScanOptions } from "../client/database.ts";
@@ -61,7 +62,11 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
 
   scanSync(options: SyncScanOptions & { readonly keysOnly: true }): Generator<KeyEntry, void, undefined>;
   scanSync(options?: SyncScanOptions & { readonly keysOnly?: false }): Generator<Entry<T>, void, undefined>;
-  *scanSync(options: SyncScanOptions = {}): Generator<KeyEntry, void, undefined> {
+  scanSync(options: SyncScanOptions = {}): Generator<KeyEntry, void, undefined> {
+    return this.#scanSync(captured(options));
+  }
+
+  *#scanSync(options: SyncScanOptions): Generator<KeyEntry, void, undefined> {
     checkOptions("scanSync", options);
     const { values } = this;
     for (let scan: ScanRequest | null = wireScan(this.name, options); scan !== null; ) {
@@ -81,7 +86,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
   }
 
   override putMany(entries: Iterable<readonly [Key, T]>, options: CallOptions & Expiry = {}): Promise<void> {
-    return this.calls.whole(options, () => putMany(this.calls, this.values, entries, options));
+    return this.calls.whole(options, (options) => putMany(this.calls, this.values, entries, options));
   }
 
   /** Options of the call, and prefixes that are tuples, are left to the request. */
@@ -163,6 +168,7 @@ export class DirectBucket<T> extends TypedBucket<T> implements EmbeddedBucket<T>
 
 /** The bytes of a key: in the start of ASCII_KEY if possible, which saves an allocation. */
 function borrowedBytes(key: Key): Uint8Array {
+  if (key instanceof Uint8Array) return key;
   const fits = typeof key === "string" && key.length <= ASCII_KEY.length;
   return fits && writeAscii(key, ASCII_KEY) ? ASCII_KEY : keyBytes(key);
 }

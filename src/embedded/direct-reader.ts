@@ -17,6 +17,7 @@ import {
   NoBucketError,
   UnavailableError,
 } from "../client/errors.ts";
+import { withRemedy } from "../client/remedies.ts";
 import { errorFrom } from "../client/transport/retry-policy.ts";
 import { EMPTY_BYTES } from "../core/bytes/bytes.ts";
 import type { NodeGate } from "../env/disk/node-gate.ts";
@@ -157,7 +158,7 @@ export class DirectReader {
     if (!this.#gate.isOpen) throw new UnavailableError(GATE_CLOSED);
     const problem = bucketNameProblem(name) ?? problemWith({ type: "get", key, versioned: false }, settings, false);
     if (problem?.type === "error") throw errorFrom(problem);
-    if (id === 0) throw new NoBucketError(`no such bucket: ${name}`);
+    if (id === 0) throw new NoBucketError(withRemedy("NO_BUCKET", `no such bucket: ${name}`));
     const refusal = kindRefusal(bucket.settings, "syncReads");
     if (refusal !== null) throw new InvalidArgumentError(refusal);
     if (reads.isWorking) throw new UnavailableError("the database cannot be read from its own logger");

@@ -99,7 +99,7 @@ export class DirectCalls extends KeyCalls {
   ): Promise<ReplyOf<Type>> {
     const writes = this.#writer.endOfOpenWrites();
     if (writes === null) return super.readIntegrity(request, options, ...types);
-    return this.whole(options, async () => {
+    return this.whole(options, async (options) => {
       const deadline = this.caller.deadline(options);
       await deadline.race(writes);
       deadline.release();

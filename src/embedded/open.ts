@@ -8,6 +8,7 @@
  * requires. A defect (a failed assertion) is thrown where no handler can catch it. If the process continues, as Bun
  * does during a top-level await, the database does not answer any more (env/disk/node-gate.ts).
  */
+import { captured } from "../client/captured.ts";
 import packageJson from "../../package.json" with { type: "json" };
 import { RetryingCaller } from "../client/transport/retrying-caller.ts";
 import { ChannelDatabase } from "../client/channel-database.ts";
@@ -185,7 +186,7 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
   }
 
   serve(options: ServeOptions): Promise<ServedAddresses> {
-    return this.#serve(options, this.#core.environment.network);
+    return this.#serve(captured(options), this.#core.environment.network);
   }
 
   async serveInProcess(client: string): Promise<ServedInProcess> {
@@ -213,7 +214,8 @@ class OpenDatabase extends ChannelDatabase implements EmbeddedDatabase {
     }
   }
 
-  backup(location: string, options: BackupOptions = {}): Promise<BackupInfo> {
+  backup(location: string, given: BackupOptions = {}): Promise<BackupInfo> {
+    const options = captured(given);
     return this.#asJob(async () => {
       checkOptions("backup", options);
       const { backUp } = await import("./backup.ts");

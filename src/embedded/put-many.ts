@@ -26,9 +26,13 @@ export async function putMany<T>(
   const condition = wireCondition(options, values);
   let part: KeyOperation[] = [];
   let byteCount = 0;
-  for (const entry of checkedEntries(entries)) {
-    const key = keyBytes(checkedEntry(entry)[0]);
-    const encoded = values.encode(entry[1]);
+  const list = checkedEntries(entries);
+  // A generator may reuse its buffers for the next entry.
+  const borrows = Array.isArray(list);
+  for (const entry of list) {
+    const given = checkedEntry(entry)[0];
+    const key = borrows && given instanceof Uint8Array ? given : keyBytes(given);
+    const encoded = borrows ? values.encodeBorrowed(entry[1]) : values.encode(entry[1]);
     const value = encoded instanceof Uint8Array ? encoded : await encoded;
     part.push({ type: "put", key, value, expiry, condition, returnOld: false });
     byteCount += key.length + value.length;

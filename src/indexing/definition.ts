@@ -224,6 +224,8 @@ function listedFields(given: unknown): readonly unknown[] {
 }
 
 function parseField(given: unknown, on: IndexDefinition["on"]): IndexField {
+  if (typeof given === "string")
+    throw invalidArgument(`each field needs its type, such as { fields: { ${quoted(given)}: "string" } }`);
   const { name, type: word } = isRecord(given) ? given : {};
   if (typeof name !== "string" || name.length === 0 || name.length > NAME_LENGTH_MAX)
     throw invalidArgument(`the name of a field has 1 to ${NAME_LENGTH_MAX} characters`);

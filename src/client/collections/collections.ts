@@ -1,11 +1,12 @@
 /** Implements collection-types.ts with the generic operation `call`. */
+import { captured } from "../captured.ts";
 import { pairsIn } from "../../core/pairs.ts";
 import { scoreOfText } from "../../core/text/scores.ts";
 import { checkedText } from "../codec.ts";
 import type { CallArgument, CallOptions, CallResult, Key } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { argumentBytes, callResult, type KeyCalls } from "../key-calls.ts";
-import { checkedList, copiedKey, keyText } from "../keys.ts";
+import { checkedList, keyBytes, keyText } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { addCallerFramesTo } from "../transport/caller-frames.ts";
 import type { Values } from "../values.ts";
@@ -44,8 +45,8 @@ export class CollectionCalls<T> {
     checkOptions("call", options);
     this.#calls = calls;
     this.#values = values;
-    this.#key = copiedKey(key);
-    this.#options = options;
+    this.#key = keyBytes(key);
+    this.#options = captured(options);
   }
 
   async read(name: string, ...args: CallArgument[]): Promise<CallResult> {

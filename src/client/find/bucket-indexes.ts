@@ -1,4 +1,5 @@
 /** Implements `Indexes` (find-types.ts). */
+import { captured } from "../captured.ts";
 import type { ReplyIndex } from "../../wire/binary-reply-format.ts";
 import { checkedText } from "../codec.ts";
 import type { CallOptions } from "../database.ts";
@@ -27,7 +28,8 @@ export class BucketIndexes<T> implements Indexes<T> {
     if (this.#codecName === "structured")
       throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
-    const build = (): Promise<IndexInfo> => this.createFrom(checkedText(name), wireOptions(definition), given);
+    const build = (): Promise<IndexInfo> =>
+      this.createFrom(checkedText(name), wireOptions(definition), captured(given));
     // A build may take hours and continues without this client, so `close` waits for only one timeout.
     const index = await this.#caller.openCalls.run(given, build, "call");
     const subject = `the index ${JSON.stringify(name)} of bucket ${this.#bucket}`;

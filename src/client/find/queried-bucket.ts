@@ -1,4 +1,5 @@
 /** Implements `BucketQueries` (find-types.ts), the part of a bucket that finds values by their content. */
+import { captured } from "../captured.ts";
 import type { Entry, KeyEntry } from "../database.ts";
 import type { KeyCalls } from "../key-calls.ts";
 import type { Values } from "../values.ts";
@@ -22,7 +23,7 @@ export class QueriedBucket<T> implements BucketQueries<T> {
   find(options: FindOptions<T> & { readonly keysOnly: true }): Query<KeyEntry, FieldPath<T>>;
   find(options: FindOptions<T> & { readonly keysOnly?: false }): Query<Entry<T>, FieldPath<T>>;
   find(options: object): Query<KeyEntry, FieldPath<T>> {
-    return new BucketQuery(this.calls, this.values, options, (page) => this.foundPage(page));
+    return new BucketQuery(this.calls, this.values, captured(options), (page) => this.foundPage(page));
   }
 
   /** Every page of a query is fetched here. */
@@ -31,6 +32,6 @@ export class QueriedBucket<T> implements BucketQueries<T> {
   }
 
   nearest(field: string, vector: ArrayLike<number>, options: object = {}): Promise<Neighbour<Entry<T>>[]> {
-    return nearest(this.calls, this.values, field, vector, options) as Promise<Neighbour<Entry<T>>[]>;
+    return nearest(this.calls, this.values, field, vector, captured(options)) as Promise<Neighbour<Entry<T>>[]>;
   }
 }

@@ -1,4 +1,5 @@
 /** Implements the calls of growth-types.ts. A request only orders the work, and the client then polls for its end. */
+import { captured } from "../captured.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type GrowthPlan, type GrowthProgress, outcomeIn } from "../../core/reports/growth-report.ts";
@@ -37,13 +38,13 @@ export class GrowthCalls implements Growth {
   async grow(shardCount: number, options: GrowOptions): Promise<void> {
     checkOptions("grow", options);
     const request = { type: "startGrowth", ...growthFields(shardCount, options) } as const;
-    await this.#complete(request, `the growth to ${shardCount} shards`, options);
+    await this.#complete(request, `the growth to ${shardCount} shards`, captured(options));
   }
 
   async move(name: string, to: Destination, options: GrowOptions): Promise<void> {
     checkOptions("grow", options);
     const common = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
-    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, options);
+    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, captured(options));
   }
 
   async cancelMove(name: string, options: CallOptions): Promise<boolean> {

@@ -1,4 +1,5 @@
 /** Implements `Ledger` (integrity-types.ts). */
+import { captured } from "../captured.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { toBase64 } from "../../proofs/note-format.ts";
 import type { BinaryReply, LedgerReplyBlock } from "../../wire/binary-reply-format.ts";
@@ -41,7 +42,11 @@ export class BucketLedger<T> implements Ledger<T> {
     return (await this.#calls.readIntegrity(request, options, "blocks")).blocks.map(blockOf)[0];
   }
 
-  async *records(options: LedgerOptions = {}): AsyncGenerator<LedgerRecord<T>, void, undefined> {
+  records(options: LedgerOptions = {}): AsyncGenerator<LedgerRecord<T>, void, undefined> {
+    return this.#records(captured(options));
+  }
+
+  async *#records(options: LedgerOptions): AsyncGenerator<LedgerRecord<T>, void, undefined> {
     for await (const { records } of this.#pages("records", options)) {
       for (const { number, timeMs, key, value: stored, valueHash } of records) {
         refuseAborted(options);
@@ -52,7 +57,11 @@ export class BucketLedger<T> implements Ledger<T> {
     }
   }
 
-  async *blocks(options: LedgerOptions = {}): AsyncGenerator<LedgerBlock, void, undefined> {
+  blocks(options: LedgerOptions = {}): AsyncGenerator<LedgerBlock, void, undefined> {
+    return this.#blocks(captured(options));
+  }
+
+  async *#blocks(options: LedgerOptions): AsyncGenerator<LedgerBlock, void, undefined> {
     for await (const { blocks } of this.#pages("blocks", options)) {
       for (const block of blocks) {
         refuseAborted(options);

@@ -78,7 +78,7 @@ export function fetchVerified(
   options: CallOptions,
   takesNewOrigin = false,
 ): Promise<Verified> {
-  return calls.whole(options, () => verifyInTurn(calls, key, options, takesNewOrigin));
+  return calls.whole(options, (options) => verifyInTurn(calls, key, options, takesNewOrigin));
 }
 
 async function verifyInTurn(

@@ -5,7 +5,7 @@ import type { Call } from "../transport/retrying-caller.ts";
 import type { Difference, DifferenceOptions, Key, KeyVersion, PastTime, VersionsOptions } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import type { KeyCalls } from "../key-calls.ts";
-import { checkedVersion, copiedKey, dateOf } from "../keys.ts";
+import { checkedVersion, keyBytes, dateOf } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { KEYS_OF_REQUEST_MAX, readMany } from "../read-many.ts";
 import type { Values } from "../values.ts";
@@ -20,7 +20,7 @@ export async function* keyVersions<T>(
   options: VersionsOptions,
 ): AsyncGenerator<KeyVersion<T>, void, undefined> {
   checkOptions("versions", options);
-  const key = copiedKey(given);
+  const key = keyBytes(given);
   let limit = options.limit ?? Number.MAX_SAFE_INTEGER;
   if (!Number.isSafeInteger(limit) || limit < 1) throw new InvalidArgumentError("limit is a whole number from 1");
   let before = checkedVersion(options.before ?? 0n, "before");

@@ -19,7 +19,7 @@ export function pastBucket<T>(reader: Bucket<T>, calls: PastCalls, values: Value
     call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: ((options: ScanOptions = {}) => scanEntries(pages, values, options)) as PastBucket<T>["scan"],
     scanPage: ((options: PageOptions = {}) =>
-      calls.whole(options, () => scanPage(pages, values, options))) as PastBucket<T>["scanPage"],
+      calls.whole(options, (options) => scanPage(pages, values, options))) as PastBucket<T>["scanPage"],
     count: (options) => calls.count(options),
   };
 }

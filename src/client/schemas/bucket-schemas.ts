@@ -1,4 +1,5 @@
 /** Implements `Schemas` (schema-types.ts). */
+import { captured } from "../captured.ts";
 import { text } from "../../core/bytes/bytes.ts";
 import { json } from "../codec.ts";
 import type {
@@ -49,7 +50,11 @@ export class BucketSchemas<T> implements Schemas {
     await ask(caller, "admin", { type: "disableSchema", bucket }, options, "done");
   }
 
-  async *check(options: SchemaCheckOptions = {}): AsyncGenerator<SchemaViolation, void, undefined> {
+  check(options: SchemaCheckOptions = {}): AsyncGenerator<SchemaViolation, void, undefined> {
+    return this.#check(captured(options));
+  }
+
+  async *#check(options: SchemaCheckOptions): AsyncGenerator<SchemaViolation, void, undefined> {
     checkOptions("schemas.check", options);
     const { bucket, caller } = this.#calls;
     const { version, schema } = options;

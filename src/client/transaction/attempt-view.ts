@@ -19,7 +19,7 @@ import type {
 } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
-import { checkedList, copiedKey } from "../keys.ts";
+import { checkedList, keyBytes } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
 import { countByScan } from "../ranges.ts";
@@ -58,7 +58,7 @@ export class AttemptView implements Transaction {
     const named = options.bucket ?? only;
     if (named === undefined) throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
     const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true } as const;
-    const all = checkedList(keys, "keys").map(copiedKey);
+    const all = checkedList(keys, "keys").map(keyBytes);
     // A list that is too long for one request still gets the node's error about too many locks.
     for (let start = 0; start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
       await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");

@@ -6,6 +6,7 @@ import type { EnvelopeError, ErrorCode } from "../../core/errors.ts";
 import type { ErrorReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import { CancelledError, DeadlineExceededError, errorOf, UnavailableError, UnknownOutcomeError } from "../errors.ts";
+import { withRemedy } from "../remedies.ts";
 import type { CallDeadline } from "./call-deadline.ts";
 
 export type Outcome =
@@ -54,7 +55,11 @@ export function lostError(reason: string): EnvelopeError {
 
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {
   const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
+  return errorOf(
+    code,
+    isOutdated ? `${message}: this call needs a newer build on every member` : withRemedy(code, message),
+    retry,
+  );
 }
 
 /** The error of the last attempt. `doubt`: the error of an earlier attempt that may have been executed. */
