@@ -123,7 +123,7 @@ func (t target) readGroup(ctx context.Context, ops []operation, group []int, rep
 }
 
 // A Batch collects writes to one bucket. An invalid argument is reported by Commit or Send, which then write nothing.
-// A Batch is not safe for concurrent use, and the values of the codec [Bytes] must not change until it has been sent.
+// A Batch is not safe for concurrent use.
 type Batch[K Key, V any] struct {
 	bucket Bucket[K, V]
 	ops    []operation

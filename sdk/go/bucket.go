@@ -3,6 +3,7 @@
 package envelopedb
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -152,7 +153,12 @@ func (b Bucket[K, V]) encode(value V) ([]byte, *Error) {
 	if err != nil {
 		return nil, invalid("the value cannot be encoded: %w", err)
 	}
-	return stored, nil
+	switch any(b.codec).(type) {
+	case JSON[V], Text:
+		return stored, nil
+	}
+	// A batch keeps the bytes, and another codec may return a buffer that the program reuses.
+	return bytes.Clone(stored), nil
 }
 
 func (b Bucket[K, V]) decode(key, stored []byte) (V, error) {

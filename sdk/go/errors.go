@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"envelopedb/internal/wire"
 )
@@ -125,6 +126,7 @@ func errorIn(reply *wire.Reply) *Error {
 		return nil
 	}
 	err := &Error{Code: Code(reply.Code), Retry: RetryUnknown, Message: reply.Text}
+	err.Message += err.remedy()
 	switch {
 	case err.isOneOf(ErrConflict, ErrDuplicate, ErrDeadlock, ErrAborted) && reply.Int != 2:
 		err.Retry = RetryDecide
@@ -134,6 +136,19 @@ func errorIn(reply *wire.Reply) *Error {
 		err.Retry = RetryNever
 	}
 	return err
+}
+
+// remedy names the call that resolves a common error, because a node does not know the language of its caller.
+func (e *Error) remedy() string {
+	switch {
+	case e.Code == ErrNoBucket:
+		return "; to create it, call db.CreateBucket(ctx, name, nil)"
+	case e.Code == ErrBucketExists:
+		return "; to accept that, check errors.Is(err, envelopedb.ErrBucketExists)"
+	case e.Code == ErrInvalidArgument && strings.HasSuffix(e.Message, "`changes` is off"):
+		return `; to turn it on, call db.ConfigureBucket(ctx, name, envelopedb.Settings{"changes": "1h"})`
+	}
+	return ""
 }
 
 // expect returns the error in a reply, or an error if the reply has none of these types.

@@ -146,7 +146,11 @@ impl IntoFuture for BucketSettings {
             let wanted = settings.iter().rfind(|(name, _)| name == "integrity").map(|(_, value)| value.to_lowercase());
             let Some(wanted) = wanted.filter(|wanted| wanted != "none") else { return Ok(()) };
             let fits = |info: &BucketInfo| info.name == name && info.settings.get("integrity") == Some(&wanted);
-            if db.list_buckets().await?.iter().any(fits) { Ok(()) } else { Err(exists) }
+            if db.list_buckets().await?.iter().any(fits) {
+                return Ok(());
+            }
+            let retry = exists.retry();
+            Err(exists.restated(retry, format!("the bucket {name} exists without integrity {wanted}")))
         }))
     }
 }

@@ -117,6 +117,16 @@ impl Error {
             (_, 3) => Retry::Never,
             _ => Retry::Unknown,
         };
+        // A node does not know the language of its caller.
+        let remedy = match code {
+            Code::NoBucket => "; to create it, call db.create_bucket(name)",
+            Code::BucketExists => "; to accept that, call db.create_bucket(name).if_absent()",
+            Code::InvalidArgument if message.ends_with("`changes` is off") => {
+                r#"; to turn it on, call db.alter_bucket(name).set("changes", "1h")"#
+            }
+            _ => "",
+        };
+        let message = format!("{message}{remedy}");
         Self { other_name: (code == Code::Other).then(|| name.into()), ..Self::new(code, retry, message) }
     }
 

@@ -409,3 +409,12 @@ async fn errors_name_their_cause_and_a_closed_client_ends_its_watches() {
     db.close().await;
     assert_eq!(fate(watch.try_next().await), (Code::ShuttingDown, Retry::Never));
 }
+
+#[test]
+fn the_first_errors_name_their_remedy() {
+    for (code, remedy) in
+        [("NO_BUCKET", "create_bucket"), ("BUCKET_EXISTS", "if_absent"), ("INVALID_ARGUMENT", "alter_bucket")]
+    {
+        assert!(crate::Error::of_node(code, "its setting `changes` is off", 3).message().contains(remedy));
+    }
+}

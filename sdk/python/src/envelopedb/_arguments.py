@@ -1,12 +1,14 @@
 """Checks the arguments of calls, and converts them to their form on the wire."""
 
+import contextlib
+import functools
 import json
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, get_args
+from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, cast, get_args
 
 from . import _wire as wire
 from .errors import InvalidArgumentError
@@ -14,6 +16,7 @@ from .keys import ESCAPE, Key, bound_bytes, key_bytes
 from .values import EPOCH, Codec, checked_bytes
 
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 Duration = float | timedelta
 """Seconds, or a timedelta."""
 TIMESTAMP_SECONDS_MIN = 10**9
@@ -43,6 +46,34 @@ class PutOptions(Condition[T], total=False):
     ttl: Duration | None
     expires_at: datetime | None
     keep_ttl: bool
+
+
+def copying(generator: F) -> F:
+    """Gives a generator copies of its arguments, because it reads them only when it is iterated."""
+
+    @functools.wraps(generator)
+    def start(*arguments: Any, **options: Any) -> Any:
+        # The generator reports a cyclic query itself.
+        with contextlib.suppress(RecursionError):
+            arguments, options = _copy(arguments), _copy(options)
+        return generator(*arguments, **options)
+
+    return cast(F, start)
+
+
+def _copy(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _copy(field) for name, field in value.items()}
+    if isinstance(value, list | tuple):
+        items = [_copy(item) for item in value]
+        return items if isinstance(value, list) else tuple(items)
+    return bytes(value) if isinstance(value, bytearray | memoryview) else value
+
+
+def index_fields(fields: Any) -> dict[str, Any]:
+    if isinstance(fields, str | list | tuple | set) and any(isinstance(field, str) for field in fields):
+        raise InvalidArgumentError('each field needs its type, such as {"room": "string"}')
+    return dict(fields)
 
 
 def whole(name: str, value: int, least: int, most: int) -> int:

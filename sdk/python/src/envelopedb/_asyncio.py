@@ -1,21 +1,71 @@
 """The runtime of the asyncio client. _threads.py has the same interface. Deadlines are times of `monotonic`."""
 
 import asyncio
+import functools
+import inspect
 import os
 import socket
 import ssl
+import sys
+import types
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Generator
 from time import monotonic
 from typing import Any, Generic, TypeVar, cast
 
 from ._wire import Reply
 
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
 
 sleep = asyncio.sleep
 # The loop keeps only weak references to its tasks.
 _tasks: set[asyncio.Task[None]] = set()
+
+
+def eager(function: F) -> F:
+    """Runs a coroutine function up to `arguments_taken` during the call.
+
+    A coroutine normally begins when it is awaited, and the program may have changed its arguments by then. Requests and
+    errors still wait for the `await`.
+    """
+
+    @functools.wraps(function)
+    def start(*arguments: Any, **options: Any) -> Any:
+        begun = function(*arguments, **options)
+        try:
+            begun.send(None)
+            rest: Any = _finish(begun, None)
+        except Exception as error:
+            rest = _finish(begun, error)
+        # The warning about a missing `await` shows this name.
+        rest.__qualname__ = function.__qualname__
+        return rest
+
+    # Mocks and decorators ask whether a function returns a coroutine.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(start)
+    else:
+        vars(start)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return cast(F, start)
+
+
+@types.coroutine
+def arguments_taken() -> Generator[None, None, None]:
+    """Must be the first `await` of an `eager` function."""
+    yield
+
+
+async def _finish(begun: Any, error: Exception | None) -> Any:
+    if error is not None:
+        raise error
+    return await _resume(begun)
+
+
+@types.coroutine
+def _resume(begun: Any) -> Generator[Any, Any, Any]:
+    # `await` refuses a coroutine that has begun.
+    return (yield from begun)
 
 
 def spawn(work: Callable[..., Coroutine[Any, Any, None]], *arguments: Any) -> None:

@@ -11,15 +11,26 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 from ._wire import Reply
+
+F = TypeVar("F")
 
 _CHUNK_BYTES = 256 * 1024
 # A child of fork would share the state of epoll with its parent.
 _Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)
 
 sleep = time.sleep
+
+
+def eager(function: F) -> F:
+    """A blocking function takes its arguments during the call anyway."""
+    return function
+
+
+def arguments_taken() -> None:
+    """A blocking function continues at once."""
 
 
 def spawn(work: Callable[..., None], *arguments: Any) -> None:

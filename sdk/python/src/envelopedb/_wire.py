@@ -134,7 +134,18 @@ class Decoder:
 
 def error_in(reply: Reply) -> EnvelopeError:
     code, message, retry = reply.body[:3]
-    return error_of(code, message, _RETRIES.get(retry, "unknown"))
+    return error_of(code, message + _remedy(code, message), _RETRIES.get(retry, "unknown"))
+
+
+def _remedy(code: str, message: str) -> str:
+    """Names the call that resolves a common error, because a node does not know the language of its caller."""
+    if code == "NO_BUCKET":
+        return "; to create it, call db.create_bucket(name)"
+    if code == "BUCKET_EXISTS":
+        return "; to accept that, call db.create_bucket with exist_ok=True"
+    if code == "INVALID_ARGUMENT" and message.endswith("`changes` is off"):
+        return '; to turn it on, call db.alter_bucket(name, changes="1h")'
+    return ""
 
 
 def expect(reply: Reply, kind: int) -> list[Any]:

@@ -81,10 +81,11 @@ class Bucket(Keys[T]):
         finally:
             pages.close()
 
+    @runtime.eager
     async def get_versioned(self, key: Key) -> Versioned[T] | None:
         """Returns the value with its expiry, and with its version for `if_version`."""
         raw = key_bytes(key)
-        reply = await self._operate([wire.GET, raw, True])
+        reply = await self._perform([wire.GET, raw, True])
         if reply.type == wire.ABSENT:
             return None
         stored, expiry_ms, version = wire.expect(reply, wire.VALUE)[:3]
@@ -94,11 +95,13 @@ class Bucket(Keys[T]):
     async def get_many(self, keys: Iterable[Key]) -> list[T | None]: ...
     @overload
     async def get_many(self, keys: Iterable[Key], default: D) -> list[T | D]: ...
+    @runtime.eager
     async def get_many(self, keys: Iterable[Key], default: Any = None) -> list[Any]:
         """Returns the values in the order of the keys. They are read separately, not at one moment."""
         if isinstance(keys, str | bytes):
             raise InvalidArgumentError("get_many takes a list of keys, not one key")
         raws = [key_bytes(key) for key in keys]
+        await runtime.arguments_taken()
         values: list[Any] = []
         for outcome in await self._caller.pipeline(self._call([wire.GET, raw, False]) for raw in raws):
             if isinstance(outcome, EnvelopeError):
@@ -106,20 +109,23 @@ class Bucket(Keys[T]):
             values.append(self._value(raws[len(values)], outcome, default))
         return values
 
+    @runtime.eager
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None) -> int:
         """Returns the number of entries that a scan would yield."""
-        return int(
-            (await self._ask(wire.COUNT, [*Range(prefix, start, end).bounds(), self._terms.level], wire.INTEGER))[0]
-        )
+        bounds = Range(prefix, start, end).bounds()
+        await runtime.arguments_taken()
+        return int((await self._ask(wire.COUNT, [*bounds, self._terms.level], wire.INTEGER))[0])
 
     def batch(self) -> "Batch[T]":
         return Batch(self)
 
+    @runtime.eager
     async def watch(
         self, key: Key | None = None, *, prefix: Key | None = None, since: str | None = None, previous: bool = False
     ) -> "Watch[T]":
         """Follows the changes of a key, or of a prefix, from now or after the token `since`."""
         watch = Watch(self, key, prefix, since, previous)
+        await runtime.arguments_taken()
         try:
             await watch._fetch(self._terms.timeout)
         except BaseException:
@@ -127,6 +133,7 @@ class Bucket(Keys[T]):
             raise
         return watch
 
+    @runtime.eager
     async def create_index(
         self,
         name: str,
@@ -137,7 +144,8 @@ class Bucket(Keys[T]):
         wait: bool = True,
     ) -> None:
         """Creates an index of these paths and types, and waits until it is built. An equal index is no error."""
-        definition = arguments.query(prefix, fields=dict(fields), unique=unique)
+        definition = arguments.query(prefix, fields=arguments.index_fields(fields), unique=unique)
+        await runtime.arguments_taken()
         with self._caller.whole(self._terms.timeout):
             indexes = await self._ask(
                 wire.CREATE_INDEX, [arguments.name_of("an index", name), *definition], wire.INDEXES
@@ -159,6 +167,7 @@ class Bucket(Keys[T]):
     async def drop_index(self, name: str) -> None:
         await self._ask(wire.DROP_INDEX, [arguments.name_of("an index", name)], wire.DONE, Effect.ADMIN)
 
+    @arguments.copying
     async def find(
         self,
         where: Mapping[str, Any] | None = None,
@@ -181,6 +190,7 @@ class Bucket(Keys[T]):
             for fields in entries:
                 yield self._entry(fields)
 
+    @runtime.eager
     async def nearest(
         self,
         field: str,
@@ -199,6 +209,7 @@ class Bucket(Keys[T]):
         except (struct.error, TypeError, OverflowError) as cause:
             raise InvalidArgumentError("a vector is a sequence of numbers that fit into float32") from cause
         query = arguments.query(prefix, k=k, where=where, index=index, ef_search=ef_search)
+        await runtime.arguments_taken()
         hits = (await self._ask(wire.NEAREST, [arguments.name_of("a field", field), packed, *query], wire.NEIGHBOURS))[
             0
         ]
@@ -208,9 +219,12 @@ class Bucket(Keys[T]):
     async def get_verified(self, key: Key) -> T | None: ...
     @overload
     async def get_verified(self, key: Key, default: D) -> T | D: ...
+    @runtime.eager
     async def get_verified(self, key: Key, default: Any = None) -> Any:
         """Like `get` in a ledger or a state bucket, but the value comes from a proof. A failure raises ProofError."""
-        caller, raw, deadline = self._caller, key_bytes(key), monotonic() + self._terms.timeout
+        raw = key_bytes(key)
+        await runtime.arguments_taken()
+        caller, deadline = self._caller, monotonic() + self._terms.timeout
         last = caller.heads.get(self.name)
         if last is not None and last.integrity == "state":
             stored = await self._prove(raw, deadline)
@@ -269,6 +283,7 @@ class Batch(Generic[T]):
         self._operations.append(operation)
         return self
 
+    @runtime.eager
     async def commit(self, *, atomic: bool = False) -> list[StepResult]:
         """Sends the steps and empties the batch. A step that fails alone has its error as its result.
 
@@ -279,6 +294,7 @@ class Batch(Generic[T]):
         if not atomic and any(operation[0] == wire.CHECK for operation in operations):
             raise InvalidArgumentError("a batch with a check is committed with atomic=True")
         self._operations = []
+        await runtime.arguments_taken()
         if not atomic or not operations:
             return [_step_result(one) for one in await bucket._caller.pipeline(map(bucket._call, operations))]
         terms = bucket._terms

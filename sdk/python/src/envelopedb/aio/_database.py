@@ -7,6 +7,7 @@ from time import monotonic
 from typing import Any, Self, TypeVar, overload
 
 from .. import _arguments as arguments
+from .. import _asyncio as runtime
 from .. import _wire as wire
 from .._arguments import Duration, Terms
 from .._settings import Settings
@@ -21,6 +22,7 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 
+@runtime.eager
 async def connect(
     nodes: str | Sequence[str] = "127.0.0.1:9001",
     *,
@@ -46,7 +48,9 @@ async def connect(
         raise InvalidArgumentError(f"trust must be the output of `envelopedb trust`, but {cause}") from cause
     if not all(isinstance(head, Head) for head in (heads or {}).values()):
         raise InvalidArgumentError("heads must be the `heads` of an earlier client")
-    caller = Caller(settings, keys, dict(heads or {}))
+    known = dict(heads or {})
+    await runtime.arguments_taken()
+    caller = Caller(settings, keys, known)
     try:
         await caller.nodes.wait(monotonic() + settings.connect_timeout, is_hasty=True)
     except BaseException:
@@ -82,7 +86,7 @@ class Database:
                 # A program that asks for a ledger must not write into a plain bucket.
                 wanted = str(settings.get("integrity", "none")).lower()
                 if wanted not in ("none", (await self.list_buckets()).get(name, {}).get("integrity")):
-                    raise
+                    raise BucketExistsError(f"the bucket {name} exists without integrity {wanted}") from None
 
     async def alter_bucket(self, name: str, **settings: str | int | timedelta) -> None:
         await self._administer(wire.SET_BUCKET, name, False, arguments.settings(settings))

@@ -148,11 +148,14 @@ class TransactionBucket(Keys[T]):
         super().__init__(name, codec)
         self._transaction = transaction
 
+    @runtime.eager
     async def lock(self, keys: Iterable[Key], *, shared: bool = False) -> None:
         """Locks keys until the transaction ends, so that it need not run again because of them."""
         if isinstance(keys, str | bytes):
             raise InvalidArgumentError("lock takes a list of keys, not one key")
-        await self._transaction._ask(wire.LOCK, [self.name, bool(shared), [key_bytes(key) for key in keys]], wire.DONE)
+        raws = [key_bytes(key) for key in keys]
+        await runtime.arguments_taken()
+        await self._transaction._ask(wire.LOCK, [self.name, bool(shared), raws], wire.DONE)
 
     async def _operate(self, operation: Operation) -> wire.Reply:
         self._transaction._has_written |= operation[0] != wire.GET

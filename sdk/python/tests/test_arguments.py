@@ -1,0 +1,59 @@
+"""A call uses its arguments as they were at the call, and the first errors name their remedy."""
+
+import asyncio
+
+import pytest
+from conftest import PATIENT
+
+import envelopedb.aio
+from envelopedb import errors
+
+
+def test_coroutines_take_their_arguments_at_the_call(node, bucket):
+    async def main():
+        nodes = [node.address]
+        connecting = envelopedb.aio.connect(nodes, **PATIENT)
+        nodes.clear()
+        async with await connecting as db:
+            days, account, key, puts = db.bucket(bucket.name), {"v": [0, 1]}, bytearray(1), []
+            for day in range(3):
+                key[0] = account["v"][0] = day
+                puts.append(days.put(key, account))
+            assert await days.count() == 0
+            await asyncio.gather(*puts)
+            keys, vector = [b"\0", b"\1"], [0, 1]
+            fields = {"v": {"type": "vector", "dimensions": 2}}
+            batch = days.batch().put("first", 1)
+            calls = [days.create_index("v", fields), days.nearest("v", vector, k=1), days.get_many(keys)]
+            calls += [days.delete(key, if_value=account), batch.commit()]
+            for given in (keys, vector, fields, key, account):
+                given.clear()
+            batch.put("second", 2)
+            _, nearest, *others = [await asyncio.create_task(call) for call in calls]
+            assert nearest[0].key == "\0"
+            assert others == [[{"v": [0, 1]}, {"v": [1, 1]}], True, [None]]
+            refused = days.put("k", object())
+            with pytest.raises(errors.InvalidArgumentError):
+                await refused
+            assert asyncio.iscoroutinefunction(days.put)
+
+    asyncio.run(main())
+
+
+def test_iterators_take_their_arguments_at_the_call(bucket):
+    bucket.batch().put("a", {"n": 1}).put("b", {"n": 2}).commit()
+    where, prefix = {"n": {"in": [1]}}, bytearray(b"a")
+    loops = [bucket.find(where, scan=True), bucket.scan(prefix), bucket.scan_keys(prefix=prefix)]
+    where["n"]["in"][0], prefix[:] = 2, b"b"
+    assert [[entry.key for entry in loop] for loop in loops] == [["a"]] * 3
+
+
+def test_the_first_errors_name_their_remedy(db, bucket):
+    with pytest.raises(errors.NoBucketError, match="create_bucket"):
+        db.bucket("none").get("k")
+    with pytest.raises(errors.BucketExistsError, match="exist_ok=True"):
+        db.create_bucket(bucket.name)
+    with pytest.raises(errors.InvalidArgumentError, match="alter_bucket"):
+        db.bucket("0").watch()
+    with pytest.raises(errors.InvalidArgumentError, match='"room": "string"'):
+        bucket.create_index("i", ["room"])
