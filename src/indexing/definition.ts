@@ -7,8 +7,9 @@ import { invalidArgument } from "../core/errors.ts";
 import { type PathStep, parsePath } from "../core/text/json-path.ts";
 
 export const INDEXES_MAX = 32;
-/** All definitions of a bucket together. A shard stores them in one version, which must fit into any memtable. */
-export const DEFINITIONS_BYTES_MAX = 8 * 1024;
+/** All definitions of a bucket together. A shard stores them in one version. The small size fits into any memtable. */
+export const DEFINITIONS_BYTES_MAX = 128 * 1024;
+export const SMALL_DEFINITIONS_BYTES = 8 * 1024;
 const NAME_LENGTH_MAX = 128;
 const PATH_STEPS_MAX = 32;
 /** The fields whose values form one entry. */
@@ -16,6 +17,8 @@ const COMBINED_FIELDS_MAX = 8;
 const FIELDS_MAX = 64;
 const PREFIXES_MAX = 16;
 const DIMENSIONS_MAX = 4096;
+
+const WILDCARD = /\[\*\]|\.\*(?=$|[.[])/g;
 
 const TYPES = ["string", "number", "boolean", "searchable", "words", "text", "vector"] as const;
 const KINDS = ["json", "hash"] as const;
@@ -48,6 +51,8 @@ export interface IndexField extends Field {
   /** The name in queries. */
   readonly name: string;
   readonly vector?: VectorOptions;
+  /** For each `*` of the given path, the number of steps before it. It changes no entry, and only explains misses. */
+  readonly wildcards?: readonly number[];
 }
 
 export interface IndexDefinition {
@@ -143,9 +148,15 @@ export function hasWords({ type }: Field): boolean {
 /** Arrays are entered without being named, so the steps `[*]` and `.*` change nothing. Throws INVALID_ARGUMENT. */
 export function fieldPath(text: string): readonly PathStep[] {
   if (/^\w{1,128}$/.test(text)) return [text];
-  const steps = text.length > 1024 ? null : parsePath(text.replace(/\[\*\]|\.\*(?=$|[.[])/g, ""));
+  const steps = text.length > 1024 ? null : parsePath(text.replace(WILDCARD, ""));
   if (steps !== null && steps.length <= PATH_STEPS_MAX) return steps;
   throw invalidArgument(`${quoted(text)} is no path; write it like name, address.city, tags[0] or ["any.name"]`);
+}
+
+function wildcardsIn(text: string): Pick<IndexField, "wildcards"> {
+  const depthAt = (end: number): number[] | number => parsePath(text.slice(0, end).replace(WILDCARD, ""))?.length ?? [];
+  const wildcards = [...text.matchAll(WILDCARD)].flatMap(({ index }) => depthAt(index));
+  return wildcards.length === 0 ? {} : { wildcards };
 }
 
 export function pathText(path: readonly PathStep[]): string {
@@ -244,6 +255,7 @@ function parseField(given: unknown, on: IndexDefinition["on"]): IndexField {
     ...(!flagOf(options, "caseSensitive", true) && { folds: true }),
     ...(separator !== undefined && { separator }),
     ...(type === "vector" && { vector: vectorOptions(options) }),
+    ...(on === "json" && wildcardsIn(path)),
   };
 }
 

@@ -11,8 +11,13 @@ export type IndexQuery =
   | { readonly kind: "graph"; readonly terms: NearestRequest; readonly step: GraphStep }
   | { readonly kind: "walk"; readonly terms: NearestRequest; readonly step: WalkStep }
   | { readonly kind: "progress" }
-  /** Needs Feature.groups. */
-  | { readonly kind: "types"; readonly definition: IndexDefinition; readonly visitsMax: number }
+  /** Needs Feature.groups. With `ofPaths`, the sample has the outcomes of the paths instead of the types. */
+  | {
+      readonly kind: "types";
+      readonly definition: IndexDefinition;
+      readonly visitsMax: number;
+      readonly ofPaths?: boolean;
+    }
   /** The next step that the leader should log; null if there is nothing to do. */
   | { readonly kind: "upkeep"; readonly visitsMax: number };
 

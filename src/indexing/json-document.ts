@@ -99,7 +99,7 @@ export function documentOf(bytes: Uint8Array): JsonDocument | null {
   return problem === null ? new JsonDocument(bytes, skipSpace(bytes, 0), children) : null;
 }
 
-class JsonDocument implements Document {
+export class JsonDocument implements Document {
   readonly #bytes: Uint8Array;
   readonly #start: number;
   readonly #children: Children;
@@ -157,6 +157,12 @@ class JsonDocument implements Document {
     this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
     const [at] = this.#find(this.#start, path, 0, []);
     return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
+  }
+
+  /** The number of places to which the path leads. */
+  countAt(path: readonly PathStep[]): number {
+    this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
+    return this.#find(this.#start, path, 0, []).length;
   }
 
   #read(field: Field, countMax: number): string[] | null {

@@ -111,6 +111,8 @@ export const Feature = {
   words: 60,
   /** Index fields of the type `searchable`, and searches by their rules. */
   searchable: 78,
+  /** The definitions of the indexes of a bucket may exceed 8 KiB. */
+  largeDefinitions: 120,
   /** SET with IFEQ, DELIFEQ, and ZSCAN with NOSCORES. */
   comparisons: COMPARISONS_FEATURE,
   /** A shard counts the matches of a query by groups, and samples the types of the fields of an index. */

@@ -7,7 +7,12 @@ import { decodeIndexAnswer } from "../../bridge/index-read-format.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
-import { DEFINITIONS_BYTES_MAX, INDEXES_MAX, type IndexDefinition } from "../../indexing/definition.ts";
+import {
+  DEFINITIONS_BYTES_MAX,
+  INDEXES_MAX,
+  type IndexDefinition,
+  SMALL_DEFINITIONS_BYTES,
+} from "../../indexing/definition.ts";
 import { type IndexAnswer, type IndexQuery, isUnready } from "../../indexing/index-reads.ts";
 import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -24,10 +29,8 @@ import type { Subsystem } from "../../cluster/subsystem.ts";
 const CHANGE_TRIES = 64;
 const NOT_UPGRADED = new EnvelopeError("UNAVAILABLE", "indexes and queries need a newer build on every member");
 const CONTENDED = new EnvelopeError("UNAVAILABLE", "others keep changing the bucket; nothing was done");
-const TOO_MANY = new EnvelopeError(
-  "TOO_LARGE",
-  `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${DEFINITIONS_BYTES_MAX} bytes`,
-);
+/** Every memtable holds the longest value. A move stores the definitions twice in one command, beside a schema. */
+const DEFINITIONS_SHARE_OF_VALUE = 1 / 8;
 
 /**
  * Returns the new definitions of a bucket, or its present ones to change nothing. A new index gets the given number.
@@ -76,13 +79,26 @@ export class NodeIndexes implements Subsystem {
       const indexes = change(bucket, ifRevision + 1);
       if (indexes === bucket.indexes) return yield* buckets.settings.confirm(bucket);
       if (indexes.some(({ on }) => on === "hash") && !features.isAgreed(Feature.collections)) throw NOT_UPGRADED;
-      if (indexes.length > INDEXES_MAX || encode(indexes).length > DEFINITIONS_BYTES_MAX) throw TOO_MANY;
+      if (indexes.length >= bucket.indexes.length) this.#requireRoom(indexes);
       if (prepare !== undefined) yield* prepare();
       const altering = buckets.alter(bucket.name, { indexes, ifId, ifRevision });
       const conflict = yield* catching(altering, "CONFLICT");
       if (conflict === undefined) return;
     }
     throw CONTENDED;
+  }
+
+  /** Throws TOO_LARGE. */
+  #requireRoom(indexes: readonly IndexDefinition[]): void {
+    const isUpgraded = this.#node.features.isAgreed(Feature.largeDefinitions);
+    const roomBytes = isUpgraded ? Math.floor(DEFINITIONS_SHARE_OF_VALUE * this.#node.commonValueBytesMax) : 0;
+    const bytesMax = Math.min(DEFINITIONS_BYTES_MAX, Math.max(SMALL_DEFINITIONS_BYTES, roomBytes));
+    if (indexes.length <= INDEXES_MAX && encode(indexes).length <= bytesMax) return;
+    const limit = `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${bytesMax} bytes`;
+    const condition = isUpgraded
+      ? " unless every member has a larger valueBytesMax"
+      : " until every member is upgraded";
+    throw new EnvelopeError("TOO_LARGE", bytesMax < DEFINITIONS_BYTES_MAX ? limit + condition : limit);
   }
 
   /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */

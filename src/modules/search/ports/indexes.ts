@@ -9,7 +9,6 @@ import { catching, type Waiting } from "../../../core/waiting.ts";
 import { type AuditCounts, type AuditStep, noCounts } from "../../../indexing/audit.ts";
 import {
   commonPrefixes,
-  covers,
   hasWords,
   type IndexDefinition,
   isRecord,
@@ -24,6 +23,7 @@ import { typeWarning } from "../query/type-sample.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { act, isOperator, query, type Task } from "../../../server/admin/actor.ts";
 import type { AdminOperation } from "../../../server/command-api/command-rights.ts";
+import { mayReadAll, readSamples } from "./samples.ts";
 import { type Requester, lookUp, performing, readShards, requireFeature, unreadyError } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { type IndexChange, NodeIndexes } from "../node.ts";
@@ -85,8 +85,7 @@ export function* createIndex(
           ...indexes.filter((index) => index !== same),
           { ...definition, number, ...(listsStrays && { listsStrays }) },
         ];
-      if (!mustBeNew && JSON.stringify({ ...same, number: 0, listsStrays: undefined }) === JSON.stringify(definition))
-        return indexes;
+      if (!mustBeNew && meaningOf(same) === meaningOf(definition)) return indexes;
       throw new EnvelopeError(
         "CONFLICT",
         `the index ${quoted(name)} exists already${mustBeNew ? "" : " with another definition; drop it first"}`,
@@ -98,6 +97,12 @@ export function* createIndex(
     const index = indexNamed(bucket.indexes, name);
     return yield* withWarning(requester, bucket, index, all[bucket.indexes.indexOf(index)]!.status);
   });
+}
+
+/** The parts of a definition that decide which documents a query finds. */
+function meaningOf(index: IndexDefinition): string {
+  const fields = index.fields.map((field) => ({ ...field, wildcards: undefined }));
+  return JSON.stringify({ ...index, fields, number: 0, listsStrays: undefined });
 }
 
 /** Members that cannot grow know the shard of a bucket only if its placement is `single`. */
@@ -219,30 +224,14 @@ function* statuses(
   });
 }
 
-/** The bytes in a hash have no type, so only an index on JSON values gets a warning. */
 function* withWarning(
   requester: Requester,
   bucket: BucketRef,
   definition: IndexDefinition,
   status: IndexStatus,
 ): Waiting<IndexStatus> {
-  const isAgreed = requester.actor.coordinator.status.features.isAgreed(Feature.groups);
-  if (!isAgreed || definition.on !== "json" || !mayReadAll(requester, definition)) return status;
-  const query = (visitsMax: number) => ({ kind: "types", definition, visitsMax }) as const;
-  const reading = inOneLayout(bucket, () => {
-    const steps = shardsOf(bucket).map((shard) => ({ shard, query }));
-    return readShards(requester, bucket, steps);
-  });
-  // A damaged value must not hide the status, or fail the creation of an index that exists by now.
-  const answers = yield* catching(reading, "CORRUPTION");
-  const samples = answers instanceof EnvelopeError ? [] : answers.map(({ sample }) => sample);
-  const warning = typeWarning(definition, samples);
+  const warning = typeWarning(definition, yield* readSamples(requester, bucket, definition));
   return warning === null ? status : { ...status, warning };
-}
-
-function mayReadAll({ actor, bucket }: Requester, { prefixes }: IndexDefinition): boolean {
-  const readable = actor.principal.readablePrefixes(bucket);
-  return prefixes.every((prefix) => covers(readable, prefix));
 }
 
 function indexAct({ bucket }: Requester, command: AdminOperation, name: string): Task {

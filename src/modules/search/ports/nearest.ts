@@ -17,6 +17,7 @@ import {
   countOf,
   covers,
   type IndexDefinition,
+  type IndexField,
   optionsOf,
   parsePrefixes,
   pathText,
@@ -30,6 +31,7 @@ import { PAGE_BYTES_MAX } from "../query/query-run.ts";
 import { rangeOfPrefix } from "../../../indexing/rows.ts";
 import type { ScanEntry } from "../../../record/result.ts";
 import { readingTask } from "./queries.ts";
+import { checkPaths } from "./samples.ts";
 import { type Requester, checkFilter, performing, readShards, unreadyError, withDefinitions } from "./shard-reads.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { NodeIndexes } from "../node.ts";
@@ -50,6 +52,7 @@ export interface Nearest {
 
 interface Search {
   readonly index: IndexDefinition;
+  readonly field: IndexField;
   readonly terms: NearestRequest;
   readonly efSearch: number;
   /** The possible walks, the best first. The last one reads the vectors themselves. */
@@ -85,6 +88,7 @@ function* runSearch(requester: Requester, bucket: BucketRef, search: Search): Wa
       else for (const hit of next.value) if (hit[0] <= radius) found.push(hit);
     }
   }
+  if (found.length < search.terms.k) yield* checkPaths(requester, search.index, [search.field]);
   const indexes = requester.actor.coordinator.partOf(NodeIndexes);
   const hits = bestOf(found, search.terms.k).map(([distance, key, value, expiryMs]) => {
     if (value !== null) return { key: bytesOfString(key), value, expiryMs: indexes.ownExpiry(expiryMs), distance };
@@ -179,6 +183,7 @@ function planSearch(
   }));
   return {
     index,
+    field: fields[0]!,
     terms: {
       number,
       head,

@@ -70,9 +70,13 @@ export interface SearchQuery {
   readonly knn: Knn | null;
 }
 
-/** Throws INVALID_ARGUMENT. */
-export function parseSearchQuery(query: string, context: QueryContext): SearchQuery {
-  return new QueryParser(query, context).query();
+/** `named` has the fields that the query names. Throws INVALID_ARGUMENT. */
+export function parseSearchQuery(
+  query: string,
+  context: QueryContext,
+): SearchQuery & { readonly named: ReadonlySet<IndexField> } {
+  const parser = new QueryParser(query, context);
+  return { ...parser.query(), named: parser.named };
 }
 
 /** The type of a field in the words of Redis. */
@@ -90,6 +94,7 @@ export function boundOf(bound: string, operator: "gt" | "lt"): Where | null {
 
 class QueryParser {
   readonly #query: string;
+  readonly named = new Set<IndexField>();
   readonly #context: QueryContext;
   #at = 0;
   /** The start of the last token. */
@@ -299,9 +304,10 @@ class QueryParser {
   #field(mark: string): IndexField {
     this.#expect(mark);
     const name = unescaped(this.#match(FIELD_NAME)?.[0] ?? this.#fail("the name of a field is expected"));
-    return (
-      this.#context.fields.find((field) => field.name === name) ?? this.#fail(`the index has no field ${quoted(name)}`)
-    );
+    const field =
+      this.#context.fields.find((one) => one.name === name) ?? this.#fail(`the index has no field ${quoted(name)}`);
+    this.named.add(field);
+    return field;
   }
 
   #count(): number {

@@ -14,6 +14,7 @@ import type { ConnectedClient } from "../../../server/command-api/command-client
 import { mapOf, type ReplyValue, writeReply } from "../../../server/command-api/replies.ts";
 import { nearest } from "./nearest.ts";
 import { countFound, find } from "./queries.ts";
+import { checkPaths } from "./samples.ts";
 import type { Requester } from "./shard-reads.ts";
 import { type Knn, parseSearchQuery, typeName, type Where } from "./query-syntax.ts";
 import type { Returned, SearchArguments } from "./search-arguments.ts";
@@ -48,6 +49,8 @@ export class SearchRun {
   readonly #given: SearchArguments;
   readonly #where: Where;
   readonly #knn: Knn | null;
+  /** The fields that the query names, apart from vectors, which `nearest` checks. */
+  readonly #namedFields: readonly IndexField[];
   /** Null also if the hits are sorted by their distance. */
   readonly #sortField: IndexField | null;
   readonly #columns: readonly Column[];
@@ -62,10 +65,11 @@ export class SearchRun {
     const { sortBy, parameters } = given;
     const textFields =
       given.inFields?.map((name) => this.#field(name, "TEXT")) ?? fields.filter((field) => typeName(field) === "TEXT");
-    const { where, knn } = parseSearchQuery(given.query, { fields, textFields, parameters });
+    const { where, knn, named } = parseSearchQuery(given.query, { fields, textFields, parameters });
     const filters = given.filters.map(({ field, range }) => ({ [this.#field(field, "NUMERIC").name]: range }));
     this.#where = filters.length === 0 ? where : { $and: [where, ...filters] };
     this.#knn = knn;
+    this.#namedFields = [...named].filter(({ vector }) => vector === undefined);
     this.#sortField = sortBy === null || sortBy === knn?.distanceName ? null : this.#field(sortBy, null);
     const usual = [knn?.distanceName, this.#sortField?.name, index.on === "json" ? "$" : undefined].flatMap((name) =>
       name === undefined ? [] : { source: name, name },
@@ -78,6 +82,7 @@ export class SearchRun {
 
   *run(): Waiting<ReplyValue> {
     const total = this.#knn === null ? yield* this.#find() : yield* this.#findNearest(this.#knn);
+    if (total === 0) yield* checkPaths(this.#requester, this.#index, this.#namedFields);
     const rows = this.#rows;
     const flat = (): ReplyValue => [
       total,

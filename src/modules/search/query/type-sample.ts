@@ -4,10 +4,12 @@
  */
 import { type IndexDefinition, type IndexField, quoted } from "../../../indexing/definition.ts";
 import { ENTRIES_MAX, tagOf } from "../../../indexing/entry-format.ts";
-import { documentOf } from "../../../indexing/json-document.ts";
+import type { IndexQuery } from "../../../indexing/index-reads.ts";
+import { documentOf, type JsonDocument } from "../../../indexing/json-document.ts";
 import type { TypeSample } from "../../../indexing/query-types.ts";
 import { Budget, type Rows, rangeOfPrefix, type Version, walkStep } from "../../../indexing/rows.ts";
 import { OBJECT, TAGS } from "../../../indexing/value-format.ts";
+import { pathOutcome } from "./path-sample.ts";
 
 const VISITS_PER_END = 256;
 const TYPE_NAMES: Readonly<Record<string, string>> = {
@@ -18,24 +20,28 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
 };
 
 /** Reads the first and the last keys that the index covers in a shard. */
-export function sampleTypes(rows: Rows, { fields, prefixes }: IndexDefinition, visitsMax: number): TypeSample {
+export function sampleTypes(rows: Rows, query: Extract<IndexQuery, { kind: "types" }>): TypeSample {
+  const { fields, prefixes } = query.definition;
+  const classify = query.ofPaths === true ? pathOutcome : typeTag;
   const sample = fields.map(() => "");
   const seen = new Set<string>();
   for (const isReverse of [false, true]) {
-    const budget = new Budget(Math.min(VISITS_PER_END, visitsMax / 2));
+    const budget = new Budget(Math.min(VISITS_PER_END, query.visitsMax / 2));
     const visit = (key: string, version: Version): void => {
       budget.read(version);
       const document = seen.has(key) ? null : documentOf(version.value);
       seen.add(key);
-      for (const [at, field] of fields.entries()) {
-        const own = declaredTag(field);
-        const values = own === null ? null : document?.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
-        sample[at] += values?.some((value) => value[0] === own) ? own! : (values?.[0]?.[0] ?? "");
-      }
+      if (document !== null) for (const [at, field] of fields.entries()) sample[at] += classify(document, field);
     };
     walkStep(rows, { space: "values", ranges: prefixes.map(rangeOfPrefix), isReverse, from: null }, budget, visit);
   }
   return sample;
+}
+
+function typeTag(document: JsonDocument, field: IndexField): string {
+  const own = declaredTag(field);
+  const values = own === null ? null : document.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
+  return values?.some((value) => value[0] === own) ? own! : (values?.[0]?.[0] ?? "");
 }
 
 /** Null if the samples of the shards give no cause. */

@@ -139,7 +139,7 @@ export class ShardIndexes implements ModulePart {
       case "progress":
         return record.indexes;
       case "types":
-        return { sample: sampleTypes(rows, query.definition, query.visitsMax) };
+        return { sample: sampleTypes(rows, query) };
       case "upkeep": {
         const task = taskOf(record);
         return task && nextStep(rows, record.revision, task, query.visitsMax);

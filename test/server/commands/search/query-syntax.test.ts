@@ -106,7 +106,7 @@ test(`a damaged query is understood, or refused with an offset inside it (seed $
 
 test("KNN takes its options in both forms", () => {
   const knn = { field: "v", vector: Float32Array.of(1, -2), k: 2, efSearch: 9, distanceName: "d" };
-  expect(parse("*=>[KNN $n @v $v EF_RUNTIME 9 AS d]")).toEqual({ where: {}, knn });
+  expect(parse("*=>[KNN $n @v $v EF_RUNTIME 9 AS d]")).toEqual({ where: {}, knn, named: expect.any(Set) });
   expect(parse("(*) => [knn 2 @v $v]=>{$EF_RUNTIME: 9; $YIELD_DISTANCE_AS: d}").knn).toEqual(knn);
 });
 
