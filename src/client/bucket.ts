@@ -45,7 +45,7 @@ import type {
   Versioned,
   VersionedEntry,
   VersionsOptions,
-  WatchOptions,
+  WatchArguments,
   WatchTarget,
   Watcher,
   Written,
@@ -371,9 +371,7 @@ export class TypedBucket<T> extends QueriedBucket<T> implements Bucket<T> {
     );
   }
 
-  watch(...given: [] | [target: WatchTarget, options?: WatchOptions | undefined]): Watcher<T> {
-    // A key that is undefined by mistake must not deliver the changes of all keys.
-    const [target, options = {}] = given.length === 0 ? [{ prefix: "" }] : given;
+  watch(target: WatchTarget = { prefix: "" }, options: WatchArguments = {}): Watcher<T> {
     return new BucketWatcher(this.calls, this.values, target, options);
   }
 

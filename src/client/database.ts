@@ -290,8 +290,8 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
    */
   call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
   batch(): Batch<T>;
-  /** Watches all keys of the bucket. */
-  watch(): Watcher<T, K>;
+  /** Delivers every committed change of a key, a prefix or, without a target, the bucket. `since: null` means now. */
+  watch(target?: WatchTarget, options?: WatchArguments): Watcher<T, K>;
   /**
    * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
    * failovers and lost connections. The bucket needs the setting `changes`.
@@ -334,10 +334,13 @@ export interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQuer
 
 export type WatchTarget = Key | { readonly prefix: Key };
 
+/** `WatchOptions` itself has no null, because programs read its `since` as a string. */
+export type WatchArguments = Omit<WatchOptions, "since"> & { readonly since?: string | null | undefined };
+
 /** `timeoutMs` applies only to the start of the watch. `signal` ends the loop with CancelledError. */
 export interface WatchOptions extends CallOptions {
   /** The token after which the watch begins (default: now). */
-  readonly since?: string | null | undefined;
+  readonly since?: string | undefined;
   /** Whether events include the key's previous value (default: false). */
   readonly previous?: boolean;
 }

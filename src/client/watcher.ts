@@ -3,7 +3,7 @@ import type { WatchReplyChange } from "../wire/binary-reply-format.ts";
 import { TUPLE_ESCAPE } from "../core/text/tuple-format.ts";
 import { callOrigin, withFrames } from "./transport/caller-frames.ts";
 import { onAbort } from "./transport/call-deadline.ts";
-import type { WatchEvent, Watcher, WatchOptions, WatchTarget } from "./database.ts";
+import type { WatchEvent, Watcher, WatchArguments, WatchTarget } from "./database.ts";
 import { CancelledError, InvalidArgumentError } from "./errors.ts";
 import type { KeyCalls } from "./key-calls.ts";
 import { keyBytes, dateOf, rangeKey } from "./keys.ts";
@@ -25,7 +25,7 @@ export class BucketWatcher<T> implements Watcher<T> {
   readonly #tupleEnd: number | null;
   readonly #unlisten: () => void;
 
-  constructor({ caller, bucket }: KeyCalls, values: Values<T>, target: WatchTarget, options: WatchOptions) {
+  constructor({ caller, bucket }: KeyCalls, values: Values<T>, target: WatchTarget, options: WatchArguments) {
     checkOptions("watch", options);
     const { since = null, signal = null, timeoutMs } = options;
     if (since !== null && typeof since !== "string") throw new InvalidArgumentError("since is the token of a watch");

@@ -30,7 +30,7 @@ test("the command line can remove the remedies of TypeScript", () => {
     expect(withoutRemedy(withRemedy(code, "`changes` is off"))).toBe("`changes` is off");
 });
 
-test("a watch without a target follows the whole bucket, but an undefined key is an error", async () => {
+test("a watch without a target follows the whole bucket", async () => {
   await using db = await open(OPTIONS);
   await db.buckets.create("chat", { changes: "1h" });
   const bucket = db.bucket("chat");
@@ -38,7 +38,7 @@ test("a watch without a target follows the whole bucket, but an undefined key is
   for (const { ready } of watchers) await ready;
   await bucket.put("k", 1);
   for (const watcher of watchers) expect((await watcher.next()).value.key).toBe("k");
-  expect(() => bucket.watch(undefined)).toThrow("a key is");
+  expect((await bucket.watch(undefined, { since: await watchers[0].ready }).next()).value.key).toBe("k");
 });
 
 test("the source that Bun prints above an uncaught error does not read as deprecated", () => {
