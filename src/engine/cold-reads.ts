@@ -22,7 +22,7 @@ import { noteProgress } from "../core/progress.ts";
 export type Announcement<Value = void> = Generator<void, Value, undefined>;
 
 /** Asking the kernel costs a system call. */
-const LOOK_UPS_PER_CHECK = 32;
+const LOOK_UPS_PER_CHECK = 64;
 /** Each page from the device keeps the tree cold for so many look-ups. Rarer misses have nothing to overlap with. */
 const LOOK_UPS_PER_PAGE = 64;
 const COLD_LOOK_UPS_MAX = 4096;

@@ -1,5 +1,5 @@
 /** Hints for the page cache of the kernel: when to read and write files, and how long they will be. Any thread. */
-import { FFIType } from "bun:ffi";
+import { FFIType, ptr } from "bun:ffi";
 import { cFunctions } from "../c-library.ts";
 
 const SYNC_FILE_RANGE_WRITE = 2;
@@ -10,6 +10,8 @@ const USAGE = new Int32Array(new ArrayBuffer(144));
 const MAJOR_FAULTS = 18;
 const SECTORS_READ = 22;
 const SECTORS_PER_PAGE = 8;
+/** The collector does not move an array with an explicit buffer. */
+const USAGE_ADDRESS = ptr(USAGE);
 const FUNCTIONS = {
   posix_fadvise: { args: [FFIType.i32, FFIType.i64, FFIType.i64, FFIType.i32], returns: FFIType.i32 },
   getrusage: { args: [FFIType.i32, FFIType.ptr], returns: FFIType.i32 },
@@ -38,7 +40,7 @@ export function startReading(fd: number, start: number, end: number): void {
 /** See `Disk.deviceReads`. A file system without a block device may count only the page faults. */
 export function deviceReads(): number {
   if (symbols === undefined) symbols = cFunctions(FUNCTIONS);
-  symbols?.getrusage(RUSAGE_THREAD, USAGE);
+  symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
   return USAGE[MAJOR_FAULTS]! + USAGE[SECTORS_READ]! / SECTORS_PER_PAGE;
 }
 

@@ -28,7 +28,7 @@ const REHEARSED_BYTES_MAX = 64 * 1024;
 const REHEARSALS_MAX = 16;
 const MEMBERS_MAX = 1024;
 /** A page of a long read counts as so many look-ups, so that the read soon notices a cold collection. */
-const PAGE_LOOK_UPS = 4;
+const PAGE_LOOK_UPS = 8;
 
 const INTERRUPTED = new Refusal(errorResult("ABORTED", "the rehearsal cannot continue"));
 
