@@ -84,7 +84,8 @@ export const UNCACHED: Suite<Row & { readonly request: (group: number) => Reques
 };
 
 async function ownStore(plan: Plan): Promise<Store> {
-  const server = await startNodes({ flags: plan.nodeFlags });
+  // The scrubber would fill the page cache during the turns of the peers.
+  const server = await startNodes({ flags: ["--scrub-bytes-per-second", "0", ...plan.nodeFlags] });
   const directory = server.cluster.dataOf(0);
   return {
     name: server.name,
