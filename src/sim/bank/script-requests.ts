@@ -114,6 +114,7 @@ export function pipeline(calls: readonly (ScriptCall | JoinedCall)[]): Request {
         // Joined reads that run directly may end in any order.
         const isInOrder = "operations" in call ? results[place] === undefined : endedCount === place;
         assert(isInOrder, "the scripts of a caller end once each, in their order");
+        assert(result.kind === "results" || result.kind === "error", "no placeholder reaches a client");
         const own = ownedResult(result.kind === "results" ? result.results[0]! : result);
         const reply = own.kind === "bytes" ? byteString(own.bytes) : "";
         const error = reply.startsWith("-") ? scriptError(reply.slice(1)) : null;

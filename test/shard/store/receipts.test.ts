@@ -10,9 +10,10 @@ import {
   FLAG_RUN,
   FLAG_VERSIONED,
 } from "../../../src/record/command-format.ts";
-import { FOUND_RECEIPTS, MODIFIER_IF_WRITTEN } from "../../../src/record/receipt-format.ts";
-import { integerResult, OK } from "../../../src/record/result.ts";
+import { FOUND_RECEIPTS, MODIFIER_IF_WRITTEN, placeholder } from "../../../src/record/receipt-format.ts";
+import { integerResult, NIL, OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
+import { encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { MemoryDisk } from "../../engine/support/memory-disk.ts";
@@ -136,4 +137,14 @@ test("a watched key that was absent gets a void mark, and a state that is not ke
   harness.maintain("flush");
   harness.reopen();
   expect(readBefore(harness, past, "a")).toBe("UNAVAILABLE");
+});
+
+test("the placeholders of a note get the results of the transaction before it", () => {
+  using harness = new ShardHarness({ disk: new MemoryDisk() });
+  const add = { kind: "write", type: CommandType.increment, modifiers: 0, key: utf8("n"), value: i64(1n), expiryMs: 0 };
+  const value = encodeTransaction({ conditions: [], operations: [add, add, add] });
+  const all = (...results) => ({ kind: "results", results });
+  const answer = all(placeholder(1, 2), NIL);
+  harness.run(command(CommandType.transaction, "n", { value }), note(1, answer, MODIFIER_IF_WRITTEN));
+  expect(find(harness, [1]).results).toEqual([all(all(integerResult(2), integerResult(3)), NIL)]);
 });

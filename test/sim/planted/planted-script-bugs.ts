@@ -43,7 +43,7 @@ export const PLANTED_SCRIPT_BUGS = {
     "false",
   ),
   "the receipt of a joined command lacks its result": bug(
-    100,
+    50,
     "shard/store/receipts",
     "filledNote(command.value(), written)",
     "command.value()",

@@ -56,7 +56,10 @@ export function areDirect(jobs: readonly Job[]): boolean {
   return jobs.every((job) => isJoined(job) && job.runDirectly !== undefined && (job.isReadOnly || jobs.length === 1));
 }
 
-/** The first of the waiting jobs that may run together. The last one may exceed the bytes. */
+/**
+ * The first of the waiting jobs that may run together. The last one may exceed the bytes. A job that `isAlone` shares
+ * no batch, but such a read may run directly beside other reads.
+ */
 export function nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
   const jobs: Job[] = [];
   let byteCount = 0;
