@@ -108,7 +108,7 @@ test("the commands of a cache share the syncs of scripts", async () => {
 
 test("a history and notifications show every write between scripts", async () => {
   await using node = await countedNode();
-  const writes = times(3, (i) => [COUNT, `SET k value${i}`]);
+  const writes = [COUNT, ...times(3, (i) => [`SET k value${i}`]), COUNT];
   await node.database.buckets.create("past", { history: "1h" });
   expect((await node.connect().ask("USE past", ...writes, "VERSIONS k")).match(/value\d/g)).toHaveLength(3);
   const subscriber = node.connect();
