@@ -34,7 +34,7 @@ export async function redisBenchmark({ ports, pids }: Server, load: RedisLoad): 
   const before = processorMicros(pids);
   const line = `${BENCHMARK_PROGRAM} ${flags} ${command.includes(" ") ? "" : "-t "}${command}`;
   const { output, micros: generatorMicros } = await runToEnd(line.split(" "));
-  const fields = output.trim().split("\n").at(-1)!.replaceAll('"', "").split(",").map(Number);
+  const fields = output.trim().split("\n").at(-1)!.slice(1, -1).split('","').map(Number);
   return {
     rate: fields[1]!,
     p50Ms: fields[4]!,

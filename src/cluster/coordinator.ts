@@ -168,6 +168,8 @@ export interface Buckets {
 /** The nodes of the cluster, and the placement of replicas and leaders on them. */
 export interface Members {
   list(): readonly MemberStatus[];
+  /** This node's position in that list, and the length of the list. */
+  readonly ownPlace: { readonly position: number; readonly count: number };
   /** Reserves a name for a node that will join. Throws MEMBER_EXISTS. */
   add(name: string, peerAddress: string): Waiting;
   /**

@@ -205,6 +205,11 @@ function bucketsOf(
 function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
   return {
     list: () => node.health.members(),
+    get ownPlace() {
+      const { nodeId } = node.identity;
+      const others = node.members.list().filter(({ id }) => id !== nodeId);
+      return { position: others.filter(({ id }) => id < nodeId).length, count: others.length + 1 };
+    },
     add: (name, peerAddress) => node.membership.add(name, peerAddress),
     remove: (name, forced) => node.membership.remove(name, forced),
     transferShard: (shard, name) => node.membership.transfer(shard, name),

@@ -249,6 +249,8 @@ export class FakeCoordinator implements Coordinator {
       return this.#outcome(OK);
     },
 
+    ownPlace: { position: 0, count: 1 },
+
     list: (): readonly MemberStatus[] => {
       return [
         {

@@ -101,6 +101,8 @@ export interface ScriptStore {
 }
 
 export interface Scripting {
+  /** The next value of TIME outside scripts, in microseconds. It is above those that scripts have got. */
+  nextTime(): number;
   readonly cache: ScriptStore;
   /** Connects it to the other nodes. */
   attach(questions: NodeQuestions): void;

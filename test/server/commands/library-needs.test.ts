@@ -184,3 +184,8 @@ test("words in single quotes must all be in their field", async () => {
   expect(await peer.ask("FT.SEARCH songs (@title:'shoe,re*') NOCONTENT")).toBe("1 song1");
   expect(await peer.ask("FT.SEARCH songs @title:'red")).toContain("Syntax error");
 });
+
+test("the version and the modules show the features that libraries ask for", async () => {
+  expect(await peer.ask("INFO server")).toContain("redis_version:7.4.0");
+  expect(await peer.ask("MODULE LIST")).toMatch(/name\W+search\W+ver\W+21000.*name\W+ReJSON/);
+});

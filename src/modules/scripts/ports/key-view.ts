@@ -83,6 +83,7 @@ export class KeyView {
   #keyWaitCount = 0;
   #hasPeeked = false;
   readonly #host: ScriptHost;
+  readonly #micros: ScriptScheduler["micros"];
   readonly #ordering: Ordering;
   /** By bucket and key. */
   readonly #fetched = new Map<string, Map<string, Fetched>>();
@@ -98,6 +99,7 @@ export class KeyView {
 
   constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
     this.#host = scheduler.host;
+    this.#micros = scheduler.micros;
     this.#ordering = ordering;
     this.listings = new Listings(this, scheduler.host.coordinator);
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.partOf(ScriptRoutes).newPeeks();
@@ -131,12 +133,17 @@ export class KeyView {
     return this.#workspace;
   }
 
+  /** A new value of TIME that agrees with the view's expiries. */
+  nextTime(): number {
+    return this.#micros.nextOfScript(this.workspace.nowMs);
+  }
+
   #newWorkspace(): Overlay {
     const { coordinator, settings } = this.#host;
     const surroundings = coordinator.partOf(ScriptRoutes).newSurroundings();
     this.#keepsPagesTogether = surroundings.keepsPagesTogether;
     return new Overlay(
-      Math.min(Math.max(coordinator.wallMs(), this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
+      Math.min(Math.max(this.#micros.nowMs, this.#shardTimeMs, this.#peeks?.timeMs ?? 0), this.#firstExpiryMs - 1),
       settings.valueBytesMax,
       (name) => isLiveLedger(coordinator.buckets.ref(name)),
       {
@@ -280,8 +287,9 @@ export class KeyView {
     return result?.kind === "error" ? result : result === NIL ? CONFLICT : null;
   }
 
-  /** Whether a further job might make the commit too long for one command. */
+  /** Whether a further job might make the commit too long for one command, or find no value of TIME left. */
   get isFull(): boolean {
+    if (this.#micros.isUsedUp(this.workspace.nowMs)) return true;
     const operationCount = this.workspace.writtenCount + this.passed.operations.length;
     const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, operationCount);
     return (keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX) || this.#commandCount >= FULL_COMMANDS;

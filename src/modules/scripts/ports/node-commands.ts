@@ -22,6 +22,7 @@ import { completed } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
 import { refusalIn } from "../../../server/command-api/quorum-refusals.ts";
 import { numberedBucket } from "../../../server/access/bucket-name.ts";
+import { timeTexts } from "../../../server/port/micro-clock.ts";
 import { report } from "./reports.ts";
 import { DOCUMENT_TYPE, isDocument } from "../../../server/scan/documents.ts";
 
@@ -57,8 +58,8 @@ function ping(_: ScriptProgram, request: RequestArguments): Value {
 }
 
 function time({ client }: ScriptProgram): Value {
-  const nowMs = client.timeOf();
-  return new LuaTable([String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
+  client.timeMicros ??= client.view.nextTime();
+  return new LuaTable(timeTexts(client.timeMicros));
 }
 
 function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {

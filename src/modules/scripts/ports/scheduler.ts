@@ -11,6 +11,7 @@ import type { Principal } from "../../../server/access/principal.ts";
 import type { Coordinator } from "../../../cluster/coordinator.ts";
 import type { Clock } from "../../../env/clock.ts";
 import type { Logger } from "../../../env/environment.ts";
+import { MicroClock } from "../../../server/port/micro-clock.ts";
 import { WorkTimer } from "../../../server/port/work-timer.ts";
 import type { CommandPort } from "../../../server/command-api/command-client.ts";
 import type { CommandTable } from "../../../server/command-api/command-table.ts";
@@ -58,6 +59,7 @@ export interface SlowJob {
 
 export class ScriptScheduler {
   readonly host: ScriptHost;
+  readonly micros: MicroClock;
   readonly random: Random;
   readonly logged: RepeatedLine;
   /** Measures the work between `start` and `stop`. */
@@ -78,6 +80,7 @@ export class ScriptScheduler {
   constructor(host: ScriptHost) {
     const { clock, log } = host;
     this.host = host;
+    this.micros = new MicroClock(host.coordinator, clock);
     this.random = new Random(clock.wallMs() ^ (clock.monotonicMs() * 1e6));
     this.logged = new RepeatedLine(clock, log, "info", "script log");
     this.timer = new WorkTimer(clock);

@@ -46,6 +46,8 @@ export class ScriptClient implements CommandClient {
   version: RespVersion = 2;
   /** The reply of the last command. It is not valid while the view misses keys. */
   reply: Value = undefined;
+  /** The value of TIME in this script, from its first call on. */
+  timeMicros: number | null = null;
 
   constructor(host: ScriptHost, view: KeyView, bucketName: string) {
     this.host = host;

@@ -54,6 +54,10 @@ export class Scripts implements Scripting, QueueOwner {
     });
   }
 
+  nextTime(): number {
+    return this.#scheduler.micros.next();
+  }
+
   attach(questions: NodeQuestions): void {
     this.#topics.join(questions);
     this.receiveForwarded();

@@ -8,6 +8,11 @@ import { NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
 import { reply, status, verbatim } from "../../command-api/replies.ts";
 
 const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "force", "abort"]);
+/** Libraries look for these names before they use FT.* and JSON.*. The versions are those of Redis Stack 7.4. */
+const MODULES = [
+  { name: "search", ver: 21_000, path: "", args: [] },
+  { name: "ReJSON", ver: 20_800, path: "", args: [] },
+];
 
 // biome-ignore format: a table
 export const SERVER_COMMANDS: readonly CommandEntry[] = [
@@ -34,6 +39,11 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
       docs: "server 1.0.0 O(N)" }),
   command("monitor", 1, "Shows the commands that this node runs for its Redis clients", monitor,
     { rights: CLUSTER, audit: AUDITED, flags: "admin noscript loading stale", exclusive: true, docs: "server 1.0.0" }),
+  containerCommand("module", "The built-in commands that Redis has as modules",
+    { rights: LOGIN, flags: "", docs: "server 4.0.0", help: { flags: "loading stale", docs: "server 5.0.0 O(1)" } }, [
+    subcommand("list", 2, "Search and JSON.", (client) => reply(client, MODULES),
+      { flags: "admin noscript", docs: "server 4.0.0 O(N)", tips: "nondeterministic_output_order" }),
+  ]),
   containerCommand("latency", "Nothing: latencies are not kept by event",
     { rights: CLUSTER, flags: "", docs: "server 2.8.13",
       help: { flags: "loading stale", docs: "server 2.8.13 O(1)" } }, [

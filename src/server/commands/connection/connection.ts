@@ -3,12 +3,13 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN, NO_LOGIN } from "../../command-api/command-rights.ts";
 import { type ConnectedClient, setLevels } from "../../command-api/command-client.ts";
 import { command, type CommandEntry } from "../../command-api/command-table.ts";
+import { timeTexts } from "../../port/micro-clock.ts";
 import { BUCKET_LEVELS, FIRST_BUCKET, LINEARIZABLE } from "../../port/session.ts";
 import { wrongArity } from "../../command-api/texts.ts";
 import { reply, status } from "../../command-api/replies.ts";
 
 /** The version of Redis that clients see, because some choose features by it. */
-export const REDIS_VERSION = "7.0.15";
+export const REDIS_VERSION = "7.4.0";
 const PONG = status("PONG");
 
 // biome-ignore format: a table
@@ -64,6 +65,5 @@ function reset(client: ConnectedClient): void {
 }
 
 function time(client: ConnectedClient): void {
-  const nowMs = client.coordinator.wallMs();
-  reply(client, [String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000)]);
+  reply(client, timeTexts(client.port.scripts.nextTime()));
 }
