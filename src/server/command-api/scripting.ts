@@ -101,8 +101,8 @@ export interface ScriptStore {
 }
 
 export interface Scripting {
-  /** The next value of TIME outside scripts, in microseconds. It is above those that scripts have got. */
-  nextTime(): number;
+  /** The next value of TIME outside scripts, above those that scripts have got. Null without the module. */
+  nextTime(): number | null;
   readonly cache: ScriptStore;
   /** Connects it to the other nodes. */
   attach(questions: NodeQuestions): void;
@@ -126,6 +126,7 @@ export const NO_SCRIPTING: Scripting = {
     exist: (shas, done) => done(shas.map(() => false)),
     flush: (_user, done) => done(),
   },
+  nextTime: () => null,
   attach: () => undefined,
   submit: () => assert(false, "a job has a script"),
   isBusyWith: () => false,

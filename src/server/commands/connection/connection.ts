@@ -65,5 +65,5 @@ function reset(client: ConnectedClient): void {
 }
 
 function time(client: ConnectedClient): void {
-  reply(client, timeTexts(client.port.scripts.nextTime()));
+  reply(client, timeTexts(client.port.scripts.nextTime() ?? 1000 * client.coordinator.wallMs()));
 }
