@@ -189,7 +189,8 @@ export class NodeGroups implements Subsystem {
 
   tick({ number, nowMs }: Tick): void {
     const { identity, members, membership, transport, health, settings, times, coordinator } = this.#node;
-    const neighbours: Neighbours = { members: members.list(), isConnected: (id) => transport.connected(id) };
+    const isConnected = (id: NodeId): boolean => transport.connected(id) && health.reportOf(id)?.isHung !== true;
+    const neighbours: Neighbours = { members: members.list(), isConnected };
     // An operation that runs out of time has waited for a leader or a majority.
     beginAnswers("round", nowMs);
     const present = neighbours.members

@@ -25,8 +25,7 @@ function start(hasSuccessor = true) {
   };
   const servers = { awaitsTurn: false, frameCount: 0 };
   const lane = { group, isWaiting: false };
-  const transport = { connected: () => true };
-  const node = { environment: { clock }, settings: TIMES, lanes: [lane], servers, transport };
+  const node = { environment: { clock }, settings: TIMES, lanes: [lane], servers };
   const departure = new Departure(node, () => false);
   const isOverAfter = (ms: number, hasPeers = true): boolean => {
     clock.nowMs += ms;

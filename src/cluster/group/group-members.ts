@@ -47,6 +47,7 @@ const NO_VOTERS: readonly NodeId[] = [];
 /** The other nodes, as this one knows them. */
 export interface Neighbours {
   readonly members: readonly MemberRecord[];
+  /** False also for a node whose disk hangs, because it can neither store entries nor lead. */
   isConnected(id: NodeId): boolean;
 }
 

@@ -33,7 +33,7 @@ import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
 import type { Aim } from "../members/reconciler.ts";
 import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
 import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
-import { Succession } from "./succession.ts";
+import { type PeerHealth, Succession } from "./succession.ts";
 
 export class ShardGroup extends GroupState {
   readonly port: ShardPort;
@@ -189,11 +189,12 @@ export class ShardGroup extends GroupState {
     return this.hasFailed ? null : this.port.steps;
   }
 
-  /** This node is about to stop: it does not campaign any more, and hands over to a connected voter. */
-  leave(isConnected: (peer: NodeId) => boolean): void {
+  /** This node is about to stop: it does not campaign any more, and hands over to a well voter, or else to any. */
+  leave(peers: PeerHealth): void {
     this.isLeaving = true;
     this.succession?.restrain();
-    this.succession?.handOver(isConnected);
+    if (this.succession?.handOver((voter) => peers.isWell(voter)) === false)
+      this.succession.handOver((voter) => peers.canVote(voter));
   }
 
   /** Moves the shard's replicas towards their placement. Called at every tick. */

@@ -1,5 +1,6 @@
 /** Simulated clusters move their leaders away from hung disks, and to the nodes with the highest priority. */
 import { expect, test } from "bun:test";
+import { longTest } from "../../scale.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 
 class Cluster extends SimulatedCluster {
@@ -16,9 +17,9 @@ class Cluster extends SimulatedCluster {
   }
 
   /** Makes the thread of a shard hang at its next request, or at once. The returned function lets it continue. */
-  hang(name, isAtOnce = true) {
+  hang(name, isAtOnce = true, shard = 0) {
     const { lanes, process } = this.nodes[name];
-    const { port } = lanes[0].group;
+    const { port } = lanes[shard].group;
     const { send } = port.link;
     const held = [];
     port.link.send = (request) => held.push(request);
@@ -102,4 +103,37 @@ test("a node with a lower priority can be elected, but keeps no shard", () => {
   cluster.nodes.n1.kill();
   cluster.settle(12_000);
   expect(cluster.leaders).toEqual(["n2", "n2"]);
+});
+
+test("a leader that stops hands over to a voter whose disk does not hang", () => {
+  const cluster = new Cluster(3);
+  const [leader] = cluster.leaders;
+  const [hung, well] = Object.keys(cluster.nodes).filter((name) => name !== leader);
+  cluster.settle(1_000);
+  cluster.hang(hung);
+  cluster.settle(2_500);
+  cluster.nodes[leader].leave(() => undefined);
+  cluster.settle(100);
+  expect(cluster.leaders).toEqual([well]);
+});
+
+longTest("a leader that is removed hands over to a voter whose disk does not hang", () => {
+  const cluster = new Cluster(5, { replicationFactor: 5 });
+  const [leader] = cluster.leaders;
+  const [hung, ...well] = Object.keys(cluster.nodes).filter((name) => name !== leader);
+  cluster.settle(1_000);
+  cluster.hang(hung);
+  cluster.settle(2_500);
+  cluster.must(well[0], ({ members }) => members.remove(leader, false));
+  cluster.until(() => well.includes(cluster.leaders[0]), 5_000);
+});
+
+longTest("a node hands over all shards of a hung worker, and gets them back", () => {
+  const cluster = new Cluster(3, { shardCount: 4, leaderPriorities: { n2: 2 } });
+  const leadsAll = () => cluster.leaders.join() === "n2,n2,n2,n2";
+  cluster.until(leadsAll);
+  const resumes = [0, 1, 2, 3].map((shard) => cluster.hang("n2", true, shard));
+  cluster.until(() => cluster.leaders.filter((name) => name !== "n2").length === 4, 5_000);
+  for (const resume of resumes) resume();
+  cluster.until(leadsAll, 15_000);
 });

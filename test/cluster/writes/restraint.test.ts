@@ -26,7 +26,7 @@ test("damaged member: with damage it votes", () => {
 
 test("a node that is about to stop does not campaign any more", () => {
   const leading = stepDown(new LeadingGroup());
-  leading.group.leave(() => true);
+  leading.group.leave({ isWell: () => true, canVote: () => true });
   expect(campaigns(leading)).toBe(false);
 });
 
