@@ -28,8 +28,6 @@ import { errorFrom, judge } from "./transport/retry-policy.ts";
 import type { Values } from "./values.ts";
 import { jsonFields } from "./result-json.ts";
 
-const NO_VALUE: Uint8Array = EMPTY_BYTES;
-
 export class WriteBatch<T> implements Batch<T> {
   readonly #calls: KeyCalls;
   readonly #values: Values<T>;
@@ -53,15 +51,9 @@ export class WriteBatch<T> implements Batch<T> {
     checkOptions("batch.put", options);
     const condition = wireCondition(options, this.#values);
     const expiry = wireExpiry(options);
-    const operation = {
-      type: "put" as const,
-      key: keyBytes(key),
-      value: NO_VALUE,
-      expiry,
-      condition,
-      returnOld: false,
-    };
-    this.#add(operation);
+    const put = { type: "put" as const, key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false };
+    const operation: { value: Uint8Array } = put;
+    this.#add(put);
     try {
       const encoded = this.#values.encode(value);
       if (encoded instanceof Uint8Array) operation.value = encoded;

@@ -1,12 +1,12 @@
 /**
  * Copies the arguments that a call still reads after it has returned, because the program may change them by then.
- * Only data is copied. An instance of another class, such as a signal, may have hidden state, so it stays itself.
+ * Only data is copied. An instance of another class, such as a signal, may have hidden state, so it is not copied.
  */
 
 /** Each object with its copy, so that a cycle ends. */
 type Copies = Map<object, unknown>;
 
-/** Returns a deep copy. An argument that cannot be read is returned, so that the call reports it in its usual way. */
+/** Returns a deep copy. If reading the argument throws, it is returned unchanged, and the call reports that later. */
 export function captured<Value>(value: Value): Value {
   try {
     return copyOf(value, null) as Value;

@@ -139,9 +139,9 @@ export function checkedList<T>(list: readonly T[], what: string): readonly T[] {
   throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
 }
 
-/** Copies the list of a collection, but not its entries. Other iterables, such as generators, stay lazy. */
+/** Copies the list of a collection or of its iterator, but not the entries. Generators and the like stay lazy. */
 export function checkedEntries<Entry>(entries: Iterable<Entry>): Iterable<Entry> {
-  if (Array.isArray(entries) || entries instanceof Map || entries instanceof Set) return [...entries];
+  if (/^\[object (Array|Map|Set)( Iterator)?\]$/.test(Object.prototype.toString.call(entries))) return [...entries];
   if (typeof entries?.[Symbol.iterator] === "function") return entries;
   throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
 }

@@ -75,12 +75,8 @@ export const DEFAULTS = {
 export function settingsOf(options: ConnectOptions): Settings {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
   const trust = trustStateOf(options);
-  const settings: Settings = {
-    ...DEFAULTS,
-    ...(hasOwnLimit ? { waitingMax: 0 } : {}),
-    ...captured({ ...options }),
-    trust,
-  };
+  const given = captured({ ...options });
+  const settings: Settings = { ...DEFAULTS, ...(hasOwnLimit ? { waitingMax: 0 } : {}), ...given, trust };
   if (settings.nodes.length === 0) throw new InvalidArgumentError("at least one node is needed");
   if (settings.token !== undefined && settings.user !== undefined) {
     throw new InvalidArgumentError("either a token or a user, not both");

@@ -9,7 +9,7 @@ import { type PathStep, parsePath } from "../core/text/json-path.ts";
 export const INDEXES_MAX = 32;
 /** All definitions of a bucket together. A shard stores them in one version. The small size fits into any memtable. */
 export const DEFINITIONS_BYTES_MAX = 128 * 1024;
-export const SMALL_DEFINITIONS_BYTES = 8 * 1024;
+const SMALL_DEFINITIONS_BYTES = 8 * 1024;
 const NAME_LENGTH_MAX = 128;
 const PATH_STEPS_MAX = 32;
 /** The fields whose values form one entry. */
@@ -51,7 +51,7 @@ export interface IndexField extends Field {
   /** The name in queries. */
   readonly name: string;
   readonly vector?: VectorOptions;
-  /** For each `*` of the given path, the number of steps before it. It changes no entry, and only explains misses. */
+  /** For each `*` of the given path, the number of steps before it. Only the errors of queries use it. */
   readonly wildcards?: readonly number[];
 }
 
@@ -151,6 +151,11 @@ export function fieldPath(text: string): readonly PathStep[] {
   const steps = text.length > 1024 ? null : parsePath(text.replace(WILDCARD, ""));
   if (steps !== null && steps.length <= PATH_STEPS_MAX) return steps;
   throw invalidArgument(`${quoted(text)} is no path; write it like name, address.city, tags[0] or ["any.name"]`);
+}
+
+/** The limit on the definitions of a bucket that is nearest to this size. */
+export function definitionsRoom(byteCount: number): number {
+  return Math.min(DEFINITIONS_BYTES_MAX, Math.max(SMALL_DEFINITIONS_BYTES, byteCount));
 }
 
 function wildcardsIn(text: string): Pick<IndexField, "wildcards"> {

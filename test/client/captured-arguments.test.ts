@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { bytes, connect } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
+import { FakeNode } from "./fake-node.ts";
 
 const databases = {};
 let bucketCount = 0;
@@ -35,6 +36,15 @@ describe.each(["embedded", "remote"])("%s", (kind) => {
     if (form === "Map") rows.clear();
     else rows.length = 0;
     expiresAt.setTime(1);
+    await done;
+    expect(await bucket.count()).toBe(2100);
+  });
+
+  test("putMany keeps the entries behind the iterator of an emptied Map", async () => {
+    const bucket = await newBucket();
+    const rows = new Map(rowsOf(2100));
+    const done = bucket.putMany(rows.entries());
+    rows.clear();
     await done;
     expect(await bucket.count()).toBe(2100);
   });
@@ -159,6 +169,28 @@ describe.each(["embedded", "remote"])("%s", (kind) => {
     await Promise.all(calls);
     expect(await bucket.get("k")).toBe(1);
   });
+});
+
+test.each([
+  ["a refusal", (link, id) => link.reply(id, { type: "error", code: "UNAVAILABLE", message: "later", retry: "safe" })],
+  ["a lost connection", (link) => link.close()],
+])("a write that is repeated after %s sends the bytes of its call", async (_, fail) => {
+  const node = await FakeNode.start("n1");
+  try {
+    await using db = await connect({ nodes: [node.address] });
+    const buffer = Buffer.from("a");
+    node.intercept = (link, id, { type }) => {
+      if (type !== "operation" || node.seen("operation").length > 1) return false;
+      buffer.fill("z");
+      fail(link, id);
+      return true;
+    };
+    await db.bucket("b", { codec: bytes }).put(buffer, buffer);
+    const sent = node.seen("operation").map(({ operation }) => `${Buffer.concat([operation.key, operation.value])}`);
+    expect(sent).toEqual(["aa", "aa"]);
+  } finally {
+    await node.stop();
+  }
 });
 
 test("serve and connect keep their addresses", async () => {

@@ -2,7 +2,7 @@
 import { captured } from "../captured.ts";
 import { pairsIn } from "../../core/pairs.ts";
 import { scoreOfText } from "../../core/text/scores.ts";
-import { checkedText } from "../codec.ts";
+import { checkedText, encodeText } from "../codec.ts";
 import type { CallArgument, CallOptions, CallResult, Key } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { argumentBytes, callResult, type KeyCalls } from "../key-calls.ts";
@@ -57,8 +57,8 @@ export class CollectionCalls<T> {
     return this.#write(name, args, this.#options);
   }
 
-  async #write(name: string, args: readonly CallArgument[], options: CallOptions): Promise<CallResult> {
-    return callResult(await this.#calls.write(this.#operation(name, args), options, ...REPLIES));
+  async #write(name: string, args: readonly CallArgument[], options: CallOptions, encoded?: readonly Uint8Array[]) {
+    return callResult(await this.#calls.write(this.#operation(name, args, encoded), options, ...REPLIES));
   }
 
   /** Returns the function for the pops of a handle. Most handles make none, so its state is created at the first. */
@@ -82,8 +82,8 @@ export class CollectionCalls<T> {
   async writeValues(name: string, before: CallArgument[], values: readonly T[], names?: readonly string[]) {
     const encoded = values.map((value) => this.#values.encode(value));
     const send = (all: readonly Uint8Array[]): Promise<CallResult> => {
-      const args = all.flatMap((value, i) => (names ? [checkedText(names[i]!), value] : [value]));
-      return this.#write(name, [...before, ...args], this.#options);
+      const args = all.flatMap((value, i) => (names ? [encodeText(names[i]!), value] : [value]));
+      return this.#write(name, before, this.#options, args);
     };
     if (encoded.every((value) => value instanceof Uint8Array)) return await send(encoded);
     return await this.whole(async () => send(await Promise.all(encoded)));
@@ -123,8 +123,9 @@ export class CollectionCalls<T> {
     } while (cursor !== "0");
   }
 
-  #operation(name: string, args: readonly CallArgument[]) {
-    return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes) } as const;
+  /** `encoded` follows the arguments. The program has no access to these bytes, so they need no copy. */
+  #operation(name: string, args: readonly CallArgument[], encoded: readonly Uint8Array[] = []) {
+    return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes).concat(encoded) } as const;
   }
 }
 

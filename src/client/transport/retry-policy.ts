@@ -55,11 +55,8 @@ export function lostError(reason: string): EnvelopeError {
 
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {
   const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  return errorOf(
-    code,
-    isOutdated ? `${message}: this call needs a newer build on every member` : withRemedy(code, message),
-    retry,
-  );
+  if (isOutdated) return errorOf(code, `${message}: this call needs a newer build on every member`, retry);
+  return errorOf(code, withRemedy(code, message), retry);
 }
 
 /** The error of the last attempt. `doubt`: the error of an earlier attempt that may have been executed. */

@@ -9,9 +9,9 @@ import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { awaited, catching, run, type Waiting } from "../../core/waiting.ts";
 import {
   DEFINITIONS_BYTES_MAX,
+  definitionsRoom,
   INDEXES_MAX,
   type IndexDefinition,
-  SMALL_DEFINITIONS_BYTES,
 } from "../../indexing/definition.ts";
 import { type IndexAnswer, type IndexQuery, isUnready } from "../../indexing/index-reads.ts";
 import { encodeStep, indexesKey } from "../../indexing/upkeep-format.ts";
@@ -92,13 +92,11 @@ export class NodeIndexes implements Subsystem {
   #requireRoom(indexes: readonly IndexDefinition[]): void {
     const isUpgraded = this.#node.features.isAgreed(Feature.largeDefinitions);
     const roomBytes = isUpgraded ? Math.floor(DEFINITIONS_SHARE_OF_VALUE * this.#node.commonValueBytesMax) : 0;
-    const bytesMax = Math.min(DEFINITIONS_BYTES_MAX, Math.max(SMALL_DEFINITIONS_BYTES, roomBytes));
+    const bytesMax = definitionsRoom(roomBytes);
     if (indexes.length <= INDEXES_MAX && encode(indexes).length <= bytesMax) return;
     const limit = `a bucket has at most ${INDEXES_MAX} indexes, whose definitions take at most ${bytesMax} bytes`;
-    const condition = isUpgraded
-      ? " unless every member has a larger valueBytesMax"
-      : " until every member is upgraded";
-    throw new EnvelopeError("TOO_LARGE", bytesMax < DEFINITIONS_BYTES_MAX ? limit + condition : limit);
+    const condition = isUpgraded ? "unless every member has a larger valueBytesMax" : "until every member is upgraded";
+    throw new EnvelopeError("TOO_LARGE", bytesMax < DEFINITIONS_BYTES_MAX ? `${limit} ${condition}` : limit);
   }
 
   /** A linearizable read. It waits for the locks of two-phase commits in the bucket, as a scan does. */

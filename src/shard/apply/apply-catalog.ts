@@ -11,7 +11,7 @@ import { EMPTY_BYTES, readU32, text, utf8 } from "../../core/bytes/bytes.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { stampOf } from "../../core/stamp.ts";
-import { DEFINITIONS_BYTES_MAX, isRecord, SMALL_DEFINITIONS_BYTES } from "../../indexing/definition.ts";
+import { definitionsRoom, isRecord } from "../../indexing/definition.ts";
 import { indexesKey } from "../../indexing/upkeep-format.ts";
 import { APPEND_ONLY } from "../../keys/strings/ledger.ts";
 import { decodePack } from "../../record/decode-pack.ts";
@@ -204,16 +204,13 @@ export function applyAlterBucket(context: CommandContext): Result | null {
     profile["operatorLimits"] = settingsWhere(profile["operatorLimits"], ({ field }) => !(field in changed));
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   const schemaBytes = "schema" in profile ? encode(profile["schema"]).length : 0;
-  const bytesMax = PROFILE_BYTES_MAX + schemaBytes + ("indexes" in profile ? definitionsRoom(profile["indexes"]) : 0);
+  // No node logs large definitions before Feature.largeDefinitions, so older entries keep their results.
+  const indexBytes = "indexes" in profile ? definitionsRoom(encode(profile["indexes"]).length) : 0;
+  const bytesMax = PROFILE_BYTES_MAX + schemaBytes + indexBytes;
   if (entry.length > bytesMax) return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES + entry.length + 3 * name.length, WRITES_MAX)) return null;
   const stored = setBucket(context, name, profile, entry);
   return stored === OK ? integerResult(id) : stored;
-}
-
-/** No node logs more than the small size before Feature.largeDefinitions, so older entries keep their results. */
-function definitionsRoom(indexes: unknown): number {
-  return Math.min(DEFINITIONS_BYTES_MAX, Math.max(SMALL_DEFINITIONS_BYTES, encode(indexes).length));
 }
 
 function notDroppable(name: string): Result {

@@ -26,7 +26,7 @@ export function pathOutcome(document: JsonDocument, field: IndexField): string {
   return values.length > 0 ? NESTED : "";
 }
 
-/** Says why the field misses the sampled documents, and what to do. Null if it does not, or only a few odd ones. */
+/** Says why the path misses the sampled documents, and what to do. Null if the sample does not blame the path. */
 export function pathProblem({ name, vector }: IndexField, outcomes: readonly string[]): string | null {
   const countOf = (outcome: string): number => outcomes.filter((one) => one === outcome).length;
   const path = `the path of the field ${quoted(name)}`;
