@@ -33,6 +33,11 @@ export const LOST = errorResult(
 export const READ_LOST = errorResult("UNAVAILABLE", "the leader was lost before it answered; it is safe to retry");
 export const NOT_EXECUTED = errorResult("UNAVAILABLE", "the leader was lost; the write was not executed");
 
+/** A read that was sent as a write has no unknown outcome, because it is safe to repeat. */
+export function asReadResult(result: Result): Result {
+  return result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? READ_LOST : result;
+}
+
 /** The writes whose outcome is missing, and those whose stamp an unanswered read needs. */
 export function requestsToAsk(epoch: ForwardEpoch): Request[] {
   const unknown = epoch.unanswered().filter(({ isWrite, state }) => isWrite && state !== "returned");
@@ -66,11 +71,11 @@ function decoded(answer: Uint8Array): Result {
   return decodeWhole(RESULT, answer) ?? LOST;
 }
 
-/** The replies of scripts from two notes. The first note that has a reply has it in full. */
+/** The replies of scripts from two notes. */
 function merged(earlier: Result, later: Result): Result {
   if (earlier.kind !== "results" || later.kind !== "results") return LOST;
-  const results = earlier.results.map((reply, place) =>
-    reply.kind === "nil" ? (later.results[place] ?? reply) : reply,
+  const results = later.results.map((reply, place) =>
+    reply.kind === "nil" ? (earlier.results[place] ?? reply) : reply,
   );
   return { kind: "results", results };
 }
@@ -234,7 +239,7 @@ export function jointRead(reads: readonly Operation[]): Operation {
   const work = new Write().set(CommandType.transaction, rangeOf(operations[0]!.key), rangeOf(value));
   work.bucket = bucketOf(first.work);
   const waiter = waiterOf((result) => {
-    const failure = result.kind === "error" && result.code === "UNKNOWN_OUTCOME" ? READ_LOST : result;
+    const failure = asReadResult(result);
     for (const [place, read] of reads.entries())
       read.waiter.resolve(read.tag, result.kind === "results" ? result.results[place]! : failure);
   });

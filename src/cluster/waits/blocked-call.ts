@@ -131,7 +131,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     if (!this.#woken.has(registration)) this.woken(registration, "wake");
   }
 
-  /** The command under way may wait for other waiters, so these must not wait for this call on another key. */
+  /** Prevents a deadlock: the pop under way may wait for a waiter that sits behind this call at another key. */
   #giveUpSeats(): void {
     for (const [registration, { wakeUp, id }] of this.#woken) {
       if (wakeUp !== "take") continue;
@@ -229,8 +229,8 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   }
 
   /**
-   * Returns the number of elements, which is just 1 unless it `counts`, or the result of an attempt that finds none. As
-   * in Redis, a key of another type is no error now, except for a consumer.
+   * Returns the number of elements; without `counts`, 1 stands for any number. If there are none, it returns the result
+   * of the attempt. As in Redis, a key of another type is no error now, except for a consumer.
    */
   *#lookAt(registration: Registration, counts: boolean): Waiting<number | Result> {
     const { kind, group } = this.form;

@@ -62,16 +62,8 @@ export class NodeWaits implements Waits, Subsystem {
     return form === null ? null : new BlockedCall(this.#host, request, form);
   }
 
-  prepareNotice({
-    ordering,
-    bucket,
-    key,
-    kind,
-    group,
-    timeoutMs,
-    takeCount,
-    popper,
-  }: NoticeRequest): BlockedCall | null {
+  prepareNotice(notice: NoticeRequest): BlockedCall | null {
+    const { ordering, bucket, key, kind, group, timeoutMs, takeCount, popper } = notice;
     const request = { ordering, bucket, args: [key] };
     const form = { kind, timeoutMs, first: 0, count: 1, group, takeCount, destination: null, alone: null };
     return this.#mayWait(request) ? new BlockedCall(this.#host, request, form, popper) : null;

@@ -7,6 +7,7 @@
  * a transaction may be refused without need, and its client repeats it. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { byteString } from "../../core/bytes/bytes.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
@@ -104,8 +105,13 @@ export class WatchedKeys {
       if (!(transaction instanceof EnvelopeError || this.#isUntouched(term, bucket, transaction))) return false;
     }
     if (!this.any) return true;
+    let absent: ReadonlySet<string> | undefined;
     for (const one of plainCommands(command)) {
-      if (!mayCreate(one)) continue;
+      // Scripts commit only the last state of a key. If they delete one that was absent, they have created it before.
+      if (type === CommandType.transaction && one.type === CommandType.delete) {
+        absent ??= absentKeys(bytesIn(value));
+        if (!absent.has(byteString(bytesIn(one.key)))) continue;
+      } else if (!mayCreate(one)) continue;
       const { bytes, start, end } = rolesOf(one).target;
       this.forget(bucket, bytes, start, end);
     }
@@ -143,6 +149,13 @@ export class WatchedKeys {
     this.#keys.delete(murmur3(bytes, start, end, bucket));
     for (const id of this.#emptied) this.#keys.delete(murmur3(bytes, start, end, id));
   }
+}
+
+/** The keys that must be absent for a transaction to commit. */
+function absentKeys(encoded: Uint8Array): ReadonlySet<string> {
+  const transaction = transactionIn(encoded);
+  const conditions = transaction instanceof EnvelopeError ? [] : transaction.conditions;
+  return new Set(conditions.filter(({ kind }) => kind === "absent").map(({ key }) => byteString(key)));
 }
 
 /** Whether a command may create an absent key. */

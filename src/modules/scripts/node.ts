@@ -112,6 +112,12 @@ export class ScriptRoutes implements Subsystem {
     return historyMs === 0 && changesMs === 0 && this.#onlyLane(bucket)?.group.quarantinedCount === 0;
   }
 
+  /** Whether the bucket lies in one shard, of which no other node has a replica. */
+  hasOnlyReplica(bucket: BucketRef): boolean {
+    const group = this.#onlyLane(bucket)?.group;
+    return group?.isAlone === true && group.configuration.learners.length === 0;
+  }
+
   /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
   isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
     return this.#host.interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;

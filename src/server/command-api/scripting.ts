@@ -48,8 +48,13 @@ export interface Caller {
 
 export type Step = Invocation | TransactionOperation;
 
+export interface BatchNote extends Note {
+  /** Called if the commit with this note has succeeded. */
+  committed(): void;
+}
+
 /** Returns the note for the commit of a batch, from the results that its jobs will get. */
-export type NoteOf = (results: ReadonlyMap<Job, Result>) => Note;
+export type NoteOf = (results: ReadonlyMap<Job, Result>) => BatchNote;
 
 /** The most operations of a joined command that shares a commit. */
 export const JOINED_STEPS_MAX = 256;

@@ -1,11 +1,15 @@
 /**
- * The messages that one connection publishes. Those of a command leave when all earlier commands are answered, so a
- * subscriber finds the earlier writes. Later commands may start meanwhile (pipeline-order.ts). Main thread only.
+ * The messages that one connection publishes. A message is held until all earlier commands are answered, so a
+ * subscriber finds the earlier writes. Later commands may start meanwhile (pipeline-order.ts).
+ *
+ * A client that has gone gets no answers, and its last commands may be dropped. A command that still succeeds proves
+ * that those before it have run, so it releases their messages. Main thread only.
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
 import type { ConnectedClient } from "../command-api/command-client.ts";
 import { afterReceivers } from "../messages/publisher-pace.ts";
 import type { ReplyStream } from "./reply-stream.ts";
+import { isAtOrBefore, nextTag } from "./slot-ring.ts";
 
 /** After so many bytes, the next publishing command waits for all answers. So the pace applies at least this often. */
 const HELD_BYTES_MAX = 256 * 1024;
@@ -17,7 +21,7 @@ interface Held {
 }
 
 export class ClientOutbox {
-  /** Whether `advance` must be called after each answer. */
+  /** Whether it needs the outcomes of commands: `advance`, or `succeeded` once the client has gone. */
   isWaiting = false;
   readonly #client: ConnectedClient;
   readonly #replies: ReplyStream;
@@ -26,6 +30,8 @@ export class ClientOutbox {
   /** The tag of the last publishing command, and the bytes of such commands since none was unanswered. */
   #lastTag: number | null = null;
   #byteCount = 0;
+  /** After `close`, the first command that is not known to have run. */
+  #doubtfulTag: number | null = null;
 
   constructor(client: ConnectedClient, replies: ReplyStream) {
     this.#client = client;
@@ -59,10 +65,11 @@ export class ClientOutbox {
 
   /** Calls `deliver` as soon as the command with this tag is the first without an answer. */
   inTurn(tag: number, isCommitted: boolean, deliver: () => void): void {
-    if (tag === this.#replies.firstTag || (isCommitted && this.#client.isGone)) return deliver();
+    if (tag === this.#replies.firstTag) return deliver();
     this.#held ??= new Map();
     this.#held.set(tag, { deliver, isCommitted });
     this.isWaiting = true;
+    if (isCommitted) this.#releaseThrough(tag);
   }
 
   /**
@@ -80,21 +87,39 @@ export class ClientOutbox {
   }
 
   advance(): void {
-    const held = this.#held!;
-    // A delivery answers its command, which must not lead here again.
-    this.isWaiting = false;
-    for (let next = held.get(this.#replies.firstTag); next !== undefined; next = held.get(this.#replies.firstTag)) {
-      held.delete(this.#replies.firstTag);
-      next.deliver();
-    }
-    this.isWaiting = held.size > 0;
+    while (this.#deliver(this.#replies.firstTag));
   }
 
-  /** The outcome of the unanswered commands will not be known. */
+  /** The commands get no more answers. */
   close(): void {
-    const held = [...(this.#held?.values() ?? [])];
-    this.#held?.clear();
+    this.#doubtfulTag ??= this.#replies.firstTag;
+    for (const [tag, { isCommitted }] of this.#held ?? []) if (isCommitted) this.#releaseThrough(tag);
+  }
+
+  /** Has an effect only after `close`. A stale read proves nothing, because it may pass writes. */
+  succeeded(tag: number): void {
+    if (this.#client.session.read.mode !== "stale") this.#releaseThrough(tag);
+  }
+
+  /** After `close`, sends the messages up to this command. */
+  #releaseThrough(tag: number): void {
+    if (this.#doubtfulTag === null) return;
+    for (; isAtOrBefore(this.#doubtfulTag, tag); this.#doubtfulTag = nextTag(this.#doubtfulTag))
+      this.#deliver(this.#doubtfulTag);
+    // A later command may have succeeded before this one was decided.
+    this.#deliver(tag);
+  }
+
+  /** Returns false if this command has no held messages. */
+  #deliver(tag: number): boolean {
+    const held = this.#held;
+    const next = held?.get(tag);
+    if (held === null || next === undefined) return false;
+    held.delete(tag);
+    // A delivery answers its command, which must not lead here again.
     this.isWaiting = false;
-    for (const { deliver, isCommitted } of held) if (isCommitted) deliver();
+    next.deliver();
+    this.isWaiting = held.size > 0;
+    return true;
   }
 }

@@ -192,7 +192,7 @@ export class ClientTransactions implements TransactionState {
       const writes = steps.some(({ kind }) => kind !== "read");
       client.outbox.expect(slot, byteCount);
       run.inTurn = (conclude) => client.outbox.inTurn(slot, writes, conclude);
-    }
+    } else if (!client.outbox.isEmpty) run.effects.push(() => client.outbox.succeeded(slot));
     if (isTooLarge())
       run.resolve(
         0,

@@ -8,7 +8,7 @@ import { Feature } from "../../cluster/api/features.ts";
 import { type BucketRef, type Ordering, type Waiter, waiterOf } from "../../cluster/api/request.ts";
 import { Write } from "../../cluster/api/write.ts";
 import type { Coordinator, Keys } from "../../cluster/coordinator.ts";
-import { READ_LOST } from "../../cluster/routing/settlement.ts";
+import { asReadResult } from "../../cluster/routing/settlement.ts";
 import { isEncodable } from "../../cluster/routing/transaction-command.ts";
 import { ownedTransaction } from "../../cluster/commit/job.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
@@ -154,7 +154,7 @@ class JoinedCommand implements JoinedJob {
     this.#isAlone = isAlone || this.byteCount > JOINED_BYTES_MAX;
   }
 
-  /** The bucket and the replies may have changed since the command joined. */
+  /** The bucket's settings and the size of recent replies may have changed since the command joined. */
   get isAlone(): boolean {
     const { ordering, bucket } = this.#request;
     const readsMuch = this.isReadOnly && ordering.account.recentBytes > REPLY_BYTES_MAX;
@@ -174,8 +174,8 @@ class JoinedCommand implements JoinedJob {
   finish(result: Result): void {
     const { waiter, tag, resultOf } = this.#request;
     if (this.#isSent) return;
-    const isReadLost = this.isReadOnly && result.kind === "error" && result.code === "UNKNOWN_OUTCOME";
-    waiter.resolve(tag, result.kind === "results" ? resultOf(result.results) : isReadLost ? READ_LOST : result);
+    if (result.kind === "results") waiter.resolve(tag, resultOf(result.results));
+    else waiter.resolve(tag, this.isReadOnly ? asReadResult(result) : result);
   }
 }
 

@@ -23,15 +23,15 @@ import type { ClientOutbox } from "./client-outbox.ts";
 /** After so many commands that do not need the queue, a pipeline returns to the direct path. */
 const JOINED_MAX = 128;
 
-/** What a command needs of the order. */
+/** How a command is ordered among those of its connection. */
 export type Role =
   | "read"
   | "write"
   | "script"
   | "message"
-  /** Nothing: it neither sees nor changes what other commands do. */
+  /** It neither sees nor changes what other commands do. */
   | "local"
-  /** The direct path, and no message may be held. */
+  /** It takes the direct path, and waits until the held messages have left. */
   | "other"
   /** It waits for the earlier answers, and later commands wait for its own. */
   | "exclusive";
@@ -66,7 +66,7 @@ export class PipelineOrder {
     return entry.isWrite ? "write" : "read";
   }
 
-  /** Returns false if the command must wait until the earlier ones are answered. There are such commands. */
+  /** Called while earlier commands are unanswered. Returns false if this one must wait for their answers. */
   admit(role: Role): boolean {
     const client = this.#client;
     switch (role) {

@@ -175,6 +175,12 @@ export class ReplyStream {
     this.#tell(writer, 0);
   }
 
+  writesError(write: (reply: RespWriter) => void): boolean {
+    const writer = this.#emptyScratch();
+    write(writer);
+    return writer.bytes[0] === MINUS;
+  }
+
   /** A writer for a reply that is known now and takes the next place; `end` completes it. */
   begin({ version, replies }: ReplyChoices): RespWriter {
     const isSilent = replies === "off" || replies === "skip";

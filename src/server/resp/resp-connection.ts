@@ -254,7 +254,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   // ── from the coordinator ──
 
   resolve(tag: number, result: Result): void {
-    if (this.isGone) return;
+    if (this.isGone) {
+      if (tag < WITHIN_TRANSACTION && result.kind !== "error") this.outbox.succeeded(tag);
+      return;
+    }
     if (result.kind === "version" && result.type === undefined) this.share.hasRead(result.valueBytes);
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.resolve(tag, result);
@@ -368,13 +371,18 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
   }
 
   answer(tag: number, write: (reply: RespWriter) => void, readBytes = 0): void {
-    if (this.isGone) return this.replies.answerUnsent(tag, write);
+    if (this.isGone) return this.#answerUnsent(tag, write);
     this.#intake.timer.answered();
     if (tag < WITHIN_TRANSACTION) this.replies.answer(tag, write, readBytes);
     else this.transactions.answer(tag, write, readBytes);
     if (this.replies.unsentBytes > LONG_REPLY_BYTES) this.settle();
     this.touch();
     if (this.outbox.isWaiting) this.outbox.advance();
+  }
+
+  #answerUnsent(tag: number, write: (reply: RespWriter) => void): void {
+    if (!this.outbox.isWaiting || tag >= WITHIN_TRANSACTION) this.replies.answerUnsent(tag, write);
+    else if (!this.replies.writesError(write)) this.outbox.succeeded(tag);
   }
 
   newWriter(): RespWriter {

@@ -15,6 +15,15 @@ import { assert } from "../../core/assert.ts";
 const TAG_MASK = 0x3fff_ffff;
 const CAPACITY_AT_FIRST = 16;
 
+export function nextTag(tag: number): number {
+  return (tag + 1) & TAG_MASK;
+}
+
+/** Compares two tags of open slots. */
+export function isAtOrBefore(tag: number, other: number): boolean {
+  return ((other - tag) & TAG_MASK) <= TAG_MASK / 2;
+}
+
 export class SlotRing {
   head: number;
   tail: number;
@@ -35,7 +44,7 @@ export class SlotRing {
     if (this.count > this.#mask) this.#grow();
     const tag = this.tail;
     this.#shapes[tag & this.#mask] = shape;
-    this.tail = (tag + 1) & TAG_MASK;
+    this.tail = nextTag(tag);
     this.count += 1;
     return tag;
   }

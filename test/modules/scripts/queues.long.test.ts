@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { decodeWhole, encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { Random } from "../../../src/core/random.ts";
 import { open, text } from "../../../src/embedded.ts";
 import { ScriptCache, Topics } from "../../../src/modules/scripts/ports/cache.ts";
@@ -13,6 +13,7 @@ import { scriptSettingsOf } from "../../../src/modules/scripts/ports/remote-queu
 import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-format.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { OK } from "../../../src/record/result.ts";
+import { RESULT } from "../../../src/record/result-format.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
@@ -186,6 +187,24 @@ test.each([false, true])("guests that wait long are returned at once, unless the
   expect([answers, job.caller.isGone]).toEqual([commits ? [] : ["nil"], true]);
   job.finish(result);
   expect(answers).toEqual([commits ? "ok" : "nil"]);
+});
+
+test("a long read whose batch wrote nothing is in the notes until one of them is committed", () => {
+  const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
+  const host = { settings: {}, coordinator, clock: { after: () => ({ cancel() {} }) } };
+  const operations = [{ kind: "read", key: Uint8Array.of(7), metadataOnly: false }];
+  const jobs = [true, false].map((isReadOnly) => ({ script: null, user: 0, isReadOnly, operations }));
+  const scriptSettings = scriptSettingsOf(host);
+  const body = encodeWhole(SCRIPT_CALL, { bucket: "b", scriptSettings, scripts: [], jobs, users: [null] });
+  const call = { body, shard: 0, receipt: {}, isCurrent: () => true };
+  const [read, write] = forwardedJobs(call, host, new ScriptCache(new Topics()), {});
+  const long = { kind: "results", results: [{ kind: "bytes", bytes: new Uint8Array(1000) }] };
+  read.finish(long);
+  const note = () => write.noteOf(new Map([[write, { kind: "results", results: [OK] }]]));
+  const notedRead = () => decodeWhole(RESULT, note().answer).results[0];
+  expect([notedRead(), notedRead()]).toEqual([long, long]);
+  note().committed();
+  expect(notedRead().kind).toBe("nil");
 });
 
 test("DEL and EXISTS count the keys that a script has written among absent ones", async () => {

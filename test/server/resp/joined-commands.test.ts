@@ -1,12 +1,17 @@
 /** Commands that share the commits of scripts, and messages within pipelines, behave as they do alone. */
-import { expect, spyOn, test } from "bun:test";
+import { expect, onTestFinished, spyOn, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { LockGate } from "../../../src/cluster/locks/lock-gate.ts";
 import { Proposer } from "../../../src/cluster/writes/proposer.ts";
 import { text } from "../../../src/core/bytes/bytes.ts";
 import { bytesIn, CommandType } from "../../../src/record/command-format.ts";
 import { decodeTransaction } from "../../../src/record/transaction-format.ts";
+import { RespConnection } from "../../../src/server/resp/resp-connection.ts";
 import { holdTime } from "../../held-time.ts";
 import { longTest } from "../../scale.ts";
+import { flipAt } from "../../tools/salvage/damage-case.ts";
 import { CALL, countedNode, times } from "./counted-node.ts";
 
 const COUNT = `EVAL ${CALL} 1 n incr n`;
@@ -58,6 +63,68 @@ test("messages leave in their order, and only after the writes before them", asy
   time.release();
   await holder.ask("ROLLBACK");
   expect(await subscriber.take(6)).toEqual(times(6, (i) => [`message news ${i}`]));
+});
+
+test.each([
+  [["SET k 1", "PUBLISH news 1", "SET later 1"]],
+  [["SET k 1", "PUBLISH news 1", "MSET later 1 other 1"]],
+  [["SET k 1", "PUBLISH news 1", "MULTI", "SET later 1", "EXEC"]],
+  [["SET k 1", "PUBLISH news 1", "MULTI", "SET later 1", "PUBLISH other 1", "EXEC"]],
+  [[COUNT, "PUBLISH news 1", `EVAL ${CALL} 0 set later 1`]],
+])("a reset drops no message in front of a write that commits: %j", async (commands) => {
+  await using node = await countedNode();
+  const subscriber = node.connect();
+  await subscriber.ask("SUBSCRIBE news");
+  const reset = Promise.withResolvers<void>();
+  // The reset arrives just before the first result.
+  using spies = new DisposableStack();
+  for (const name of ["resolve", "answer"] as const) {
+    spies.use(spyOn(RespConnection.prototype, name)).mockImplementation(function (this: RespConnection, ...args) {
+      spies.dispose();
+      this.abort("reset");
+      this[name](...args);
+      reset.resolve();
+    });
+  }
+  node.connect().send(...commands);
+  await reset.promise;
+  const hasWritten = (await node.peer.ask("INCR later")) === "2";
+  await node.peer.ask("PUBLISH news end");
+  expect(await subscriber.next()).toBe(hasWritten ? "message news 1" : "message news end");
+});
+
+test("a client that closes its side behind a PUBLISH has published", async () => {
+  await using node = await countedNode();
+  await node.peer.ask("SUBSCRIBE news");
+  const publisher = node.connect();
+  publisher.send("SET k 1", "PUBLISH news 1");
+  publisher.socket.end();
+  expect(await node.peer.next()).toBe("message news 1");
+});
+
+test.each([
+  [["SET w 1", "DEL w"], "nil"],
+  [["RPUSH w 1", "LPOP w"], "nil"],
+  [["DEL w"], "OK"],
+])("after %j beside a script on the watched absent key, EXEC answers %s", async (writes, reply) => {
+  await using node = await countedNode();
+  await node.peer.ask("WATCH w");
+  await node.connect().ask(`EVAL ${CALL} 1 w exists w`, ...writes);
+  expect(await node.peer.ask("MULTI", "SET k 1", "EXEC")).toBe(reply);
+});
+
+longTest("on a single node, a joined read that discovers damage fails alone", async () => {
+  const path = mkdtempSync(join(tmpdir(), "edb-joined-"));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  const value = "Qx7Zk2Wm9Rb4";
+  {
+    await using node = await countedNode({}, { path });
+    await node.peer.ask("FLUSH", `SET damaged ${value}`, "FLUSH");
+  }
+  flipAt(path, ".sst", value);
+  await using node = await countedNode({}, { path });
+  const { replies } = await node.pipeline([COUNT, "INCR k", "GET damaged", "INCR k", COUNT]);
+  expect(replies).toEqual(["1", "1", expect.stringContaining("IOERR"), "2", "2"]);
 });
 
 test("a subscription does not get a message that its connection has published before", async () => {

@@ -8,14 +8,15 @@
  */
 import { type ScriptCall, ScriptRoutes } from "../node.ts";
 import { ownedResult } from "../../../cluster/commit/read-results.ts";
-import { READ_LOST } from "../../../cluster/routing/settlement.ts";
 import { decodeWhole, encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Timer } from "../../../env/clock.ts";
+import type { Receipt } from "../../../record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../record/result.ts";
 import { resultBytes } from "../../../record/result-bytes.ts";
 import { RESULT } from "../../../record/result-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
 import {
+  type BatchNote,
   type Caller,
   type Invocation,
   isJoined,
@@ -33,7 +34,7 @@ import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-forma
 const REPLY_BYTES_MAX = 8 * 1024 * 1024;
 /** Jobs that have waited for this share of `requestTimeoutMs` are returned, before the follower gives up. */
 const WAIT_SHARE_MAX = 0.2;
-/** A longer reply of a joined read is never logged. */
+/** A longer reply of a joined read is logged only if no placeholder can stand for it. */
 const NOTED_READ_BYTES_MAX = 512;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
@@ -77,7 +78,7 @@ export function forwardedJobs(
   return replies.jobs;
 }
 
-/** Whether this result of a joined read is too long to be logged. */
+/** Whether this result of a joined read should stay out of the log. */
 export function isLongRead(job: Job, result: Result): boolean {
   return isJoined(job) && job.isReadOnly && resultBytes(result) > NOTED_READ_BYTES_MAX;
 }
@@ -98,6 +99,8 @@ class CallReplies {
   readonly #replies: Result[] = [];
   /** The unfinished jobs whose commit may be under way. */
   readonly #noted = new Set<Job>();
+  /** The jobs whose replies a committed note has. */
+  readonly #logged = new Set<Job>();
   /** Infinite once the call is answered. */
   #openCount = 0;
   #byteCount = 0;
@@ -107,8 +110,7 @@ class CallReplies {
     this.#call = call;
     this.#callers = callers;
     this.#isSharing = isSharing;
-    this.noteOf =
-      receipt === null ? undefined : (batch) => ({ receipt, answer: this.#note(batch), isAwaited: call.isCurrent });
+    this.noteOf = receipt === null ? undefined : (batch) => this.#note(receipt, batch);
     this.#timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
       for (const forwarded of callers) forwarded.dismiss();
       // Their batch may wait for memory for a long time, and will commit nothing for them any more.
@@ -131,15 +133,19 @@ class CallReplies {
     if (--this.#openCount === 0) this.#answer();
   }
 
-  /** An earlier note has the reply of a long read, unless the batch of that read has written nothing. */
-  #note(batch: ReadonlyMap<Job, Result>): Uint8Array {
+  /** A batch that writes nothing has no note, so the next note has its replies too. A long read is not repeated. */
+  #note(receipt: Receipt, batch: ReadonlyMap<Job, Result>): BatchNote {
     const results = this.jobs.map((job, place) => {
       const result = batch.get(job);
       if (result !== undefined) this.#noted.add(job);
       const reply = result === undefined ? this.#replies[place]! : replyIn(job, result);
-      return isLongRead(job, reply) ? READ_LOST : reply;
+      return this.#logged.has(job) && isLongRead(job, reply) ? NIL : reply;
     });
-    return encodeWhole(RESULT, { kind: "results", results });
+    const committed = (): void => {
+      for (const [place, job] of this.jobs.entries()) if (results[place] !== NIL) this.#logged.add(job);
+    };
+    const answer = encodeWhole(RESULT, { kind: "results", results });
+    return { receipt, answer, isAwaited: this.#call.isCurrent, committed };
   }
 
   #answer(): void {

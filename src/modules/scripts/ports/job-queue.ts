@@ -23,14 +23,14 @@ import type { Wait, Waiting } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
 import type { BucketKey } from "../../../keys/overlay.ts";
 import { errorResult, OK, type Result } from "../../../record/result.ts";
-import { filled, type Note } from "../../../record/receipt-format.ts";
+import { filled } from "../../../record/receipt-format.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD, OVERLAP } from "./key-view.ts";
 import { Batch, declaredKeys, NO_MEMORY } from "./batch.ts";
 import { areDirect, BATCH_JOBS_MAX, isAlone, nextJobs, ScriptQueue } from "./script-queue.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
-import { type Caller, isJoined, type Job } from "../../../server/command-api/scripting.ts";
+import { type BatchNote, type Caller, isJoined, type Job } from "../../../server/command-api/scripting.ts";
 import { bucketWork, lockedWork } from "./locked-batch.ts";
 import { ScriptRoutes } from "../node.ts";
 
@@ -70,7 +70,7 @@ const CONTENDED = errorResult(
   `the keys of the script were changed during each of ${CONFLICTS_MAX} runs; nothing was done; ${IN_PARTS}`,
 );
 
-type Notes = readonly Note[] | undefined;
+type Notes = readonly BatchNote[] | undefined;
 
 export class JobQueue extends ScriptQueue {
   /** Keeps the values and pages that the present batch has fetched. */
@@ -176,6 +176,7 @@ export class JobQueue extends ScriptQueue {
       isCalm && transaction !== null && writes(transaction)
         ? yield* this.#commitAndRunAhead(batch, jobs, transaction, notes)
         : yield* this.#commitAlone(batch, transaction, notes);
+    if (refusal === null) for (const note of notes ?? []) note.committed();
     this.#heavyCount = batch.isHeavy && !this.owner.isSharing(bucket) ? this.#heavyCount + 1 : 0;
     if (refusal === null) return this.#heavyCount > 1 && this.way === "together" ? this.scatter(bucket) : undefined;
     if (hasCode(refusal, "CONFLICT")) yield* this.#conflicted(batch);
@@ -354,10 +355,17 @@ export class JobQueue extends ScriptQueue {
   #fail(error: Result, jobCount: number): void {
     // A joined command gets its own refusal only when it has run directly.
     const isFinal = jobCount === 1 && !isJoined(this.jobs[0]!);
-    if (isFinal || !hasCode(error, ...OF_ONE_JOB)) this.finish(new Array<Result>(jobCount).fill(error));
+    if (isFinal || !this.#mayBeOfOneJob(error)) this.finish(new Array<Result>(jobCount).fill(error));
     else if (this.way === "together") this.scatter(this.jobs[0]!.bucket);
     else if (this.jobs[0]!.caller.forwarded !== undefined) this.jobs[0]!.caller.forwarded.dismiss();
     else this.#batchSize = Math.max(1, jobCount >>> 1);
+  }
+
+  /** A commit that has met damage is repeated in parts only if no other replica can have executed it. */
+  #mayBeOfOneJob(error: Result): boolean {
+    if (!hasCode(error, "CORRUPTION")) return hasCode(error, ...OF_ONE_JOB);
+    const { coordinator } = this.scheduler.host;
+    return coordinator.partOf(ScriptRoutes).hasOnlyReplica(coordinator.buckets.ref(this.jobs[0]!.bucket));
   }
 
   protected override finish(results: readonly Result[], before?: (place: number) => void): void {

@@ -5,7 +5,7 @@
  * work as for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
  * (cluster/routing/settlement.ts). Main thread only.
  */
-import { READ_LOST } from "../../../cluster/routing/settlement.ts";
+import { asReadResult } from "../../../cluster/routing/settlement.ts";
 import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { NIL, type Result } from "../../../record/result.ts";
@@ -102,9 +102,7 @@ export class RemoteQueue extends ScriptQueue {
     const resultAt = (place: number): Result => {
       const result = results[place] ?? (answer.kind === "error" ? answer : NIL);
       if (result.kind === "bytes") return { kind: "results", results: [result] };
-      return result.kind === "error" && result.code === "UNKNOWN_OUTCOME" && sent[place]!.isReadOnly
-        ? READ_LOST
-        : result;
+      return sent[place]!.isReadOnly ? asReadResult(result) : result;
     };
     for (const [user, micros] of results.slice(jobs.length).entries()) {
       const job = jobs[sent.findIndex((one) => one.user === user)];

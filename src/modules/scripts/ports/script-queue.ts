@@ -46,14 +46,19 @@ export interface QueueOwner {
   closed(queue: ScriptQueue, jobs: readonly Job[]): void;
 }
 
-/** The conditions of a job must not fail others. */
+/** Whether the job must share no batch. Its conditions, for example, would fail the other jobs. */
 export function isAlone(job: Job): boolean {
   return isJoined(job) ? job.isAlone : job.conditions.length > 0;
 }
 
+/** Whether the job is a joined command of a client of this node. */
+function isOwnCommand(job: Job): job is JoinedJob {
+  return isJoined(job) && job.runDirectly !== undefined;
+}
+
 /** Whether these jobs need no batch, because they are a single joined command, or joined reads. */
 export function areDirect(jobs: readonly Job[]): boolean {
-  return jobs.every((job) => isJoined(job) && job.runDirectly !== undefined && (job.isReadOnly || jobs.length === 1));
+  return jobs.every((job) => isOwnCommand(job) && (job.isReadOnly || jobs.length === 1));
 }
 
 /**
@@ -63,11 +68,12 @@ export function areDirect(jobs: readonly Job[]): boolean {
 export function nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
   const jobs: Job[] = [];
   let byteCount = 0;
-  let isDirect = false;
+  let isAnyAlone = false;
+  let areReads = true;
   for (const job of waiting) {
-    const mustBeDirect: boolean = isDirect || isAlone(job);
-    if (mustBeDirect && jobs.length > 0 && !areDirect([...(isDirect ? [jobs[0]!] : jobs), job])) break;
-    isDirect = mustBeDirect;
+    isAnyAlone ||= isAlone(job);
+    areReads &&= isOwnCommand(job) && job.isReadOnly;
+    if (isAnyAlone && !areReads && jobs.length > 0) break;
     byteCount += job.byteCount;
     if (jobs.push(job) === countMax || byteCount > bytesMax) break;
   }
