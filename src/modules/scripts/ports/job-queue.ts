@@ -280,9 +280,12 @@ export class JobQueue extends ScriptQueue {
   /** The job at this place has spoiled the view. */
   #spoiled(failure: Result, jobs: readonly Job[], place: number): void {
     const { bucket, caller } = jobs[place]!;
+    // The keys that are fetched before the first job runs belong to all jobs, and any of them may have failed.
+    if (jobs.length > 1) this.#coldKeys = [];
+    const mayBeOfOther = jobs.length > 1 && hasCode(failure, "CORRUPTION");
     if (caller.forwarded !== undefined) caller.forwarded.dismiss();
     else if (this.way === "together") this.scatter(bucket);
-    else if (place > 0 || isJoined(jobs[0]!)) this.#batchSize = Math.max(1, place);
+    else if (place > 0 || mayBeOfOther || isJoined(jobs[0]!)) this.#batchSize = Math.max(1, place);
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
     else this.#fail(failure, hasCode(failure, "UNAVAILABLE", ...OF_ONE_JOB) ? jobs.length : 1);
   }
