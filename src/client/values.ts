@@ -65,7 +65,7 @@ export class Values<T> {
 
   /** Like `encode`, for a value that the program must leave unchanged. The result may be the value itself. */
   encodeBorrowed(value: T): Uint8Array | Promise<Uint8Array> {
-    const isRaw = this.#codec === (bytes as Codec<unknown>) && this.#schema === null;
+    const isRaw = this.#codec.encode === checkedBytes && this.#schema === null;
     return isRaw ? checkedBytes(value as Uint8Array) : this.encode(value);
   }
 

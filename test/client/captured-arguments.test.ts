@@ -204,3 +204,8 @@ test("serve and connect keep their addresses", async () => {
   nodes.length = 0;
   await (await connected).close();
 });
+
+test("an embedded bucket of bytes lends the values of putMany without a copy", () => {
+  const value = Buffer.from("a");
+  expect(databases.embedded.bucket("0", { codec: bytes }).values.encodeBorrowed(value)).toBe(value);
+});
