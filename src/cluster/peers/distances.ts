@@ -17,6 +17,9 @@ const PROBE_INTERVAL_MS = 300;
 /** A probe may have waited behind this much traffic. Of such probes, only one in LOADED_PERIOD may raise the result. */
 const LOADED_BYTES = 128 * 1024;
 const LOADED_PERIOD = 16;
+/** With this much traffic the nodes are at work, and their processors may delay every probe by up to WORK_MS_MAX. */
+const WORKING_BYTES = 4096;
+const WORK_MS_MAX = 10;
 
 class Distance {
   readonly least = new RecentLeast();
@@ -24,9 +27,11 @@ class Distance {
   passedBytes = 0;
   #loadedCount = 0;
 
-  add(ms: number, isLoaded: boolean): void {
-    const isLonger = this.least.ms !== null && ms > this.least.ms;
-    if (!isLoaded || !isLonger || ++this.#loadedCount % LOADED_PERIOD === 0) this.least.add(ms);
+  /** `trafficBytes`: the other traffic around the probe. */
+  add(ms: number, trafficBytes: number): void {
+    const riseMs = ms - (this.least.ms ?? ms);
+    if (riseMs > 0 && riseMs < WORK_MS_MAX && trafficBytes >= WORKING_BYTES) this.least.add(ms - riseMs);
+    else if (riseMs <= 0 || trafficBytes < LOADED_BYTES || ++this.#loadedCount % LOADED_PERIOD === 0) this.least.add(ms);
   }
 }
 
@@ -74,7 +79,7 @@ export class Distances implements Subsystem {
     questions.ask(peer, PROBE_TOPIC, null, ({ roundTripMs }) => {
       if (roundTripMs === 0) return;
       distance.passedBytes = sentBytes;
-      distance.add(roundTripMs, transport.trafficBytes(peer) - passedBytes >= LOADED_BYTES);
+      distance.add(roundTripMs, transport.trafficBytes(peer) - passedBytes);
     });
   }
 }

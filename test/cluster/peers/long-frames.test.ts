@@ -91,10 +91,19 @@ test("the other traffic of a node does not hide that its group has fallen silent
 test("every node measures its round trips, which neither syncs nor a full link lengthen", () => {
   const cluster = new DistantCluster().spread(40, 10);
   Object.assign(cluster.world.syncDelayMs, { min: 30, max: 30 });
-  cluster.repeat(cluster.leader, 2, 0, () => setting("long", LONG_BYTES));
+  cluster.repeat(cluster.leader, 4, 0, () => setting("long", LONG_BYTES));
   cluster.settle(3_000);
   for (const from of cluster.running) {
     for (const to of cluster.running.filter((node) => node !== from))
       expect(from.running.groups.distances.roundTripMs(idOf(to))).toBeWithin(40, 42);
   }
+});
+
+test("a few more milliseconds count as distance only while the nodes are idle", () => {
+  const measured = [0, 3].map((callerCount) => {
+    const cluster = new DistantCluster();
+    cluster.repeat(cluster.leader, callerCount, 200, () => setting("k", 2_000));
+    return Math.round(cluster.spread(5).leader.running.groups.distances.roundTripMs(idOf(cluster.followers[0])));
+  });
+  expect(measured).toEqual([5, 0]);
 });

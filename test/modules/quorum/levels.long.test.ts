@@ -51,13 +51,13 @@ test("a read asks another owner when one is slow", () => {
 
 test("a read repairs its owners before it answers", () => {
   const cluster = new QuorumCluster(3);
-  // The sweep that a new connection causes could repair the key first.
-  for (const { quorum } of cluster.running) quorum.sweeps.tick = () => undefined;
   cluster.setLimits({ hintBytes: 0 });
   cluster.ask("n1", "set k old", "all");
   cluster.kill("n3");
   cluster.ask("n1", "set k new");
   cluster.start("n3");
+  // The sweep that a new connection causes could repair the key first.
+  for (const { quorum } of cluster.running) quorum.sweeps.tick = () => undefined;
   cluster.until(() => cluster.nodes.n3.quorum.links.canAsk(1));
   expect(cluster.stored("n3")).toEqual({ k: "old" });
   expect(cluster.ask("n3", "get k")).toBe("new");

@@ -240,7 +240,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         replacement: "<= excusedTicks) this.#heardFrom(from, this.#rounds.number);",
       },
     ],
-    seedCount: 40,
+    seedCount: 100,
     weather: "distances",
   },
   "a lease is timed by a clock that stands still while the machine is suspended": {
