@@ -31,7 +31,8 @@ class Distance {
   add(ms: number, trafficBytes: number): void {
     const riseMs = ms - (this.least.ms ?? ms);
     if (riseMs > 0 && riseMs < WORK_MS_MAX && trafficBytes >= WORKING_BYTES) this.least.add(ms - riseMs);
-    else if (riseMs <= 0 || trafficBytes < LOADED_BYTES || ++this.#loadedCount % LOADED_PERIOD === 0) this.least.add(ms);
+    else if (riseMs <= 0 || trafficBytes < LOADED_BYTES || ++this.#loadedCount % LOADED_PERIOD === 0)
+      this.least.add(ms);
   }
 }
 
