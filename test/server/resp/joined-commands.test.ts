@@ -147,9 +147,12 @@ longTest("long replies behind a script wait for their reader instead of ending i
   await using node = await countedNode({ outputBytesMax: 32 * 1024 * 1024 });
   await node.peer.ask(`SETRANGE long ${1024 * 1024} x`);
   const reader = node.connect();
+  // After short replies the connection takes the whole pipeline at once.
+  await reader.ask(...times(200, () => ["GET first"]));
   reader.socket.pause();
   reader.send(...times(60, () => [COUNT, "GET long"]));
   for (let i = 0; i < 100; i++) await node.peer.ask("INCR turns");
+  expect(await node.figure("connected_clients")).toBe(2);
   reader.socket.resume();
   expect((await reader.take(120)).at(-2)).toBe("60");
 });
