@@ -227,7 +227,7 @@ class ClusterSim {
     const { random } = this.#scheduler;
     // The model of a set of keys is for one shard.
     const ofWorkload = {
-      ...workloadOf(random, scenario, this.#shape.shardCount),
+      ...workloadOf(random, scenario, this.#shape.shardCount, this.#options),
       ...(mix.hasMoves && { setChance: 0 }),
     };
     const world = { scheduler: this.#scheduler, nodes, history: this.#history, created: new Set<string>() };

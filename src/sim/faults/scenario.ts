@@ -97,8 +97,6 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
   times: TIMES_SHARES,
 };
 
-const PADDING_BYTES = 6000;
-const LONG_PADDING_BYTES = 13_000;
 /** Makes faults outlast an election with the default times. */
 const DISTANCES_STRETCH = 4;
 const FEW_RECEIPTS_BYTES = 1024;
@@ -116,6 +114,8 @@ const ORDINARY = {
   usedNodeCount: Infinity,
   thinkMsMax: 40,
   giveUpMs: 1500,
+  /** The length of a long value. */
+  paddingBytes: 6000,
   /** Virtual time with faults, and between two faults that occur at random times. */
   troubledMs: 4000,
   betweenMs: { min: 50, max: 700 },
@@ -194,7 +194,8 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
     ...ORDINARY,
     nodeCounts: [3],
     thinkMsMax: 200,
-    giveUpMs: 500,
+    giveUpMs: 30_000,
+    paddingBytes: 13_000,
     troubledMs: 20_000,
     calmMs: 2000,
     betweenMs: { min: 1000, max: 5000 },
@@ -221,9 +222,11 @@ const SHORT_AND_DENSE = {
   timings: { heartbeatMs: 30, electionMs: 90, requestTimeoutMs: 600 },
 };
 
+/** These clients keep reading at a deposed leader. With long values, their retries would overload a narrow link. */
+const IMPATIENT = { thinkMsMax: 40, giveUpMs: 400, paddingBytes: 200 };
+
 export function optionsOf(weather: Weather, scenario: Scenario, seed: number): ScenarioOptions {
-  // Clients that give up and send new requests can overload a narrow link, which would be a fault.
-  if (isCalm(scenario, seed)) return { ...SCENARIOS[scenario], giveUpMs: Infinity };
+  if (scenario === "distances" && seed % 4 === 1) return { ...SCENARIOS[scenario], ...IMPATIENT };
   return { ...SCENARIOS[scenario], ...(weather === "everything" && SHORT_AND_DENSE) };
 }
 
@@ -403,14 +406,19 @@ export function syncDelayOf(random: Random, scenario: Scenario): Range {
     : { min: 0.05, max: 3 };
 }
 
-export function workloadOf(random: Random, scenario: Scenario, shardCount: number): WorkloadOptions {
+export function workloadOf(
+  random: Random,
+  scenario: Scenario,
+  shardCount: number,
+  { paddingBytes }: ScenarioOptions = SCENARIOS[scenario],
+): WorkloadOptions {
   const isCrowded = scenario === "renewals";
   const isMixed = !isCrowded && !targetsLeaders(scenario);
   const keyCount = random.between(6, 16);
   const named = keyCount % 2 === 0 ? SINGLE_BUCKET : "named";
   return {
     keyCount,
-    paddingBytes: scenario === "distances" ? LONG_PADDING_BYTES : PADDING_BYTES,
+    paddingBytes,
     paddingChance: targetsLeaders(scenario) ? 0.7 : scenario === "rot" ? 0.8 : 0.2,
     otherBuckets: isCrowded ? [keyCount % 5 === 0 ? SINGLE_BUCKET : "1"] : random.chance(0.4) ? ["1", named] : [],
     otherBucketChance: isCrowded ? 1 : 0.5,
