@@ -98,7 +98,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
         replacement: "Math.max(reached, decidedAlone)",
       },
     ],
-    seedCount: 100,
+    seedCount: 200,
     weather: "hunt",
   },
   "a watch skips an event at a change of leader": {
