@@ -11,7 +11,7 @@ const KIB = 1024;
 const VALUE = new Uint8Array(1024 * KIB);
 /** A store in whose memtables every key has that value. */
 const STORE = {
-  ...{ memtables: { warm() {} }, tree: { tableCount: 0 }, undecided: {}, find: () => true },
+  ...{ memtables: { warm() {} }, tree: { tableCount: 0 }, undecided: {}, cold: {}, find: () => true },
   ...{ kind: VersionKind.value, expiryMs: 0, valueBytes: VALUE, valueStart: 0, valueEnd: VALUE.length },
 };
 

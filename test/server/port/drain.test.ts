@@ -40,8 +40,8 @@ function start() {
 test("commands that have arrived are answered, and later ones do not run", async () => {
   const { coordinator, clientPort, port, held, answer } = start();
   const client = await RawClient.open(port);
-  // SELECT waits for the answer before it, and so does the command behind it.
-  client.send("INCR n\r\nSELECT 0\r\nINCR n\r\n");
+  // SAVE waits for the answer before it, and so does the command behind it.
+  client.send("INCR n\r\nSAVE\r\nINCR n\r\n");
   await held(1);
   const answered = answer();
   client.send("INCR n\r\n");
@@ -92,7 +92,7 @@ test("a request of REST whose body is still arriving is executed, and the next o
 test("at the deadline, what has begun is unknown on every port, and late results change nothing", async () => {
   const { coordinator, port, httpPort, clock, held, answer } = start();
   const [plain, multi, typed] = [await RawClient.open(port), await RawClient.open(port), await BinaryClient.open(port)];
-  plain.send("INCR n\r\nPING\r\nINCR n\r\nSELECT 0\r\nINCR n\r\n");
+  plain.send("INCR n\r\nPING\r\nINCR n\r\nSAVE\r\nINCR n\r\n");
   multi.send("MULTI\r\nINCR m\r\nEXEC\r\n");
   const write = typed.call(operation({ type: "increment", key: Buffer.from("b"), by: 1n }));
   const rest = requester(`127.0.0.1:${httpPort}`)("POST /v1/buckets/0/keys/r/increment", {});
