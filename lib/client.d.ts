@@ -1121,7 +1121,8 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
     swap(key: Key, value: T, options?: PutOptions<T>): Promise<T | undefined>;
     /**
      * Stores many values, not atomically. If one fails, the call rejects with the first error, and others may have been
-     * written.
+     * written. It copies only the list of an array, Map or Set, so leave the entries, keys and values unchanged until the
+     * call ends. A generator is read as the writes proceed, and may reuse its objects.
      */
     putMany(entries: Iterable<readonly [Key, T]>, options?: KeyOptions & Expiry): Promise<void>;
     /** Deletes a key, and returns whether it existed. */
@@ -1160,6 +1161,8 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
      */
     call(name: string, key: Key, args?: readonly CallArgument[], options?: KeyOptions): Promise<CallResult>;
     batch(): Batch<T>;
+    /** Delivers every committed change of a key, a prefix or, without a target, the bucket. `since: null` means now. */
+    watch(target?: WatchTarget, options?: WatchArguments): Watcher<T, K>;
     /**
      * Delivers every committed change of a key or prefix exactly once, in order for each key. It continues across
      * failovers and lost connections. The bucket needs the setting `changes`.
@@ -1208,6 +1211,10 @@ interface Bucket<T, K = string> extends BucketIntegrity<T, K>, BucketQueries<T, 
 }
 type WatchTarget = Key | {
     readonly prefix: Key;
+};
+/** `WatchOptions` itself has no null, because programs read its `since` as a string. */
+type WatchArguments = Omit<WatchOptions, "since"> & {
+    readonly since?: string | null | undefined;
 };
 /** `timeoutMs` applies only to the start of the watch. `signal` ends the loop with CancelledError. */
 interface WatchOptions extends CallOptions {
@@ -1925,4 +1932,4 @@ declare function decodeTuple(key: Uint8Array): Tuple;
 declare function structured<T>(): Codec<T>;
 
 export { AbortedError, AppendOnlyError, BadCredentialsError, BucketExistsError, CancelledError, ConfigError, ConflictError, CorruptionError, CrossShardError, DeadlineExceededError, DeadlockError, DirectoryInUseError, DiskFullError, DuplicateError, EnvelopeError, FencedError, ForbiddenError, ForeignDirectoryError, Head, HistoryGoneError, InvalidArgumentError, IoError, MemberExistsError, MissingFileError, NewerFormatError, NoBucketError, NoIndexError, NoKeyError, NoMemberError, NoQuorumError, NotAFloatError, NotAnIntegerError, NotJsonError, OverflowError, OverloadedError, Proof, ProtocolError, QuotaExceededError, RateLimitedError, SchemaError, SchemaViolationError, SessionGoneError, ShuttingDownError, TooLargeError, Trust, UnauthenticatedError, UnavailableError, UnknownOutcomeError, VerifiedHead, WrongTypeError, bytes, connect, decodeTuple, encodeTuple, errorOf, json, structured, text };
-export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };
+export type { AlterOptions, Batch, Bucket, BucketCollections, BucketInfo, BucketIntegrity, BucketMoves, BucketOptions, BucketQueries, Buckets, CallArgument, CallOptions, CallResult, Codec, Collection, CollectionOptions, CommitOptions, Condition, ConnectOptions, CountOptions, CreateOptions, DamagePlace, Database, DatabaseGrowth, DatabaseIntegrity, DatabaseStatus, DeleteOptions, Destination, Difference, DifferenceOptions, Duration, Entry, ErrorCode, Expiry, FieldCondition, FieldPath, FieldType, FilterOptions, FindOptions, FoundPage, GetOptions, GrowOptions, Growth, GrowthOutcome, GrowthPlan, GrowthProgress, Hash, IndexInfo, IndexOptions, IndexReport, Indexes, JsonSchema, Key, KeyEntry, KeyOptions, KeyVersion, Ledger, LedgerBlock, LedgerInfo, LedgerOptions, LedgerRecord, LeftBucket, Level, Lifetime, List, LockOptions, MemberInfo, MemberSet, Metadata, MigrateOptions, Migration, MigrationProgress, MoveProgress, MoveTarget, NearestOptions, Neighbour, Operators, Page, PageOptions, PastBucket, PastTime, PlanOptions, PutOptions, Query, ReadMode, ReadOptions, Retry, ScanOptions, SchemaCheckOptions, SchemaIssue, SchemaVersion, SchemaViolation, Schemas, ScoreRange, ScoredMember, Snapshot, SortedSet, StandardSchema, StepResult, Stream, StreamEntry, StreamGroup, TlsOptions, ToldVersion, Transaction, TransactionBucket, TransactionScanOptions, TrustOptions, Tuple, TuplePart, Updater, VectorField, VerifyOptions, Version, VersionCallback, Versioned, VersionedEntry, VersionsOptions, WaitOptions, WatchArguments, WatchEvent, WatchOptions, WatchTarget, Watcher, Where, Written };

@@ -24,6 +24,12 @@ var __esm = (fn, res, err) => () => {
   return res;
 };
 
+// src/core/progress.ts
+var counter;
+var init_progress = __esm(() => {
+  counter = new Int32Array(1);
+});
+
 // src/core/bytes/allocation.ts
 function noteAllocated(byteCount) {
   counts.allocatedBytes += byteCount;
@@ -38,6 +44,7 @@ function collect(releasedBytes = 0) {
 }
 var DUE_BYTES, OVERDUE_BYTES, LONG_VALUE_DISCOUNT, LONG_WRITE_SHARE, counts, burst, collector = null;
 var init_allocation = __esm(() => {
+  init_progress();
   DUE_BYTES = 12 * 1024 * 1024;
   OVERDUE_BYTES = 16 * 1024 * 1024;
   LONG_VALUE_DISCOUNT = 3 / 4;
@@ -147,6 +154,9 @@ function isErrorCode(code) {
 function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
+function missingBucketIn(message) {
+  return /^(?:no such|there is no) bucket:? '?([^' ;]+)/.exec(message)?.[1];
+}
 var ERRORS, EnvelopeError;
 var init_errors = __esm(() => {
   ERRORS = {
@@ -251,8 +261,11 @@ function withCode(code) {
     }
   };
 }
-function errorOf(code, message, retry, cause) {
+function newError(code, message, retry, cause) {
   return new CLASSES[code](message, retry, cause);
+}
+function errorOf(code, message, retry, cause) {
+  return newError(code, message, retry, cause);
 }
 var CorruptionError, IoError, DiskFullError, UnavailableError, OverloadedError, UnknownOutcomeError, ShuttingDownError, FencedError, InvalidArgumentError, TooLargeError, NoBucketError, BucketExistsError, NotAnIntegerError, OverflowError, NotJsonError, ProtocolError, ConfigError, DirectoryInUseError, ForeignDirectoryError, NewerFormatError, MissingFileError, HistoryGoneError, SessionGoneError, MemberExistsError, NoMemberError, NoQuorumError, UnauthenticatedError, BadCredentialsError, ForbiddenError, RateLimitedError, QuotaExceededError, CrossShardError, ConflictError, WrongTypeError, AppendOnlyError, DuplicateError, NoIndexError, SchemaViolationError, DeadlockError, AbortedError, NotAFloatError, NoKeyError, DeadlineExceededError, CancelledError, SchemaError, CLASSES;
 var init_errors2 = __esm(() => {
@@ -553,12 +566,13 @@ function decodeJson(stored) {
     throw cause;
   }
 }
-var DECODER2, SHORT_BYTES_MAX = 4096, SHORT_TEXT_MAX = 32, bytes, text2;
+var DECODER2, SHORT_BYTES_MAX = 4096, SHORT_TEXT_MAX = 32, ALLOCATING_ENCODERS, bytes, text2;
 var init_codec = __esm(() => {
   init_bytes();
   init_errors2();
   init_lost_values();
   DECODER2 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  ALLOCATING_ENCODERS = new Set([encodeText, encodeJson]);
   bytes = {
     name: "bytes",
     encode: checkedBytes,
@@ -575,6 +589,52 @@ var init_codec = __esm(() => {
     }
   };
 });
+
+// src/client/captured.ts
+function captured(value) {
+  try {
+    return copyOf(value, null);
+  } catch {
+    return value;
+  }
+}
+function copyOf(value, known) {
+  if (typeof value !== "object" || value === null)
+    return value;
+  if (known?.has(value))
+    return known.get(value);
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype)
+    return withCopiedFields(value, { ...value }, known);
+  if (prototype === null)
+    return withCopiedFields(value, Object.assign(Object.create(null), value), known);
+  if (Array.isArray(value))
+    return withCopiedFields(value, value.slice(), known);
+  if (prototype === Date.prototype)
+    return new Date(value);
+  if (ArrayBuffer.isView(value) && "length" in value)
+    return Uint8Array.prototype.slice.call(value);
+  if ("toJSON" in value)
+    return value;
+  if (prototype === Set.prototype)
+    return new Set(copyOf([...value], known));
+  if (prototype === Map.prototype)
+    return new Map(copyOf([...value], known));
+  return value;
+}
+function withCopiedFields(value, copy, known) {
+  if ("addEventListener" in value || "toJSON" in value)
+    return value;
+  const fields = copy;
+  let copies = known;
+  for (const name of Array.isArray(copy) ? copy.keys() : Object.keys(copy)) {
+    if (typeof fields[name] !== "object")
+      continue;
+    copies ??= new Map;
+    fields[name] = copyOf(fields[name], copies.set(value, copy));
+  }
+  return copy;
+}
 
 // src/core/text/units.ts
 function parseDuration(text) {
@@ -766,7 +826,8 @@ var init_trust = __esm(() => {
 function settingsOf(options) {
   const hasOwnLimit = options.pendingMax !== undefined || options.pendingBytesMax !== undefined;
   const trust = trustStateOf(options);
-  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...options, trust };
+  const given = captured({ ...options });
+  const settings = { ...DEFAULTS, ...hasOwnLimit ? { waitingMax: 0 } : {}, ...given, trust };
   if (settings.nodes.length === 0)
     throw new InvalidArgumentError("at least one node is needed");
   if (settings.token !== undefined && settings.user !== undefined) {
@@ -1558,18 +1619,15 @@ function keyBytes(key) {
   if (typeof key === "string")
     return encodeText(key);
   if (key instanceof Uint8Array)
-    return key;
+    return new Uint8Array(key);
   if (!Array.isArray(key))
     throw new InvalidArgumentError(`a key is a string, bytes or a tuple, not ${typeof key}`);
   if (key.length === 0)
     throw new InvalidArgumentError("a tuple that is a key has at least one part");
   return encodeTuple(key);
 }
-function copiedKey(key) {
-  return key instanceof Uint8Array ? new Uint8Array(key) : keyBytes(key);
-}
 function rangeKey(key) {
-  return Array.isArray(key) ? encodeTuple(key) : copiedKey(key);
+  return Array.isArray(key) ? encodeTuple(key) : keyBytes(key);
 }
 function encodeTuple(tuple) {
   const packed = packTuple(checkedList(tuple, "the parts of a tuple"));
@@ -1584,7 +1642,7 @@ function decodeTuple(key) {
   return tuple;
 }
 function pieceBytes(piece) {
-  return typeof piece === "string" ? encodeText(piece) : checkedBytes(piece);
+  return typeof piece === "string" ? encodeText(piece) : new Uint8Array(checkedBytes(piece));
 }
 function keyText(key) {
   return text(key);
@@ -1665,6 +1723,8 @@ function checkedList(list, what) {
   throw new InvalidArgumentError(`${what} are an array, not ${typeof list}`);
 }
 function checkedEntries(entries) {
+  if (/^\[object (Array|Map|Set)( Iterator)?\]$/.test(Object.prototype.toString.call(entries)))
+    return [...entries];
   if (typeof entries?.[Symbol.iterator] === "function")
     return entries;
   throw new InvalidArgumentError("entries are an array, a Map or another iterable of [key, value]");
@@ -3057,7 +3117,15 @@ var init_binary_request_format = __esm(() => {
     ],
     awaitElement: [
       72,
-      { deadlineMs: deadlineMs2, bucket: bucket2, key: bytes2, of: oneOf(["list", "set", "zset", "stream"]), group: bytes2, waitMs: count32 }
+      {
+        deadlineMs: deadlineMs2,
+        bucket: bucket2,
+        key: bytes2,
+        of: oneOf(["list", "set", "zset", "stream"]),
+        group: bytes2,
+        waitMs: count32,
+        limit: optional(count)
+      }
     ],
     trace: [39, { target, traceparent: text3(TRACE_BYTES_MAX), tracestate: text3(TRACE_BYTES_MAX) }],
     ...TRANSACTION_REQUESTS,
@@ -3428,6 +3496,21 @@ var init_body_compression = __esm(() => {
   COMPRESSIONS = hasZstd() ? ["zstd", "deflate"] : ["deflate"];
 });
 
+// src/client/remedies.ts
+function withRemedy(code, message) {
+  if (code === "BUCKET_EXISTS")
+    return `${message}; to accept that, call db.buckets.create with { ifAbsent: true }`;
+  if (code === "INVALID_ARGUMENT" && message.endsWith("`changes` is off"))
+    return `${message}; to turn it on, call db.buckets.alter(name, { changes: "1h" })`;
+  if (code !== "NO_BUCKET")
+    return message;
+  const name = missingBucketIn(message);
+  return `${message}; to create it, call db.buckets.create(${name === undefined ? "name" : JSON.stringify(name)})`;
+}
+var init_remedies = __esm(() => {
+  init_errors();
+});
+
 // src/client/transport/retry-policy.ts
 function judge(outcome, isRepeatable) {
   if (outcome.kind === "lost")
@@ -3454,7 +3537,9 @@ function lostError(reason) {
 }
 function errorFrom({ code, message, retry }) {
   const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  return errorOf(code, isOutdated ? `${message}: this call needs a newer build on every member` : message, retry);
+  if (isOutdated)
+    return errorOf(code, `${message}: this call needs a newer build on every member`, retry);
+  return errorOf(code, withRemedy(code, message), retry);
 }
 function lastError(error, doubt) {
   if (doubt === null || error.retry === "unknown" || OF_COMMAND.has(error.code))
@@ -3473,6 +3558,7 @@ function deadlineError(deadline, inDoubt, last) {
 var FINAL, OF_COMMAND, TOO_LATE;
 var init_retry_policy = __esm(() => {
   init_errors2();
+  init_remedies();
   FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
   OF_COMMAND = new Set([
     ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
@@ -3731,7 +3817,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.4.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.5.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
@@ -5237,6 +5323,8 @@ class WriteBatch {
   #calls;
   #values;
   #steps = [];
+  #amounts = [];
+  #encodings = [];
   #isCommitted = false;
   constructor(calls, values) {
     this.#calls = calls;
@@ -5249,7 +5337,19 @@ class WriteBatch {
     checkOptions("batch.put", options);
     const condition = wireCondition(options, this.#values);
     const expiry = wireExpiry(options);
-    return this.#add({ type: "put", key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false }, value);
+    const put = { type: "put", key: keyBytes(key), value: EMPTY_BYTES, expiry, condition, returnOld: false };
+    const operation = put;
+    this.#add(put);
+    try {
+      const encoded = this.#values.encode(value);
+      if (encoded instanceof Uint8Array)
+        operation.value = encoded;
+      else
+        this.#awaitAtCommit(encoded.then((stored) => operation.value = stored));
+    } catch (cause) {
+      this.#awaitAtCommit(Promise.reject(cause));
+    }
+    return this;
   }
   delete(key, options = {}) {
     checkOptions("batch.delete", options);
@@ -5259,7 +5359,9 @@ class WriteBatch {
   }
   increment(key, by = 1, options = {}) {
     checkOptions("batch.increment", options);
-    return this.#add(wireIncrement(key, by, options), by);
+    this.#add(wireIncrement(key, by, options));
+    this.#amounts[this.size - 1] = by;
+    return this;
   }
   append(key, piece) {
     const value = pieceBytes(piece);
@@ -5276,13 +5378,15 @@ class WriteBatch {
   }
   async commit(given = {}) {
     checkOptions("commit", given);
-    return await this.#calls.whole(given, () => this.#commit(given));
+    return await this.#calls.whole(given, (options) => this.#commit(options));
   }
   async#commit({ atomic, ...options }) {
     if (this.#isCommitted)
       throw new InvalidArgumentError("the batch has been committed");
     this.#isCommitted = true;
-    const operations = this.#values.mayBeAsynchronous ? await Promise.all(this.#steps.map(async (step) => this.#encoded(step))) : this.#steps.map((step) => this.#encoded(step));
+    if (this.#encodings.length > 0)
+      await Promise.all(this.#encodings);
+    const operations = this.#steps;
     if (atomic === true) {
       const replies = await this.#atomically(operations, options);
       let last;
@@ -5305,19 +5409,16 @@ class WriteBatch {
     });
     return results;
   }
-  #encoded({ operation, given }) {
-    if (operation.type !== "put")
-      return operation;
-    const encoded = this.#values.encode(given);
-    if (!(encoded instanceof Uint8Array))
-      return encoded.then((value) => ({ ...operation, value }));
-    operation.value = encoded;
-    return operation;
+  #awaitAtCommit(encoding) {
+    encoding.catch(() => {
+      return;
+    });
+    this.#encodings.push(encoding);
   }
-  #add(operation, given = 0n) {
+  #add(operation) {
     if (this.#isCommitted)
       throw new InvalidArgumentError("the batch has been committed");
-    this.#steps.push({ operation, given });
+    this.#steps.push(operation);
     return this;
   }
   async#atomically(operations, options) {
@@ -5363,7 +5464,7 @@ class WriteBatch {
       case "flag":
         return { kind: "deleted", existed: reply.value };
       case "integer": {
-        const value = sumLike(this.#steps[place]?.given, reply.value);
+        const value = sumLike(this.#amounts[place] ?? 0n, reply.value);
         const result = withVersion({ kind: "number", value }, reply.version);
         return typeof value === "bigint" ? jsonFields(result) : result;
       }
@@ -5750,7 +5851,7 @@ class KeyCalls {
   constructor(caller, bucket, { read, level } = {}) {
     this.caller = caller;
     this.bucket = checkedText(bucket);
-    this.readMode = read ?? caller.settings.read;
+    this.readMode = captured(read) ?? caller.settings.read;
     this.level = checked({ level }).level;
   }
   get isQuorum() {
@@ -5759,8 +5860,9 @@ class KeyCalls {
   get isInTransaction() {
     return false;
   }
-  whole(options, steps) {
-    return this.caller.openCalls.run(options, steps);
+  whole(given, steps) {
+    const options = captured(given);
+    return this.caller.openCalls.run(options, () => steps(options));
   }
   read(operation, options, ...types) {
     this.caller.heldPops.release(operation.key);
@@ -5926,8 +6028,8 @@ var init_queue_taker = __esm(() => {
   init_bytes();
   init_errors2();
   init_known_options();
-  init_caller_frames();
   init_call_deadline();
+  init_caller_frames();
   QueueTaker = class QueueTaker {
     static {
       addCallerFrames(QueueTaker.prototype);
@@ -5988,7 +6090,7 @@ var init_queue_taker = __esm(() => {
         const waitMs = Math.max(1, Math.ceil(Math.min(endMs - performance.now(), REQUEST_WAIT_MS)));
         const deadline = caller.deadline({ timeoutMs: waitMs + REPLY_MS, signal });
         try {
-          const outcome = nodeWaits ? await caller.performWait(this.#waitCall(), deadline).then(isFound, asOutcome) : null;
+          const outcome = nodeWaits ? await caller.performWait(this.#waitCall(pop), deadline).then(isFound, asOutcome) : null;
           if (outcome === true)
             this.#expected = Math.max(this.#expected, 1);
           if (outcome instanceof EnvelopeError && outcome.code === "PROTOCOL")
@@ -6003,10 +6105,11 @@ var init_queue_taker = __esm(() => {
         throw caller.closedError();
       throw new CancelledError("the wait was aborted; nothing was taken", "safe", signal.reason);
     }
-    #waitCall() {
+    #waitCall({ limit = 1 }) {
       const { calls, key } = this.#place;
       const { of, group = EMPTY_BYTES } = this.#queue;
-      const awaited = { type: "awaitElement", bucket: calls.bucket, key, of, group };
+      const announced = Number.isSafeInteger(limit) && limit > 0 ? limit : 0;
+      const awaited = { type: "awaitElement", bucket: calls.bucket, key, of, group, limit: announced };
       return {
         kind: "read",
         byteCount: key.length,
@@ -6227,8 +6330,8 @@ var init_collections = __esm(() => {
       checkOptions("call", options);
       this.#calls = calls;
       this.#values = values;
-      this.#key = copiedKey(key);
-      this.#options = options;
+      this.#key = keyBytes(key);
+      this.#options = captured(options);
     }
     async read(name, ...args) {
       return callResult(await this.#calls.read(this.#operation(name, args), this.#options, ...REPLIES2));
@@ -6236,8 +6339,8 @@ var init_collections = __esm(() => {
     write(name, args = []) {
       return this.#write(name, args, this.#options);
     }
-    async#write(name, args, options) {
-      return callResult(await this.#calls.write(this.#operation(name, args), options, ...REPLIES2));
+    async#write(name, args, options, encoded) {
+      return callResult(await this.#calls.write(this.#operation(name, args, encoded), options, ...REPLIES2));
     }
     pops(queue) {
       let taker;
@@ -6252,8 +6355,8 @@ var init_collections = __esm(() => {
     async writeValues(name, before, values, names) {
       const encoded = values.map((value) => this.#values.encode(value));
       const send = (all) => {
-        const args = all.flatMap((value, i) => names ? [checkedText(names[i]), value] : [value]);
-        return this.#write(name, [...before, ...args], this.#options);
+        const args = all.flatMap((value, i) => names ? [encodeText(names[i]), value] : [value]);
+        return this.#write(name, before, this.#options, args);
       };
       if (encoded.every((value) => value instanceof Uint8Array))
         return await send(encoded);
@@ -6283,8 +6386,8 @@ var init_collections = __esm(() => {
         cursor = textOf(next);
       } while (cursor !== "0");
     }
-    #operation(name, args) {
-      return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes) };
+    #operation(name, args, encoded = []) {
+      return { type: "call", key: this.#key, name, arguments: args.map(argumentBytes).concat(encoded) };
     }
   };
   LIST = { of: "list", count: (send) => send("llen").then(Number) };
@@ -6347,7 +6450,7 @@ class BucketIndexes {
     if (this.#codecName === "structured")
       throw new InvalidArgumentError("an index reads JSON, so it would miss all values of the codec `structured`");
     const { wait: _, onProgress: __, ...definition } = checkedObject(given);
-    const build = () => this.createFrom(checkedText(name), wireOptions(definition), given);
+    const build = () => this.createFrom(checkedText(name), wireOptions(definition), captured(given));
     const index = await this.#caller.openCalls.run(given, build, "call");
     const subject = `the index ${JSON.stringify(name)} of bucket ${this.#bucket}`;
     if (index.warning !== undefined)
@@ -6458,7 +6561,8 @@ function valueEntry(values, { key, expiryMs, keyType }, value) {
 function decodedValue(values, { key, value, keyType, isOwned }) {
   return keyType === undefined ? values.decode(value, key, isOwned) : undefined;
 }
-function scanEntries(pages, values, options) {
+function scanEntries(pages, values, given) {
+  const options = captured(given);
   const origin = callOrigin();
   let page = [];
   let place = 0;
@@ -6759,13 +6863,13 @@ class QueriedBucket {
     return new BucketIndexes(this.calls.caller, this.calls.bucket, this.values.codecName);
   }
   find(options) {
-    return new BucketQuery(this.calls, this.values, options, (page) => this.foundPage(page));
+    return new BucketQuery(this.calls, this.values, captured(options), (page) => this.foundPage(page));
   }
   foundPage(options) {
     return fetchFound(this.calls, options);
   }
   nearest(field, vector, options = {}) {
-    return nearest(this.calls, this.values, field, vector, options);
+    return nearest(this.calls, this.values, field, vector, captured(options));
   }
 }
 var init_queried_bucket = __esm(() => {
@@ -6830,7 +6934,10 @@ class BucketLedger {
     };
     return (await this.#calls.readIntegrity(request, options, "blocks")).blocks.map(blockOf)[0];
   }
-  async* records(options = {}) {
+  records(options = {}) {
+    return this.#records(captured(options));
+  }
+  async* #records(options) {
     for await (const { records } of this.#pages("records", options)) {
       for (const { number, timeMs, key, value: stored, valueHash } of records) {
         refuseAborted(options);
@@ -6840,7 +6947,10 @@ class BucketLedger {
       }
     }
   }
-  async* blocks(options = {}) {
+  blocks(options = {}) {
+    return this.#blocks(captured(options));
+  }
+  async* #blocks(options) {
     for await (const { blocks } of this.#pages("blocks", options)) {
       for (const block of blocks) {
         refuseAborted(options);
@@ -7158,7 +7268,7 @@ async function fetchDocument(calls, key, options, challenge) {
   }
 }
 function fetchVerified(calls, key, options, takesNewOrigin = false) {
-  return calls.whole(options, () => verifyInTurn(calls, key, options, takesNewOrigin));
+  return calls.whole(options, (options) => verifyInTurn(calls, key, options, takesNewOrigin));
 }
 async function verifyInTurn(calls, key, options, takesNewOrigin) {
   calls.requirePresent();
@@ -7323,7 +7433,7 @@ var init_past_calls = __esm(() => {
 // src/client/past/history.ts
 async function* keyVersions(calls, values, given, options) {
   checkOptions("versions", options);
-  const key = copiedKey(given);
+  const key = keyBytes(given);
   let limit = options.limit ?? Number.MAX_SAFE_INTEGER;
   if (!Number.isSafeInteger(limit) || limit < 1)
     throw new InvalidArgumentError("limit is a whole number from 1");
@@ -7386,7 +7496,7 @@ function pastBucket(reader, calls, values) {
     path: (key, path, options) => reader.path(key, path, options),
     call: (name, key, args, options) => reader.call(name, key, args, options),
     scan: (options = {}) => scanEntries(pages, values, options),
-    scanPage: (options = {}) => calls.whole(options, () => scanPage(pages, values, options)),
+    scanPage: (options = {}) => calls.whole(options, (options) => scanPage(pages, values, options)),
     count: (options) => calls.count(options)
   };
 }
@@ -7417,7 +7527,10 @@ class BucketSchemas {
     const { bucket, caller } = this.#calls;
     await ask(caller, "admin", { type: "disableSchema", bucket }, options, "done");
   }
-  async* check(options = {}) {
+  check(options = {}) {
+    return this.#check(captured(options));
+  }
+  async* #check(options) {
     checkOptions("schemas.check", options);
     const { bucket, caller } = this.#calls;
     const { version, schema } = options;
@@ -7592,7 +7705,7 @@ async function update(bucket, caller, given, change, options) {
     throw new InvalidArgumentError("update needs a function that gives the new value");
   if (caller.isClosed)
     throw caller.closedError();
-  const key = copiedKey(given);
+  const key = keyBytes(given);
   const expiry = wireExpiry(options).kind === "none" ? { keepTtl: true } : {};
   const { signal, traceparent } = options;
   const deadline = caller.deadline(options);
@@ -7650,6 +7763,8 @@ class Values {
   #codec;
   #schema;
   #hasTuples;
+  #allocates;
+  #isSynchronous = null;
   constructor(options) {
     checkOptions("bucket", options);
     const codec = options.codec ?? json();
@@ -7663,6 +7778,7 @@ class Values {
       throw new InvalidArgumentError('keys is "tuple" or absent');
     this.#hasTuples = options.keys === "tuple";
     this.#codec = codec;
+    this.#allocates = ALLOCATING_ENCODERS.has(codec.encode);
     this.#schema = options.schema ?? null;
   }
   get codecName() {
@@ -7674,11 +7790,27 @@ class Values {
   encode(value) {
     if (this.#schema === null)
       return this.encodeUnchecked(value);
-    const valid = validated(this.#schema, value, "the value to be written");
+    const valid = this.#validatedForWrite(this.#schema, value);
     return valid instanceof Promise ? valid.then((output) => this.encodeUnchecked(output)) : this.encodeUnchecked(valid);
   }
   encodeUnchecked(value) {
-    return checkedBytes(this.#codec.encode(value));
+    const encoded = this.#codec.encode(value);
+    return this.#allocates ? encoded : new Uint8Array(checkedBytes(encoded));
+  }
+  encodeBorrowed(value) {
+    const isRaw = this.#codec.encode === checkedBytes && this.#schema === null;
+    return isRaw ? checkedBytes(value) : this.encode(value);
+  }
+  #validatedForWrite(schema, value) {
+    const isCopied = this.#isSynchronous !== true;
+    const valid = validated(schema, isCopied ? captured(value) : value, "the value to be written");
+    this.#isSynchronous = this.#isSynchronous !== false && !(valid instanceof Promise);
+    if (isCopied || !(valid instanceof Promise))
+      return valid;
+    valid.catch(() => {
+      return;
+    });
+    return this.#validatedForWrite(schema, value);
   }
   keyOf(key) {
     return this.#hasTuples ? jsonItems(decodeTuple(key)) : keyText(key);
@@ -7714,11 +7846,11 @@ class Values {
 function withKey(cause, key) {
   const isUsable = cause instanceof Error && Object.isExtensible(cause);
   const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
-  const keyBytes = copiedKey(key);
+  const copy = keyBytes(key);
   FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
-  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(keyBytes)})`;
+  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(copy)})`;
   const stack = error.stack?.replace(error.message, () => message);
-  for (const [name, value] of Object.entries({ message, stack, key: keyText(keyBytes), keyBytes }))
+  for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
     Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
   return error;
 }
@@ -7909,7 +8041,7 @@ var init_watcher = __esm(() => {
       const isPrefix = typeof target === "object" && target !== null && "prefix" in target;
       if (isPrefix)
         checkOptions("the target of a watch", target);
-      const key = isPrefix ? rangeKey(target.prefix) : copiedKey(target);
+      const key = isPrefix ? rangeKey(target.prefix) : keyBytes(target);
       this.#tupleEnd = isPrefix && Array.isArray(target.prefix) ? key.length : null;
       const query = { key, isPrefix, since, withPrevious: Boolean(options.previous) };
       this.token = since ?? undefined;
@@ -8033,7 +8165,7 @@ var init_bucket = __esm(() => {
       const origin = callOrigin();
       try {
         if (wantsVerification(options)) {
-          const { value } = await fetchVerified(this.calls, copiedKey(key), options);
+          const { value } = await fetchVerified(this.calls, keyBytes(key), options);
           return value === null ? undefined : this.values.decode(value, key, true);
         }
         const operation = { type: "get", key: keyBytes(key), versioned: false };
@@ -8054,7 +8186,7 @@ var init_bucket = __esm(() => {
       if (!wantsVerification(options))
         return this.#getMany(keys, "get", options, ({ value }, key) => this.values.decode(value, key));
       const values = [];
-      await this.calls.whole(options, () => inParallel(checkedList(keys, "keys").entries(), async ([i, key]) => {
+      await this.calls.whole(options, (options) => inParallel(checkedList(captured(keys), "keys").entries(), async ([i, key]) => {
         values[i] = await this.get(key, options);
       }));
       return values;
@@ -8066,7 +8198,7 @@ var init_bucket = __esm(() => {
       checkOptions(of, options);
       const isVersioned = of === "key";
       const chosen = isVersioned ? { ...options, read: "linearizable" } : options;
-      return this.calls.whole(options, () => readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, chosen, decode));
+      return this.calls.whole(chosen, (options) => readMany(this.calls, checkedList(keys, "keys").map(keyBytes), isVersioned, options, decode));
     }
     async has(key, options = {}) {
       checkOptions("read", options);
@@ -8102,10 +8234,10 @@ var init_bucket = __esm(() => {
       return scanEntries(options?.versions === true ? versioned : plain, this.values, options);
     }
     scanPage(options = {}) {
-      return this.calls.whole(options, () => scanPage((range) => this.pages(range), this.values, options));
+      return this.calls.whole(options, (options) => scanPage((range) => this.pages(range), this.values, options));
     }
     count(options = {}) {
-      return this.calls.whole(options, () => countKeys(this.calls, (range) => this.pages(range), options));
+      return this.calls.whole(options, (options) => countKeys(this.calls, (range) => this.pages(range), options));
     }
     at(time) {
       const point = pointOf(time);
@@ -8113,10 +8245,10 @@ var init_bucket = __esm(() => {
       return pastBucket(new TypedBucket(calls, this.values), calls, this.values);
     }
     versions(key, options = {}) {
-      return keyVersions(this.calls, this.values, key, options);
+      return keyVersions(this.calls, this.values, captured(key), captured(options));
     }
     changes(from, to = Date.now(), options = {}) {
-      return differences(this.calls, this.values, from, to, options);
+      return differences(this.calls, this.values, captured(from), captured(to), captured(options));
     }
     pages(options) {
       return scanPages(this.calls.caller, this.calls.scanRequest(options), options);
@@ -8128,7 +8260,7 @@ var init_bucket = __esm(() => {
       return documentOf(this.calls, null, options);
     }
     async prove(key, options = {}) {
-      return await documentOf(this.calls, copiedKey(key), options);
+      return await documentOf(this.calls, keyBytes(key), options);
     }
     async acceptOrigin(options = {}) {
       checkOptions("prove", options);
@@ -8138,8 +8270,8 @@ var init_bucket = __esm(() => {
       checkOptions("key", options);
       const call = { type: "call", key: keyBytes(key), name: "add" };
       const encoded = this.values.encode(value);
-      const send = (stored) => this.calls.write({ ...call, arguments: [stored] }, options, "integer", "done");
-      const reply = await (encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send)));
+      const send = (stored, terms = options) => this.calls.write({ ...call, arguments: [stored] }, terms, "integer", "done");
+      const reply = await (encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms))));
       return reply.type === "integer" ? Number(reply.value) : undefined;
     }
     async put(key, value, options = {}) {
@@ -8152,7 +8284,7 @@ var init_bucket = __esm(() => {
     }
     update(key, change, options = {}) {
       const { caller } = this.calls;
-      return caller.openCalls.run(options, () => update(this, caller, key, change, options), "call");
+      return caller.openCalls.run(options, () => update(this, caller, key, change, captured(options)), "call");
     }
     setPath(key, path, value, options = {}) {
       return setPath(this.calls, key, path, value, options);
@@ -8162,7 +8294,7 @@ var init_bucket = __esm(() => {
     }
     migrate(change, options = {}) {
       const stored = new TypedBucket(this.calls, new Values({ codec: bytes }));
-      return this.calls.whole(options, () => migrate(stored, this.values, change, options));
+      return this.calls.whole(options, (options) => migrate(stored, this.values, change, options));
     }
     async swap(key, value, options = {}) {
       const reply = await this.#put(key, value, options, true, "value", "absent");
@@ -8170,7 +8302,7 @@ var init_bucket = __esm(() => {
     }
     async putMany(entries, options = {}) {
       checkOptions("putMany", options);
-      await this.calls.whole(options, () => inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)));
+      await this.calls.whole(options, (options) => inParallel(checkedEntries(entries), (entry) => this.put(checkedEntry(entry)[0], entry[1], options)));
     }
     async delete(key, options = {}) {
       return (await this.calls.write(this.#delete(key, options, false), options, "flag")).value;
@@ -8182,14 +8314,14 @@ var init_bucket = __esm(() => {
     async deleteMany(keys, options = {}) {
       checkOptions("key", options);
       let count = 0;
-      await this.calls.whole(options, () => inParallel(checkedList(keys, "keys"), async (key) => {
+      await this.calls.whole(options, (options) => inParallel(checkedList(captured(keys), "keys"), async (key) => {
         if (await this.delete(key, options))
           count += 1;
       }));
       return count;
     }
     async clear(options = {}) {
-      return await this.calls.whole(options, () => clearKeys((range) => this.pages(range), this, options));
+      return await this.calls.whole(options, (options) => clearKeys((range) => this.pages(range), this, options));
     }
     async append(key, piece, options = {}) {
       checkOptions("key", options);
@@ -8216,7 +8348,7 @@ var init_bucket = __esm(() => {
       const operation = { type: "call", key: keyBytes(key), name: checkedText(name), arguments: list };
       return jsonItems(callResult(await this.calls.write(operation, options, "done", "absent", "integer", "value", "list")));
     }
-    watch(target, options = {}) {
+    watch(target = { prefix: "" }, options = {}) {
       return new BucketWatcher(this.calls, this.values, target, options);
     }
     asHash(key, options) {
@@ -8242,12 +8374,12 @@ var init_bucket = __esm(() => {
       const bytes = keyBytes(key);
       const expiry = wireExpiry(options);
       const condition = wireCondition(options, this.values);
-      const send = (stored) => {
+      const send = (stored, terms = options) => {
         const operation = { type: "put", key: bytes, value: stored, expiry, condition, returnOld };
-        return this.calls.send(operation, !returnOld, options, types);
+        return this.calls.send(operation, !returnOld, terms, types);
       };
       const encoded = this.values.encode(value);
-      return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, () => encoded.then(send));
+      return encoded instanceof Uint8Array ? send(encoded) : this.calls.whole(options, (terms) => encoded.then((stored) => send(stored, terms)));
     }
     #delete(key, options, returnOld) {
       checkOptions("delete", options);
@@ -8285,12 +8417,12 @@ class GrowthCalls {
   async grow(shardCount, options) {
     checkOptions("grow", options);
     const request = { type: "startGrowth", ...growthFields(shardCount, options) };
-    await this.#complete(request, `the growth to ${shardCount} shards`, options);
+    await this.#complete(request, `the growth to ${shardCount} shards`, captured(options));
   }
   async move(name, to, options) {
     checkOptions("grow", options);
     const common = { bucket: checkedText(name), ...placeOf(to), forgetPast: options.forgetPast === true };
-    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, options);
+    await this.#complete({ type: "moveBucket", ...common }, `the move of '${name}'`, captured(options));
   }
   async cancelMove(name, options) {
     return this.#cancel({ type: "cancelMove", bucket: checkedText(name) }, options);
@@ -8564,7 +8696,7 @@ class AttemptView {
     if (named === undefined)
       throw new InvalidArgumentError("name the bucket of the keys: tx.lock(keys, { bucket })");
     const lock = { type: "lock", ...this.#run.head, bucket: nameOf(named), isShared: options.shared === true };
-    const all = checkedList(keys, "keys").map(copiedKey);
+    const all = checkedList(keys, "keys").map(keyBytes);
     for (let start = 0;start < all.length; start += TRANSACTION_LOCKS_MAX + 1) {
       await this.#run.ask({ ...lock, keys: all.slice(start, start + TRANSACTION_LOCKS_MAX + 1) }, "done");
     }
@@ -8935,7 +9067,7 @@ var init_channel_database = __esm(() => {
     }
     async create(name, given = {}) {
       checkOptions("buckets.create", given);
-      await this.#caller.openCalls.run(given, () => this.#create(name, given));
+      await this.#caller.openCalls.run(given, () => this.#create(name, captured(given)));
     }
     async#create(name, given) {
       const settings = settingsIn(given, BUCKET_SETTINGS);
@@ -9118,6 +9250,7 @@ init_errors2();
 
 // src/client/structured-codec.ts
 init_bytes();
+init_codec();
 init_errors2();
 init_lost_values();
 init_errors();
@@ -9126,6 +9259,7 @@ var MAP = 1;
 var SET2 = 2;
 var BIG_INT = 3;
 var DEPTH_MAX2 = 512;
+ALLOCATING_ENCODERS.add(encodeStructured);
 var extensionCodec = new ExtensionCodec;
 var options = { extensionCodec, maxDepth: DEPTH_MAX2, ignoreUndefined: true };
 extensionCodec.register({

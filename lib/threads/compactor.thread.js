@@ -664,7 +664,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.4.0",
+  version: "0.5.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -1032,9 +1032,18 @@ function library2() {
 }
 
 // src/env/disk/page-cache.ts
-import { FFIType as FFIType4 } from "bun:ffi";
+import { FFIType as FFIType4, ptr as ptr4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
+var POSIX_FADV_WILLNEED = 3;
+var RUSAGE_THREAD = 1;
+var USAGE = new Int32Array(new ArrayBuffer(144));
+var MAJOR_FAULTS = 18;
+var SECTORS_READ = 22;
+var SECTORS_PER_PAGE = 8;
+var USAGE_ADDRESS = ptr4(USAGE);
 var FUNCTIONS = {
+  posix_fadvise: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.i32], returns: FFIType4.i32 },
+  getrusage: { args: [FFIType4.i32, FFIType4.ptr], returns: FFIType4.i32 },
   sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
   fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
 };
@@ -1044,6 +1053,17 @@ function startWriteback(fd, start, end) {
     symbols = cFunctions(FUNCTIONS);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
+function startReading(fd, start, end) {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.posix_fadvise(fd, start, end - start, POSIX_FADV_WILLNEED);
+}
+function deviceReads() {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
+  return USAGE[MAJOR_FAULTS] + USAGE[SECTORS_READ] / SECTORS_PER_PAGE;
+}
 function allocate(fd, byteCount) {
   if (symbols === undefined)
     symbols = cFunctions(FUNCTIONS);
@@ -1052,6 +1072,12 @@ function allocate(fd, byteCount) {
 
 // src/env/threads/thread-garbage.ts
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
+
+// src/core/progress.ts
+var counter = new Int32Array(1);
+function noteProgress() {
+  counter[0] += 1;
+}
 
 // src/core/bytes/allocation.ts
 var DUE_BYTES = 12 * 1024 * 1024;
@@ -1076,6 +1102,7 @@ function noteAllocated(byteCount) {
     collect();
 }
 function noteWork(byteCount) {
+  noteProgress();
   counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
   if (counts.uncollectedBytes >= counts.overdueBytes)
     collect();
@@ -1199,6 +1226,7 @@ function hasGrown() {
 
 // src/env/disk/real-disk.ts
 var WRITEBACK_BYTES = 512 * 1024;
+var ADVICE_BYTES = 128 * 1024;
 var FLAGS3 = { read: "r", write: "r+", create: "wx+" };
 
 class RealDisk {
@@ -1227,7 +1255,10 @@ class RealDisk {
     });
   }
   willNeed(view, start, end) {
-    adviseNeeded(view, start, end);
+    inAdvisablePieces(start, Math.min(end, view.length), (from, to) => adviseNeeded(view, from, to));
+  }
+  deviceReads() {
+    return deviceReads();
   }
   unmap(view) {
     if (view.buffer.byteLength > 0)
@@ -1339,6 +1370,9 @@ class RealFile {
       return done;
     });
   }
+  willNeed(start, end) {
+    inAdvisablePieces(start, end, (from, to) => startReading(this.fd, from, to));
+  }
   write(bytes, position) {
     try {
       for (let done = 0;done < bytes.length; ) {
@@ -1414,8 +1448,16 @@ class DirectlyReadFile extends RealFile {
     super(path, fd);
     this.#reader = reader;
   }
+  willNeed() {}
   read(into, position) {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
+  }
+}
+function inAdvisablePieces(start, end, advise) {
+  for (let from = start;from < end; ) {
+    const to = Math.min(end, from - from % ADVICE_BYTES + ADVICE_BYTES);
+    advise(from, to);
+    from = to;
   }
 }
 function guarded(path, action, run) {
@@ -1716,6 +1758,11 @@ class EncryptedFile {
     }
     return done;
   }
+  willNeed(start, end) {
+    if (this.#found === null)
+      this.#file.willNeed?.(0, FILE_HEADER_BYTES);
+    this.#file.willNeed?.(FILE_HEADER_BYTES + blockStart(start), FILE_HEADER_BYTES + blockEnd(end) + CIPHER_BLOCK_BYTES);
+  }
   write(bytes, position) {
     this.#beginWriting();
     for (let done = 0;done < bytes.length; ) {
@@ -1899,6 +1946,7 @@ class EncryptedDisk {
   directReadObstacle() {
     return null;
   }
+  deviceReads = () => this.#disk.deviceReads?.() ?? 0;
   exists = (path) => this.#disk.exists(path);
   list = (directory) => this.#disk.list(directory);
   makeDirectory = (directory) => this.#disk.makeDirectory(directory);
@@ -4651,6 +4699,12 @@ class DirectBlocks {
     }
     ahead.note(table, block);
   }
+  announce(block) {
+    if (this.#reading.cache?.has(this.#cacheId, block))
+      return;
+    const { path, blockOffsets } = this.#table;
+    this.#files.open(path).willNeed?.(blockOffsets[block], blockOffsets[block + 1]);
+  }
   close() {
     this.#files.close(this.#table.path);
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
@@ -4752,6 +4806,9 @@ function firstHeadFrom(heads, head) {
 }
 
 // src/engine/sstable/mapped-blocks.ts
+var LONG_BLOCK_BYTES = 64 * 1024;
+var PROBE2 = new Uint8Array(1);
+
 class MappedBlocks {
   isDirect = false;
   #disk;
@@ -4777,6 +4834,8 @@ class MappedBlocks {
     const end = this.#blockOffsets[block + 1];
     if (ahead !== null && this.#reading.access === "scattered")
       this.#announceScan(map, block, ahead);
+    if (ahead === null)
+      this.#announceIfCold(map, block, start, end);
     if (this.#isPlain) {
       this.#check(map, block, start, end);
       place.set(map, start, end - CHECKSUM_BYTES2);
@@ -4790,6 +4849,8 @@ class MappedBlocks {
     openStoredBlock(this.#table, map, start, end, start, place);
   }
   announce(block) {
+    if (!this.#isPlain && this.#reading.cache?.has(this.#cacheId, block))
+      return;
     this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block], this.#blockOffsets[block + 1]);
   }
   close() {
@@ -4797,6 +4858,17 @@ class MappedBlocks {
       this.#disk.unmap(this.#map);
     this.#map = null;
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
+  }
+  #announceIfCold(map, block, start, end) {
+    const { cold } = this.#reading;
+    if (cold === undefined)
+      return;
+    if (end - start >= LONG_BLOCK_BYTES) {
+      PROBE2[0] = map[start + end >>> 1];
+      cold.check();
+    }
+    if (cold.isCold)
+      this.announce(block);
   }
   #announceScan(map, block, ahead) {
     const table = this.#table;
@@ -4806,7 +4878,8 @@ class MappedBlocks {
       const { firstBlock, endBlock } = ahead;
       if (endBlock - firstBlock > 1) {
         this.#disk.willNeed(map, this.#blockOffsets[firstBlock], this.#blockOffsets[endBlock]);
-      }
+      } else
+        this.#announceIfCold(map, block, this.#blockOffsets[block], this.#blockOffsets[block + 1]);
     }
     ahead.note(table, block);
   }
@@ -4972,8 +5045,9 @@ class Table {
       file.release();
   }
   find(target, targetBytes, hash, asOf, found) {
-    if (!this.mayHold(hash))
-      return false;
+    return this.mayHold(hash) && this.findUnfiltered(target, targetBytes, asOf, found);
+  }
+  findUnfiltered(target, targetBytes, asOf, found) {
     if (this.damage !== null && !this.#isReadable(target, targetBytes))
       return false;
     const place = found.place;
@@ -4993,6 +5067,10 @@ class Table {
       return true;
     this.#filterCounts.rejections += 1;
     return false;
+  }
+  passesFilter(hash) {
+    const { region, filterLines, filterProbes } = this.#header;
+    return filterLines === 0 || bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash);
   }
   mayHoldPrefix(bucket, prefix) {
     const { region, filterLines, filterProbes, prefixFilterLines, prefixBytes } = this.#header;

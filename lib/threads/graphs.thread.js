@@ -654,7 +654,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.4.0",
+  version: "0.5.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -1022,9 +1022,18 @@ function library2() {
 }
 
 // src/env/disk/page-cache.ts
-import { FFIType as FFIType4 } from "bun:ffi";
+import { FFIType as FFIType4, ptr as ptr4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
+var POSIX_FADV_WILLNEED = 3;
+var RUSAGE_THREAD = 1;
+var USAGE = new Int32Array(new ArrayBuffer(144));
+var MAJOR_FAULTS = 18;
+var SECTORS_READ = 22;
+var SECTORS_PER_PAGE = 8;
+var USAGE_ADDRESS = ptr4(USAGE);
 var FUNCTIONS = {
+  posix_fadvise: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.i32], returns: FFIType4.i32 },
+  getrusage: { args: [FFIType4.i32, FFIType4.ptr], returns: FFIType4.i32 },
   sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
   fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
 };
@@ -1034,6 +1043,17 @@ function startWriteback(fd, start, end) {
     symbols = cFunctions(FUNCTIONS);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
+function startReading(fd, start, end) {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.posix_fadvise(fd, start, end - start, POSIX_FADV_WILLNEED);
+}
+function deviceReads() {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
+  return USAGE[MAJOR_FAULTS] + USAGE[SECTORS_READ] / SECTORS_PER_PAGE;
+}
 function allocate(fd, byteCount) {
   if (symbols === undefined)
     symbols = cFunctions(FUNCTIONS);
@@ -1042,6 +1062,12 @@ function allocate(fd, byteCount) {
 
 // src/env/threads/thread-garbage.ts
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
+
+// src/core/progress.ts
+var counter = new Int32Array(1);
+function noteProgress() {
+  counter[0] += 1;
+}
 
 // src/core/bytes/allocation.ts
 var DUE_BYTES = 12 * 1024 * 1024;
@@ -1066,6 +1092,7 @@ function noteAllocated(byteCount) {
     collect();
 }
 function noteWork(byteCount) {
+  noteProgress();
   counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
   if (counts.uncollectedBytes >= counts.overdueBytes)
     collect();
@@ -1182,6 +1209,7 @@ function hasGrown() {
 
 // src/env/disk/real-disk.ts
 var WRITEBACK_BYTES = 512 * 1024;
+var ADVICE_BYTES = 128 * 1024;
 var FLAGS3 = { read: "r", write: "r+", create: "wx+" };
 
 class RealDisk {
@@ -1210,7 +1238,10 @@ class RealDisk {
     });
   }
   willNeed(view, start, end) {
-    adviseNeeded(view, start, end);
+    inAdvisablePieces(start, Math.min(end, view.length), (from, to) => adviseNeeded(view, from, to));
+  }
+  deviceReads() {
+    return deviceReads();
   }
   unmap(view) {
     if (view.buffer.byteLength > 0)
@@ -1322,6 +1353,9 @@ class RealFile {
       return done;
     });
   }
+  willNeed(start, end) {
+    inAdvisablePieces(start, end, (from, to) => startReading(this.fd, from, to));
+  }
   write(bytes, position) {
     try {
       for (let done = 0;done < bytes.length; ) {
@@ -1397,8 +1431,16 @@ class DirectlyReadFile extends RealFile {
     super(path, fd);
     this.#reader = reader;
   }
+  willNeed() {}
   read(into, position) {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
+  }
+}
+function inAdvisablePieces(start, end, advise) {
+  for (let from = start;from < end; ) {
+    const to = Math.min(end, from - from % ADVICE_BYTES + ADVICE_BYTES);
+    advise(from, to);
+    from = to;
   }
 }
 function guarded(path, action, run) {
@@ -1686,6 +1728,11 @@ class EncryptedFile {
     }
     return done;
   }
+  willNeed(start, end) {
+    if (this.#found === null)
+      this.#file.willNeed?.(0, FILE_HEADER_BYTES);
+    this.#file.willNeed?.(FILE_HEADER_BYTES + blockStart(start), FILE_HEADER_BYTES + blockEnd(end) + CIPHER_BLOCK_BYTES);
+  }
   write(bytes, position) {
     this.#beginWriting();
     for (let done = 0;done < bytes.length; ) {
@@ -1869,6 +1916,7 @@ class EncryptedDisk {
   directReadObstacle() {
     return null;
   }
+  deviceReads = () => this.#disk.deviceReads?.() ?? 0;
   exists = (path) => this.#disk.exists(path);
   list = (directory) => this.#disk.list(directory);
   makeDirectory = (directory) => this.#disk.makeDirectory(directory);

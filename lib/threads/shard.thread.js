@@ -26,6 +26,697 @@ var require_searchable_table = __commonJS(function(exports, module) {
 // workers/shard.worker.ts
 import { parentPort, receiveMessageOnPort } from "worker_threads";
 
+// src/core/progress.ts
+var counter = new Int32Array(1);
+function noteProgress() {
+  counter[0] += 1;
+}
+function reportProgressTo(words) {
+  counter = words;
+}
+
+// src/core/assert.ts
+class AssertionError extends Error {
+  name = "AssertionError";
+}
+function assert(condition, promise) {
+  if (!condition)
+    throw new AssertionError(promise);
+}
+function unreachable(value) {
+  throw new AssertionError(`unreachable variant: ${JSON.stringify(value)}`);
+}
+function at(items, index) {
+  const item = items[index];
+  if (item === undefined)
+    throw new AssertionError(`no element ${index} of ${items.length}`);
+  return item;
+}
+
+// src/core/bytes/allocation.ts
+var DUE_BYTES = 12 * 1024 * 1024;
+var OVERDUE_BYTES = 16 * 1024 * 1024;
+var BYTES_PER_WORK_BYTE = 2;
+var LONG_VALUE_DISCOUNT = 3 / 4;
+var LONG_WRITE_SHARE = 1 / 4;
+var BURST_COLLECTIONS_MIN = 4;
+var REST_MS = 1000;
+var counts = {
+  allocatedBytes: 0,
+  uncollectedBytes: 0,
+  dueBytes: DUE_BYTES,
+  overdueBytes: OVERDUE_BYTES
+};
+var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
+var collector = null;
+var hasProcessGrown = null;
+var release = null;
+function noteAllocated(byteCount) {
+  counts.allocatedBytes += byteCount;
+  counts.uncollectedBytes += byteCount;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteWork(byteCount) {
+  noteProgress();
+  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
+  if (counts.uncollectedBytes >= counts.overdueBytes)
+    collect();
+}
+function noteStored(byteCount) {
+  noteWork(byteCount / 2);
+}
+function collectIfGrown() {
+  if (hasProcessGrown?.() === true)
+    collect();
+}
+function setGrowthCheck(next) {
+  hasProcessGrown = next;
+}
+function collectFully() {
+  collect(Number.POSITIVE_INFINITY);
+}
+function isCollectionDue() {
+  return counts.uncollectedBytes >= counts.dueBytes;
+}
+function collectIfDue() {
+  if (isCollectionDue())
+    collect();
+}
+function collectAtRest(clock) {
+  if (burst.collectionCount < BURST_COLLECTIONS_MIN || counts.dueBytes === DUE_BYTES)
+    return Number.POSITIVE_INFINITY;
+  const nowMs = clock.monotonicMs();
+  if (burst.seenCount !== burst.collectionCount)
+    burst.endMs = nowMs + REST_MS;
+  burst.seenCount = burst.collectionCount;
+  if (nowMs < burst.endMs)
+    return burst.endMs - nowMs;
+  collectFully();
+  burst.collectionCount = burst.seenCount = 0;
+  return Number.POSITIVE_INFINITY;
+}
+function setCollector(next, share) {
+  collector = next;
+  counts.dueBytes = DUE_BYTES * share;
+  counts.overdueBytes = OVERDUE_BYTES * share;
+}
+function releasePages(bytes) {
+  release?.(bytes);
+  return release !== null;
+}
+function setPageRelease(next) {
+  release = next;
+}
+function collect(releasedBytes = 0) {
+  counts.uncollectedBytes = 0;
+  burst.collectionCount += 1;
+  collector?.(releasedBytes);
+}
+
+// src/core/bytes/bytes.ts
+var ENCODER = new TextEncoder;
+var DECODER = new TextDecoder;
+var RECENT_BYTES_MAX = 64;
+var RECENT = new Array(256).fill("");
+var TWO_32 = 4294967296;
+var EMPTY_BYTES = new Uint8Array(0);
+function utf8(text) {
+  return ENCODER.encode(text);
+}
+function text(bytes) {
+  return DECODER.decode(bytes);
+}
+function byteString(bytes, start = 0, end = bytes.length) {
+  const length = end - start;
+  if (length === 0 || length > RECENT_BYTES_MAX)
+    return newByteString(bytes, start, end);
+  const place = (31 * length + 7 * bytes[start] + bytes[end - 1]) % RECENT.length;
+  const recent = RECENT[place];
+  let differing = length - 1;
+  if (recent.length === length)
+    while (differing >= 0 && recent.charCodeAt(differing) === bytes[start + differing])
+      differing--;
+  if (differing < 0)
+    return recent;
+  RECENT[place] = newByteString(bytes, start, end);
+  return RECENT[place];
+}
+function newByteString(bytes, start, end) {
+  return Buffer.prototype.latin1Slice.call(bytes, start, end);
+}
+function bytesOfString(characters) {
+  const bytes = new Uint8Array(characters.length);
+  writeLatin1(characters, bytes, 0);
+  return bytes;
+}
+function writeLatin1(characters, target, offset) {
+  if (characters.length > LOOP_BYTES_MAX)
+    Buffer.prototype.latin1Write.call(target, characters, offset);
+  else
+    for (let i = 0;i < characters.length; i++)
+      target[offset + i] = characters.charCodeAt(i);
+}
+function viewOf(bytes) {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+function setU64(view, offset, value) {
+  view.setUint32(offset, value >>> 0, true);
+  view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
+}
+function getU64(view, offset) {
+  return view.getUint32(offset + 4, true) * TWO_32 + view.getUint32(offset, true);
+}
+function compareBytes(a, b) {
+  const shared = Math.min(a.length, b.length);
+  for (let i = 0;i < shared; i++) {
+    const difference = a[i] - b[i];
+    if (difference !== 0)
+      return difference;
+  }
+  return a.length - b.length;
+}
+function equalBytes(a, b) {
+  return a.length === b.length && compareBytes(a, b) === 0;
+}
+function concatBytes(pieces) {
+  let byteCount = 0;
+  for (const piece of pieces)
+    byteCount += piece.length;
+  noteAllocated(byteCount);
+  const whole = new Uint8Array(byteCount);
+  let offset = 0;
+  for (const piece of pieces) {
+    whole.set(piece, offset);
+    offset += piece.length;
+  }
+  return whole;
+}
+function readU32(bytes, offset) {
+  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
+}
+function copyBytes(source, start, end, target, offset) {
+  if (end - start > LOOP_BYTES_MAX)
+    copy.call(source, target, offset, start, end);
+  else
+    for (let from = start, to = offset;from < end; )
+      target[to++] = source[from++];
+}
+var LOOP_BYTES_MAX = 24;
+var copy = Buffer.prototype.copy;
+function grown(numbers, length = 2 * numbers.length) {
+  const larger = new Uint32Array(length);
+  larger.set(numbers);
+  return larger;
+}
+function copyWithRoom(bytes, byteCount) {
+  noteAllocated(byteCount);
+  const larger = new Uint8Array(byteCount);
+  larger.set(bytes);
+  return larger;
+}
+
+// src/core/bytes/byte-writer.ts
+class ByteWriter {
+  bytes;
+  length = 0;
+  view;
+  constructor(initialBytes = 256) {
+    assert(initialBytes > 0, "a writer starts with room");
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
+    this.length = 0;
+    if (this.bytes.length > keepBytesMax)
+      this.#replace(new Uint8Array(keepBytesMax));
+  }
+  expect(byteCount) {
+    if (this.length + byteCount > this.bytes.length)
+      this.#grow(this.length + byteCount + (byteCount >>> 4));
+  }
+  reserve(byteCount) {
+    const start = this.length;
+    const end = start + byteCount;
+    if (end > this.bytes.length)
+      this.#grow(end);
+    this.length = end;
+    return start;
+  }
+  u8(value) {
+    const offset = this.reserve(1);
+    this.bytes[offset] = value;
+  }
+  u16(value) {
+    const offset = this.reserve(2);
+    this.view.setUint16(offset, value, true);
+  }
+  u32(value) {
+    const offset = this.reserve(4);
+    this.view.setUint32(offset, value, true);
+  }
+  u64(value) {
+    const offset = this.reserve(8);
+    setU64(this.view, offset, value);
+  }
+  i64(value) {
+    const offset = this.reserve(8);
+    this.view.setBigInt64(offset, value, true);
+  }
+  raw(bytes) {
+    const offset = this.reserve(bytes.length);
+    this.bytes.set(bytes, offset);
+  }
+  ascii(value) {
+    const offset = this.reserve(value.length);
+    for (let i = 0;i < value.length; i++)
+      this.bytes[offset + i] = value.charCodeAt(i);
+  }
+  blob(bytes) {
+    const offset = this.reserve(4 + bytes.length);
+    this.view.setUint32(offset, bytes.length, true);
+    this.bytes.set(bytes, offset + 4);
+  }
+  latin1(value) {
+    const offset = this.reserve(4 + value.length);
+    this.view.setUint32(offset, value.length, true);
+    writeLatin1(value, this.bytes, offset + 4);
+  }
+  blobs(items) {
+    this.u32(items.length);
+    for (const item of items)
+      this.blob(item);
+  }
+  optionalBlob(bytes) {
+    this.u8(bytes === null ? 0 : 1);
+    if (bytes !== null)
+      this.blob(bytes);
+  }
+  text(value) {
+    this.blob(utf8(value));
+  }
+  patchU32(offset, value) {
+    assert(offset + 4 <= this.length, "a patch lies inside what was written");
+    this.view.setUint32(offset, value, true);
+  }
+  written() {
+    return this.bytes.subarray(0, this.length);
+  }
+  copy() {
+    noteAllocated(this.length);
+    return this.bytes.slice(0, this.length);
+  }
+  #grow(needed) {
+    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
+  }
+  #replace(bytes) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
+}
+
+// src/core/bytes/slab-bytes.ts
+var SLAB_BYTES = 16 * 1024;
+var slab = new ArrayBuffer(0);
+var usedBytes = 0;
+function slabBytes(byteCount) {
+  if (byteCount > SLAB_BYTES / 4) {
+    noteAllocated(byteCount);
+    return new Uint8Array(byteCount);
+  }
+  if (usedBytes + byteCount > slab.byteLength) {
+    noteAllocated(SLAB_BYTES);
+    slab = new ArrayBuffer(SLAB_BYTES);
+    usedBytes = 0;
+  }
+  usedBytes += byteCount;
+  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
+}
+function unclearedBytes(byteCount) {
+  if (byteCount <= SLAB_BYTES / 4)
+    return slabBytes(byteCount);
+  noteAllocated(byteCount);
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
+  return new Uint8Array(buffer, byteOffset, byteCount);
+}
+function slabCopy(bytes) {
+  const copy = slabBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+var SCRATCH_BYTES = 128 * 1024;
+
+class Scratch {
+  leftBytes;
+  #byteCount;
+  #buffer = null;
+  constructor(byteCount) {
+    this.leftBytes = this.#byteCount = byteCount;
+  }
+  during(work) {
+    current = this;
+    try {
+      return work();
+    } finally {
+      current = null;
+    }
+  }
+  cut(byteCount) {
+    this.#buffer ??= new ArrayBuffer(this.#byteCount);
+    this.leftBytes -= byteCount;
+    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
+  }
+  clear() {
+    this.leftBytes = this.#byteCount;
+  }
+  keep() {
+    this.#buffer = null;
+  }
+}
+var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
+var current = null;
+function scratchBytes(byteCount) {
+  return current === null || byteCount >= current.leftBytes ? unclearedBytes(byteCount) : current.cut(byteCount);
+}
+function keepScratch() {
+  COMMAND_SCRATCH.keep();
+}
+function withScratch(work) {
+  COMMAND_SCRATCH.clear();
+  return COMMAND_SCRATCH.during(work);
+}
+function freeBytes(bytes) {
+  bytes.buffer.transfer(0);
+}
+
+// src/bridge/ring-buffer.ts
+var PUBLISHED = 0;
+var CONSUMED = 16;
+var ASLEEP = 32;
+var STARVED = 48;
+var HEADER_BYTES = 256;
+var RING_BYTES_MIN = 1024;
+var RING_BYTES_MAX = 2 ** 30;
+var LENGTH_BYTES = 4;
+var LONG_MESSAGE_BYTES = 16 * 1024;
+var SPARE_FACTOR_MAX = 32;
+var QUEUE_BYTES_AT_FIRST = 64 * 1024;
+var QUEUE_BYTES_KEPT = 8 * 1024 * 1024;
+function createRing(ringBytes) {
+  assert(ringBytes <= RING_BYTES_MAX, "a ring has at most 1 GiB");
+  const dataBytes = 2 ** Math.ceil(Math.log2(Math.max(ringBytes, RING_BYTES_MIN)));
+  return new SharedArrayBuffer(HEADER_BYTES + dataBytes);
+}
+class RingProducer {
+  writer;
+  #words;
+  #data;
+  queueBytesMax;
+  #published;
+  #sent = 0;
+  #opened = -1;
+  #attached = [];
+  #attachedBytes = 0;
+  constructor(ring, queueBytesMax) {
+    this.#words = new Int32Array(ring, 0, HEADER_BYTES >>> 2);
+    this.#data = new Uint8Array(ring, HEADER_BYTES);
+    this.#published = Atomics.load(this.#words, PUBLISHED);
+    this.queueBytesMax = queueBytesMax;
+    this.writer = new ByteWriter(QUEUE_BYTES_AT_FIRST);
+  }
+  get queuedBytes() {
+    return this.writer.length - this.#sent;
+  }
+  get full() {
+    return this.queuedBytes > this.queueBytesMax;
+  }
+  get overflows() {
+    return this.queuedBytes > this.#data.length;
+  }
+  open() {
+    assert(this.#opened < 0, "one message is open at a time");
+    assert(!this.full, "a ring that is full is given nothing");
+    this.#opened = this.writer.reserve(LENGTH_BYTES);
+  }
+  attach(bytes) {
+    if (this.#attachedBytes === 0 && bytes.length < LONG_MESSAGE_BYTES)
+      return this.writer.raw(bytes);
+    this.#attached.push(bytes);
+    this.#attachedBytes += bytes.length;
+  }
+  close() {
+    assert(this.#opened >= 0, "a message was opened");
+    const { writer } = this;
+    writer.patchU32(this.#opened, writer.length + this.#attachedBytes - this.#opened - LENGTH_BYTES);
+    this.#opened = -1;
+    if (this.#attachedBytes === 0)
+      return;
+    if (this.queuedBytes + this.#attachedBytes <= this.#roomBytes()) {
+      this.#put(writer.bytes, this.#sent, this.queuedBytes);
+      for (const bytes of this.#attached)
+        this.#put(bytes, 0, bytes.length);
+      this.#clearQueue();
+      this.#publish();
+    } else
+      for (const bytes of this.#attached)
+        writer.raw(bytes);
+    this.#attached.length = 0;
+    this.#attachedBytes = 0;
+  }
+  flush() {
+    assert(this.#opened < 0, "no message is half-written");
+    if (this.queuedBytes === 0)
+      return true;
+    this.#fill();
+    while (this.queuedBytes > 0) {
+      Atomics.store(this.#words, STARVED, 1);
+      if (this.#fill())
+        continue;
+      this.#dropSent();
+      return false;
+    }
+    this.#clearQueue();
+    return true;
+  }
+  wake() {
+    if (Atomics.load(this.#words, ASLEEP) === 0)
+      return;
+    if (Atomics.exchange(this.#words, ASLEEP, 0) === 1)
+      Atomics.notify(this.#words, ASLEEP);
+  }
+  get mayContinue() {
+    return this.#roomBytes() > 0 || Atomics.load(this.#words, STARVED) === 0;
+  }
+  #clearQueue() {
+    const { bytes } = this.writer;
+    const isTooLarge = bytes.length > QUEUE_BYTES_KEPT;
+    this.writer.reset(isTooLarge ? QUEUE_BYTES_AT_FIRST : QUEUE_BYTES_KEPT);
+    if (isTooLarge)
+      freeBytes(bytes);
+    this.#sent = 0;
+  }
+  #roomBytes() {
+    return this.#data.length - (this.#published - Atomics.load(this.#words, CONSUMED) | 0);
+  }
+  #fill() {
+    const byteCount = Math.min(this.#roomBytes(), this.queuedBytes);
+    if (byteCount === 0)
+      return false;
+    this.#put(this.writer.bytes, this.#sent, byteCount);
+    this.#sent += byteCount;
+    this.#publish();
+    return true;
+  }
+  #put(bytes, offset, byteCount) {
+    const start = this.#published & this.#data.length - 1;
+    const beforeEnd = Math.min(byteCount, this.#data.length - start);
+    copyBytes(bytes, offset, offset + beforeEnd, this.#data, start);
+    if (beforeEnd < byteCount)
+      copyBytes(bytes, offset + beforeEnd, offset + byteCount, this.#data, 0);
+    this.#published = this.#published + byteCount | 0;
+  }
+  #publish() {
+    Atomics.store(this.#words, PUBLISHED, this.#published);
+    this.wake();
+  }
+  #dropSent() {
+    if (this.#sent * 2 < this.writer.length)
+      return;
+    const remaining = this.queuedBytes;
+    this.writer.bytes.copyWithin(0, this.#sent, this.writer.length);
+    this.writer.length = remaining;
+    this.#sent = 0;
+  }
+}
+var NOT_KEPT = Symbol("not kept");
+
+class RingConsumer {
+  #words;
+  #data;
+  #consumed;
+  #assembly = null;
+  #assembledBytes = 0;
+  #length = new Uint8Array(LENGTH_BYTES);
+  #lengthBytes = 0;
+  #draining = false;
+  #spare = EMPTY_BYTES;
+  constructor(ring) {
+    this.#words = new Int32Array(ring, 0, HEADER_BYTES >>> 2);
+    this.#data = new Uint8Array(ring, HEADER_BYTES);
+    this.#consumed = Atomics.load(this.#words, CONSUMED);
+  }
+  get hasBytes() {
+    return Atomics.load(this.#words, PUBLISHED) !== this.#consumed;
+  }
+  drain(receive, isLent) {
+    assert(!this.#draining, "a drain is not entered twice");
+    const byteCount = Atomics.load(this.#words, PUBLISHED) - this.#consumed | 0;
+    if (byteCount === 0)
+      return 0;
+    assert(byteCount > 0 && byteCount <= this.#data.length, "a ring holds no more than its size");
+    this.#draining = true;
+    try {
+      const mayLend = isLent !== undefined && byteCount >= LONG_MESSAGE_BYTES;
+      return mayLend ? this.#takeAndLend(byteCount, receive, isLent) : this.#take(byteCount, receive);
+    } finally {
+      this.#draining = false;
+    }
+  }
+  takeStarved() {
+    return Atomics.load(this.#words, STARVED) === 1 && Atomics.exchange(this.#words, STARVED, 0) === 1;
+  }
+  layDown() {
+    Atomics.store(this.#words, ASLEEP, 1);
+  }
+  getUp() {
+    Atomics.store(this.#words, ASLEEP, 0);
+  }
+  sleep(timeoutMs) {
+    Atomics.wait(this.#words, ASLEEP, 1, timeoutMs);
+  }
+  sleepAsync() {
+    const waiting = Atomics.waitAsync(this.#words, ASLEEP, 1);
+    return waiting.async ? waiting.value : null;
+  }
+  wakeSelf() {
+    if (Atomics.exchange(this.#words, ASLEEP, 0) === 1)
+      Atomics.notify(this.#words, ASLEEP);
+  }
+  #takeAndLend(byteCount, receive, isLent) {
+    let messageCount = 0;
+    for (let left = byteCount;left > 0; ) {
+      let taken = this.#bytesToCopy(left, isLent);
+      if (taken > 0)
+        messageCount += this.#take(taken, receive);
+      else {
+        const start = this.#consumed & this.#data.length - 1;
+        taken = LENGTH_BYTES + readU32(this.#data, start);
+        receive(this.#data, start + LENGTH_BYTES, start + taken);
+        this.#consume(taken);
+        messageCount += 1;
+      }
+      left -= taken;
+    }
+    return messageCount;
+  }
+  #bytesToCopy(byteCount, isLent) {
+    if (this.#assembly !== null)
+      return Math.min(byteCount, this.#assembly.length - this.#assembledBytes);
+    const first = this.#consumed & this.#data.length - 1;
+    const limit = Math.min(first + byteCount, this.#data.length);
+    for (let start = first;this.#lengthBytes === 0 && start + LENGTH_BYTES <= limit; ) {
+      const end = start + LENGTH_BYTES + readU32(this.#data, start);
+      if (end > limit)
+        return Math.min(byteCount, end - first);
+      if (end - start >= LONG_MESSAGE_BYTES && isLent(this.#data, start + LENGTH_BYTES))
+        return start - first;
+      start = end;
+    }
+    return byteCount;
+  }
+  #take(byteCount, receive) {
+    if (this.#assembly !== null && this.#assembly.length - this.#assembledBytes >= byteCount) {
+      this.#copyOut(this.#assembly, this.#assembledBytes, byteCount);
+      this.#assembledBytes += byteCount;
+      return this.#finishAssembly(receive);
+    }
+    const fits = byteCount <= this.#spare.length && this.#spare.length <= SPARE_FACTOR_MAX * byteCount;
+    if (!fits)
+      this.#spare = unclearedBytes(byteCount);
+    const batch = this.#spare.length === byteCount ? this.#spare : this.#spare.subarray(0, byteCount);
+    this.#copyOut(batch, 0, byteCount);
+    return this.#parse(batch, receive);
+  }
+  #copyOut(target, offset, byteCount) {
+    const start = this.#consumed & this.#data.length - 1;
+    const beforeEnd = Math.min(byteCount, this.#data.length - start);
+    copyBytes(this.#data, start, start + beforeEnd, target, offset);
+    if (beforeEnd < byteCount)
+      copyBytes(this.#data, 0, byteCount - beforeEnd, target, offset + beforeEnd);
+    this.#consume(byteCount);
+  }
+  #consume(byteCount) {
+    this.#consumed = this.#consumed + byteCount | 0;
+    Atomics.store(this.#words, CONSUMED, this.#consumed);
+  }
+  #parse(batch, receive) {
+    let messageCount = 0;
+    let offset = 0;
+    while (offset < batch.length) {
+      if (this.#assembly !== null || this.#lengthBytes > 0 || batch.length - offset < LENGTH_BYTES) {
+        offset = this.#assemble(batch, offset);
+        messageCount += this.#finishAssembly(receive);
+        continue;
+      }
+      const start = offset + LENGTH_BYTES;
+      const end = start + readU32(batch, offset);
+      if (end > batch.length) {
+        offset = this.#assemble(batch, offset);
+        continue;
+      }
+      if (receive(batch, start, end) !== NOT_KEPT)
+        this.#spare = EMPTY_BYTES;
+      messageCount += 1;
+      offset = end;
+    }
+    return messageCount;
+  }
+  #assemble(batch, start) {
+    let offset = start;
+    if (this.#assembly === null) {
+      while (this.#lengthBytes < LENGTH_BYTES && offset < batch.length) {
+        this.#length[this.#lengthBytes++] = batch[offset++];
+      }
+      if (this.#lengthBytes < LENGTH_BYTES)
+        return offset;
+      this.#assembly = unclearedBytes(readU32(this.#length, 0));
+      this.#assembledBytes = 0;
+      this.#lengthBytes = 0;
+    }
+    const end = Math.min(batch.length, offset + this.#assembly.length - this.#assembledBytes);
+    copyBytes(batch, offset, end, this.#assembly, this.#assembledBytes);
+    this.#assembledBytes += end - offset;
+    return end;
+  }
+  #finishAssembly(receive) {
+    const message = this.#assembly;
+    if (message === null || this.#assembledBytes < message.length)
+      return 0;
+    this.#assembly = null;
+    receive(message, 0, message.length);
+    return 1;
+  }
+}
+
+// src/bridge/pulse.ts
+var PROGRESS = 0;
+var THREAD = 1;
+function startPulse(memory, thread) {
+  const words = new Int32Array(memory);
+  Atomics.store(words, THREAD, thread);
+  reportProgressTo(words.subarray(PROGRESS));
+}
+
 // src/bridge/worker-data.ts
 var IS_SPARE = "spare";
 
@@ -838,24 +1529,6 @@ import {
 } from "fs";
 import { basename, dirname, join as join4, resolve } from "path";
 
-// src/core/assert.ts
-class AssertionError extends Error {
-  name = "AssertionError";
-}
-function assert(condition, promise) {
-  if (!condition)
-    throw new AssertionError(promise);
-}
-function unreachable(value) {
-  throw new AssertionError(`unreachable variant: ${JSON.stringify(value)}`);
-}
-function at(items, index) {
-  const item = items[index];
-  if (item === undefined)
-    throw new AssertionError(`no element ${index} of ${items.length}`);
-  return item;
-}
-
 // src/env/disk/direct-io-reader.ts
 import { closeSync as closeSync2, constants, openSync as openSync2, readSync, unlinkSync as unlinkSync2, writeFileSync } from "fs";
 import { join } from "path";
@@ -1050,7 +1723,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.4.0",
+  version: "0.5.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -1418,9 +2091,18 @@ function library2() {
 }
 
 // src/env/disk/page-cache.ts
-import { FFIType as FFIType4 } from "bun:ffi";
+import { FFIType as FFIType4, ptr as ptr4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
+var POSIX_FADV_WILLNEED = 3;
+var RUSAGE_THREAD = 1;
+var USAGE = new Int32Array(new ArrayBuffer(144));
+var MAJOR_FAULTS = 18;
+var SECTORS_READ = 22;
+var SECTORS_PER_PAGE = 8;
+var USAGE_ADDRESS = ptr4(USAGE);
 var FUNCTIONS = {
+  posix_fadvise: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.i32], returns: FFIType4.i32 },
+  getrusage: { args: [FFIType4.i32, FFIType4.ptr], returns: FFIType4.i32 },
   sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
   fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
 };
@@ -1430,6 +2112,17 @@ function startWriteback(fd, start, end) {
     symbols = cFunctions(FUNCTIONS);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
+function startReading(fd, start, end) {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.posix_fadvise(fd, start, end - start, POSIX_FADV_WILLNEED);
+}
+function deviceReads() {
+  if (symbols === undefined)
+    symbols = cFunctions(FUNCTIONS);
+  symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
+  return USAGE[MAJOR_FAULTS] + USAGE[SECTORS_READ] / SECTORS_PER_PAGE;
+}
 function allocate(fd, byteCount) {
   if (symbols === undefined)
     symbols = cFunctions(FUNCTIONS);
@@ -1438,86 +2131,6 @@ function allocate(fd, byteCount) {
 
 // src/env/threads/thread-garbage.ts
 import { edenGC, fullGC, gcAndSweep } from "bun:jsc";
-
-// src/core/bytes/allocation.ts
-var DUE_BYTES = 12 * 1024 * 1024;
-var OVERDUE_BYTES = 16 * 1024 * 1024;
-var BYTES_PER_WORK_BYTE = 2;
-var LONG_VALUE_DISCOUNT = 3 / 4;
-var LONG_WRITE_SHARE = 1 / 4;
-var BURST_COLLECTIONS_MIN = 4;
-var REST_MS = 1000;
-var counts = {
-  allocatedBytes: 0,
-  uncollectedBytes: 0,
-  dueBytes: DUE_BYTES,
-  overdueBytes: OVERDUE_BYTES
-};
-var burst = { collectionCount: 0, seenCount: 0, endMs: 0 };
-var collector = null;
-var hasProcessGrown = null;
-var release = null;
-function noteAllocated(byteCount) {
-  counts.allocatedBytes += byteCount;
-  counts.uncollectedBytes += byteCount;
-  if (counts.uncollectedBytes >= counts.overdueBytes)
-    collect();
-}
-function noteWork(byteCount) {
-  counts.uncollectedBytes += byteCount * BYTES_PER_WORK_BYTE;
-  if (counts.uncollectedBytes >= counts.overdueBytes)
-    collect();
-}
-function noteStored(byteCount) {
-  noteWork(byteCount / 2);
-}
-function collectIfGrown() {
-  if (hasProcessGrown?.() === true)
-    collect();
-}
-function setGrowthCheck(next) {
-  hasProcessGrown = next;
-}
-function collectFully() {
-  collect(Number.POSITIVE_INFINITY);
-}
-function isCollectionDue() {
-  return counts.uncollectedBytes >= counts.dueBytes;
-}
-function collectIfDue() {
-  if (isCollectionDue())
-    collect();
-}
-function collectAtRest(clock) {
-  if (burst.collectionCount < BURST_COLLECTIONS_MIN || counts.dueBytes === DUE_BYTES)
-    return Number.POSITIVE_INFINITY;
-  const nowMs = clock.monotonicMs();
-  if (burst.seenCount !== burst.collectionCount)
-    burst.endMs = nowMs + REST_MS;
-  burst.seenCount = burst.collectionCount;
-  if (nowMs < burst.endMs)
-    return burst.endMs - nowMs;
-  collectFully();
-  burst.collectionCount = burst.seenCount = 0;
-  return Number.POSITIVE_INFINITY;
-}
-function setCollector(next, share) {
-  collector = next;
-  counts.dueBytes = DUE_BYTES * share;
-  counts.overdueBytes = OVERDUE_BYTES * share;
-}
-function releasePages(bytes) {
-  release?.(bytes);
-  return release !== null;
-}
-function setPageRelease(next) {
-  release = next;
-}
-function collect(releasedBytes = 0) {
-  counts.uncollectedBytes = 0;
-  burst.collectionCount += 1;
-  collector?.(releasedBytes);
-}
 
 // src/env/system-figures.ts
 import { readdirSync as readdirSync4, readFileSync as readFileSync3, statfsSync, statSync as statSync3 } from "fs";
@@ -1607,6 +2220,7 @@ function hasGrown() {
 
 // src/env/disk/real-disk.ts
 var WRITEBACK_BYTES = 512 * 1024;
+var ADVICE_BYTES = 128 * 1024;
 var FLAGS3 = { read: "r", write: "r+", create: "wx+" };
 
 class RealDisk {
@@ -1635,7 +2249,10 @@ class RealDisk {
     });
   }
   willNeed(view, start, end) {
-    adviseNeeded(view, start, end);
+    inAdvisablePieces(start, Math.min(end, view.length), (from, to) => adviseNeeded(view, from, to));
+  }
+  deviceReads() {
+    return deviceReads();
   }
   unmap(view) {
     if (view.buffer.byteLength > 0)
@@ -1747,6 +2364,9 @@ class RealFile {
       return done;
     });
   }
+  willNeed(start, end) {
+    inAdvisablePieces(start, end, (from, to) => startReading(this.fd, from, to));
+  }
   write(bytes, position) {
     try {
       for (let done = 0;done < bytes.length; ) {
@@ -1822,8 +2442,16 @@ class DirectlyReadFile extends RealFile {
     super(path, fd);
     this.#reader = reader;
   }
+  willNeed() {}
   read(into, position) {
     return guarded(this.path, "read", () => this.#reader.read(this.fd, into, position));
+  }
+}
+function inAdvisablePieces(start, end, advise) {
+  for (let from = start;from < end; ) {
+    const to = Math.min(end, from - from % ADVICE_BYTES + ADVICE_BYTES);
+    advise(from, to);
+    from = to;
   }
 }
 function guarded(path, action, run) {
@@ -1843,108 +2471,6 @@ function translate(path, action, cause) {
   if (errno === "ENOENT")
     return new EnvelopeError("MISSING_FILE", said);
   return new EnvelopeError("IO", said);
-}
-
-// src/core/bytes/bytes.ts
-var ENCODER = new TextEncoder;
-var DECODER = new TextDecoder;
-var RECENT_BYTES_MAX = 64;
-var RECENT = new Array(256).fill("");
-var TWO_32 = 4294967296;
-var EMPTY_BYTES = new Uint8Array(0);
-function utf8(text) {
-  return ENCODER.encode(text);
-}
-function text(bytes) {
-  return DECODER.decode(bytes);
-}
-function byteString(bytes, start = 0, end = bytes.length) {
-  const length = end - start;
-  if (length === 0 || length > RECENT_BYTES_MAX)
-    return newByteString(bytes, start, end);
-  const place = (31 * length + 7 * bytes[start] + bytes[end - 1]) % RECENT.length;
-  const recent = RECENT[place];
-  let differing = length - 1;
-  if (recent.length === length)
-    while (differing >= 0 && recent.charCodeAt(differing) === bytes[start + differing])
-      differing--;
-  if (differing < 0)
-    return recent;
-  RECENT[place] = newByteString(bytes, start, end);
-  return RECENT[place];
-}
-function newByteString(bytes, start, end) {
-  return Buffer.prototype.latin1Slice.call(bytes, start, end);
-}
-function bytesOfString(characters) {
-  const bytes = new Uint8Array(characters.length);
-  writeLatin1(characters, bytes, 0);
-  return bytes;
-}
-function writeLatin1(characters, target, offset) {
-  if (characters.length > LOOP_BYTES_MAX)
-    Buffer.prototype.latin1Write.call(target, characters, offset);
-  else
-    for (let i = 0;i < characters.length; i++)
-      target[offset + i] = characters.charCodeAt(i);
-}
-function viewOf(bytes) {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-function setU64(view, offset, value) {
-  view.setUint32(offset, value >>> 0, true);
-  view.setUint32(offset + 4, Math.floor(value / TWO_32), true);
-}
-function getU64(view, offset) {
-  return view.getUint32(offset + 4, true) * TWO_32 + view.getUint32(offset, true);
-}
-function compareBytes(a, b) {
-  const shared = Math.min(a.length, b.length);
-  for (let i = 0;i < shared; i++) {
-    const difference = a[i] - b[i];
-    if (difference !== 0)
-      return difference;
-  }
-  return a.length - b.length;
-}
-function equalBytes(a, b) {
-  return a.length === b.length && compareBytes(a, b) === 0;
-}
-function concatBytes(pieces) {
-  let byteCount = 0;
-  for (const piece of pieces)
-    byteCount += piece.length;
-  noteAllocated(byteCount);
-  const whole = new Uint8Array(byteCount);
-  let offset = 0;
-  for (const piece of pieces) {
-    whole.set(piece, offset);
-    offset += piece.length;
-  }
-  return whole;
-}
-function readU32(bytes, offset) {
-  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
-}
-function copyBytes(source, start, end, target, offset) {
-  if (end - start > LOOP_BYTES_MAX)
-    copy.call(source, target, offset, start, end);
-  else
-    for (let from = start, to = offset;from < end; )
-      target[to++] = source[from++];
-}
-var LOOP_BYTES_MAX = 24;
-var copy = Buffer.prototype.copy;
-function grown(numbers, length = 2 * numbers.length) {
-  const larger = new Uint32Array(length);
-  larger.set(numbers);
-  return larger;
-}
-function copyWithRoom(bytes, byteCount) {
-  noteAllocated(byteCount);
-  const larger = new Uint8Array(byteCount);
-  larger.set(bytes);
-  return larger;
 }
 
 // src/env/disk.ts
@@ -1978,9 +2504,9 @@ function randomBytes(byteCount) {
 }
 
 // src/env/encryption/sealed-format.ts
-var HEADER_BYTES = 36;
+var HEADER_BYTES2 = 36;
 var TAG_BYTES = 16;
-var SEAL_BYTES = HEADER_BYTES + TAG_BYTES;
+var SEAL_BYTES = HEADER_BYTES2 + TAG_BYTES;
 function derived(key, purpose, byteCount, salt = "") {
   return new Uint8Array(nodeCrypto().hkdfSync("sha256", key, salt, `envelopedb ${purpose}`, byteCount));
 }
@@ -2160,6 +2686,11 @@ class EncryptedFile {
         break;
     }
     return done;
+  }
+  willNeed(start, end) {
+    if (this.#found === null)
+      this.#file.willNeed?.(0, FILE_HEADER_BYTES);
+    this.#file.willNeed?.(FILE_HEADER_BYTES + blockStart(start), FILE_HEADER_BYTES + blockEnd(end) + CIPHER_BLOCK_BYTES);
   }
   write(bytes, position) {
     this.#beginWriting();
@@ -2344,6 +2875,7 @@ class EncryptedDisk {
   directReadObstacle() {
     return null;
   }
+  deviceReads = () => this.#disk.deviceReads?.() ?? 0;
   exists = (path) => this.#disk.exists(path);
   list = (directory) => this.#disk.list(directory);
   makeDirectory = (directory) => this.#disk.makeDirectory(directory);
@@ -2816,6 +3348,9 @@ class BlockCache {
       this.#uses[slot] += 1;
     return this.#bodies[slot];
   }
+  has(table, block) {
+    return this.#find(table, block, hashOf(table, block)) !== NONE;
+  }
   put(table, block, body) {
     if (this.#mayKeep(body.length))
       this.#insert(table, block, body, null, body.length);
@@ -2952,478 +3487,6 @@ function hashOf(table, block) {
   let hash = Math.imul(table, 2654435761) ^ Math.imul(block, 2246822507);
   hash = Math.imul(hash ^ hash >>> 15, 3266489909);
   return (hash ^ hash >>> 13 | 1) >>> 0;
-}
-
-// src/core/bytes/byte-writer.ts
-class ByteWriter {
-  bytes;
-  length = 0;
-  view;
-  constructor(initialBytes = 256) {
-    assert(initialBytes > 0, "a writer starts with room");
-    this.bytes = new Uint8Array(initialBytes);
-    this.view = new DataView(this.bytes.buffer);
-  }
-  reset(keepBytesMax = Number.POSITIVE_INFINITY) {
-    this.length = 0;
-    if (this.bytes.length > keepBytesMax)
-      this.#replace(new Uint8Array(keepBytesMax));
-  }
-  expect(byteCount) {
-    if (this.length + byteCount > this.bytes.length)
-      this.#grow(this.length + byteCount + (byteCount >>> 4));
-  }
-  reserve(byteCount) {
-    const start = this.length;
-    const end = start + byteCount;
-    if (end > this.bytes.length)
-      this.#grow(end);
-    this.length = end;
-    return start;
-  }
-  u8(value) {
-    const offset = this.reserve(1);
-    this.bytes[offset] = value;
-  }
-  u16(value) {
-    const offset = this.reserve(2);
-    this.view.setUint16(offset, value, true);
-  }
-  u32(value) {
-    const offset = this.reserve(4);
-    this.view.setUint32(offset, value, true);
-  }
-  u64(value) {
-    const offset = this.reserve(8);
-    setU64(this.view, offset, value);
-  }
-  i64(value) {
-    const offset = this.reserve(8);
-    this.view.setBigInt64(offset, value, true);
-  }
-  raw(bytes) {
-    const offset = this.reserve(bytes.length);
-    this.bytes.set(bytes, offset);
-  }
-  ascii(value) {
-    const offset = this.reserve(value.length);
-    for (let i = 0;i < value.length; i++)
-      this.bytes[offset + i] = value.charCodeAt(i);
-  }
-  blob(bytes) {
-    const offset = this.reserve(4 + bytes.length);
-    this.view.setUint32(offset, bytes.length, true);
-    this.bytes.set(bytes, offset + 4);
-  }
-  latin1(value) {
-    const offset = this.reserve(4 + value.length);
-    this.view.setUint32(offset, value.length, true);
-    writeLatin1(value, this.bytes, offset + 4);
-  }
-  blobs(items) {
-    this.u32(items.length);
-    for (const item of items)
-      this.blob(item);
-  }
-  optionalBlob(bytes) {
-    this.u8(bytes === null ? 0 : 1);
-    if (bytes !== null)
-      this.blob(bytes);
-  }
-  text(value) {
-    this.blob(utf8(value));
-  }
-  patchU32(offset, value) {
-    assert(offset + 4 <= this.length, "a patch lies inside what was written");
-    this.view.setUint32(offset, value, true);
-  }
-  written() {
-    return this.bytes.subarray(0, this.length);
-  }
-  copy() {
-    noteAllocated(this.length);
-    return this.bytes.slice(0, this.length);
-  }
-  #grow(needed) {
-    this.#replace(copyWithRoom(this.bytes.subarray(0, this.length), Math.max(needed, this.bytes.length * 2)));
-  }
-  #replace(bytes) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer);
-  }
-}
-
-// src/core/bytes/slab-bytes.ts
-var SLAB_BYTES = 16 * 1024;
-var slab = new ArrayBuffer(0);
-var usedBytes = 0;
-function slabBytes(byteCount) {
-  if (byteCount > SLAB_BYTES / 4) {
-    noteAllocated(byteCount);
-    return new Uint8Array(byteCount);
-  }
-  if (usedBytes + byteCount > slab.byteLength) {
-    noteAllocated(SLAB_BYTES);
-    slab = new ArrayBuffer(SLAB_BYTES);
-    usedBytes = 0;
-  }
-  usedBytes += byteCount;
-  return new Uint8Array(slab, usedBytes - byteCount, byteCount);
-}
-function unclearedBytes(byteCount) {
-  if (byteCount <= SLAB_BYTES / 4)
-    return slabBytes(byteCount);
-  noteAllocated(byteCount);
-  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(byteCount);
-  return new Uint8Array(buffer, byteOffset, byteCount);
-}
-function slabCopy(bytes) {
-  const copy = slabBytes(bytes.length);
-  copy.set(bytes);
-  return copy;
-}
-var SCRATCH_BYTES = 128 * 1024;
-
-class Scratch {
-  leftBytes;
-  #byteCount;
-  #buffer = null;
-  constructor(byteCount) {
-    this.leftBytes = this.#byteCount = byteCount;
-  }
-  during(work) {
-    current = this;
-    try {
-      return work();
-    } finally {
-      current = null;
-    }
-  }
-  cut(byteCount) {
-    this.#buffer ??= new ArrayBuffer(this.#byteCount);
-    this.leftBytes -= byteCount;
-    return new Uint8Array(this.#buffer, this.leftBytes, byteCount);
-  }
-  clear() {
-    this.leftBytes = this.#byteCount;
-  }
-  keep() {
-    this.#buffer = null;
-  }
-}
-var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
-var current = null;
-function scratchBytes(byteCount) {
-  return current === null || byteCount >= current.leftBytes ? unclearedBytes(byteCount) : current.cut(byteCount);
-}
-function keepScratch() {
-  COMMAND_SCRATCH.keep();
-}
-function withScratch(work) {
-  COMMAND_SCRATCH.clear();
-  return COMMAND_SCRATCH.during(work);
-}
-function freeBytes(bytes) {
-  bytes.buffer.transfer(0);
-}
-
-// src/bridge/ring-buffer.ts
-var PUBLISHED = 0;
-var CONSUMED = 16;
-var ASLEEP = 32;
-var STARVED = 48;
-var HEADER_BYTES2 = 256;
-var RING_BYTES_MIN = 1024;
-var RING_BYTES_MAX = 2 ** 30;
-var LENGTH_BYTES = 4;
-var LONG_MESSAGE_BYTES = 16 * 1024;
-var SPARE_FACTOR_MAX = 32;
-var QUEUE_BYTES_AT_FIRST = 64 * 1024;
-var QUEUE_BYTES_KEPT = 8 * 1024 * 1024;
-function createRing(ringBytes) {
-  assert(ringBytes <= RING_BYTES_MAX, "a ring has at most 1 GiB");
-  const dataBytes = 2 ** Math.ceil(Math.log2(Math.max(ringBytes, RING_BYTES_MIN)));
-  return new SharedArrayBuffer(HEADER_BYTES2 + dataBytes);
-}
-class RingProducer {
-  writer;
-  #words;
-  #data;
-  queueBytesMax;
-  #published;
-  #sent = 0;
-  #opened = -1;
-  #attached = [];
-  #attachedBytes = 0;
-  constructor(ring, queueBytesMax) {
-    this.#words = new Int32Array(ring, 0, HEADER_BYTES2 >>> 2);
-    this.#data = new Uint8Array(ring, HEADER_BYTES2);
-    this.#published = Atomics.load(this.#words, PUBLISHED);
-    this.queueBytesMax = queueBytesMax;
-    this.writer = new ByteWriter(QUEUE_BYTES_AT_FIRST);
-  }
-  get queuedBytes() {
-    return this.writer.length - this.#sent;
-  }
-  get full() {
-    return this.queuedBytes > this.queueBytesMax;
-  }
-  get overflows() {
-    return this.queuedBytes > this.#data.length;
-  }
-  open() {
-    assert(this.#opened < 0, "one message is open at a time");
-    assert(!this.full, "a ring that is full is given nothing");
-    this.#opened = this.writer.reserve(LENGTH_BYTES);
-  }
-  attach(bytes) {
-    if (this.#attachedBytes === 0 && bytes.length < LONG_MESSAGE_BYTES)
-      return this.writer.raw(bytes);
-    this.#attached.push(bytes);
-    this.#attachedBytes += bytes.length;
-  }
-  close() {
-    assert(this.#opened >= 0, "a message was opened");
-    const { writer } = this;
-    writer.patchU32(this.#opened, writer.length + this.#attachedBytes - this.#opened - LENGTH_BYTES);
-    this.#opened = -1;
-    if (this.#attachedBytes === 0)
-      return;
-    if (this.queuedBytes + this.#attachedBytes <= this.#roomBytes()) {
-      this.#put(writer.bytes, this.#sent, this.queuedBytes);
-      for (const bytes of this.#attached)
-        this.#put(bytes, 0, bytes.length);
-      this.#clearQueue();
-      this.#publish();
-    } else
-      for (const bytes of this.#attached)
-        writer.raw(bytes);
-    this.#attached.length = 0;
-    this.#attachedBytes = 0;
-  }
-  flush() {
-    assert(this.#opened < 0, "no message is half-written");
-    if (this.queuedBytes === 0)
-      return true;
-    this.#fill();
-    while (this.queuedBytes > 0) {
-      Atomics.store(this.#words, STARVED, 1);
-      if (this.#fill())
-        continue;
-      this.#dropSent();
-      return false;
-    }
-    this.#clearQueue();
-    return true;
-  }
-  wake() {
-    if (Atomics.load(this.#words, ASLEEP) === 0)
-      return;
-    if (Atomics.exchange(this.#words, ASLEEP, 0) === 1)
-      Atomics.notify(this.#words, ASLEEP);
-  }
-  get mayContinue() {
-    return this.#roomBytes() > 0 || Atomics.load(this.#words, STARVED) === 0;
-  }
-  #clearQueue() {
-    const { bytes } = this.writer;
-    const isTooLarge = bytes.length > QUEUE_BYTES_KEPT;
-    this.writer.reset(isTooLarge ? QUEUE_BYTES_AT_FIRST : QUEUE_BYTES_KEPT);
-    if (isTooLarge)
-      freeBytes(bytes);
-    this.#sent = 0;
-  }
-  #roomBytes() {
-    return this.#data.length - (this.#published - Atomics.load(this.#words, CONSUMED) | 0);
-  }
-  #fill() {
-    const byteCount = Math.min(this.#roomBytes(), this.queuedBytes);
-    if (byteCount === 0)
-      return false;
-    this.#put(this.writer.bytes, this.#sent, byteCount);
-    this.#sent += byteCount;
-    this.#publish();
-    return true;
-  }
-  #put(bytes, offset, byteCount) {
-    const start = this.#published & this.#data.length - 1;
-    const beforeEnd = Math.min(byteCount, this.#data.length - start);
-    copyBytes(bytes, offset, offset + beforeEnd, this.#data, start);
-    if (beforeEnd < byteCount)
-      copyBytes(bytes, offset + beforeEnd, offset + byteCount, this.#data, 0);
-    this.#published = this.#published + byteCount | 0;
-  }
-  #publish() {
-    Atomics.store(this.#words, PUBLISHED, this.#published);
-    this.wake();
-  }
-  #dropSent() {
-    if (this.#sent * 2 < this.writer.length)
-      return;
-    const remaining = this.queuedBytes;
-    this.writer.bytes.copyWithin(0, this.#sent, this.writer.length);
-    this.writer.length = remaining;
-    this.#sent = 0;
-  }
-}
-var NOT_KEPT = Symbol("not kept");
-
-class RingConsumer {
-  #words;
-  #data;
-  #consumed;
-  #assembly = null;
-  #assembledBytes = 0;
-  #length = new Uint8Array(LENGTH_BYTES);
-  #lengthBytes = 0;
-  #draining = false;
-  #spare = EMPTY_BYTES;
-  constructor(ring) {
-    this.#words = new Int32Array(ring, 0, HEADER_BYTES2 >>> 2);
-    this.#data = new Uint8Array(ring, HEADER_BYTES2);
-    this.#consumed = Atomics.load(this.#words, CONSUMED);
-  }
-  get hasBytes() {
-    return Atomics.load(this.#words, PUBLISHED) !== this.#consumed;
-  }
-  drain(receive, isLent) {
-    assert(!this.#draining, "a drain is not entered twice");
-    const byteCount = Atomics.load(this.#words, PUBLISHED) - this.#consumed | 0;
-    if (byteCount === 0)
-      return 0;
-    assert(byteCount > 0 && byteCount <= this.#data.length, "a ring holds no more than its size");
-    this.#draining = true;
-    try {
-      const mayLend = isLent !== undefined && byteCount >= LONG_MESSAGE_BYTES;
-      return mayLend ? this.#takeAndLend(byteCount, receive, isLent) : this.#take(byteCount, receive);
-    } finally {
-      this.#draining = false;
-    }
-  }
-  takeStarved() {
-    return Atomics.load(this.#words, STARVED) === 1 && Atomics.exchange(this.#words, STARVED, 0) === 1;
-  }
-  layDown() {
-    Atomics.store(this.#words, ASLEEP, 1);
-  }
-  getUp() {
-    Atomics.store(this.#words, ASLEEP, 0);
-  }
-  sleep(timeoutMs) {
-    Atomics.wait(this.#words, ASLEEP, 1, timeoutMs);
-  }
-  sleepAsync() {
-    const waiting = Atomics.waitAsync(this.#words, ASLEEP, 1);
-    return waiting.async ? waiting.value : null;
-  }
-  wakeSelf() {
-    if (Atomics.exchange(this.#words, ASLEEP, 0) === 1)
-      Atomics.notify(this.#words, ASLEEP);
-  }
-  #takeAndLend(byteCount, receive, isLent) {
-    let messageCount = 0;
-    for (let left = byteCount;left > 0; ) {
-      let taken = this.#bytesToCopy(left, isLent);
-      if (taken > 0)
-        messageCount += this.#take(taken, receive);
-      else {
-        const start = this.#consumed & this.#data.length - 1;
-        taken = LENGTH_BYTES + readU32(this.#data, start);
-        receive(this.#data, start + LENGTH_BYTES, start + taken);
-        this.#consume(taken);
-        messageCount += 1;
-      }
-      left -= taken;
-    }
-    return messageCount;
-  }
-  #bytesToCopy(byteCount, isLent) {
-    if (this.#assembly !== null)
-      return Math.min(byteCount, this.#assembly.length - this.#assembledBytes);
-    const first = this.#consumed & this.#data.length - 1;
-    const limit = Math.min(first + byteCount, this.#data.length);
-    for (let start = first;this.#lengthBytes === 0 && start + LENGTH_BYTES <= limit; ) {
-      const end = start + LENGTH_BYTES + readU32(this.#data, start);
-      if (end > limit)
-        return Math.min(byteCount, end - first);
-      if (end - start >= LONG_MESSAGE_BYTES && isLent(this.#data, start + LENGTH_BYTES))
-        return start - first;
-      start = end;
-    }
-    return byteCount;
-  }
-  #take(byteCount, receive) {
-    if (this.#assembly !== null && this.#assembly.length - this.#assembledBytes >= byteCount) {
-      this.#copyOut(this.#assembly, this.#assembledBytes, byteCount);
-      this.#assembledBytes += byteCount;
-      return this.#finishAssembly(receive);
-    }
-    const fits = byteCount <= this.#spare.length && this.#spare.length <= SPARE_FACTOR_MAX * byteCount;
-    if (!fits)
-      this.#spare = unclearedBytes(byteCount);
-    const batch = this.#spare.length === byteCount ? this.#spare : this.#spare.subarray(0, byteCount);
-    this.#copyOut(batch, 0, byteCount);
-    return this.#parse(batch, receive);
-  }
-  #copyOut(target, offset, byteCount) {
-    const start = this.#consumed & this.#data.length - 1;
-    const beforeEnd = Math.min(byteCount, this.#data.length - start);
-    copyBytes(this.#data, start, start + beforeEnd, target, offset);
-    if (beforeEnd < byteCount)
-      copyBytes(this.#data, 0, byteCount - beforeEnd, target, offset + beforeEnd);
-    this.#consume(byteCount);
-  }
-  #consume(byteCount) {
-    this.#consumed = this.#consumed + byteCount | 0;
-    Atomics.store(this.#words, CONSUMED, this.#consumed);
-  }
-  #parse(batch, receive) {
-    let messageCount = 0;
-    let offset = 0;
-    while (offset < batch.length) {
-      if (this.#assembly !== null || this.#lengthBytes > 0 || batch.length - offset < LENGTH_BYTES) {
-        offset = this.#assemble(batch, offset);
-        messageCount += this.#finishAssembly(receive);
-        continue;
-      }
-      const start = offset + LENGTH_BYTES;
-      const end = start + readU32(batch, offset);
-      if (end > batch.length) {
-        offset = this.#assemble(batch, offset);
-        continue;
-      }
-      if (receive(batch, start, end) !== NOT_KEPT)
-        this.#spare = EMPTY_BYTES;
-      messageCount += 1;
-      offset = end;
-    }
-    return messageCount;
-  }
-  #assemble(batch, start) {
-    let offset = start;
-    if (this.#assembly === null) {
-      while (this.#lengthBytes < LENGTH_BYTES && offset < batch.length) {
-        this.#length[this.#lengthBytes++] = batch[offset++];
-      }
-      if (this.#lengthBytes < LENGTH_BYTES)
-        return offset;
-      this.#assembly = unclearedBytes(readU32(this.#length, 0));
-      this.#assembledBytes = 0;
-      this.#lengthBytes = 0;
-    }
-    const end = Math.min(batch.length, offset + this.#assembly.length - this.#assembledBytes);
-    copyBytes(batch, offset, end, this.#assembly, this.#assembledBytes);
-    this.#assembledBytes += end - offset;
-    return end;
-  }
-  #finishAssembly(receive) {
-    const message = this.#assembly;
-    if (message === null || this.#assembledBytes < message.length)
-      return 0;
-    this.#assembly = null;
-    receive(message, 0, message.length);
-    return 1;
-  }
 }
 
 // src/bridge/ring-port.ts
@@ -4353,12 +4416,16 @@ function depthOf(document) {
 }
 
 // src/indexing/definition.ts
-var DEFINITIONS_BYTES_MAX = 8 * 1024;
+var DEFINITIONS_BYTES_MAX = 128 * 1024;
+var SMALL_DEFINITIONS_BYTES = 8 * 1024;
 function isOrdered({ type }) {
   return type !== "text" && type !== "vector";
 }
 function hasWords({ type }) {
   return type === "searchable" || type === "words";
+}
+function definitionsRoom(byteCount) {
+  return Math.min(DEFINITIONS_BYTES_MAX, Math.max(SMALL_DEFINITIONS_BYTES, byteCount));
 }
 function covers(prefixes, key) {
   for (const prefix of prefixes)
@@ -4942,6 +5009,7 @@ var RARE_REQUESTS = variants("type", {}, {
   flush: [12, { requestId: u64 }],
   compact: [13, { requestId: u64 }],
   stats: [14, { requestId: u64 }],
+  probeDisk: [120, { requestId: u64 }],
   returnArena: [15, { arena: u32 }],
   stop: [16, { tidyUntilMs: u64 }],
   gets: [17, { requestId: u64, minIndex: indexField, nowMs: u64, keys: blob }],
@@ -6649,6 +6717,25 @@ function manifestNumbers(disk, directory) {
   return storageFiles(disk, directory).flatMap(({ kind, number }) => kind === "manifest" ? [number] : []);
 }
 
+// src/core/recent-least.ts
+var SAMPLES_MAX = 8;
+var SAMPLES_MIN = 4;
+
+class RecentLeast {
+  ms = null;
+  #samples = new Float64Array(SAMPLES_MAX).fill(Number.POSITIVE_INFINITY);
+  #count = 0;
+  add(ms) {
+    this.#samples[this.#count++ % SAMPLES_MAX] = ms;
+    if (this.#count < SAMPLES_MIN)
+      return;
+    let least = ms;
+    for (let i = 0;i < SAMPLES_MAX; i++)
+      least = Math.min(least, this.#samples[i]);
+    this.ms = least;
+  }
+}
+
 // src/core/text/repeated-line.ts
 var PERIOD_MS = 1000;
 
@@ -6691,6 +6778,7 @@ class GroupCommit {
   #idleProofMs;
   #events;
   #persisted;
+  #groupTime = new RecentLeast;
   #stagedBytes = 0;
   #stagedDurability = OS_DECIDES;
   #secureByMs = Number.POSITIVE_INFINITY;
@@ -6765,6 +6853,8 @@ class GroupCommit {
         if (failure !== null)
           return this.#events.failed(failure);
         this.#persisted.endGroup(group);
+        this.#groupTime.add(this.#clock.monotonicMs() - nowMs);
+        this.#events.measured(this.#groupTime.ms ?? 0);
         this.#events.written(lastIndex, lastTerm, hasEntries);
       }, isSync);
       this.#noteGroup(isSync, nowMs);
@@ -9658,6 +9748,12 @@ class DirectBlocks {
     }
     ahead.note(table, block);
   }
+  announce(block) {
+    if (this.#reading.cache?.has(this.#cacheId, block))
+      return;
+    const { path, blockOffsets } = this.#table;
+    this.#files.open(path).willNeed?.(blockOffsets[block], blockOffsets[block + 1]);
+  }
   close() {
     this.#files.close(this.#table.path);
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
@@ -9737,6 +9833,9 @@ function tryRead(file, into, position) {
 }
 
 // src/engine/sstable/mapped-blocks.ts
+var LONG_BLOCK_BYTES = 64 * 1024;
+var PROBE2 = new Uint8Array(1);
+
 class MappedBlocks {
   isDirect = false;
   #disk;
@@ -9762,6 +9861,8 @@ class MappedBlocks {
     const end = this.#blockOffsets[block + 1];
     if (ahead !== null && this.#reading.access === "scattered")
       this.#announceScan(map, block, ahead);
+    if (ahead === null)
+      this.#announceIfCold(map, block, start, end);
     if (this.#isPlain) {
       this.#check(map, block, start, end);
       place.set(map, start, end - CHECKSUM_BYTES3);
@@ -9775,6 +9876,8 @@ class MappedBlocks {
     openStoredBlock(this.#table, map, start, end, start, place);
   }
   announce(block) {
+    if (!this.#isPlain && this.#reading.cache?.has(this.#cacheId, block))
+      return;
     this.#disk.willNeed(this.#map ?? this.#mapFile(), this.#blockOffsets[block], this.#blockOffsets[block + 1]);
   }
   close() {
@@ -9782,6 +9885,17 @@ class MappedBlocks {
       this.#disk.unmap(this.#map);
     this.#map = null;
     this.#reading.cache?.forget(this.#cacheId, this.#table.blockCount);
+  }
+  #announceIfCold(map, block, start, end) {
+    const { cold } = this.#reading;
+    if (cold === undefined)
+      return;
+    if (end - start >= LONG_BLOCK_BYTES) {
+      PROBE2[0] = map[start + end >>> 1];
+      cold.check();
+    }
+    if (cold.isCold)
+      this.announce(block);
   }
   #announceScan(map, block, ahead) {
     const table = this.#table;
@@ -9791,7 +9905,8 @@ class MappedBlocks {
       const { firstBlock, endBlock } = ahead;
       if (endBlock - firstBlock > 1) {
         this.#disk.willNeed(map, this.#blockOffsets[firstBlock], this.#blockOffsets[endBlock]);
-      }
+      } else
+        this.#announceIfCold(map, block, this.#blockOffsets[block], this.#blockOffsets[block + 1]);
     }
     ahead.note(table, block);
   }
@@ -10035,8 +10150,9 @@ class Table {
       file.release();
   }
   find(target, targetBytes, hash, asOf, found) {
-    if (!this.mayHold(hash))
-      return false;
+    return this.mayHold(hash) && this.findUnfiltered(target, targetBytes, asOf, found);
+  }
+  findUnfiltered(target, targetBytes, asOf, found) {
     if (this.damage !== null && !this.#isReadable(target, targetBytes))
       return false;
     const place = found.place;
@@ -10056,6 +10172,10 @@ class Table {
       return true;
     this.#filterCounts.rejections += 1;
     return false;
+  }
+  passesFilter(hash) {
+    const { region, filterLines, filterProbes } = this.#header;
+    return filterLines === 0 || bloomHas(region, PROLOGUE_BYTES, filterLines, filterProbes, hash);
   }
   mayHoldPrefix(bucket, prefix) {
     const { region, filterLines, filterProbes, prefixFilterLines, prefixBytes } = this.#header;
@@ -11770,7 +11890,8 @@ var HIDDEN_HALF_WRITTEN = 2;
 var STATE_ROOM = BUFFERS + ARENA_COUNT_MAX;
 var PAGES = STATE_ROOM + 1;
 var WANTED_TIME = PAGES + 1;
-var STATE_WORDS = WANTED_TIME + 2;
+var SYNC_TIME = WANTED_TIME + 2;
+var STATE_WORDS = SYNC_TIME + 1;
 var MIB = 1024 * 1024;
 var STATE_BYTES = STATE_WORDS * 4;
 
@@ -11814,6 +11935,12 @@ class SharedState {
   }
   wantTime(timeMs) {
     Atomics.store(this.#wantedTime, 0, BigInt(Math.floor(timeMs)));
+  }
+  get syncMs() {
+    return (this.#words[SYNC_TIME] >>> 0) / 1000;
+  }
+  setSyncMs(ms) {
+    Atomics.store(this.#words, SYNC_TIME, Math.round(ms * 1000));
   }
   get mayHavePages() {
     return Atomics.load(this.#words, PAGES) === 1;
@@ -15067,6 +15194,14 @@ function openTable(disk, directory, record, identity, reading, files, isLenient 
   table.valueFiles = files.all(record.references ?? []);
   return table;
 }
+function announceOpening(disk, directory, record) {
+  caught(() => {
+    const file = disk.open(`${directory}/${tableName(record.number)}`, "read");
+    file.willNeed?.(0, record.headerBytes);
+    file.willNeed?.(record.fileBytes - record.footerBytes, record.fileBytes);
+    file.close();
+  });
+}
 
 // src/engine/lsm/range-replacement.ts
 function concernedBy(layout, ranges, keptAfter) {
@@ -16011,6 +16146,10 @@ class TreeCursor extends TwoWayMergeCursor {
       return valueBytes;
     });
   }
+  announceValue(cold) {
+    const { kind, value } = this.top;
+    return kind === VersionKind.pointer ? this.#files.announce(value, cold) : value.length;
+  }
   copyValue() {
     const { top } = this;
     return top.kind === VersionKind.pointer || top.copyValue === undefined ? this.value.slice() : top.copyValue();
@@ -16531,6 +16670,14 @@ class ValueFile {
     const isSound = isWhole && crc32(bytes.subarray(start + 4, end)) === checksum && reader.read(start, end) === end;
     return isSound ? reader : null;
   }
+  announce(start, end) {
+    if (this.#isMapped)
+      return this.#disk.willNeed(this.#map ?? this.#mapFile(), start, end);
+    this.#file ??= this.#disk.open(this.#path, "read");
+    this.#file.willNeed?.(start, end);
+    if (!this.#isInLog)
+      this.#close();
+  }
   get #isMapped() {
     return !this.#isInLog && this.#disk.mapsByCopy !== true;
   }
@@ -16657,6 +16804,16 @@ class ValueFiles {
     this.requireSound(pointer.file);
     return this.of(pointer.file).value(pointer);
   }
+  announce(pointer, cold) {
+    const { file: id, commandOffset, commandBytes, valueBytes } = POINTER.read(pointer, 0);
+    const file = this.of(id);
+    if (file.damage === null && cold.admit(file, commandOffset, commandBytes))
+      file.announce(commandOffset, commandOffset + commandBytes);
+    return valueBytes;
+  }
+  get isEmpty() {
+    return this.#files.size === 0;
+  }
   get hasDamage() {
     return this.#damaged.size > 0;
   }
@@ -16727,9 +16884,93 @@ class ValueFiles {
   }
 }
 
+// src/engine/cold-reads.ts
+var LOOK_UPS_PER_CHECK = 64;
+var LOOK_UPS_PER_PAGE = 64;
+var COLD_LOOK_UPS_MAX = 4096;
+var ANNOUNCED_BYTES_MAX = 32 * 1024 * 1024;
+var KEY_BYTES2 = 256;
+
+class ColdReads {
+  isCold = false;
+  #disk;
+  #deviceReads;
+  #uncheckedCount = 0;
+  #coldLookUpsLeft = 0;
+  #bytesLeft = 0;
+  #announced = new Map;
+  constructor(disk) {
+    this.#disk = disk;
+    this.#deviceReads = disk.deviceReads?.() ?? 0;
+  }
+  note(count) {
+    this.#uncheckedCount += count;
+    if (this.#uncheckedCount >= LOOK_UPS_PER_CHECK)
+      this.check();
+  }
+  check() {
+    const deviceReads = this.#disk.deviceReads?.() ?? 0;
+    const gained = LOOK_UPS_PER_PAGE * Math.max(0, deviceReads - this.#deviceReads);
+    const left = Math.max(0, this.#coldLookUpsLeft - this.#uncheckedCount) + gained;
+    noteProgress();
+    this.#deviceReads = deviceReads;
+    this.#uncheckedCount = 0;
+    this.#coldLookUpsLeft = Math.min(COLD_LOOK_UPS_MAX, left);
+    this.isCold = left > 0;
+    return this.isCold;
+  }
+  readsDevice(work) {
+    const before = this.#disk.deviceReads?.();
+    work();
+    return this.#disk.deviceReads?.() !== before;
+  }
+  overlap(announcements, roundsMax = Number.POSITIVE_INFINITY) {
+    this.#bytesLeft = ANNOUNCED_BYTES_MAX;
+    const rounds = together(announcements);
+    for (let round = 0;round < roundsMax && this.#bytesLeft > 0; round++)
+      if (rounds.next().done)
+        break;
+    this.#announced.clear();
+  }
+  admitKey() {
+    this.note(1);
+    this.#bytesLeft -= KEY_BYTES2;
+    return this.#bytesLeft > 0;
+  }
+  admit(file, offset, byteCount) {
+    const offsets = this.#announced.getOrInsertComputed(file, () => new Set);
+    if (this.#bytesLeft <= 0 || offsets.has(offset))
+      return false;
+    offsets.add(offset);
+    this.#bytesLeft -= byteCount;
+    return true;
+  }
+}
+function* together(announcements) {
+  let running = [];
+  for (const announcement of announcements)
+    if (advance(announcement))
+      running.push(announcement);
+  while (running.length > 0) {
+    yield;
+    running = running.filter(advance);
+  }
+}
+function advance(announcement) {
+  noteProgress();
+  try {
+    return announcement.next().done !== true;
+  } catch (cause) {
+    if (cause instanceof EnvelopeError)
+      return false;
+    throw cause;
+  }
+}
+
 // src/engine/lsm/tree.ts
 class Tree {
   filterCounts;
+  cold;
   samples;
   #home;
   #manifest;
@@ -16756,6 +16997,7 @@ class Tree {
     this.#urgency = new CompactionUrgency(home.options);
     this.#reading = reading;
     this.filterCounts = reading.filterCounts;
+    this.cold = reading.cold;
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
@@ -16768,7 +17010,8 @@ class Tree {
   static look(disk, directory, options, identity, cache = null, isLenient = false) {
     const direct = options.tableIo === "direct" ? new DirectFiles(disk) : null;
     const filterCounts = { checks: 0, rejections: 0 };
-    const reading = { checks: options.blockChecks, cache, direct, filterCounts, access: "scattered" };
+    const cold = new ColdReads(direct === null || disk.encryption !== undefined ? disk : {});
+    const reading = { checks: options.blockChecks, cache, direct, filterCounts, cold, access: "scattered" };
     assert(identity.clusterId.length === 16, "a cluster id has 16 bytes");
     if (!disk.exists(directory))
       disk.makeDirectory(directory);
@@ -16779,10 +17022,15 @@ class Tree {
     manifest.opening(() => {
       for (const record of manifest.valueFiles.values())
         files.open(record);
+      const unannounced = [...manifest.records.values()];
       for (const record of manifest.records.values()) {
+        if (cold.check())
+          for (const next of unannounced.splice(0))
+            announceOpening(disk, directory, next);
         tables.set(record.number, openTable(disk, directory, record, identity, reading, files, isLenient));
       }
     });
+    cold.check();
     const takeFileNumber = () => manifest.takeFileNumber();
     const read = () => new Tree({ disk, directory, options, identity, takeFileNumber }, { manifest, files, tables }, reading, garbage);
     return {
@@ -16829,6 +17077,7 @@ class Tree {
     if (hot !== null)
       return hot;
     this.#noteLookUps(1);
+    this.cold.note(1);
     this.#lookUp.begin(bucket, key, keyStart, keyEnd, keyHash);
     const found = this.#lookUp.search(this.#layout, asOf);
     return found?.kind === VersionKind.pointer ? this.#values.separate(found, isNow ? keyHash : null) : found;
@@ -16836,6 +17085,7 @@ class Tree {
   findMany(batch) {
     this.#noteLookUps(batch.count);
     batch.search(this.#layout);
+    this.cold.note(batch.count);
   }
   get isCollectionBehind() {
     return this.#values.isCollectionBehind;
@@ -16945,6 +17195,7 @@ class Tree {
   }
   cursor(above = [], within = null) {
     this.#noteLookUps(SCAN_LOOK_UPS);
+    this.cold.note(this.#layout.runs.length);
     return new TreeCursor(above, this.#layout, this.#values.files, within, this.hasDamage ? "fails" : "none");
   }
   soundCursor(above) {
@@ -17855,6 +18106,8 @@ function combineInto(result, other, combination) {
 
 // src/record/transaction-format.ts
 var TRANSACTION_OPERATIONS_MAX = 1024;
+var MODIFIER_JOINED = 1;
+var JOINED_RESULT_BYTES_MAX = 8 * 1024 * 1024;
 var CONDITION_KINDS = { absent: 1, present: 2, stamp: 3, value: 4, untouched: 5 };
 var OPERATION_READ = 1;
 var OPERATION_READ_METADATA = 2;
@@ -20752,6 +21005,7 @@ var SET_COMMANDS = [
     flags: "write denyoom fast @set",
     docs: "set 1.0.0 O(1)",
     keySpecs: "RW insert",
+    memberArgs: 1,
     run: (keys, args) => add2(keys, args[1], args.slice(2))
   },
   {
@@ -20762,6 +21016,7 @@ var SET_COMMANDS = [
     flags: "write fast @set",
     docs: "set 1.0.0 O(N)",
     keySpecs: "RW delete",
+    memberArgs: 1,
     run: (keys, args) => remove(keys, args[1], args.slice(2))
   },
   {
@@ -20842,6 +21097,7 @@ var SET_COMMANDS = [
     summary: "Whether a set has each of several members",
     flags: READ,
     docs: "set 6.2.0 O(N)",
+    memberArgs: 1,
     run: (keys, args) => args.slice(2).map((member) => Number(has(setOf(keys, args[1]), member)))
   },
   {
@@ -21106,6 +21362,7 @@ var HASH_COMMANDS = [
     flags: WRITE,
     docs: "hash 2.0.0 O(1)",
     keySpecs: "RW update",
+    memberArgs: 2,
     run: setFields
   },
   {
@@ -21116,6 +21373,7 @@ var HASH_COMMANDS = [
     flags: WRITE,
     docs: "hash 2.0.0 O(N)",
     keySpecs: "RW update",
+    memberArgs: 2,
     run: (keys, args) => {
       setFields(keys, args);
       return OK_REPLY;
@@ -21139,6 +21397,7 @@ var HASH_COMMANDS = [
     flags: "write fast @hash",
     docs: "hash 2.0.0 O(N)",
     keySpecs: "RW delete",
+    memberArgs: 1,
     run: removeFields
   },
   {
@@ -21176,6 +21435,7 @@ var HASH_COMMANDS = [
     summary: "The values of several fields",
     flags: READ2,
     docs: "hash 2.0.0 O(N)",
+    memberArgs: 1,
     run: fieldValues
   },
   {
@@ -21630,9 +21890,28 @@ class OwnPages {
   }
 }
 
+// src/keys/collections/leaf-span.ts
+var HASH_LIMIT = 2 ** 32;
+function subtreesOf({ root, isHashed, from, to }) {
+  const subtrees = [];
+  for (let at = new EntryCursor(root), rank = 0;at.next() && at.end <= root.length; ) {
+    const isFirst = subtrees.length === 0;
+    const start = isHashed && !isFirst ? u32At(at.key.padEnd(HASH_BYTES, "\x00"), 0) : rank;
+    if (start >= to)
+      break;
+    if (start <= from)
+      subtrees.length = 0;
+    subtrees.push({ number: at.child, from: from - rank, to: to - rank });
+    if (!isHashed)
+      rank += at.childCount;
+  }
+  return subtrees;
+}
+
 // src/keys/collections/tree.ts
 var ENTRY_OVERHEAD_BYTES = 16;
 var COPYING_CHANGES = 2;
+var AHEAD_FACTOR = 4;
 
 class BTree {
   height;
@@ -21643,6 +21922,7 @@ class BTree {
   pages;
   #changeCount = 0;
   #own = null;
+  #unannounced = null;
   constructor(order, { height, count, byteCount, root }, pages) {
     this.order = order;
     this.height = height;
@@ -21676,11 +21956,13 @@ class BTree {
   forEachLeaf(visit, page = this.root, height = this.height) {
     if (page === this.root && this.count > 0)
       this.#willCollect(this.count);
+    if (page === this.root)
+      this.announceAll();
     if (height === 0)
       visit(page);
     else
       for (const child of childrenIn(page))
-        this.forEachLeaf(visit, this.pages.read(child), height - 1);
+        this.forEachLeaf(visit, this.#readInWalk(child), height - 1);
   }
   replaceAll(entries) {
     if (this.height > 0) {
@@ -21693,7 +21975,10 @@ class BTree {
   }
   *parts() {
     let cursor = 0;
+    let announced = 0;
     do {
+      if (cursor > announced && this.#announce(cursor, AHEAD_FACTOR * cursor))
+        announced = AHEAD_FACTOR * cursor;
       const part = this.scan(cursor, 1);
       yield part.entries;
       cursor = part.cursor;
@@ -21704,9 +21989,10 @@ class BTree {
       return { cursor: 0, entries: this.entries() };
     const entries = [];
     let bound = u32Text(cursor);
+    this.#announce(cursor, cursor + count / this.count * HASH_LIMIT);
     do {
       const parent = this.#seekParent(bound);
-      for (const entry of entriesIn(this.pages.read(parent.at.child)))
+      for (const entry of entriesIn(this.#readInWalk(parent.at.child)))
         if (memberHash(entry.key) >= cursor)
           entries.push(entry);
       bound = upperBound(parent);
@@ -21739,12 +22025,22 @@ class BTree {
     if (count <= 0)
       return entries;
     this.#willCollect(count);
+    this.#announce(from, this.order === "hashed" ? HASH_LIMIT : to);
     this.#collect(this.root, this.height, from, to, entries);
     return isReverse ? entries.reverse() : entries;
   }
   *range(from, to, isReverse = false) {
+    let passed = 0;
+    let announced = 0;
     for (let low = from, high = Math.min(to, this.count), size = 16;low < high; size = Math.min(2 * size, 256)) {
       const count = Math.min(size, high - low);
+      if (passed > announced) {
+        const ahead = Math.min(AHEAD_FACTOR * passed, high - low);
+        const first = isReverse ? high - ahead : low;
+        if (this.#announce(first, first + ahead))
+          announced = passed + ahead - count;
+      }
+      passed += count;
       yield* isReverse ? this.slice(high - count, high, true) : this.slice(low, low + count);
       if (isReverse)
         high -= count;
@@ -21777,6 +22073,24 @@ class BTree {
       if (height > 1)
         yield* this.pageNumbers(this.pages.read(child), height - 1);
     }
+  }
+  announceAll() {
+    this.#announce(0, Number.POSITIVE_INFINITY);
+  }
+  #announce(from, to) {
+    const { root, height } = this;
+    this.#unannounced = height === 0 ? null : { root, height, isHashed: this.order === "hashed", from, to };
+    return this.#offerLeaves();
+  }
+  #readInWalk(number) {
+    this.#offerLeaves();
+    return this.pages.read(number);
+  }
+  #offerLeaves() {
+    if (this.#unannounced !== null && this.pages.announceLeaves?.(this.#unannounced) === false)
+      return false;
+    this.#unannounced = null;
+    return true;
   }
   #seekKey(key) {
     const hash = this.order === "hashed" && this.height > 0 ? memberHash(key) : null;
@@ -21825,7 +22139,7 @@ class BTree {
     for (let at = new EntryCursor(page), rank = 0;rank < to && at.next(); ) {
       const count = this.order === "hashed" ? 0 : at.childCount;
       if (count === 0 || rank + count > from)
-        this.#collect(this.pages.read(at.child), height - 1, from - rank, to - rank, into);
+        this.#collect(this.#readInWalk(at.child), height - 1, from - rank, to - rank, into);
       rank += count;
     }
   }
@@ -22033,6 +22347,9 @@ class Collection {
   willRead(byteCount) {
     this.host.willRead(byteCount);
   }
+  announceLeaves(span) {
+    return this.host.announceLeaves?.(this.#id, span) ?? true;
+  }
   renamed(key) {
     if (this.#id !== "")
       this.write(OWNER_PAGE, encodePage2(key));
@@ -22048,6 +22365,7 @@ class Collection {
     for (const name of ["first", "second"]) {
       const { height, count, byteCount, root } = this[name];
       Object.assign(copy[name], { height, count, byteCount, root });
+      this[name].announceAll();
       for (const number of this[name].pageNumbers())
         copy.write(number, withGap(this.read(number), 0, 0, 0));
     }
@@ -22214,6 +22532,9 @@ class Keyspace {
   }
   page(key, id, number) {
     return this.#versions.page(key, id, number);
+  }
+  announceLeaves(id, span) {
+    return this.#versions.announceLeaves?.(id, span) ?? true;
   }
   newId(key) {
     return [...this.#versions.nextSeed(), memberHash(key)].map(u32Text).join("");
@@ -23183,6 +23504,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     keySpecs: "RW update",
     showsContents: (args) => optionsIn2(args).includes("incr"),
     growth: "scored",
+    memberArgs: 2,
     run: addScored
   },
   {
@@ -23202,6 +23524,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     flags: "write fast @sortedset",
     docs: "sorted-set 1.2.0 O(M*log(N))",
     keySpecs: "RW delete",
+    memberArgs: 1,
     run: remove2
   },
   {
@@ -23230,6 +23553,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     summary: "Returns the scores of members",
     flags: "readonly fast @sortedset",
     docs: "sorted-set 6.2.0 O(N)",
+    memberArgs: 1,
     run: scores
   },
   {
@@ -27680,16 +28004,16 @@ function* plainCommands(command, onRead, depth = 0) {
       onRead?.(operation.key, operation.query);
   }
 }
-function encodedKeys(bytes) {
-  return outerKeys(bytes, (inner) => transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none));
+function encodedKeys(bytes, read) {
+  return outerKeys(bytes, (inner) => transactionIn(inner) instanceof EnvelopeError ? [] : outerKeys(inner, none), read);
 }
-function outerKeys(bytes, inner) {
+function outerKeys(bytes, inner, read) {
   const { conditions, operations } = decodeTransaction(bytes);
   const keys = conditions.map(({ key }) => key);
   const reader = new CommandReader;
   for (const operation of operations) {
     if (operation.kind === "read")
-      keys.push(...readKeys(operation));
+      (read ?? keys).push(...readKeys(operation));
     else {
       reader.readWhole(operation.command);
       const isInner = reader.type === CommandType.transaction;
@@ -29066,7 +29390,8 @@ function applyAlterBucket(context) {
     profile["operatorLimits"] = settingsWhere(profile["operatorLimits"], ({ field }) => !(field in changed));
   const entry = encode({ id, seed, profile, revision: revision + 1 });
   const schemaBytes = "schema" in profile ? encode(profile["schema"]).length : 0;
-  const bytesMax = PROFILE_BYTES_MAX + schemaBytes + ("indexes" in profile ? DEFINITIONS_BYTES_MAX : 0);
+  const indexBytes = "indexes" in profile ? definitionsRoom(encode(profile["indexes"]).length) : 0;
+  const bytesMax = PROFILE_BYTES_MAX + schemaBytes + indexBytes;
   if (entry.length > bytesMax)
     return errorResult("TOO_LARGE", "what is chosen for the bucket is too much");
   if (!context.hasRoom(FIXED_BYTES3 + entry.length + 3 * name.length, WRITES_MAX))
@@ -29483,6 +29808,175 @@ function willCopy(byteCount, restBytes = 0) {
     throw new BeyondReservation(copiedBytes + restBytes);
 }
 
+// src/engine/lsm/announce-tables.ts
+var FOUND = new FoundEntry;
+function* announceLookUp(tree, bucket, key, keyHash, need) {
+  const target = tableKey(bucket, key);
+  const tables = [];
+  for (const search of tree.layout.searches) {
+    const table = search.tableFor(target, target.length);
+    if (table?.damage === null && table.passesFilter(keyHash))
+      tables.push(table);
+  }
+  for (const table of tables) {
+    announceBlock(tree, table, table.findBlock(target, target.length));
+    const mayLeadOn = need === "content" || need === "value" && table.valueFiles.length > 0;
+    if (!mayLeadOn && table === tables.at(-1))
+      break;
+    yield;
+    if (!table.findUnfiltered(target, target.length, MAX_STAMP, FOUND))
+      continue;
+    if (FOUND.kind === VersionKind.pointer && need !== "metadata")
+      tree.valueFiles.announce(FOUND.value, tree.cold);
+    return FOUND;
+  }
+  return null;
+}
+function announceSeek(tree, bucket, key) {
+  const target = tableKey(bucket, key);
+  for (const run of tree.layout.runs) {
+    const table = run[firstTableEndingAt(run, target, target.length)];
+    if (table?.damage !== null)
+      continue;
+    const { smallest } = table.footer;
+    const isBefore = compareToTarget(smallest, 0, smallest.length, target, target.length) >= 0;
+    announceBlock(tree, table, isBefore ? 0 : table.findBlock(target, target.length));
+  }
+}
+function announceBlock({ cold }, table, block) {
+  const { blockOffsets } = table.stored;
+  const start = blockOffsets[block];
+  if (cold.admit(table, start, blockOffsets[block + 1] - start))
+    table.announceBlock(block);
+}
+function tableKey(bucket, key) {
+  const target = new Uint8Array(key.length + BUCKET_BYTES);
+  writeTableKey(target, bucket, key);
+  return target;
+}
+
+// src/shard/announce/announce-keys.ts
+var REHEARSED_BYTES_MAX = 64 * 1024;
+var REHEARSALS_MAX = 16;
+var MEMBERS_MAX2 = 1024;
+var PAGE_LOOK_UPS = 8;
+var INTERRUPTED2 = new Refusal(errorResult("ABORTED", "the rehearsal cannot continue"));
+function* announceKey(store, bucket, key, need) {
+  if (!store.cold.admitKey())
+    return null;
+  const hash = murmur3(key, 0, key.length, bucket);
+  const recent = store.memtables.find(bucket, key, 0, key.length, hash);
+  return recent ?? (yield* announceLookUp(store.tree, bucket, key, hash, need));
+}
+function* announceCall(store, bucket, key, encoded) {
+  const found = yield* announceKey(store, bucket, key, "content");
+  if (found === null || !isCollection(found.kind))
+    return;
+  const head = found.valueBytes.slice(found.valueStart, found.valueEnd);
+  const call = idOf(head) === "" ? null : decodeCall(rangeOf(encoded));
+  if (call === null)
+    return;
+  const collection = { kind: found.kind, head, pages: null, pageBytes: 0 };
+  const version = { expiryMs: found.expiryMs, collection };
+  const name = byteString(key);
+  yield* together(callsByMember(call).map((one) => new Rehearsal(store, bucket, name, version).run(one)));
+}
+function announceLeaves(store, bucket, id, span) {
+  const { cold } = store;
+  cold.note(PAGE_LOOK_UPS);
+  if (!cold.isCold)
+    return false;
+  cold.overlap([announceSpan(store, bucket, id, span)]);
+  return true;
+}
+function announceSpan(store, bucket, id, span) {
+  return together(subtreesOf(span).map(function* ({ number, from, to }) {
+    if (span.height === 1)
+      return yield* announceKey(store, pageSpaceOf(bucket), pageKey(id, number), "metadata");
+    const root = yield* announcePage(store, bucket, id, number);
+    return root && (yield* announceSpan(store, bucket, id, { ...span, root, height: span.height - 1, from, to }));
+  }));
+}
+function* announcePage(store, bucket, id, number) {
+  const found = yield* announceKey(store, pageSpaceOf(bucket), pageKey(id, number), "content");
+  return found?.kind === VersionKind.value ? found.valueBytes.slice(found.valueStart, found.valueEnd) : null;
+}
+function callsByMember(call) {
+  const { row, args } = call;
+  const { memberArgs } = row;
+  if (memberArgs === undefined)
+    return [call];
+  const calls = [];
+  for (let at = args.length - memberArgs;at >= 2 && calls.length < MEMBERS_MAX2; at -= memberArgs)
+    calls.push({ row, args: [args[0], args[1], ...args.slice(at, at + memberArgs)] });
+  return calls;
+}
+
+class Rehearsal {
+  clockMs;
+  valueBytesMax = REHEARSED_BYTES_MAX;
+  allowsBulk = true;
+  allowsFieldExpiry = true;
+  #store;
+  #bucket;
+  #name;
+  #version;
+  #pages = new Map;
+  #missed = null;
+  constructor(store, bucket, name, version) {
+    this.clockMs = stampMs(store.lastStamp);
+    this.#store = store;
+    this.#bucket = bucket;
+    this.#name = name;
+    this.#version = version;
+  }
+  *run(call) {
+    for (let count = 0;count < REHEARSALS_MAX; count++) {
+      runCall(this, call);
+      const missed = this.#missed;
+      this.#missed = null;
+      if (missed === null)
+        return;
+      yield;
+      if (!(yield* missed))
+        return;
+    }
+  }
+  page(_key, id, number) {
+    if (!this.#pages.has(number))
+      this.#await(this.#fetchPage(id, number));
+    return this.#pages.get(number) ?? null;
+  }
+  announceLeaves(id, span) {
+    this.#await(this.#fetchLeaves(id, span));
+    throw INTERRUPTED2;
+  }
+  versionOf(key) {
+    return key === this.#name ? this.#version : null;
+  }
+  nextSeed() {
+    return [0, 0, 0];
+  }
+  stringOf() {
+    throw INTERRUPTED2;
+  }
+  change() {}
+  #await(reads) {
+    if (reads.next().done)
+      return;
+    this.#missed = reads;
+    throw INTERRUPTED2;
+  }
+  *#fetchPage(id, number) {
+    this.#pages.set(number, yield* announcePage(this.#store, this.#bucket, id, number));
+    return true;
+  }
+  *#fetchLeaves(id, span) {
+    yield* announceSpan(this.#store, this.#bucket, id, span);
+    return false;
+  }
+}
+
 // src/shard/collection-versions.ts
 var PART_BYTES2 = 16 * 1024 * 1024;
 var KEY4 = new Uint8Array(PAGE_KEY_BYTES);
@@ -29503,7 +29997,13 @@ function findPage(store, bucket, id, number, asOf) {
   return isFound && store.kind !== VersionKind.tombstone ? store : null;
 }
 function pageReader(store, bucket, clockMs, valueBytesMax, asOf) {
-  return { clockMs, valueBytesMax, keepsHead: false, find: (id, number) => findPage(store, bucket, id, number, asOf) };
+  return {
+    clockMs,
+    valueBytesMax,
+    keepsHead: false,
+    find: (id, number) => findPage(store, bucket, id, number, asOf),
+    announceLeaves: (id, span) => announceLeaves(store, bucket, id, span)
+  };
 }
 function meteredPages(head, pages) {
   const wholeBytes = collectionBytes(head.valueBytes, head.valueStart);
@@ -29515,7 +30015,13 @@ function meteredPages(head, pages) {
     willCopy(byteCount, Math.max(readBytes, Math.min(wholeBytes, PART_BYTES2)));
     return page;
   };
-  return { clockMs: pages.clockMs, valueBytesMax: pages.valueBytesMax, keepsHead: pages.keepsHead, find };
+  return {
+    clockMs: pages.clockMs,
+    valueBytesMax: pages.valueBytesMax,
+    keepsHead: pages.keepsHead,
+    find,
+    announceLeaves: pages.announceLeaves
+  };
 }
 function writePatch(store, head, patch, expiryMs) {
   const { value, pages } = patch;
@@ -29622,7 +30128,7 @@ var GAP_BYTES_MAX = 1024 * 1024;
 var YOUNG_MAX = 16;
 var KEYS_PER_LOOK = 4;
 var KEYS_PER_SAMPLE = 1021;
-var SAMPLES_MAX = 32;
+var SAMPLES_MAX2 = 32;
 
 class KeyGaps {
   count = 0;
@@ -29638,7 +30144,7 @@ class KeyGaps {
   noteSkipped(bucket, at) {
     if (++this.skippedCount % KEYS_PER_SAMPLE !== 0)
       return;
-    this.#samples[this.#sampleCount++ % SAMPLES_MAX] = { bucket, key: at.key.slice() };
+    this.#samples[this.#sampleCount++ % SAMPLES_MAX2] = { bucket, key: at.key.slice() };
   }
   takeSkipped() {
     const keyCount = this.#sampleCount * KEYS_PER_SAMPLE / this.#samples.length;
@@ -30054,6 +30560,7 @@ function readOneKey(version, string, call, pages) {
       const page = pages.find(id, number);
       return page && copiedValue(page);
     },
+    announceLeaves: pages.announceLeaves,
     nextSeed: () => [0, pages.clockMs, readCount++],
     versionOf: () => version,
     stringOf: () => string,
@@ -31467,6 +31974,9 @@ class TransactionContext {
   page(key, id, number) {
     return this.#outer.page(key, id, number);
   }
+  announceLeaves(id, span) {
+    return this.#outer.announceLeaves?.(id, span) ?? true;
+  }
   change(key, value, expiryMs, events) {
     const version = value instanceof Uint8Array ? ChangingValue.of(value, 0, value.length) : value;
     this.#change(key, version, expiryMs, CommandType.patch, events);
@@ -31547,10 +32057,10 @@ class Evaluation {
   #state;
   refusal = null;
   isIncomplete = false;
-  constructor(context, command) {
+  constructor(context, command, resultBytesMax = Number.POSITIVE_INFINITY) {
     this.#state = context;
     this.changes = new TransactionContext(context, command);
-    this.#resultBytesMax = RESULT_VALUES_MAX * context.valueBytesMax;
+    this.#resultBytesMax = Math.min(resultBytesMax, RESULT_VALUES_MAX * context.valueBytesMax);
   }
   get failure() {
     if (this.refusal !== null)
@@ -31683,7 +32193,8 @@ function applyTransaction(context) {
   return conditions.length === 0 || new Evaluation(context).hold(conditions) ? applyPuts(context, puts) : CONFLICT;
 }
 function applyOperations(context, transaction) {
-  const run = new Evaluation(context);
+  const isJoined = (context.command.modifiers & MODIFIER_JOINED) !== 0;
+  const run = new Evaluation(context, undefined, isJoined ? JOINED_RESULT_BYTES_MAX : undefined);
   return writeChanges(context, run.changes, run.outer(transaction));
 }
 function applyOnCollection(context) {
@@ -32452,6 +32963,9 @@ class CompanionWrites {
   add(companion) {
     this.#companions.push(companion);
   }
+  follows(bucket) {
+    return this.#companions.some(({ buckets }) => buckets.has(bucket));
+  }
   get followsCommand() {
     const { bucket, type } = this.#context.command;
     const isOnAny = type === CommandType.decideCommit || type === CommandType.finishPart || type === CommandType.arrive;
@@ -32890,6 +33404,9 @@ class ModuleParts {
     for (const part of this.#parts)
       part.learn?.(change);
   }
+  announceQuery(bucket, step) {
+    return together(this.#parts.flatMap((part) => part.announceQuery?.(bucket, step) ?? []));
+  }
   query(bucket, step, nowMs) {
     for (const part of this.#parts)
       if (part.query !== undefined)
@@ -33029,6 +33546,88 @@ function addKey2(part, key, { kind, value, expiryMs }, isListed) {
   return key.length + value.length;
 }
 
+// src/shard/announce/announce-commands.ts
+var WINDOW_COMMANDS = 256;
+var TRANSACTION_DEPTH_MAX = 2;
+var CALLS = new Set([
+  CommandType.growCollection,
+  CommandType.changeCollection,
+  CommandType.combineCollections
+]);
+
+class CommandAnnouncer {
+  #store;
+  #hasCompanion;
+  #command = new CommandReader;
+  constructor(store, hasCompanion) {
+    this.#store = store;
+    this.#hasCompanion = hasCompanion;
+  }
+  begin(entries) {
+    this.announce(entries, ENTRY_HEADER_BYTES, 1);
+  }
+  announce(entries, firstOffset, roundsMax) {
+    const command = this.#command;
+    const announcements = [];
+    let count = 0;
+    let offset = firstOffset;
+    for (const entry of entries) {
+      const end = entryKind(command.over(entry).view) === EntryKind.commands ? entry.length : 0;
+      for (;offset < end && count < WINDOW_COMMANDS; count++) {
+        offset = command.read(offset, end);
+        if (this.#reads(command.type, command.bucket))
+          announcements.push(this.#ofCommand(command.bucket, 0));
+      }
+      if (count === WINDOW_COMMANDS)
+        break;
+      offset = ENTRY_HEADER_BYTES;
+    }
+    this.#store.cold.note(count);
+    this.#store.cold.overlap(announcements, roundsMax);
+    return count;
+  }
+  #reads(type, bucket) {
+    if (bucket === SYSTEM_BUCKET || bucket === SESSION_BUCKET)
+      return type === CommandType.lockPart;
+    return type !== CommandType.put || this.#hasCompanion(bucket) || this.#store.readsOnWrite(bucket);
+  }
+  #ofCommand(bucket, depth) {
+    const command = this.#command;
+    if (command.type === CommandType.transaction)
+      return this.#ofTransaction(bucket, command.value(), depth + 1);
+    if (command.type === CommandType.lockPart)
+      return this.#ofLock(command.value());
+    return this.#ofKeys(command.type, bucket, command.key(), command.value());
+  }
+  *#ofKeys(type, bucket, own, value) {
+    const store = this.#store;
+    const need = writeRow(type)?.reads === "value" || this.#hasCompanion(bucket) ? "value" : "metadata";
+    yield* together(commandKeys(type, own, value).map((key) => CALLS.has(type) ? announceCall(store, bucket, key, value) : announceKey(store, bucket, key, need)));
+  }
+  *#ofTransaction(bucket, encoded, depth) {
+    if (depth > TRANSACTION_DEPTH_MAX)
+      return;
+    const store = this.#store;
+    const { conditions, operations } = decodeTransaction(encoded);
+    const all = conditions.map(({ key }) => announceKey(store, bucket, key, "metadata"));
+    for (const operation of operations) {
+      if (operation.kind === "write") {
+        this.#command.readWhole(operation.command);
+        if (this.#reads(this.#command.type, bucket))
+          all.push(this.#ofCommand(bucket, depth));
+      } else if (operation.query !== undefined)
+        all.push(announceCall(store, bucket, operation.key, operation.query));
+      else
+        all.push(announceKey(store, bucket, operation.key, operation.metadataOnly ? "metadata" : "value"));
+    }
+    yield* together(all);
+  }
+  *#ofLock(encoded) {
+    const read = decodeLock(encoded).keys.filter(({ wanted }) => wanted !== Wanted.nothing);
+    yield* together(read.map(({ bucket, key, wanted }) => announceKey(this.#store, bucket, key, (wanted & Wanted.value) === 0 ? "metadata" : "value")));
+  }
+}
+
 // src/shard/apply/apply.ts
 var COMMANDS_PER_LOOK = 64;
 var YES = () => true;
@@ -33041,6 +33640,9 @@ class Applier {
   changes;
   pages;
   modules;
+  announcer;
+  #pending;
+  #announcedCount = 0;
   index = 0;
   entryTerm = 0;
   results = [];
@@ -33057,9 +33659,11 @@ class Applier {
   #result = OK;
   #ahead = new CommandReader;
   #keysAhead = new KeysAhead;
-  constructor(context, modules) {
+  constructor(context, modules, pending) {
+    this.#pending = pending;
     this.#context = context;
     this.#companions = new CompanionWrites(context);
+    this.announcer = new CommandAnnouncer(context.store, (bucket) => this.#companions.follows(bucket));
     this.#collections = new OpenCollections(context);
     this.changes = new ShardChanges(context, this.#companions, this);
     this.pages = new ComparedPages(context, this.#companions);
@@ -33098,7 +33702,10 @@ class Applier {
   run() {
     const context = this.#context;
     const command = context.command;
+    const { cold } = context.store;
     while (this.#ordinal < this.#commandCount) {
+      if (cold.isCold && this.#announcedCount === 0)
+        this.#announcedCount = this.announcer.announce(this.#pending?.held() ?? [], this.#offset);
       if (this.#ordinal % KEYS_AHEAD_MAX === 0)
         this.#lookAhead();
       if (this.#ordinal % COMMANDS_PER_LOOK === 0)
@@ -33107,7 +33714,7 @@ class Applier {
       assert(next > 0, "an entry in the log has been verified");
       if (!this.#isSplit || this.#isAheadOfTables()) {
         if (command.type === CommandType.noteAnswer)
-          context.store.receipts.note(command, this.#result.kind !== "error");
+          context.store.receipts.note(command, this.#result);
         else if (!this.#applyAndKeep(next - this.#offset))
           return false;
         this.stampHigh = command.stampHigh;
@@ -33116,6 +33723,8 @@ class Applier {
         context.store.receipts.loseEntry();
       this.#offset = next;
       this.#ordinal += 1;
+      if (this.#announcedCount > 0)
+        this.#announcedCount -= 1;
     }
     return true;
   }
@@ -33350,6 +33959,9 @@ class CommandContext {
   page(_key, id, number) {
     return storedPage(this.store, this.command.bucket, id, number);
   }
+  announceLeaves(id, span) {
+    return announceLeaves(this.store, this.command.bucket, id, span);
+  }
   areTogether() {
     return true;
   }
@@ -33537,6 +34149,10 @@ class PendingEntries {
     const entry = this.#entries[this.#head];
     assert(entry !== undefined, "an entry that is not applied is still in the log");
     return entry;
+  }
+  *held() {
+    for (let i = this.#head;i < this.#entries.length; i++)
+      yield this.#entries[i];
   }
   get wantResults() {
     const runs = this.#runs;
@@ -35371,7 +35987,27 @@ function nameOf5(bucket, key) {
 
 // src/record/receipt-format.ts
 var EPOCHS_PER_PROCESS = 2 ** 21;
+var PLACEHOLDER_COUNTS = 2 ** 16;
 var MODIFIER_IF_WRITTEN = 1;
+function filled(replies, written) {
+  const outcome = written.kind === "written" ? written.result : written;
+  if (outcome.kind !== "results" || !replies.some(({ kind }) => kind === "integer"))
+    return replies;
+  return replies.map((reply) => {
+    if (reply.kind !== "integer")
+      return reply;
+    const place = Number(reply.value);
+    const first = Math.floor(place / PLACEHOLDER_COUNTS);
+    return { kind: "results", results: outcome.results.slice(first, first + place % PLACEHOLDER_COUNTS) };
+  });
+}
+function filledNote(answer, written) {
+  const noted = decodeWhole(RESULT, answer);
+  if (noted?.kind !== "results")
+    return answer;
+  const results = filled(noted.results, written);
+  return results === noted.results ? answer : encodeWhole(RESULT, { kind: "results", results });
+}
 var OUTCOME = record({
   answers: list(blob, 4),
   past: nullable(stampField)
@@ -35475,14 +36111,15 @@ class Receipts {
     if (results.length >= PAGE_BYTES4)
       this.#splitRun();
   }
-  note(command, isWritten) {
-    const holds = isWritten || (command.modifiers & MODIFIER_IF_WRITTEN) === 0;
+  note(command, written) {
+    const isOfWrite = (command.modifiers & MODIFIER_IF_WRITTEN) !== 0;
+    const holds = written.kind !== "error" || !isOfWrite;
     if (!holds || (command.flags & FLAG_RUN) === 0 || this.#index < this.#wholeFromIndex)
       return;
     this.#beginRun(command);
     this.#open.count = 1;
     this.#results.u32(command.requestNumber);
-    this.#results.blob(command.value());
+    this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
   }
   loseEntry() {
     this.#wholeFromIndex = this.#index + 1;
@@ -35638,6 +36275,7 @@ var LONG_PART = 1024;
 
 class VersionStore {
   tree;
+  cold;
   arenas;
   memtables;
   readPoints;
@@ -35671,6 +36309,7 @@ class VersionStore {
   #staged = null;
   constructor(tree, { memory, state, firstArena = 1 }, places, clock, limits) {
     this.tree = tree;
+    this.cold = tree.cold;
     this.places = places;
     this.#state = state;
     this.undecided = new UndecidedKeys(state);
@@ -35786,6 +36425,9 @@ class VersionStore {
   #splitGap({ kind, bucket, keyBytes, keyStart, keyEnd }) {
     if (kind !== VersionKind.tombstone)
       this.gaps.split(bucket, keyBytes, keyStart, keyEnd);
+  }
+  readsOnWrite(bucket) {
+    return this.#observersOf(bucket)?.some(({ needsIsNew, willWrite }) => needsIsNew || willWrite) ?? false;
   }
   #observersOf(bucket) {
     const own = this.#observers.get(bucket);
@@ -35987,7 +36629,9 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   };
   const context = new CommandContext(store, fences, options.valueBytesMax, options.shard === CATALOG_SHARD, damage);
   const { flushed } = tree;
-  const applier = new Applier(context, env.modules);
+  const firstIndex = logIndex(flushed.index + 1);
+  const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
+  const applier = new Applier(context, env.modules, pending);
   applier.continueBehind(flushed);
   const isAlone = () => isLone(options, applier);
   const quarantine = new Quarantine(env, directory, options.log, { tree, log, undecided: store.undecided, isAlone });
@@ -35995,9 +36639,7 @@ function continueWith(env, options, memory, hardState, loss, { generation, direc
   const system = pastDamage(quarantine, () => systemContent(store, flushedMs(tree)));
   loadSystem(context, applier, system);
   checkArenas(context.valueBytesMax, memory);
-  const firstIndex = logIndex(flushed.index + 1);
   const commitIndex = logIndex(Math.max(Math.min(log.commitIndex, log.lastIndex), flushed.index));
-  const pending = new PendingEntries(log, firstIndex, log.lastIndex, options.pendingBytesMax);
   const { configuration } = flushed;
   const configurations = configuration.index === 0 ? [] : [configuration];
   const parts = { store, state, context, applier, pending, tree, log, commitIndex };
@@ -37062,7 +37704,12 @@ class Generation {
     this.quarantineEnd = new QuarantineEnd(damaged, env, (ranges) => this.noteRepaired(ranges));
     const provenCommit = () => this.machine.provenCommit;
     parts.applier.pages.commitIndex = provenCommit;
-    this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, { provenCommit, written, failed });
+    this.commit = new GroupCommit(log, env.clock, env.log, options.idleProofMs, {
+      provenCommit,
+      written,
+      measured: (ms) => state.setSyncMs(ms),
+      failed
+    });
     this.machine = new StateMachine(parts, this.maintenance, reads, options.pendingBytesMax, reply);
     this.#publishDamage();
     parts.applier.modules.digests.start(parts, options.stateBytesMax);
@@ -37265,17 +37912,26 @@ class HardStateSaves {
     if (this.#unsaved !== null && this.dueInMs === 0)
       this.#save(this.#unsaved);
   }
+  probe() {
+    if (this.#unsaved === null)
+      this.#write(this.#file);
+  }
   #save({ term, vote }) {
+    if (!this.#write({ term, vote }))
+      return;
+    this.#unsaved = null;
+    this.#reply({ type: "hardStateSaved", term, vote });
+  }
+  #write({ term, vote }) {
     try {
       this.#file.save(term, vote);
+      return true;
     } catch (failure) {
       if (!isDiskFull(failure))
         throw failure;
       this.#retryAtMs = this.#clock.monotonicMs() + RETRY_MS3;
-      return;
+      return false;
     }
-    this.#unsaved = null;
-    this.#reply({ type: "hardStateSaved", term, vote });
   }
 }
 
@@ -37906,18 +38562,44 @@ class RangeRepair {
   }
 }
 
+// src/core/transfer-window.ts
+var GROWS_BELOW = 2;
+var SHRINKS_ABOVE = 3;
+var DISTANT_MS = 5;
+
+class TransferWindow {
+  bytes;
+  #bytesMin;
+  #bytesMax;
+  #leastMs = Number.POSITIVE_INFINITY;
+  constructor(bytesMin, bytesMax) {
+    this.bytes = this.#bytesMin = bytesMin;
+    this.#bytesMax = Math.max(bytesMin, bytesMax);
+  }
+  answered(tookMs, byteCount = this.bytes) {
+    this.#leastMs = Math.min(this.#leastMs, tookMs);
+    if (this.#leastMs < DISTANT_MS || tookMs > SHRINKS_ABOVE * this.#leastMs)
+      this.bytes = Math.max(this.#bytesMin, this.bytes - Math.ceil(byteCount / 2));
+    else if (tookMs < GROWS_BELOW * this.#leastMs)
+      this.bytes = Math.min(this.#bytesMax, this.bytes + byteCount);
+  }
+}
+
 // src/shard/repair/range-source.ts
 var SOURCES_MAX = 2;
 var IDLE_MS_MAX = 60000;
-var PIECE_BYTES8 = 128 * 1024;
+var PIECE_BYTES_MIN2 = 128 * 1024;
+var PIECE_BYTES_MAX2 = 2 * 1024 * 1024;
 var VERSIONS_PER_PIECE_MAX = 16384;
 
 class RangeSources {
   #clock;
   #writer = new RangePieceWriter;
   #sources = new Map;
+  #pieceBytesMax;
   #lastId = 0;
-  constructor(clock) {
+  constructor(clock, inflightBytesMax) {
+    this.#pieceBytesMax = Math.min(PIECE_BYTES_MAX2, inflightBytesMax / (2 * SOURCES_MAX));
     this.#clock = clock;
   }
   open(store, quarantine, ranges, index) {
@@ -37935,9 +38617,11 @@ class RangeSources {
       point: store.readPoints.take(store.lastStamp, late),
       late,
       index,
+      window: new TransferWindow(PIECE_BYTES_MIN2, this.#pieceBytesMax),
       ordinal: -1,
       from: null,
       next,
+      begunMs: usedMs,
       usedMs
     });
     return this.#lastId;
@@ -37947,6 +38631,9 @@ class RangeSources {
     if (source === undefined)
       throw new EnvelopeError("MISSING_FILE", `there is no source ${id}`);
     if (ordinal === source.ordinal + 1 && source.next !== null) {
+      if (ordinal > 0)
+        source.window.answered(this.#clock.monotonicMs() - source.begunMs);
+      source.begunMs = this.#clock.monotonicMs();
       source.from = source.next;
       source.ordinal = ordinal;
       source.piece = undefined;
@@ -37993,7 +38680,7 @@ class RangeSources {
           cursor.seek(start.bucket, start.key);
         continue;
       }
-      if (writer.byteCount >= PIECE_BYTES8 || looks >= VERSIONS_PER_PIECE_MAX) {
+      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX) {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }
@@ -38056,7 +38743,7 @@ function isBehind(cursor, { largest }) {
 
 // src/shard/repair/transfer-snapshots.ts
 var SNAPSHOTS_MAX = 2;
-var PIECE_BYTES_MAX2 = 1024 * 1024;
+var PIECE_BYTES_MAX3 = 1024 * 1024;
 
 class TransferSnapshots {
   #home;
@@ -38128,7 +38815,7 @@ class TransferSnapshots {
       throw new EnvelopeError("MISSING_FILE", `there is no file ${file} in a snapshot ${id}`);
     const opened = this.#home.disk.open(`${snapshotDirectory(this.#home.root, id)}/${name}`, "read");
     try {
-      const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX2, Math.max(0, opened.size() - offset)));
+      const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX3, Math.max(0, opened.size() - offset)));
       return bytes.length === 0 ? EMPTY_BYTES : bytes.subarray(0, opened.read(bytes, offset));
     } finally {
       opened.close();
@@ -38247,7 +38934,7 @@ class MemberExchange {
       position: () => this.#present.securePosition(),
       repaired: (ranges) => this.#present.noteRepaired(ranges)
     });
-    this.#sources = new RangeSources(clock);
+    this.#sources = new RangeSources(clock, options.inflightBytesMax ?? 0);
   }
   get prepared() {
     return this.#prepared;
@@ -38489,7 +39176,6 @@ class BatchedKey {
 }
 
 class LookUpBatch {
-  isCold = false;
   count = 0;
   #keys = [];
   #active = [];
@@ -38561,8 +39247,6 @@ class LookUpBatch {
     for (let i = 0;i < count; i++) {
       const key = active[i];
       key.block = key.table.findBlockFrom(key.block, key.lookUp.target, key.lookUp.targetBytes);
-      if (this.isCold)
-        key.table.announceBlock(key.block);
     }
   }
   #enterBlocks(count) {
@@ -38599,11 +39283,8 @@ class LookUpBatch {
 // src/shard/reads/gets.ts
 var PART_BYTES3 = 32 * 1024;
 var KEPT_BYTES_MAX3 = 8 * PART_BYTES3;
-var WARM_REQUEST_MS = 0.05;
-var WARM_KEY_MS = 0.01;
 
 class Gets {
-  #clock;
   #failure;
   #reader = new ByteReader("PROTOCOL", "the main thread");
   #writer = new ByteWriter;
@@ -38612,8 +39293,7 @@ class Gets {
   #hashes = new Uint32Array(GETS_MAX);
   #batched = new Array(GETS_MAX).fill(null);
   #answerBytes = 0;
-  constructor(clock, failure) {
-    this.#clock = clock;
+  constructor(failure) {
     this.#failure = failure;
   }
   answer(store, keys, nowMs, answers) {
@@ -38661,9 +39341,7 @@ class Gets {
       this.#batched[i] = this.#batch.add(bucket, keys, start, end, hash);
     }
     try {
-      const begunMs = this.#clock.monotonicMs();
       tree.findMany(this.#batch);
-      this.#batch.isCold = this.#clock.monotonicMs() - begunMs > WARM_REQUEST_MS + count * WARM_KEY_MS;
     } catch (cause) {
       this.#failure(cause);
       this.#batched.fill(null);
@@ -38800,6 +39478,7 @@ function firstAfter(ledger, stamp, size) {
 
 // src/shard/reads/backup-reads.ts
 var MOVES_MAX2 = 4096;
+var BYTES_PER_MOVE = 64;
 var SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
 var PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 var NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");
@@ -38844,7 +39523,8 @@ class PageWalk {
   }
   run() {
     const cursor = this.#cursor;
-    const { bucket, place, since, stamp } = this.#read;
+    const { bucket, place, since, stamp, bytesMax } = this.#read;
+    const movesMax = Math.max(MOVES_MAX2, bytesMax / BYTES_PER_MOVE);
     cursor.seek(bucket, place === null ? EMPTY_BYTES : place.beforeMs === 0 ? successorOf(place.key) : place.key);
     while (cursor.valid && cursor.bucket === bucket) {
       const key = cursor.key.slice();
@@ -38861,7 +39541,7 @@ class PageWalk {
             return { key, beforeMs };
         }
       }
-      if (this.#isFull || this.#moveCount >= MOVES_MAX2)
+      if (this.#isFull || this.#moveCount >= movesMax)
         return { key, beforeMs: 0 };
       for (let passed = 0;this.#isOnKey && passed < NEIGHBOURS_MAX2; passed++)
         this.#move();
@@ -39455,6 +40135,7 @@ function readPages(store, read, clockMs, valueBytesMax) {
     change: () => {
       return;
     },
+    announceLeaves: (wanted, span) => announceLeaves(store, bucket, wanted, span),
     page: (_, wanted, number) => {
       if (wanted !== id)
         return null;
@@ -39824,7 +40505,7 @@ class ReadRequests {
     if (request.type === "read")
       return this.#begin({ requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null }, nowMs);
     const { keys } = request;
-    this.#gets ??= new Gets(this.#clock, (cause) => this.#failure(cause));
+    this.#gets ??= new Gets((cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
       send: (bytes, tail, isLast) => this.#reply({ type: "values", requestId, bytes, tail, isLast }),
       defer: (place, wanted, neededBytes) => this.#defer({ requestId, reservationBytes: 0, read: readOf(wanted, keys), nowMs, state: null }, neededBytes, place)
@@ -39951,6 +40632,77 @@ class ShardReader {
   }
 }
 
+// src/shard/announce/announce-requests.ts
+var WINDOW_READS = 256;
+var READER7 = new ByteReader("PROTOCOL", "the main thread");
+var WANTED = new WantedKey;
+function announceRequests(parts, requests, first, roundsMax) {
+  const { store, applier } = parts;
+  const reads = [];
+  const entries = [];
+  let end = first;
+  while (end < requests.length && reads.length < WINDOW_READS) {
+    const request = requests[end++];
+    if (request.type === "append")
+      entries.push(request.entries);
+    else if (request.type === "read")
+      reads.push(announceRead(parts, request.read));
+    else if (request.type === "gets")
+      for (const from = READER7.over(request.keys);from.remaining > 0; ) {
+        const { bucket, start, end: keyEnd, metadataOnly } = WANTED.decode(from);
+        const key = request.keys.subarray(start, keyEnd);
+        reads.push(announceKey(store, bucket, key, metadataOnly ? "metadata" : "value"));
+      }
+  }
+  if (entries.length > 0)
+    applier.announcer.begin(entries.flat());
+  store.cold.overlap(reads, roundsMax);
+  return end;
+}
+function* announceRead({ store, applier }, read) {
+  const { bucket } = read;
+  if (read.type === "get" && isCall(read.query))
+    yield* announceCall(store, bucket, read.key, read.query);
+  else if (read.type === "get" || read.type === "stamped" || read.type === "before")
+    yield* announceKey(store, bucket, read.key, read.metadataOnly ? "metadata" : "value");
+  else if (read.type === "past" && "key" in read.query)
+    yield* announceKey(store, bucket, read.query.key, "value");
+  else if (read.type === "pages")
+    yield* announceCall(store, owningBucket(bucket), read.key, read.call);
+  else if (read.type === "scan")
+    yield* announceScan(store, read);
+  else if (read.type === "page" && read.after !== null)
+    announceSeek(store.tree, bucket, read.after);
+  else if (read.type === "index" && read.query.kind === "query")
+    yield* applier.modules.announceQuery(bucket, read.query.step);
+}
+function* announceScan({ tree }, scan) {
+  const { bucket, isReverse } = scan;
+  const { low, high } = keyRange(bucket, scan.prefix, scan.lower, scan.upper);
+  const startBucket = isReverse && high === null ? bucket + 1 : bucket;
+  const start = isReverse ? high ?? EMPTY_BYTES : low;
+  announceSeek(tree, startBucket, start);
+  if (scan.keysOnly || tree.valueFiles.isEmpty)
+    return;
+  yield;
+  using cursor = tree.soundCursor([]);
+  if (isReverse)
+    cursor.seekBefore(startBucket, start);
+  else
+    cursor.seek(startBucket, start);
+  for (let count = 0, byteCount = 0;count <= scan.entriesMax && byteCount <= scan.bytesMax; count++) {
+    if (!cursor.valid || cursor.bucket !== bucket)
+      return;
+    if (compareBytes(cursor.key, low) < 0 || high !== null && compareBytes(cursor.key, high) >= 0)
+      return;
+    byteCount += cursor.key.length + cursor.announceValue(tree.cold);
+    if (isReverse)
+      cursor.previous();
+    else
+      cursor.next();
+  }
+}
+
 // src/shard/shard.ts
 var READS3 = new Set(["read", "gets", "resumeRead"]);
 
@@ -39969,6 +40721,7 @@ class Shard {
   #isRecalled = false;
   #queue = [];
   #emptyQueue = [];
+  #begunCount = 0;
   #entryReads = [];
   #isWorking = false;
   #owesSteps = false;
@@ -40046,6 +40799,17 @@ class Shard {
     this.takeAndWrite();
     this.applyCommitted();
   }
+  beginReads() {
+    const { parts } = this.#data;
+    const { cold } = parts.store;
+    if (!cold.isCold || this.#isStopped || this.#isRecalled)
+      return false;
+    if (this.#begunCount >= Math.min(this.#queue.length, WINDOW_READS))
+      return false;
+    return cold.readsDevice(() => {
+      this.#begunCount = announceRequests(parts, this.#queue, this.#begunCount, 1);
+    });
+  }
   takeAndWrite() {
     this.#isTurnAsked = this.#isWorking;
     this.#guarded(this.#takeAllAndWrite);
@@ -40105,14 +40869,22 @@ class Shard {
     do {
       const requests = this.#queue;
       this.#queue = this.#emptyQueue;
-      for (const request of requests)
-        this.#take(request);
+      this.#begunCount = 0;
+      this.#takeAll(requests);
       this.#data.commit.write(requests.length === 0);
       this.#answerEntryReads();
       requests.length = 0;
       this.#emptyQueue = requests;
     } while (this.#queue.length > 0);
     this.#data.publishRoom();
+  }
+  #takeAll(requests) {
+    const { parts } = this.#data;
+    for (let next = 0, announced = 0;next < requests.length; next++) {
+      if (parts.store.cold.isCold && next >= announced)
+        announced = announceRequests(parts, requests, next);
+      this.#take(requests[next]);
+    }
   }
   #take(request) {
     if ("requestId" in request && !READS3.has(request.type))
@@ -40124,6 +40896,9 @@ class Shard {
         return this.#data.machine.committed(request.commitIndex);
       case "saveHardState":
         return this.#hardStates.save(request);
+      case "probeDisk":
+        this.#hardStates.probe();
+        return this.#reply({ type: "done", requestId: request.requestId, result: OK });
       case "read":
       case "gets":
         return this.#host.reads.take(request, this.#data.machine.appliedIndex);
@@ -40288,6 +41063,41 @@ class Shard {
   }
 }
 
+// src/shard/announce/read-gathering.ts
+var PAUSE_SHARE = 1 / 4;
+var PAUSE_MS_MIN2 = 0.1;
+var BLOCKED_MS_MAX = 8;
+
+class ReadGathering {
+  #clock;
+  #awaitRequest;
+  #blockedMs = 0;
+  #deadlineMs = null;
+  #idleMsBefore = 0;
+  constructor(clock, awaitRequest) {
+    this.#clock = clock;
+    this.#awaitRequest = awaitRequest;
+  }
+  gather() {
+    const nowMs = this.#clock.monotonicMs();
+    this.#deadlineMs ??= nowMs + this.#blockedMs;
+    const pauseMs = Math.min(PAUSE_SHARE * this.#blockedMs, this.#deadlineMs - nowMs);
+    if (pauseMs >= PAUSE_MS_MIN2)
+      this.#awaitRequest(pauseMs);
+    this.#idleMsBefore = this.#idleMs();
+    return pauseMs > 0;
+  }
+  endTurn() {
+    if (this.#deadlineMs === null)
+      return;
+    this.#deadlineMs = null;
+    this.#blockedMs = Math.min(BLOCKED_MS_MAX, this.#idleMs() - this.#idleMsBefore);
+  }
+  #idleMs() {
+    return this.#clock.monotonicMs() - this.#clock.threadMs();
+  }
+}
+
 // src/shard/worker-loop.ts
 var VALUES_WORK_BYTES = 512;
 function runWorker(env, data, nextShard, sideThread) {
@@ -40315,7 +41125,9 @@ function runWorker(env, data, nextShard, sideThread) {
   for (const shard of data.shards)
     host(shard);
   const reader = new ByteReader("PROTOCOL", "the main thread");
+  const gathering = new ReadGathering(env.clock, (timeoutMs) => port.wait(timeoutMs));
   while (all.some((shard) => !shard.stopped)) {
+    noteProgress();
     port.drain((bytes, start, end) => {
       reader.over(bytes, start, end);
       const hosted = shards.get(decodeShard(reader));
@@ -40328,6 +41140,8 @@ function runWorker(env, data, nextShard, sideThread) {
       hosted.report.noteRequest(request);
       hosted.shard.handle(request);
     });
+    if (beginAllReads(all) && gathering.gather())
+      continue;
     sideThread?.drain();
     for (const shard of all)
       shard.takeAndWrite();
@@ -40337,11 +41151,19 @@ function runWorker(env, data, nextShard, sideThread) {
     for (const report of reports)
       report.sendIfDue();
     port.flush();
+    gathering.endTurn();
     if (!stepAll(all))
       sleep(port, all, reports, env.clock, sideThread);
   }
   sideThread?.stop();
   sendRest(port);
+}
+function beginAllReads(shards) {
+  let isReading = false;
+  for (const shard of shards)
+    if (shard.beginReads())
+      isReading = true;
+  return isReading;
 }
 function stepAll(shards) {
   let isMore = false;
@@ -40385,6 +41207,7 @@ var UNOPENED = {
   handle: () => {
     return;
   },
+  beginReads: () => false,
   takeAndWrite: () => {
     return;
   },
@@ -40758,6 +41581,10 @@ class JsonDocument {
     this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
     const [at] = this.#find(this.#start, path, 0, []);
     return at === undefined ? undefined : this.#bytes.subarray(at, valueEnd(this.#bytes, at));
+  }
+  countAt(path) {
+    this.#elementsLeft = FIRST_PATH_ELEMENTS_MAX;
+    return this.#find(this.#start, path, 0, []).length;
   }
   #read(field, countMax) {
     const values = [];
@@ -41232,7 +42059,7 @@ var HIT_BYTES_MAX2 = 512 * 1024;
 var CONDITIONS_PER_PARSE = 8;
 function queryStep(rows, step) {
   const { head, ranges, isReverse, sorted, strays, merge } = step.plan;
-  const from = step.from ?? (sorted === null && step.after !== null ? head + step.after : null);
+  const from = startOf5(step);
   const found = new StepHits(rows, step);
   const skips = skipsOf(step.plan);
   const reached = head === "" ? walkValues(rows, { space: "values", ranges, isReverse, from }, step.plan, found) : (merge ? walkMerged : walkEntries)(rows, { space: "entries", ranges, isReverse, from, skips }, step, found);
@@ -41241,6 +42068,9 @@ function queryStep(rows, step) {
   const hits = sorted === null ? found.hits : sortHits(found.hits, isReverse).slice(0, step.limit);
   const answer = { hits, matchCount: found.matchCount, repeatCount: found.repeatCount, reached, hasWide, hasStrays };
   return found.groups === null ? answer : { ...answer, groups: found.groups.list() };
+}
+function startOf5({ plan, from, after }) {
+  return from ?? (plan.sorted === null && after !== null ? plan.head + after : null);
 }
 function skipsOf({ walked, marks, isReverse }) {
   const intervals = walked.find(({ field }) => field.type === "searchable")?.intervals;
@@ -41433,6 +42263,25 @@ function positionOf(plan, key, document, met) {
   return sorted === null ? met ?? key : position(sorted);
 }
 
+// src/modules/search/query/path-sample.ts
+var REACHED = "r";
+var SEVERAL = "s";
+var MEMBERS = "m";
+var NESTED = "n";
+function pathOutcome(document, field) {
+  const { path, wildcards = [], vector } = field;
+  if (vector !== undefined && document.vectorOf(field) !== null)
+    return REACHED;
+  if (vector !== undefined && document.countAt(path) > 1)
+    return SEVERAL;
+  const values = document.fewValuesOf({ path, type: "any" }, LISTED_VALUES_MAX);
+  if (values === null || values.some((value) => value !== OBJECT))
+    return vector === undefined ? REACHED : "";
+  if (wildcards.some((depth) => document.firstAt(path.slice(0, depth))?.[0] === OPEN_BRACE2))
+    return MEMBERS;
+  return values.length > 0 ? NESTED : "";
+}
+
 // src/modules/search/query/type-sample.ts
 var VISITS_PER_END = 256;
 var TYPE_NAMES2 = {
@@ -41441,24 +42290,29 @@ var TYPE_NAMES2 = {
   [TAGS.string]: "a string",
   [OBJECT]: "an object"
 };
-function sampleTypes(rows, { fields, prefixes }, visitsMax) {
+function sampleTypes(rows, query) {
+  const { fields, prefixes } = query.definition;
+  const classify = query.ofPaths === true ? pathOutcome : typeTag;
   const sample = fields.map(() => "");
   const seen = new Set;
   for (const isReverse of [false, true]) {
-    const budget = new Budget(Math.min(VISITS_PER_END, visitsMax / 2));
+    const budget = new Budget(Math.min(VISITS_PER_END, query.visitsMax / 2));
     const visit = (key, version) => {
       budget.read(version);
       const document = seen.has(key) ? null : documentOf(version.value);
       seen.add(key);
-      for (const [at, field] of fields.entries()) {
-        const own = declaredTag(field);
-        const values = own === null ? null : document?.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
-        sample[at] += values?.some((value) => value[0] === own) ? own : values?.[0]?.[0] ?? "";
-      }
+      if (document !== null)
+        for (const [at, field] of fields.entries())
+          sample[at] += classify(document, field);
     };
     walkStep(rows, { space: "values", ranges: prefixes.map(rangeOfPrefix), isReverse, from: null }, budget, visit);
   }
   return sample;
+}
+function typeTag(document, field) {
+  const own = declaredTag(field);
+  const values = own === null ? null : document.fewValuesOf({ path: field.path, type: "any" }, ENTRIES_MAX);
+  return values?.some((value) => value[0] === own) ? own : values?.[0]?.[0] ?? "";
 }
 function declaredTag(field) {
   return field.type === "text" ? TAGS.string : tagOf(field);
@@ -41676,6 +42530,8 @@ class StoreRows {
     const bucket = this.#bucket;
     for (let first = 0;first < keys.length; first += BATCH_KEYS_MAX) {
       const some = keys.slice(first, first + BATCH_KEYS_MAX);
+      if (store.cold.isCold)
+        store.cold.overlap(some.map((key) => announceKey(store, bucket, key, "value")));
       const batched = this.#searchTables(some);
       for (let at = 0;at < some.length; at++) {
         const key = some[at];
@@ -41816,6 +42672,32 @@ function* changesOfStep(rows, { index, walk }, step, now) {
   } while (from !== null);
 }
 
+// src/modules/search/shard/announce-query.ts
+var DOCUMENTS_MAX = 16;
+var RANGES_MAX = 16;
+var VISITS_MAX = 256;
+function* announceQuery(store, bucket, step) {
+  const { head, ranges, isReverse } = step.plan;
+  const from = startOf5(step);
+  const space = head === "" ? bucket : companionId(COMPANIONS.index, bucket);
+  const rest = from === null ? ranges : ranges.flatMap((range) => restOf(range, from, isReverse) ?? []);
+  const first = isReverse ? rest.slice(-RANGES_MAX) : rest.slice(0, RANGES_MAX);
+  for (const { low, high } of first)
+    announceSeek(store.tree, space, bytesOfString(isReverse ? high : low));
+  if (head === "" || step.limit === 0)
+    return;
+  yield;
+  const rows = new StoreRows(store, bucket, stampMs(store.lastStamp));
+  const budget = new Budget(VISITS_MAX);
+  const keys = [];
+  walkStep(rows, { space: "entries", ranges: first, isReverse, from: null }, budget, (entryKey, { value }) => {
+    keys.push(bytesOfString(entryKey.slice(keyStartOf(value))));
+    if (keys.length === Math.min(step.limit, DOCUMENTS_MAX))
+      budget.left = 0;
+  });
+  yield* together(keys.map((key) => announceKey(store, bucket, key, "value")));
+}
+
 // src/modules/search/shard/shard-indexes.ts
 class ShardIndexes {
   commands = {
@@ -41909,7 +42791,7 @@ class ShardIndexes {
       case "progress":
         return record.indexes;
       case "types":
-        return { sample: sampleTypes(rows, query.definition, query.visitsMax) };
+        return { sample: sampleTypes(rows, query) };
       case "upkeep": {
         const task = taskOf(record);
         return task && nextStep(rows, record.revision, task, query.visitsMax);
@@ -41921,6 +42803,9 @@ class ShardIndexes {
   query(bucket, step, nowMs) {
     const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
     return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
+  }
+  announceQuery(bucket, step) {
+    return announceQuery(this.#context.store, bucket, step);
   }
   unready(bucket, number) {
     const state = this.#records.get(bucket)?.indexes.find(({ definition }) => definition.number === number)?.state;
@@ -41968,7 +42853,7 @@ var MAGIC8 = 1447183429;
 var VERSION9 = 1;
 var METRIC_CODES = { cosine: 1, l2: 2, ip: 3 };
 var HEADER_WORDS = 8;
-var PIECE_BYTES_MAX3 = 2 ** 26;
+var PIECE_BYTES_MAX4 = 2 ** 26;
 function encodeSaved2(shape, counts, arrays) {
   const header = Uint32Array.of(...identityOf(shape), counts.slotCount, counts.keyBytes, counts.entry + 1);
   return [[header], arrays].flatMap((part) => piecesOf([...part, Uint32Array.of(checksumOf(part))]));
@@ -41995,9 +42880,9 @@ function checksumOf(arrays) {
   return piecesOf(arrays).reduce((checksum, piece) => crc32(piece, checksum), 0);
 }
 function piecesOf(arrays) {
-  return arrays.flatMap(({ buffer, byteOffset, byteLength }) => Array.from({ length: Math.ceil(byteLength / PIECE_BYTES_MAX3) }, (_, i) => {
-    const start = i * PIECE_BYTES_MAX3;
-    return new Uint8Array(buffer, byteOffset + start, Math.min(PIECE_BYTES_MAX3, byteLength - start));
+  return arrays.flatMap(({ buffer, byteOffset, byteLength }) => Array.from({ length: Math.ceil(byteLength / PIECE_BYTES_MAX4) }, (_, i) => {
+    const start = i * PIECE_BYTES_MAX4;
+    return new Uint8Array(buffer, byteOffset + start, Math.min(PIECE_BYTES_MAX4, byteLength - start));
   }));
 }
 
@@ -43186,7 +44071,7 @@ var PAGE_BYTES_MAX4 = 4 * 1024 * 1024;
 var KEY_START = HEAD_BYTES3 + VECTOR.length;
 var QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 var COMPARED_VISITS_PER_STEP = 1024;
-var PAUSE_MS_MIN2 = 1e4;
+var PAUSE_MS_MIN3 = 1e4;
 var PAUSE_FACTOR = 20;
 
 class ShardGraph {
@@ -43261,7 +44146,7 @@ class ShardGraph {
     }));
     this.#hasMetDamage = reached instanceof EnvelopeError;
     this.#comparison = typeof reached === "string" ? { from: reached, beganMs } : null;
-    this.#pauseEndMs = clock.monotonicMs() + Math.max(PAUSE_MS_MIN2, PAUSE_FACTOR * (clock.monotonicMs() - beganMs));
+    this.#pauseEndMs = clock.monotonicMs() + Math.max(PAUSE_MS_MIN3, PAUSE_FACTOR * (clock.monotonicMs() - beganMs));
     if (reached === null)
       this.#link.send({ type: "compared", graph: this.#graph });
     return reached instanceof EnvelopeError ? reached : null;
@@ -44656,7 +45541,7 @@ var CACHE_REPORT = record({
 });
 
 // src/modules/cache/shard/cache-tally.ts
-var VISITS_MAX = 16384;
+var VISITS_MAX2 = 16384;
 var PAGE_BYTES_MAX5 = 256 * 1024;
 var SLOT_BITS2 = 7;
 var SAMPLE_KEYS = { min: 32, max: 512 };
@@ -44732,7 +45617,7 @@ class CacheTally {
     this.isSpoiled = true;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
-    for (let left = VISITS_MAX;found.valid && left > 0; left--, found.next()) {
+    for (let left = VISITS_MAX2;found.valid && left > 0; left--, found.next()) {
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs))
         continue;
       this.#add(found, murmur3(found.key, 0, found.keyBytes, this.#bucket), found.keyBytes + found.valueBytes);
@@ -44748,7 +45633,7 @@ class CacheTally {
     const keys = PAGE4;
     keys.reset(2 * PAGE_BYTES_MAX5);
     let keyCount = 0;
-    for (let left = VISITS_MAX;found.valid && left > 0; left--, found.next()) {
+    for (let left = VISITS_MAX2;found.valid && left > 0; left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX5)
         break;
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found))
@@ -44899,6 +45784,7 @@ function modulesOfThread(options, wake) {
 parentPort?.once("message", host);
 function host(data) {
   startCollecting(data.plannedBytes);
+  startPulse(data.pulse, ownThread()?.thread ?? 0);
   const output = pinoLog(data.logLevel, { ...data.logFields });
   const log = moduleLogs(output, (event) => parentPort?.postMessage(event))("storage");
   const compactors = new Compactors(data.compactors);
