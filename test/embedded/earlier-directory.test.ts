@@ -104,3 +104,13 @@ test("a directory from before close records opens, and MERGE frees what has expi
   expect(await server.ask("INFO", "shards")).toMatch(/,table_bytes=\d{3,4},/);
   expect(await contents(server.database, "0")).toEqual(["kept=1"]);
 });
+
+test("an index from before stored wildcards still equals its definition, and finds its keys", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-e245df96.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path });
+  const bucket = server.database.bucket("0");
+  await bucket.indexes.create("byTag", { fields: { tag: { type: "string", path: "$.tags[*]" } } });
+  expect((await bucket.find({ index: "byTag", where: { tag: "b" } })).entries).toMatchObject([{ key: "kept" }]);
+});
