@@ -30,6 +30,8 @@ const COLD_LOOK_UPS_MAX = 4096;
 const ANNOUNCED_BYTES_MAX = 32 * 1024 * 1024;
 /** A key counts as so many bytes even if it needs no read, which bounds the work on a malformed collection. */
 const KEY_BYTES = 256;
+/** Each waiting announcement takes memory. So many can use up the bytes of an `overlap` with blocks of 4 KiB. */
+const BRANCHES_MAX = 8192;
 
 export class ColdReads {
   isCold = false;
@@ -38,6 +40,7 @@ export class ColdReads {
   #uncheckedCount = 0;
   #coldLookUpsLeft = 0;
   #bytesLeft = 0;
+  #branchesLeft = 0;
   /** The offsets that the present `overlap` has announced, by their file. */
   readonly #announced = new Map<object, Set<number>>();
 
@@ -75,6 +78,7 @@ export class ColdReads {
   /** Runs announcements together. The first round waits for nothing, and each further one for the round before. */
   overlap(announcements: Iterable<Announcement<unknown>>, roundsMax = Number.POSITIVE_INFINITY): void {
     this.#bytesLeft = ANNOUNCED_BYTES_MAX;
+    this.#branchesLeft = BRANCHES_MAX;
     const rounds = together(announcements);
     for (let round = 0; round < roundsMax && this.#bytesLeft > 0; round++) if (rounds.next().done) break;
     this.#announced.clear();
@@ -83,8 +87,18 @@ export class ColdReads {
   /** Whether the present `overlap` may follow one more key. */
   admitKey(): boolean {
     this.note(1);
-    this.#bytesLeft -= KEY_BYTES;
+    return this.admitBytes(KEY_BYTES);
+  }
+
+  /** Whether the present `overlap` may take so many more bytes of memory. */
+  admitBytes(byteCount: number): boolean {
+    this.#bytesLeft -= byteCount;
     return this.#bytesLeft > 0;
+  }
+
+  /** Whether an announcement of the present `overlap` may start one more beside itself. */
+  admitBranch(): boolean {
+    return this.#branchesLeft-- > 0;
   }
 
   /** Whether a range is new in this `overlap` and within its limit. The caller then passes it to the disk. */

@@ -55,7 +55,8 @@ export function* announceCall(store: VersionStore, bucket: number, key: Uint8Arr
   const collection = { kind: found.kind as CollectionKind, head, pages: null, pageBytes: 0 };
   const version = { expiryMs: found.expiryMs, collection };
   const name = byteString(key);
-  yield* together(callsByMember(call).map((one) => new Rehearsal(store, bucket, name, version).run(one)));
+  const calls = callsByMember(call).filter((_, at) => at === 0 || store.cold.admitBranch());
+  yield* together(calls.map((one) => new Rehearsal(store, bucket, name, version).run(one)));
 }
 
 /** Implements `KeyVersions.announceLeaves` for a command that runs in the shard. */
@@ -85,7 +86,8 @@ function* announcePage(
   number: number,
 ): Announcement<Uint8Array | null> {
   const found = yield* announceKey(store, pageSpaceOf(bucket), pageKey(id, number), "content");
-  return found?.kind === VersionKind.value ? found.valueBytes.slice(found.valueStart, found.valueEnd) : null;
+  if (found?.kind !== VersionKind.value || !store.cold.admitBytes(found.valueEnd - found.valueStart)) return null;
+  return found.valueBytes.slice(found.valueStart, found.valueEnd);
 }
 
 /** One call for each member of a list, so that their paths are followed together. Options precede the list. */

@@ -1,10 +1,11 @@
 /** Reads of data that is not cached share their waits for the disk. */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { RedisClient } from "bun";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
+import { ColdReads } from "../../../src/engine/cold-reads.ts";
 import { longTestEach } from "../../scale.ts";
 import { temporaryDirectory, withoutSamples } from "../shard-harness.ts";
 import { PageCacheModel } from "./page-cache-model.ts";
@@ -36,6 +37,7 @@ const DATA = {
     ...times(COUNT, (n) => `SET ${n} ${JSON.stringify({ n, text: noise(n, 5000) })}`),
   ],
   hash: () => [`HSET big ${members(10_000, (member) => `${member} 1`)}`],
+  "long field": () => [`HSET big long ${"v".repeat(2 ** 18)} short 1`],
   list: () => [`RPUSH big ${members(10_000, (member) => member)}`],
   zset: () => [`ZADD big ${members(10_000, (member, i) => `${i} ${member}`)}`],
   stream: () => times(10_000, (i) => `XADD big ${i + 1} f ${noise(i, 100)}`),
@@ -153,6 +155,30 @@ longTestEach([
 test("the members of one command descend together", async () => {
   await using node = await coldNode("hash");
   expect(await node.waitsOf(() => node.send([`HMGET big ${forEach("%").join(" ")}`]))).toBeLessThanOrEqual(6);
+});
+
+test("the pages that rehearsals copy count towards the limit of an overlap", async () => {
+  await using node = await coldNode("long field");
+  using slice = spyOn(Object.getPrototypeOf(Uint8Array.prototype), "slice");
+  expect(await node.send([`HDEL big${" long".repeat(400)}`])).toEqual([1]);
+  const copies = slice.mock.results.filter(({ value }) => value.length >= 2 ** 18);
+  expect(copies.length).toBeWithin(1, 140);
+});
+
+test("commands with many members keep a bounded number of rehearsals in memory", async () => {
+  await using node = await coldNode("long field");
+  // Only the 20 heads are followed in each overlap, so every rehearsal ends at its first page.
+  let keyCount = 0;
+  let mostKeys = 0;
+  const { overlap } = ColdReads.prototype;
+  using _keys = spyOn(ColdReads.prototype, "admitKey").mockImplementation(() => ++keyCount <= 20);
+  using _overlaps = spyOn(ColdReads.prototype, "overlap").mockImplementation(function (...args) {
+    keyCount = 0;
+    overlap.apply(this, args);
+    mostKeys = Math.max(mostKeys, keyCount);
+  });
+  await node.send(["MULTI", ...times(20, () => `HDEL big${" short".repeat(600)}`), "EXEC"]);
+  expect(mostKeys).toBeWithin(8_000, 8_300);
 });
 
 async function readsMebibyte(line: string, data: string, variant: string): Promise<void> {
