@@ -4,7 +4,7 @@ import { type BucketRef, inOneLayout } from "../../../cluster/api/request.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { catching, type Waiting } from "../../../core/waiting.ts";
-import { covers, type IndexDefinition, type IndexField } from "../../../indexing/definition.ts";
+import { commonPrefixes, covers, type IndexDefinition, type IndexField } from "../../../indexing/definition.ts";
 import type { TypeSample } from "../../../indexing/query-types.ts";
 import { pathProblem, REACHED } from "../query/path-sample.ts";
 import { type Requester, readShards } from "./shard-reads.ts";
@@ -18,7 +18,8 @@ export function* checkPaths(requester: Requester, index: IndexDefinition, asked:
   const fields = asked.filter((field) => (field.vector ?? field.wildcards) !== undefined && !provenFields.has(field));
   if (fields.length === 0) return;
   const bucket = requester.actor.coordinator.buckets.ref(requester.bucket);
-  const samples = yield* readSamples(requester, bucket, { ...index, fields }, true);
+  const prefixes = commonPrefixes(index.prefixes, requester.actor.principal.readablePrefixes(bucket.name));
+  const samples = yield* readSamples(requester, bucket, { ...index, fields, prefixes }, true);
   for (const [at, field] of fields.entries()) {
     const outcomes = samples.flatMap((sample) => [...sample[at]!]);
     const problem = pathProblem(field, outcomes);

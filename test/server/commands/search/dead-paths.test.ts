@@ -1,6 +1,9 @@
 /** A query on a path that indexes nothing gets an error with a remedy. Paths that match keep working. */
 import { afterAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
+import { connect } from "../../../../src/client.ts";
+import { RespPeer } from "../../../cluster/changes/resp-peer.ts";
+import { longTest } from "../../../scale.ts";
 import { serve } from "../../http/served.ts";
 
 const served = await serve();
@@ -66,4 +69,19 @@ test("the typed search names the remedy too", async () => {
   await bucket.indexes.create("near", { fields: { "a.v": { type: "vector", dimensions: 2 } } });
   await bucket.put("k", { a: [{ v: V }, { v: V }] });
   await expect(bucket.nearest("a.v", V)).rejects.toThrow("under a key of its own");
+});
+
+longTest("a user with a prefix gets the error for its own documents only", async () => {
+  const own = await serve();
+  await using _ = own.database;
+  const bucket = own.database.bucket("0");
+  await bucket.indexes.create("near", { fields: { "a.v": { type: "vector", dimensions: 2 } } });
+  await bucket.put("bob:1", { a: [{ v: V }, { v: V }] });
+  using admin = new RespPeer(Number(own.client.split(":")[1]));
+  await admin.ask("ACL SETUSER root on >password ~* &* +@all", "AUTH root password");
+  expect(await admin.ask("ACL SETUSER ann on >password ~ann:* +@read")).toBe("OK");
+  await using ann = await connect({ nodes: [own.client], user: "ann", password: "password" });
+  expect(await ann.bucket("0").nearest("a.v", V)).toEqual([]);
+  await bucket.put("ann:1", { a: [{ v: V }, { v: V }] });
+  await expect(ann.bucket("0").nearest("a.v", V)).rejects.toThrow("several vectors");
 });
