@@ -1,4 +1,5 @@
 /** Begins the interactive transactions of this node's clients, and serves the locks of its shards. Main thread only. */
+import { EnvelopeError } from "../../core/errors.ts";
 import { EMPTY_BYTES, text } from "../../core/bytes/bytes.ts";
 import { CATALOG_SHARD, EMPTY_BUCKET, SESSION_BUCKET } from "../../core/ids.ts";
 import { awaited, run, runCatching, type Waiting } from "../../core/waiting.ts";
@@ -62,7 +63,7 @@ export class NodeTransactions implements Interactive {
     return {
       take(isCommitting, done) {
         if (!node.features.isAgreed(Feature.interactiveTransactions)) return done(false);
-        runCatching(set.take(locks, isCommitting), (error) => done(error === undefined));
+        runCatching(set.take(locks, isCommitting), (outcome) => done(!(outcome instanceof EnvelopeError)));
       },
       release: () => set.close(),
     };
