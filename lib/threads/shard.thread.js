@@ -16890,6 +16890,7 @@ var LOOK_UPS_PER_PAGE = 64;
 var COLD_LOOK_UPS_MAX = 4096;
 var ANNOUNCED_BYTES_MAX = 32 * 1024 * 1024;
 var KEY_BYTES2 = 256;
+var BRANCHES_MAX = 8192;
 
 class ColdReads {
   isCold = false;
@@ -16898,6 +16899,7 @@ class ColdReads {
   #uncheckedCount = 0;
   #coldLookUpsLeft = 0;
   #bytesLeft = 0;
+  #branchesLeft = 0;
   #announced = new Map;
   constructor(disk) {
     this.#disk = disk;
@@ -16926,6 +16928,7 @@ class ColdReads {
   }
   overlap(announcements, roundsMax = Number.POSITIVE_INFINITY) {
     this.#bytesLeft = ANNOUNCED_BYTES_MAX;
+    this.#branchesLeft = BRANCHES_MAX;
     const rounds = together(announcements);
     for (let round = 0;round < roundsMax && this.#bytesLeft > 0; round++)
       if (rounds.next().done)
@@ -16934,8 +16937,14 @@ class ColdReads {
   }
   admitKey() {
     this.note(1);
-    this.#bytesLeft -= KEY_BYTES2;
+    return this.admitBytes(KEY_BYTES2);
+  }
+  admitBytes(byteCount) {
+    this.#bytesLeft -= byteCount;
     return this.#bytesLeft > 0;
+  }
+  admitBranch() {
+    return this.#branchesLeft-- > 0;
   }
   admit(file, offset, byteCount) {
     const offsets = this.#announced.getOrInsertComputed(file, () => new Set);
@@ -29879,7 +29888,8 @@ function* announceCall(store, bucket, key, encoded) {
   const collection = { kind: found.kind, head, pages: null, pageBytes: 0 };
   const version = { expiryMs: found.expiryMs, collection };
   const name = byteString(key);
-  yield* together(callsByMember(call).map((one) => new Rehearsal(store, bucket, name, version).run(one)));
+  const calls = callsByMember(call).filter((_, at) => at === 0 || store.cold.admitBranch());
+  yield* together(calls.map((one) => new Rehearsal(store, bucket, name, version).run(one)));
 }
 function announceLeaves(store, bucket, id, span) {
   const { cold } = store;
@@ -29899,7 +29909,9 @@ function announceSpan(store, bucket, id, span) {
 }
 function* announcePage(store, bucket, id, number) {
   const found = yield* announceKey(store, pageSpaceOf(bucket), pageKey(id, number), "content");
-  return found?.kind === VersionKind.value ? found.valueBytes.slice(found.valueStart, found.valueEnd) : null;
+  if (found?.kind !== VersionKind.value || !store.cold.admitBytes(found.valueEnd - found.valueStart))
+    return null;
+  return found.valueBytes.slice(found.valueStart, found.valueEnd);
 }
 function callsByMember(call) {
   const { row, args } = call;
