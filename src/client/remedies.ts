@@ -1,5 +1,5 @@
 /** A node does not know the language of its caller, so the client adds the call that resolves a common error. */
-import { type ErrorCode, missingBucketIn } from "../core/errors.ts";
+import type { ErrorCode } from "../core/errors.ts";
 
 export function withRemedy(code: ErrorCode, message: string): string {
   if (code === "BUCKET_EXISTS") return `${message}; to accept that, call db.buckets.create with { ifAbsent: true }`;
@@ -13,4 +13,9 @@ export function withRemedy(code: ErrorCode, message: string): string {
 /** The command line uses this client, but its user writes no TypeScript. */
 export function withoutRemedy(message: string): string {
   return message.replace(/; to [a-z ]+, call db\.buckets\.[^;\n]*/, "");
+}
+
+/** The name in the message of NO_BUCKET, which nodes of all releases write in one of these ways. */
+function missingBucketIn(message: string): string | undefined {
+  return /^(?:no such|there is no) bucket:? '?([^' ;]+)/.exec(message)?.[1];
 }

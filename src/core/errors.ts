@@ -131,8 +131,3 @@ export function invalidArgument(message: string): EnvelopeError {
 export function messageOf(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);
 }
-
-/** The name in the message of NO_BUCKET, which nodes of all releases write in one of these ways. */
-export function missingBucketIn(message: string): string | undefined {
-  return /^(?:no such|there is no) bucket:? '?([^' ;]+)/.exec(message)?.[1];
-}

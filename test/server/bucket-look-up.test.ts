@@ -11,7 +11,7 @@ import { exchange, startPort } from "./started-port.ts";
 test("USE and BUCKET INFO look up that name alone", async () => {
   const coordinator = new FakeCoordinator();
   const server = startPort({ bucketsCreateByUse: false }, { coordinator });
-  const none = "-ERR no such bucket 'nowhere'; to create it, send BUCKET CREATE nowhere\r\n";
+  const none = "-ERR no such bucket 'nowhere'\r\n";
   expect(await exchange(server.port, "USE nowhere\r\nBUCKET INFO nowhere\r\n")).toBe(none + none);
   expect(await exchange(server.port, "BUCKET INFO 3\r\n")).toContain("$4\r\nname\r\n$1\r\n3\r\n");
   expect(coordinator.looks).toEqual(["nowhere", "nowhere", "3"]);

@@ -3,7 +3,7 @@
  * and in the audit log. Main thread only.
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
-import { EnvelopeError } from "../../core/errors.ts";
+import { EnvelopeError, ERRORS } from "../../core/errors.ts";
 import { runCatching, type Waiting } from "../../core/waiting.ts";
 import type { Access } from "../access/access.ts";
 import type { ConnectionLogin } from "../access/connection-login.ts";
@@ -15,7 +15,7 @@ import type { ConnectedClient } from "../command-api/command-client.ts";
 import { type ReplyValue, replyLater, status } from "../command-api/replies.ts";
 import { HARMLESS_NAME } from "../access/act-details.ts";
 import { rightHint } from "../command-api/command-rights.ts";
-import { errorReply, FORBIDDEN_BUCKET } from "../command-api/texts.ts";
+import { FORBIDDEN_BUCKET } from "../command-api/texts.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {
@@ -71,7 +71,7 @@ export class LoginActor implements Actor {
 
 /** The error as a RESP reply. */
 export function errorText(error: EnvelopeError): string {
-  return error instanceof InUse ? `ERR ${error.message}` : errorReply(error.code, error.message);
+  return `${error instanceof InUse ? "ERR" : ERRORS[error.code].word} ${error.message}`;
 }
 
 /** Null if the user may select the bucket. A refusal goes to the audit log. */

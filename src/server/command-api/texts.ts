@@ -2,7 +2,7 @@
 import { TRANSACTION_OPERATIONS_MAX } from "../../record/transaction-format.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { rawText } from "../../wire/resp-writer.ts";
-import { EnvelopeError, type ErrorCode, ERRORS, missingBucketIn } from "../../core/errors.ts";
+import { EnvelopeError, type ErrorCode, ERRORS } from "../../core/errors.ts";
 import type { Result } from "../../record/result.ts";
 import { NOT_RECORDED } from "../access/audit-log.ts";
 import { NO_INTEGER, SYNTAX_ERROR, VALUE_TOO_LONG } from "../../keys/command.ts";
@@ -99,8 +99,6 @@ function cut(request: RequestArguments, index: number, byteCount: number): strin
 // The reply for an error code is its word (core/errors.ts), then the message.
 
 export function errorReply(code: ErrorCode, message: string): string {
-  const missing = code === "NO_BUCKET" ? missingBucketIn(message) : undefined;
-  if (missing !== undefined) return `ERR ${message}; to create it, send BUCKET CREATE ${missing}`;
   const hasWord = code === "INVALID_ARGUMENT" && /^(NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) /.test(message);
   return hasWord ? message : `${ERRORS[code].word} ${message}`;
 }

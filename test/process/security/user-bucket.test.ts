@@ -59,10 +59,7 @@ test("every node starts the user's connections there, after a restart too; a dro
   const commands = ["GET k", "SET k v", "MGET a b", "DEL a b", "DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY", "WATCH k"];
   for (const node of cluster.nodes) {
     for (const command of commands) {
-      expect([command, await said(node, "shop shop-secret", command)]).toEqual([
-        command,
-        "ERR no such bucket: orders; to create it, send BUCKET CREATE orders",
-      ]);
+      expect([command, await said(node, "shop shop-secret", command)]).toEqual([command, "ERR no such bucket: orders"]);
     }
   }
   expect(await said(1, "shop shop-secret", "SELECT 0", "DBSIZE")).toBe("0");

@@ -101,7 +101,7 @@ test("of a bucket in which nothing is theirs nobody learns whether it is there",
     `+OK\r\n${denied.repeat(3)}-NOPERM this user has no permissions to access one of the keys used as arguments\r\n+OK\r\n$-1\r\n`,
   );
   expect(await say(client, "LIST BUCKETS", "USE mine-new")).toBe(
-    "*1\r\n$4\r\nmine\r\n-ERR no such bucket 'mine-new'; to create it, send BUCKET CREATE mine-new\r\n",
+    "*1\r\n$4\r\nmine\r\n-ERR no such bucket 'mine-new'\r\n",
   );
 });
 

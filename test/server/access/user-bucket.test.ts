@@ -96,12 +96,9 @@ test("USER and ACL set, show and remove it; what is left out stays", async () =>
 });
 
 test.each([
-  ["USER SET ann BUCKET order", /^-ERR no such bucket: order; to create it, send BUCKET CREATE order\r\n$/],
-  [
-    "USER ADD eve PASSWORD eve-secret BUCKET order",
-    /^-ERR no such bucket: order; to create it, send BUCKET CREATE order\r\n$/,
-  ],
-  ["ACL SETUSER ann bucket=order", /^-ERR no such bucket: order; to create it, send BUCKET CREATE order\r\n$/],
+  ["USER SET ann BUCKET order", /^-ERR no such bucket: order\r\n$/],
+  ["USER ADD eve PASSWORD eve-secret BUCKET order", /^-ERR no such bucket: order\r\n$/],
+  ["ACL SETUSER ann bucket=order", /^-ERR no such bucket: order\r\n$/],
   ["USER SET ann BUCKET a/b", /^-ERR .*name/],
   ["ACL SETUSER ann bucket=", /^-ERR .*name/],
   ["USER SET ann BUCKET", /^-ERR syntax error at 'BUCKET'/],

@@ -131,7 +131,7 @@ describe("buckets", () => {
   test("USE of an unknown one is an error where it does not create", async () => {
     const strict = startPort({ bucketsCreateByUse: false });
     const said = await exchange(strict.port, command("USE", "nobody"));
-    expect(said).toBe("-ERR no such bucket 'nobody'; to create it, send BUCKET CREATE nobody\r\n");
+    expect(said).toBe("-ERR no such bucket 'nobody'\r\n");
     strict.stop();
   });
 });
