@@ -154,9 +154,6 @@ function isErrorCode(code) {
 function messageOf(cause) {
   return cause instanceof Error ? cause.message : String(cause);
 }
-function missingBucketIn(message) {
-  return /^(?:no such|there is no) bucket:? '?([^' ;]+)/.exec(message)?.[1];
-}
 var ERRORS, EnvelopeError;
 var init_errors = __esm(() => {
   ERRORS = {
@@ -3507,9 +3504,9 @@ function withRemedy(code, message) {
   const name = missingBucketIn(message);
   return `${message}; to create it, call db.buckets.create(${name === undefined ? "name" : JSON.stringify(name)})`;
 }
-var init_remedies = __esm(() => {
-  init_errors();
-});
+function missingBucketIn(message) {
+  return /^(?:no such|there is no) bucket:? '?([^' ;]+)/.exec(message)?.[1];
+}
 
 // src/client/transport/retry-policy.ts
 function judge(outcome, isRepeatable) {
@@ -3558,7 +3555,6 @@ function deadlineError(deadline, inDoubt, last) {
 var FINAL, OF_COMMAND, TOO_LATE;
 var init_retry_policy = __esm(() => {
   init_errors2();
-  init_remedies();
   FINAL = new Set(["CONFLICT", "DUPLICATE", "DISKFULL", "QUOTA_EXCEEDED"]);
   OF_COMMAND = new Set([
     ...["CONFLICT", "NOT_AN_INTEGER", "NOT_A_FLOAT", "NOT_JSON", "NO_KEY", "OVERFLOW"],
