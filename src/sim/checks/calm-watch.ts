@@ -2,6 +2,7 @@
  * Judges a run without faults: once a shard has had a leader that all nodes follow, no election timeout may end and no
  * leader may lose its quorum. A transfer of the leadership is neither. No client may get an error of the network.
  */
+import { BUCKET_GONE } from "../../shard/reads/reads.ts";
 import { JUDGES } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import { errorsIn, OF_NETWORK } from "./client-errors.ts";
@@ -33,7 +34,9 @@ export class CalmWatch {
     if (!this.#isSettled) return;
     for (const { name, coordinator } of this.#nodes) {
       JUDGES.set(coordinator!, (what) => (result) => {
-        for (const { code, message } of errorsIn(result).filter((error) => OF_NETWORK.includes(error.code)))
+        // The balancer moves leaders without a fault, and a read cannot be repeated in a bucket that was emptied since.
+        const errors = errorsIn(result).filter(({ message }) => message !== BUCKET_GONE.message);
+        for (const { code, message } of errors.filter((error) => OF_NETWORK.includes(error.code)))
           this.violations.push(`${what} at ${name} got ${code} (${message}) without a fault`);
       });
     }
