@@ -112,7 +112,7 @@ class Rehearsal implements KeyVersions {
   readonly #name: string;
   readonly #version: KeyVersion;
   readonly #pages = new Map<number, Uint8Array | null>();
-  /** The reads for which the last run was interrupted. They return whether another run is of use. */
+  /** The reads for which the last run was interrupted. They return whether another run can get further. */
   #missed: Announcement<boolean> | null = null;
 
   constructor(store: VersionStore, bucket: number, name: string, version: KeyVersion) {
