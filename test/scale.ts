@@ -1,39 +1,31 @@
-/** The scale of the tests. It is small by default; CI and the scripts of package.json set `EDB_SCALE=full`. */
+/**
+ * The size of the tests, which `EDB_SCALE` chooses: `small` for `bun test`, `medium` for CI and the scripts of
+ * package.json, and `full` for the nightly run. Every scenario runs at medium scale. The full scale only adds seeds,
+ * sizes and rows of matrices.
+ */
 import { test } from "bun:test";
 
-const SCALE = process.env["EDB_SCALE"] ?? "small";
-if (SCALE !== "small" && SCALE !== "full") throw new Error(`EDB_SCALE must be "small" or "full", not "${SCALE}"`);
+const DIVISORS = { small: 20, medium: 5, full: 1 };
+const chosen = process.env["EDB_SCALE"] || "small";
+if (!Object.hasOwn(DIVISORS, chosen)) throw new Error(`EDB_SCALE must be small, medium or full, not "${chosen}"`);
 
-export const IS_FULL_SCALE: boolean = SCALE === "full";
-export const IS_ENDURANCE: boolean = process.env["EDB_ENDURANCE"] === "1";
+export const SCALE = chosen as keyof typeof DIVISORS;
 
-/** The number of seeds, inputs or rounds of a random test: a twentieth at the small scale, otherwise `endurance`. */
+/** A number of seeds, inputs or rounds: a twentieth at small scale, a fifth at medium scale, and all at full scale. */
 export function scaled(fullCount: number): number {
-  return IS_FULL_SCALE ? endurance(fullCount) : Math.ceil(fullCount / 20);
+  return Math.ceil(fullCount / DIVISORS[SCALE]);
 }
 
-/** The length of a load that is many times what its test needs: a fifth, unless `EDB_ENDURANCE` is 1, as at night. */
-export function endurance(fullCount: number): number {
-  return IS_ENDURANCE ? fullCount : Math.ceil(fullCount / 5);
+/** Costly rows of a matrix, which only the full scale adds to the others. */
+export function atFullScale<Row>(...rows: Row[]): Row[] {
+  return SCALE === "full" ? rows : [];
 }
 
-/** Costly rows of a matrix, which only the nightly run adds to the others. */
-export function nightly<Row>(...rows: Row[]): Row[] {
-  return IS_ENDURANCE ? rows : [];
-}
-
-/** Declares a costly variant of a scenario that another test covers. It exists only in the nightly run. */
-export function nightlyTest(name: string, body: () => unknown, timeoutMs?: number): void {
-  if (IS_ENDURANCE) test(name, body, timeoutMs);
-}
-nightlyTest.skipIf = (isSkipped: boolean) => (IS_ENDURANCE && isSkipped ? test.skip : nightlyTest);
-
-/** Declares an expensive test in a file of quick ones. It exists only at full scale. */
+/** Declares a slow test in a file of quick ones. The small scale leaves it out. */
 export function longTest(name: string, body: () => unknown, timeoutMs?: number): void {
-  if (IS_FULL_SCALE) test(name, body, timeoutMs);
+  if (SCALE !== "small") test(name, body, timeoutMs);
 }
 
-/** `test.each` for expensive tests. */
-export function longTestEach(rows: readonly unknown[]): (name: string, body: (...row: never[]) => unknown) => void {
-  return IS_FULL_SCALE ? test.each(rows) : () => undefined;
-}
+/** `test.each` for slow tests. */
+longTest.each = (rows: readonly unknown[]): ((name: string, body: (...row: never[]) => unknown) => void) =>
+  SCALE === "small" ? () => undefined : test.each(rows);

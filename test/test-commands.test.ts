@@ -6,7 +6,7 @@ import manifest from "../package.json" with { type: "json" };
 /** The arguments of a script that select files. */
 const filtersOf = (script) =>
   manifest.scripts[script]
-    .split(" test:full ")[1]
+    .split(" test:file ")[1]
     .split(" ")
     .filter((word) => word[0] !== "-");
 

@@ -13,9 +13,9 @@ on:
       seed:
         type: string
         default: "1"
-      endurance:
+      scale:
         type: string
-        default: ""
+        default: medium
 
 permissions:
   contents: read
@@ -46,4 +46,4 @@ jobs:
           STEP: ${{ inputs.step }}
           EDB_BUN: ${{ inputs.bun }}
           EDB_SEED: ${{ inputs.seed }}
-          EDB_ENDURANCE: ${{ inputs.endurance }}
+          EDB_SCALE: ${{ inputs.scale }}

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { connect } from "../../src/client.ts";
 import { ClusterProxy, FRAME } from "./proxy.ts";
 import { PATIENT_MS, type Stage } from "./stage.ts";
-import { IS_ENDURANCE } from "../../test/scale.ts";
+import { SCALE } from "../../test/scale.ts";
 
 /** Sends a step with the test's client and bucket, checks its `ok` or `error`, and returns the actual `ok`. */
 export type Call = (op: string, fields?: Record<string, unknown>) => Promise<never>;
@@ -16,8 +16,8 @@ export interface Scenario {
   run(call: Call, stage: Stage, bucket: string): Promise<void>;
 }
 
-const KILL_COUNT = IS_ENDURANCE ? 2 : 1;
-const COUNT_PER_KILL = IS_ENDURANCE ? 5_000 : 2_000;
+const KILL_COUNT = SCALE === "full" ? 2 : 1;
+const COUNT_PER_KILL = SCALE === "full" ? 5_000 : 2_000;
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 const sorted = (numbers: number[]): number[] => numbers.toSorted((a, b) => a - b);
@@ -194,7 +194,7 @@ export const SCENARIOS: readonly Scenario[] = [
     settings: { changes: "1h" },
     async run(call, stage, bucket) {
       // A page has at most 512 entries, and a scan begins with the credits for two pages.
-      const all = upTo(IS_ENDURANCE ? 3_000 : 1_500).map((n) => ({
+      const all = upTo(SCALE === "full" ? 3_000 : 1_500).map((n) => ({
         key: `k${10_000 + n}`,
         value: { n, text: "x".repeat(500) },
       }));
@@ -240,7 +240,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: "transactions of 8 tasks on one key lose no update",
     async run(call) {
-      const times = IS_ENDURANCE ? 10 : 4;
+      const times = SCALE === "full" ? 10 : 4;
       const counts = await call("countUp", { key: "n", tasks: 8, times, transactional: true });
       assert.deepEqual(sorted(counts), upTo(8 * times));
     },

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { createRingPair, MainRingPort, type RingPair, WorkerRingPort } from "../../src/bridge/ring-port.ts";
 import { explore, type Program } from "./interleavings.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const RING_BYTES = 1024;
 /** With its length, a ring. */
@@ -93,7 +93,7 @@ test("the last replies leave although there is a request that nobody takes", () 
   expect(stuck(pair, [main(pair, 1, 3), sender(pair, 3)])).toBeNull();
 });
 
-for (const requestCount of [1, 2, ...nightly(3)]) {
+for (const requestCount of [1, 2, ...atFullScale(3)]) {
   test(`${requestCount} requests and their replies, both rings full`, () => {
     const pair = createRingPair(RING_BYTES);
     expect(stuck(pair, [main(pair, requestCount, requestCount), answerer(pair, requestCount)])).toBeNull();

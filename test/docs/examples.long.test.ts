@@ -10,7 +10,6 @@ import { basename, join } from "node:path";
 import { authorityFile, certificateFlags } from "../../src/cli/security/certs.ts";
 import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
 import { PROGRAM } from "../program.ts";
-import { nightlyTest } from "../scale.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const GUIDES = [
@@ -142,7 +141,7 @@ test("the commands of the README print what it shows", async () => {
   }
 });
 
-nightlyTest("the recipes print the same against a node with twelve cores", async () => {
+test("the recipes print the same against a node with twelve cores", async () => {
   const large = await TestCluster.start(TWELVE_CORES);
   servers.push(large);
   // The last recipe sets the clock of its own process.

@@ -1,6 +1,6 @@
 /**
  * Takes the README and then the tour in one copy of the checkout: runs every command of them, on free ports.
- * The nightly run repeats both on the files that they have left. A comment after a command is a part of its output.
+ * Both are repeated on the files that they have left. A comment after a command is a part of its output.
  * So this also shows that the single program contains console, sketches and terminal views.
  *
  *   bun run test:tour
@@ -13,7 +13,6 @@ import { HAS_TMUX, openTerminal } from "../cli/terminal/tmux.ts";
 import { CHROMIUM, launchBrowser } from "../console/browser.ts";
 import { blocksIn, textOf } from "./pages.ts";
 import { removeProjects, ROOT, run, succeed, temporaryProject } from "../package/installed-project.ts";
-import { nightly } from "../scale.ts";
 
 const TOUR = "docs/guide/tour.md";
 const CHECKOUT = ["package.json", "bun.lock", "tsconfig.json", "src", "workers", "lib", "packaging", "examples"];
@@ -82,7 +81,7 @@ test.skipIf(!HAS_TMUX || Bun.which("npx") === null || Bun.which("curl") === null
     const cwd = temporaryProject();
     for (const name of CHECKOUT) cpSync(join(ROOT, name), join(cwd, name), { recursive: true });
     const base = await freeBasePort();
-    for (const take of [takeReadme, takeTour, ...nightly(takeReadme, takeTour)]) {
+    for (const take of [takeReadme, takeTour, takeReadme, takeTour]) {
       await stopAll();
       await take(cwd, base);
     }

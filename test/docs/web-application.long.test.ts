@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { removeProjects, run, succeed, temporaryProject } from "../package/installed-project.ts";
 import { TestCluster, TWELVE_CORES } from "../process/test-cluster.ts";
-import { nightlyTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { blocksIn, ROOT, textOf } from "./pages.ts";
 
@@ -88,7 +87,7 @@ test("the example passes its own tests", () => {
   expect({ code, errors }).toEqual({ code: 0, errors: expect.stringMatching(/[1-9] pass\n 0 fail/) });
 });
 
-nightlyTest("the data stays through a reload, a bundle, a backup, a server and three nodes", async () => {
+test("the data stays through a reload, a bundle, a backup, a server and three nodes", async () => {
   const project = newProject();
   const hot = start(typed("--hot"), project);
   const cookie = await signUp(hot, "ann");

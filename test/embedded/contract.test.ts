@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { open } from "../../src/embedded.ts";
 import { databaseContract } from "../client/contract.ts";
-import { IS_ENDURANCE, IS_FULL_SCALE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "edb-embedded-contract-"));
 const SMALL = { memtableBytes: 32 * 1024 * 1024, segmentBytes: 4 * 1024 * 1024 };
@@ -16,10 +16,9 @@ databaseContract("embedded, with a worker", () =>
   open({ ...SMALL, path: join(directory, "worker"), shards: 2, workers: 1, compactors: 1 }),
 );
 
-if (IS_ENDURANCE)
+if (SCALE !== "small") {
   databaseContract("embedded, on this thread", () => open({ ...SMALL, path: join(directory, "thread") }));
 
-if (IS_FULL_SCALE) {
   databaseContract("embedded, in memory", () => open({ path: ":memory:" }));
 
   databaseContract("embedded, with three shards on this thread", () =>

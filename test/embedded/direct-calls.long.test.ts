@@ -11,7 +11,7 @@ import { LocalReads } from "../../src/node/local-reads.ts";
 import * as edb from "../../src/embedded.ts";
 import { errorResult, type Result } from "../../src/record/result.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const { open, text } = edb;
 const SMALL = { memtableBytes: 128 * 1024, segmentBytes: 1024 * 1024, keyBytesMax: 64, valueBytesMax: 2048 };
@@ -48,7 +48,7 @@ async function redisOf(db: edb.EmbeddedDatabase) {
   return { send: (name: string, ...rest: string[]) => client.send(name, rest), [Symbol.dispose]: () => client.close() };
 }
 
-test.each([...nightly(0), 1])(
+test.each([...atFullScale(0), 1])(
   "reads see writes that are acknowledged but not applied (%p compactors)",
   async (compactors) => {
     using directory = temporaryDirectory();

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const PROGRAM = join(import.meta.dir, "open-and-close.ts");
 const CYCLES = 12;
@@ -12,7 +12,7 @@ const LAST_CYCLES = 3;
 /** One that is kept adds about 25 MiB. */
 const GROWTH_MIB_MAX = 40;
 
-test.each([...nightly([0, "keep"], [1, "keep"], [0, "serve"]), [1, "serve"]] as const)(
+test.each([...atFullScale([0, "keep"], [1, "keep"], [0, "serve"]), [1, "serve"]] as const)(
   "%p workers, %s: a dozen cycles take the memory of one",
   async (workers, ports) => {
     using directory = temporaryDirectory();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { type Database, open } from "../../src/embedded.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { IS_ENDURANCE, longTest, longTestEach, nightly } from "../scale.ts";
+import { atFullScale, longTest, SCALE } from "../scale.ts";
 
 const SMALL = { segmentBytes: 1 << 20, valueBytesMax: 1 << 16, memtableBytes: 1 << 22, logLevel: "error" } as const;
 const READER = { ...SMALL, readOnly: true, memtableBytes: 1 << 18 } as const;
@@ -102,45 +102,49 @@ test("a reader creates no database, and the option is checked", async () => {
   expect(existsSync(path)).toBe(false);
 });
 
-longTestEach([...nightly("plain"), "encrypted"])("after a crash with a long log and a torn end: %s", async (kind) => {
-  using directory = temporaryDirectory();
-  const [live, path] = ["live", "crashed"].map((name) => join(directory.path, name));
-  const options = { shards: 2, ...(kind === "encrypted" && { encryptionKey: new Uint8Array(32).fill(7) }) };
-  {
+longTest.each([...atFullScale("plain"), "encrypted"])(
+  "after a crash with a long log and a torn end: %s",
+  async (kind) => {
+    using directory = temporaryDirectory();
+    const [live, path] = ["live", "crashed"].map((name) => join(directory.path, name));
+    const options = { shards: 2, ...(kind === "encrypted" && { encryptionKey: new Uint8Array(32).fill(7) }) };
+    {
+      await using db = await open({ ...SMALL, ...options, path: live });
+      await db.buckets.create("quorum", { consistency: "quorum" });
+      await db.buckets.create("ledger", { integrity: "ledger" });
+      await db.buckets.alter("0", { changes: "1h" });
+      await db
+        .bucket("0")
+        .indexes.create("n", { fields: { n: "number", v: { type: "vector", dimensions: 2, metric: "l2" } } });
+      await db.bucket("quorum").put("k", 1);
+      await db.bucket("ledger").add("k", 1);
+      await db.bucket("0").putMany([...Array(300).keys()].map((n) => [`old${n}`, { n, v: [n, 0] }] as const));
+      await db.bucket("1").putMany([...Array(40).keys()].map((n) => [`long${n}`, "l".repeat(30_000)] as const));
+    }
     await using db = await open({ ...SMALL, ...options, path: live });
-    await db.buckets.create("quorum", { consistency: "quorum" });
-    await db.buckets.create("ledger", { integrity: "ledger" });
-    await db.buckets.alter("0", { changes: "1h" });
-    await db
-      .bucket("0")
-      .indexes.create("n", { fields: { n: "number", v: { type: "vector", dimensions: 2, metric: "l2" } } });
-    await db.bucket("quorum").put("k", 1);
-    await db.bucket("ledger").add("k", 1);
-    await db.bucket("0").putMany([...Array(300).keys()].map((n) => [`old${n}`, { n, v: [n, 0] }] as const));
-    await db.bucket("1").putMany([...Array(40).keys()].map((n) => [`long${n}`, "l".repeat(30_000)] as const));
-  }
-  await using db = await open({ ...SMALL, ...options, path: live });
-  await db.bucket("0").put("expired", 1, { ttlMs: 1 });
-  await db.bucket("0").put("new", { n: 1000, v: [1000, 0] });
-  await db.bucket("2").putMany([...Array(2000).keys()].map((n) => [`k${n}`, "v".repeat(1000)] as const));
-  cpSync(live, path, { recursive: true });
-  const shard = join(path, "shard-0000");
-  const manifest = join(shard, readdirSync(shard).findLast((name) => name.endsWith(".manifest"))!);
-  writeFileSync(manifest, "torn", { flag: "a" });
-  await expectLikeWriter({ ...options, path }, async (reader) => {
-    const bucket = reader.bucket("0");
-    expect([await reader.bucket("2").count(), await bucket.get("expired")]).toEqual([2000, undefined]);
-    expect((await bucket.find({ where: { n: { gte: 299 } } })).entries.map(({ key }) => key)).toEqual([
-      "old299",
-      "new",
-    ]);
-    expect((await bucket.nearest("v", [900, 0], { k: 2 })).map(({ key }) => key)).toEqual(["new", "old299"]);
-    expect([await reader.bucket("quorum").get("k"), await reader.bucket("ledger").get("k", { verify: true })]).toEqual([
-      1, 1,
-    ]);
-    expect((await reader.backup(join(directory.path, "backup"))).keys).toBeGreaterThan(2300);
-  });
-});
+    await db.bucket("0").put("expired", 1, { ttlMs: 1 });
+    await db.bucket("0").put("new", { n: 1000, v: [1000, 0] });
+    await db.bucket("2").putMany([...Array(2000).keys()].map((n) => [`k${n}`, "v".repeat(1000)] as const));
+    cpSync(live, path, { recursive: true });
+    const shard = join(path, "shard-0000");
+    const manifest = join(shard, readdirSync(shard).findLast((name) => name.endsWith(".manifest"))!);
+    writeFileSync(manifest, "torn", { flag: "a" });
+    await expectLikeWriter({ ...options, path }, async (reader) => {
+      const bucket = reader.bucket("0");
+      expect([await reader.bucket("2").count(), await bucket.get("expired")]).toEqual([2000, undefined]);
+      expect((await bucket.find({ where: { n: { gte: 299 } } })).entries.map(({ key }) => key)).toEqual([
+        "old299",
+        "new",
+      ]);
+      expect((await bucket.nearest("v", [900, 0], { k: 2 })).map(({ key }) => key)).toEqual(["new", "old299"]);
+      expect([
+        await reader.bucket("quorum").get("k"),
+        await reader.bucket("ledger").get("k", { verify: true }),
+      ]).toEqual([1, 1]);
+      expect((await reader.backup(join(directory.path, "backup"))).keys).toBeGreaterThan(2300);
+    });
+  },
+);
 
 /** Returns the copies of an open directory from each turn that changes it, until the work has ended. */
 async function crashesDuring(work: Promise<unknown>, path: string): Promise<string[]> {
@@ -178,7 +182,7 @@ longTest("after a crash in a growth or in the build of an index, a reader sees e
   const work = index.then(() => db.grow(2));
   const outcomes = new Set<unknown>();
   const copies = await crashesDuring(work, path);
-  for (const copy of copies.filter((_, at) => IS_ENDURANCE || at % 3 === 0)) {
+  for (const copy of copies.filter((_, at) => SCALE === "full" || at % 3 === 0)) {
     await expectLikeWriter({ path: copy }, async (reader) => {
       const bucket = reader.bucket("moved");
       expect(await bucket.count()).toBe(50);
@@ -193,7 +197,7 @@ longTest("after a crash in a growth or in the build of an index, a reader sees e
   expect([...outcomes]).toEqual(["NO_INDEX", "k7"]);
 });
 
-longTestEach(["2613755", "102c98d", "63f224b5", "f2535a4", "ada229a1"])("a directory of release %s", async (name) => {
+longTest.each(["2613755", "102c98d", "63f224b5", "f2535a4", "ada229a1"])("a directory of release %s", async (name) => {
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, `directory-${name}.tar.gz`)).bytes()).extract(path);

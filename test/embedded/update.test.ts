@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { ConflictError, open } from "../../src/embedded.ts";
-import { endurance, longTest } from "../scale.ts";
+import { longTest, SCALE } from "../scale.ts";
 
 test("ifVersion: null lets one of ten concurrent writers create a key", async () => {
   await using db = await open({ path: ":memory:" });
@@ -34,7 +34,7 @@ test("update loses none of many concurrent increments, and keeps the expiry", as
 
 longTest("the updates of one client do not conflict with each other", async () => {
   await using db = await open({ path: ":memory:" });
-  const count = endurance(1_000);
+  const count = SCALE === "full" ? 1_000 : 200;
   let callCount = 0;
   await Promise.all(Array.from({ length: count }, () => db.bucket("0").update("k", () => ++callCount)));
   expect(callCount).toBe(count);

@@ -4,7 +4,7 @@ import { memoryUsage } from "bun:jsc";
 import { heapBytes, outcomeOf, runCampaign } from "./campaign.ts";
 import { FOUND } from "./found.ts";
 import { TARGETS } from "./targets.ts";
-import { IS_ENDURANCE, IS_FULL_SCALE, scaled } from "../scale.ts";
+import { SCALE, scaled } from "../scale.ts";
 
 const INPUTS = scaled(3_000);
 const SEED = 20_260;
@@ -13,8 +13,8 @@ const HEAP_GROWTH_MAX = 16 * 1024 * 1024;
 const MEMORY_GROWTH_MAX = 256 * 1024 * 1024;
 
 describe("whatever comes is read or refused, whole or in pieces, and nothing is kept:", () => {
-  // A full collection marks the heap of all test files. So the targets share one measurement, except at night.
-  if (IS_FULL_SCALE && !IS_ENDURANCE) {
+  // A full collection marks the heap of all test files. So the targets share one measurement, except at full scale.
+  if (SCALE === "medium") {
     let before = 0;
     beforeAll(() => {
       before = heapBytes();
@@ -29,7 +29,7 @@ describe("whatever comes is read or refused, whole or in pieces, and nothing is 
         target,
         INPUTS,
         SEED,
-        IS_ENDURANCE,
+        SCALE === "full",
       );
       const told = findings.map(({ inputSeed, what, input }) => ({
         inputSeed,
@@ -39,7 +39,7 @@ describe("whatever comes is read or refused, whole or in pieces, and nothing is 
       expect(told).toEqual([]);
       expect(acceptedCount).toBeGreaterThan(0);
       expect(acceptedCount).toBeLessThan(INPUTS);
-      if (IS_ENDURANCE) expect(heapBytesLate - heapBytesEarly).toBeLessThan(HEAP_GROWTH_MAX);
+      if (SCALE === "full") expect(heapBytesLate - heapBytesEarly).toBeLessThan(HEAP_GROWTH_MAX);
       expect(memoryUsage().peakCommit - before).toBeLessThan(MEMORY_GROWTH_MAX);
     });
   }

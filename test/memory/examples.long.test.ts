@@ -31,7 +31,7 @@ import {
   storingStrings,
   WIDE,
 } from "./stored-data.ts";
-import { IS_ENDURANCE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const CLAIMS: readonly Claim[] = ["control", "small", "read", "work", "take"];
 const IDLE_MS = 1000;
@@ -150,9 +150,9 @@ async function check(claim: Claim, name: string, way: Way, node: number, send: S
 
 let freshCount = 0;
 
-/** Except at night, only every fourth of the costly examples runs. */
+/** Except at full scale, only every fourth of the costly examples runs. */
 function examplesOf(claim: Claim): readonly string[] {
-  const runsAll = IS_ENDURANCE || claim === "control" || claim === "small";
+  const runsAll = SCALE === "full" || claim === "control" || claim === "small";
   return COMMAND_EXAMPLES[claim].filter((_, at) => runsAll || at % 4 === 0);
 }
 

@@ -10,13 +10,13 @@ import { CountingClient } from "./counting-clients.ts";
 import { randomLoads } from "./random-loads.ts";
 import { type Pace, slowLink } from "./slow-link.ts";
 import { LONG, MANY, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
-import { endurance } from "../scale.ts";
+import { scaled } from "../scale.ts";
 
 const MIB = 1024 * 1024;
 const PLAN_MIB = 512;
 const SAMPLE_MS = 10;
 const SEED_MS_MAX = 900_000;
-const [FIRST, LAST = FIRST] = (process.env["EDB_MEMORY_SEEDS"] ?? `1-${endurance(3)}`).split("-").map(Number);
+const [FIRST, LAST = FIRST] = (process.env["EDB_MEMORY_SEEDS"] ?? `1-${scaled(3)}`).split("-").map(Number);
 const WORK_BYTES = Number(process.env["EDB_MEMORY_WORK_MIB"] ?? 24) * MIB;
 const NODE_COUNT = Number(process.env["EDB_MEMORY_NODES"] ?? 1);
 /** Clients share their keys, and a command may pass a limit or be unfit for its way. Such errors are no faults. */

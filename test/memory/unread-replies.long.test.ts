@@ -10,7 +10,7 @@ import { BINARY_MAGIC } from "../../src/wire/binary-format.ts";
 import { HELLO, operation, requestFrame } from "../server/binary/binary-client.ts";
 import { until } from "../until.ts";
 import { MeasuredNodes } from "./measured-nodes.ts";
-import { IS_ENDURANCE, nightly, nightlyTest } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const MIB = 1024 * 1024;
 const POOL_BYTES = 32 * MIB;
@@ -94,7 +94,7 @@ const READS = [
 ] as const;
 
 for (const role of ["leader", "follower"]) {
-  test.each(role === "leader" ? READS : READS.slice(0, IS_ENDURANCE ? 3 : 1))(
+  test.each(role === "leader" ? READS : READS.slice(0, SCALE === "full" ? 3 : 1))(
     `unread replies to %s at the ${role}`,
     async (_, port, request) => {
       const leader = await nodes.leaderOf("b");
@@ -134,7 +134,7 @@ const WATCH = { deadlineMs: 0, bucket: "b", key, isPrefix: false, since: null, w
 
 test.each([
   ["server-sent events", () => stallingClient(nodes.nodes[0].httpAddress, rest("changes"))],
-  ...nightly(["gRPC", () => grpcWatcher(nodes.nodes[0].httpAddress)]),
+  ["gRPC", () => grpcWatcher(nodes.nodes[0].httpAddress)],
   ["the binary protocol", () => stallingClient(nodes.nodes[0].clientAddress, binary({ type: "watch", ...WATCH }))],
 ])("watchers by %s that do not read", async (_, watch) => {
   const readers = await everyClient(watch);
@@ -164,7 +164,7 @@ test("subscribers that do not read", async () => {
   expect(liveBytes() - before).toBeLessThan(GROWTH_BYTES_MAX);
 });
 
-nightlyTest("a script that declares more than it may read is refused before it copies a value", async () => {
+test("a script that declares more than it may read is refused before it copies a value", async () => {
   const keys = Array.from({ length: 17 }, (_, i) => `declared:${i}`);
   await nodes.run(...keys.map((name) => ["SETRANGE", name, String(4 * MIB), "x"]), ["FLUSH"], ["MERGE"]);
   await nodes.settle();

@@ -21,7 +21,7 @@ import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
-import { longTest, nightlyTest } from "../scale.ts";
+import { longTest } from "../scale.ts";
 
 const SPREAD = { kind: "spread" };
 const inShard = (shard: number) => ({ kind: "shard", shard });
@@ -184,7 +184,7 @@ longTest("scans, cursors and snapshots continue through a growth, also on a node
   expect(expected[1].map((key) => server.shardOf(key))).toContain(3);
 });
 
-nightlyTest("an MSET that was packed before a move writes to the new shards", async () => {
+longTest("an MSET that was packed before a move writes to the new shards", async () => {
   await using server = await start({}, { shards: 2 });
   const peers = [await server.peer(), await server.peer()];
   using queued = holding(MergeQueue.prototype, "add", () => true);

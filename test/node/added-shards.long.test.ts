@@ -7,14 +7,13 @@ import { CommandType } from "../../src/record/command-format.ts";
 import { encodeShardsChange } from "../../src/record/system/added-shards-format.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { nightlyTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
 
 const pairs = (count: number, value: string) => Array.from({ length: count }, (_, i) => [`key${i}`, value]).flat();
 const ELEMENTS = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(100));
 
-nightlyTest("backups of a grown database show the count at birth, and restore every key, page and record", async () => {
+test("backups of a grown database show the count at birth, and restore every key, page and record", async () => {
   using directory = temporaryDirectory();
   await using server = await serveGrowing({ shards: 2 });
   const { database, ask } = server;

@@ -4,7 +4,7 @@ import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
 import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
-import { longTest, longTestEach, nightly, nightlyTest } from "../scale.ts";
+import { atFullScale, longTest } from "../scale.ts";
 import { FIRST_SEED as SEED } from "../seed.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
@@ -150,7 +150,7 @@ test("writers lose nothing and repeat nothing while a bucket moves back and fort
     expect((await Promise.all(all))[2]).toBe(`${n}!`);
   };
   const writers = Promise.all([count(() => bucket.increment("n")), count(pipeline)]);
-  for (const target of [SPREAD, inShard(0), ...nightly(SPREAD, inShard(1))])
+  for (const target of [SPREAD, inShard(0), ...atFullScale(SPREAD, inShard(1))])
     expect(await server.move("b", target)).toBeNull();
   isMoving = false;
   const [increments, pipelines] = await writers;
@@ -174,7 +174,7 @@ longTest("a unique index moves between shards, and is not spread", async () => {
   await bucket.put("c", { mail: "c" });
 });
 
-longTestEach([
+longTest.each([
   ["emptying", (server) => server.ask("FLUSHDB"), "emptied, dropped or altered", "0"],
   ["cancelling", (server) => outcome(server.growth.cancel("0")), "cancelled", "1"],
 ])("%s a bucket ends its move, and frees the copy and the pins", async (_, interfere, failure, size) => {
@@ -215,7 +215,7 @@ longTest("a move that cannot be done is refused by name", async () => {
   await expect(server.move("0", inShard(0))).rejects.toThrow("too little disk space");
 });
 
-nightlyTest("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
+longTest("a growth leaves the buckets whose past it would end, unless it may forget that", async () => {
   await using server = await start({ shards: 1, path: ":memory:" });
   const { database, growth, node } = server;
   await database.buckets.create("feed", { changesMs: 60_000 });
@@ -249,7 +249,7 @@ test("a move to the shard in which a bucket lies changes only its placement", as
   expect(await ask("BACKUP", "RENEW", pin, "60000")).toBe("OK");
 });
 
-nightlyTest("the move of an empty bucket leaves no gap in the archive, and no other move does so unasked", async () => {
+longTest("the move of an empty bucket leaves no gap in the archive, and no other move does so unasked", async () => {
   using directory = temporaryDirectory();
   await using server = await start();
   const { ask } = server;

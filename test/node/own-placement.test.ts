@@ -7,7 +7,7 @@ import { invalidArgument } from "../../src/core/errors.ts";
 import { runCatching } from "../../src/core/waiting.ts";
 import { serve } from "../cli/import/served-database.ts";
 import { SimulatedCluster } from "../cluster/simulated-cluster.ts";
-import { IS_FULL_SCALE, longTest, longTestEach, nightlyTest } from "../scale.ts";
+import { longTest, SCALE } from "../scale.ts";
 import { requester } from "../server/http/served.ts";
 import { until } from "../until.ts";
 import { holdCopies } from "./growing-database.ts";
@@ -33,7 +33,7 @@ async function addUniqueAround(database, meanwhile: () => Promise<unknown>): Pro
   return outcome;
 }
 
-test.each([{}, ...(IS_FULL_SCALE ? [{ history: "1h", changes: "1h" }] : [])])(
+test.each([{}, ...(SCALE !== "small" ? [{ history: "1h", changes: "1h" }] : [])])(
   "a new bucket with %j moves for a unique index",
   async (settings) => {
     await using server = await serve({ shards: 3 });
@@ -66,7 +66,7 @@ const PASTS = [
   ["watches", { changes: "1h" }, (bucket) => bucket.watch({ prefix: "" }).ready],
 ] as const;
 
-longTestEach([
+longTest.each([
   ["placement", { placement: "spread" }, () => undefined],
   ["keys", {}, (bucket) => bucket.put("a", 1)],
   ["history", { history: "1h" }, (bucket, { buckets }) => bucket.put("a", 1).then(() => buckets.empty("users"))],
@@ -80,7 +80,7 @@ longTestEach([
   expect(await widthOf(database)).toBe(3);
 });
 
-longTestEach(PASTS)("a move for an index ends if the bucket gets %s meanwhile", async (reason, settings, use) => {
+longTest.each(PASTS)("a move for an index ends if the bucket gets %s meanwhile", async (reason, settings, use) => {
   await using server = await serve({ shards: 3 });
   const { database } = server;
   await database.buckets.create("users", settings);
@@ -88,7 +88,7 @@ longTestEach(PASTS)("a move for an index ends if the bucket gets %s meanwhile", 
   expect(await widthOf(database)).toBe(3);
 });
 
-longTestEach([
+longTest.each([
   ["succeeds", 1],
   ["fails", 3],
 ])("a watch that begins just before the switch misses no change if the move %s", async (ending, width) => {
@@ -129,7 +129,7 @@ longTest("the advice fits the port, and a refused definition moves nothing", asy
   expect([await addUnique(database), await widthOf(database)]).toEqual([expect.stringMatching(/^CONFLICT/), 3]);
 });
 
-nightlyTest("writes and other indexes during the move survive, and the right admin suffices", async () => {
+longTest("writes and other indexes during the move survive, and the right admin suffices", async () => {
   await using server = await serve({ shards: 3 });
   const password = "a-long-password";
   await server.ask("USER", "ADD", "root", "PASSWORD", password, "ROLES", "admin,cluster");
@@ -156,7 +156,7 @@ nightlyTest("writes and other indexes during the move survive, and the right adm
   expect(await users.indexes.list()).toHaveLength(2);
 });
 
-longTestEach([
+longTest.each([
   [{ quotaKeys: 12 }, "may hold 5 keys"],
   [{ quotaKeys: 12, evict: "expiring" }, "may hold 4 keys"],
   [{ quotaBytes: 120 }, "may hold 50 B"],
@@ -168,7 +168,7 @@ longTestEach([
   expect(await server.ask("SET", "{a}5", "123456")).toMatch(new RegExp(`^-QUOTA .*3 shards ${part}.*into one shard`));
 });
 
-nightlyTest("each member of a cluster may ask for the same move, and a watch on any of them prevents one", () => {
+longTest("each member of a cluster may ask for the same move, and a watch on any of them prevents one", () => {
   const cluster = new SimulatedCluster(3, { replicationFactor: 1, shardCount: 3 });
   for (const name of ["free", "watched"]) cluster.must("n1", ({ buckets }) => buckets.create(name, { changesMs: 9e6 }));
   const { buckets, changes } = cluster.nodes.n3.coordinator;

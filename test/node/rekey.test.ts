@@ -8,7 +8,7 @@ import { createDataKey, findDataKey, headerOf } from "../../src/node/directory-k
 import { rekeyDirectory, type RekeyRequest } from "../../src/node/rekey.ts";
 import { type PlannedFault, SimDisk } from "../../src/sim/world/sim-disk.ts";
 import { newSeed } from "../seed.ts";
-import { IS_ENDURANCE, IS_FULL_SCALE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 let random = new Random(newSeed());
 beforeEach(() => {
@@ -63,7 +63,8 @@ test.each([
   const callCount = whole.callCount - firstCall;
   expect(findDataKey(whole, "/d", after)?.id.toHex() !== idBefore).toBe(isRewritten);
   expect(() => findDataKey(whole, "/d", before)).toThrow(/encrypted/);
-  for (let call = 1; call <= callCount; call += IS_ENDURANCE ? 1 : IS_FULL_SCALE ? 3 : Math.ceil(callCount / 4)) {
+  const callsApart = { small: Math.ceil(callCount / 4), medium: 3, full: 1 }[SCALE];
+  for (let call = 1; call <= callCount; call += callsApart) {
     for (const fault of FAULTS) {
       const stored = directory(before);
       stored.plan(call, fault);

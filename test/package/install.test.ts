@@ -10,7 +10,7 @@ import { expectApplicationToBundle, expectCommandsToWork } from "./features.ts";
 import { expectExamplesToCompile, expectExamplesToRun } from "./examples.ts";
 import { expectNextToWork, expectViteToWork } from "./frameworks.ts";
 import { pack, removeProjects, ROOT, succeed, temporaryProject } from "./installed-project.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const NPM = Bun.which("npm");
 const HAS_HISTORY = existsSync(join(ROOT, ".git"));
@@ -61,7 +61,7 @@ test.skipIf(NPM === null)(
     const project = projectOfTarball();
     const kibibytes = Number.parseInt(succeed(["du", "-sk", "node_modules"], project), 10);
     expect(kibibytes * 1024).toBeLessThan(INSTALLED_BYTES_MAX);
-    await expectUsable(project, ["outdir", "compile", ...nightly("outfile")]);
+    await expectUsable(project, ["outdir", "compile", ...atFullScale("outfile")]);
   },
   480_000,
 );
@@ -71,12 +71,10 @@ test.skipIf(NPM === null)("the guide's Next.js application runs", () => expectNe
 test.skipIf(NPM === null)("the guide's Vite application runs", () => expectViteToWork(projectOfTarball()), 480_000);
 
 // Before npm packs a clone, it installs all development dependencies there, which takes minutes.
-test
-  .skipIf(NPM === null || !HAS_HISTORY)
-  .each([
-    ["bun", [process.execPath, "add"], ["outfile", ...nightly("outdir", "compile")]],
-    ...nightly(["npm", [NPM, "install", ...QUIET], ["outfile"]]),
-  ])(
+test.skipIf(NPM === null || !HAS_HISTORY).each([
+  ["bun", [process.execPath, "add"], ["outfile", ...atFullScale("outdir", "compile")]],
+  ["npm", [NPM, "install", ...QUIET], ["outfile"]],
+])(
   "%s installs from a git URL",
   async (_, install, bundleForms) => {
     const project = temporaryProject({ "program.mjs": PROGRAM });

@@ -13,7 +13,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { follow } from "../cli/cluster/followed-cluster.ts";
-import { nightlyTest } from "../scale.ts";
 import {
   linkDependencies,
   pack,
@@ -166,16 +165,12 @@ test("an application that is compiled to bytecode runs without the package", () 
   expect(started.join()).not.toMatch(/\.cjs|\.ts/);
 }, 120_000);
 
-nightlyTest(
-  "a build under a strict umask is as readable as the package, and removes an old draft",
-  () => {
-    const directory = join(project, HOME, "precompiled");
-    chmodSync(directory, 0o755);
-    mkdirSync(join(directory, "draft-killed"));
-    utimesSync(join(directory, "draft-killed"), 1, 1);
-    succeed(["sh", "-c", 'umask 077; exec "$@"', "sh", BUN, MAIN, "precompile"], project);
-    const modes = readdirSync(directory).map((name) => statSync(join(directory, name)).mode & 0o777);
-    expect(new Set(modes)).toEqual(new Set([0o644]));
-  },
-  120_000,
-);
+test("a build under a strict umask is as readable as the package, and removes an old draft", () => {
+  const directory = join(project, HOME, "precompiled");
+  chmodSync(directory, 0o755);
+  mkdirSync(join(directory, "draft-killed"));
+  utimesSync(join(directory, "draft-killed"), 1, 1);
+  succeed(["sh", "-c", 'umask 077; exec "$@"', "sh", BUN, MAIN, "precompile"], project);
+  const modes = readdirSync(directory).map((name) => statSync(join(directory, name)).mode & 0o777);
+  expect(new Set(modes)).toEqual(new Set([0o644]));
+}, 120_000);

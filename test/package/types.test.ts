@@ -15,7 +15,7 @@ import {
   temporaryProject,
   unpack,
 } from "./installed-project.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const NODENEXT = { module: "nodenext", moduleResolution: "nodenext" };
 const BUNDLER = { module: "esnext", moduleResolution: "bundler" };
@@ -23,7 +23,7 @@ const BUNDLER = { module: "esnext", moduleResolution: "bundler" };
 /** TypeScript 7 tries every combination; 5 is ten times slower, so that each version of Node's types comes once. */
 const PROJECTS = [
   ["typescript", NODENEXT, "types-node-20"],
-  ...nightly(["typescript", BUNDLER, "types-node-24"]),
+  ...atFullScale(["typescript", BUNDLER, "types-node-24"]),
   ["typescript-7", NODENEXT, "types-node-20"],
   ["typescript-7", NODENEXT, "types-node-24"],
   ["typescript-7", BUNDLER, "types-node-20"],

@@ -3,7 +3,6 @@ import { afterEach, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { runMain } from "../cli/run-main.ts";
-import { nightlyTest } from "../scale.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { until } from "../until.ts";
 
@@ -76,34 +75,31 @@ test("an operator moves a member that is away", async () => {
   expect((await runMain(["cluster", "status", ...target])).out).toMatch(new RegExp(`n2 +2 +${newAddress} `));
 });
 
-nightlyTest(
-  "copies of all directories start at other addresses, beside the cluster that they were copied from",
-  async () => {
-    const shape = { nodes: 3, founders: 2, shards: 1, workers: 0, flags: FLAGS };
-    const original = await TestCluster.start(shape);
-    clusters.push(original);
-    await original.restart(2);
-    await connected(original, [0, 1, 2]);
-    expect(await ask(original, 0, "SET", "k", "old")).toBe("OK");
-    for (const node of [0, 1, 2]) await original.end(node, "SIGTERM");
-    const dataElsewhere = new Map([0, 1, 2].map((node) => [node, `${original.dataOf(node)}-copy`]));
-    for (const [node, directory] of dataElsewhere) {
-      cpSync(original.dataOf(node), directory, { recursive: true });
-      expect((await runMain(["cluster", "fork", directory, "staging"])).code).toBe(0);
-    }
-    await Promise.all([0, 1, 2].map((node) => original.restart(node)));
-    const places: string[] = [];
-    const copy = await TestCluster.start({ ...shape, dataElsewhere, flagsOf: (node) => (node === 2 ? places : []) });
-    clusters.unshift(copy);
-    // A node that has joined gets the new addresses from its settings.
-    places.push(
-      "--peers",
-      peersAt((node) => copy.peerAddressOf(node)),
-    );
-    await copy.restart(2);
-    await connected(copy, [0, 1, 2]);
-    expect([await ask(copy, 0, "GET", "k"), await ask(copy, 1, "SET", "k", "new")]).toEqual(["old", "OK"]);
-    await connected(original, [0, 1, 2]);
-    expect([await ask(original, 2, "GET", "k"), await ask(copy, 2, "GET", "k")]).toEqual(["old", "new"]);
-  },
-);
+test("copies of all directories start at other addresses, beside the cluster that they were copied from", async () => {
+  const shape = { nodes: 3, founders: 2, shards: 1, workers: 0, flags: FLAGS };
+  const original = await TestCluster.start(shape);
+  clusters.push(original);
+  await original.restart(2);
+  await connected(original, [0, 1, 2]);
+  expect(await ask(original, 0, "SET", "k", "old")).toBe("OK");
+  for (const node of [0, 1, 2]) await original.end(node, "SIGTERM");
+  const dataElsewhere = new Map([0, 1, 2].map((node) => [node, `${original.dataOf(node)}-copy`]));
+  for (const [node, directory] of dataElsewhere) {
+    cpSync(original.dataOf(node), directory, { recursive: true });
+    expect((await runMain(["cluster", "fork", directory, "staging"])).code).toBe(0);
+  }
+  await Promise.all([0, 1, 2].map((node) => original.restart(node)));
+  const places: string[] = [];
+  const copy = await TestCluster.start({ ...shape, dataElsewhere, flagsOf: (node) => (node === 2 ? places : []) });
+  clusters.unshift(copy);
+  // A node that has joined gets the new addresses from its settings.
+  places.push(
+    "--peers",
+    peersAt((node) => copy.peerAddressOf(node)),
+  );
+  await copy.restart(2);
+  await connected(copy, [0, 1, 2]);
+  expect([await ask(copy, 0, "GET", "k"), await ask(copy, 1, "SET", "k", "new")]).toEqual(["old", "OK"]);
+  await connected(original, [0, 1, 2]);
+  expect([await ask(original, 2, "GET", "k"), await ask(copy, 2, "GET", "k")]).toEqual(["old", "new"]);
+});

@@ -6,11 +6,11 @@ import { Random } from "../../src/core/random.ts";
 import { newSeed } from "../seed.ts";
 import { TestCluster } from "./test-cluster.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
-import { IS_ENDURANCE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const CITIES = OUTSIDE_FILES.cities;
 const LOADED_TOGETHER = 2000;
-const QUERY_COUNT = IS_ENDURANCE ? 1000 : 100;
+const QUERY_COUNT = SCALE === "full" ? 1000 : 100;
 const TIMEOUT_MS = 720_000;
 
 let cluster: TestCluster;
@@ -98,7 +98,7 @@ test.skipIf(!existsSync(CITIES))(
       .toString()
       .trim()
       .split("\n")
-      .filter((_, i) => IS_ENDURANCE || i % 10 === 0);
+      .filter((_, i) => SCALE === "full" || i % 10 === 0);
     const model = new Map(lines.map((line) => JSON.parse(line)).map((city) => [String(city.id), city]));
     const keys = [...model.keys()];
     await database.buckets.create("cities");

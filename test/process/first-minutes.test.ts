@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { follow, freeBasePort } from "../cli/cluster/followed-cluster.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { serve } from "../cli/import/served-database.ts";
-import { nightlyTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { PROGRAM } from "../program.ts";
 
@@ -106,7 +105,7 @@ test("no cluster is created inside the directory of a single node", async () => 
   expect(existsSync(join(folder.path, "data/n1"))).toBe(false);
 });
 
-nightlyTest("a single node's database opens beside members, and a dead leader has no lag", async () => {
+test("a single node's database opens beside members, and a dead leader has no lag", async () => {
   await start(["node", "--data", "single", ...ANY_PORTS]).out.until(/ready/);
   await member(0);
   await stopAll();

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "../../src/client.ts";
 import { TestCluster } from "./test-cluster.ts";
-import { endurance } from "../scale.ts";
+import { scaled } from "../scale.ts";
 
 const KEYS = Array.from({ length: 9 }, (_, i) => `k${i}`);
 let cluster: TestCluster;
@@ -24,7 +24,7 @@ test("snapshots keep the order of writes and survive a failover, as does the his
     for (let round = 1; isWriting; round++) for (const key of KEYS) await bucket.put(key, round);
   })();
   const seen = [];
-  for (let i = 0; i < endurance(30); i++) {
+  for (let i = 0; i < scaled(30); i++) {
     const snapshot = await db.snapshot();
     const values = (await snapshot.bucket("b").getMany(KEYS)) as number[];
     expect(values).toEqual(values.toSorted((a, b) => b - a));

@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { Random } from "../../src/core/random.ts";
 import { TestCluster } from "./test-cluster.ts";
-import { endurance, nightly } from "../scale.ts";
+import { atFullScale, scaled } from "../scale.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key${i}`);
 
-test.each([...nightly(1), 3])("%p nodes answer from main, and follow writes, expiry and flushes", async (nodes) => {
+test.each([...atFullScale(1), 3])("%p nodes answer from main, and follow writes, expiry and flushes", async (nodes) => {
   const cluster = await TestCluster.start({ nodes, shards: 1, workers: 1 });
   const clients = cluster.clientPorts.map((port) => new Bun.RedisClient(`redis://127.0.0.1:${port}`));
   await using ending = new AsyncDisposableStack();
@@ -39,7 +39,7 @@ test.each([...nightly(1), 3])("%p nodes answer from main, and follow writes, exp
   await Bun.sleep(1500);
   expect(await client.get("brief")).toBeNull();
 
-  for (let step = 0; step < endurance(150); step++) {
+  for (let step = 0; step < scaled(150); step++) {
     const key = KEYS[random.below(KEYS.length)];
     if (step % 5 === 0) await flush();
     else if (step % 7 === 0 && model.delete(key)) await client.del(key);

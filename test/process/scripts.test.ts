@@ -6,11 +6,11 @@ import { RateLimiterRedis } from "rate-limiter-flexible";
 import { Mutex } from "redis-semaphore";
 import Redlock from "redlock";
 import { TestCluster } from "./test-cluster.ts";
-import { endurance, IS_ENDURANCE } from "../scale.ts";
+import { SCALE, scaled } from "../scale.ts";
 
 const SHARDS = 4;
-const CALLS = IS_ENDURANCE ? 100_000 : 10_000;
-const FAILOVERS = IS_ENDURANCE ? 2 : 1;
+const CALLS = SCALE === "full" ? 100_000 : 10_000;
+const FAILOVERS = SCALE === "full" ? 2 : 1;
 
 let cluster: TestCluster;
 let clients: Redis[];
@@ -54,7 +54,7 @@ test("scripts that list keys see one moment beside pipelined MULTIs that rename 
   const total = `local sum = 0
     for _, key in ipairs(redis.call('keys', 'listed:*')) do sum = sum + redis.call('incrby', key, 0) end return sum`;
   const sums = [];
-  for (let round = 0; round < endurance(4); round++)
+  for (let round = 0; round < scaled(4); round++)
     sums.push(...(await times(3, (one) => one.eval(total, 0).catch(String))));
   isOver = true;
   await Promise.all(load);

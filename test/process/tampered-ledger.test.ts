@@ -16,11 +16,11 @@ import { newSeed } from "../seed.ts";
 import { StoppedTables } from "../shard/stopped-tables.ts";
 import type { PlainVersion } from "../engine/support/versions.ts";
 import { tamper } from "./compare/tampering.ts";
-import { IS_ENDURANCE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const SIZE = 75;
 const BATCH = 10;
-const CHANGE_COUNT = IS_ENDURANCE ? 1000 : 60;
+const CHANGE_COUNT = SCALE === "full" ? 1000 : 60;
 const place = temporaryDirectory();
 const path = `${place.path}/data`;
 const original = `${place.path}/original`;

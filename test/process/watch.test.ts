@@ -5,7 +5,7 @@ import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { REDIS_SERVER, startRedis } from "./differential/redis-process.ts";
 import { ELECTION_MS, TestCluster } from "./test-cluster.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 
 const TEST_MS_MAX = 180_000;
 
@@ -71,7 +71,7 @@ test(
     const follower = (leader + 1) % 3;
     for (const [watching, writing] of [
       [leader, leader],
-      ...nightly([follower, leader], [leader, follower]),
+      ...atFullScale([follower, leader], [leader, follower]),
       [follower, (leader + 2) % 3],
     ] as const) {
       const [watcher, other] = [await cluster.client([watching]), await cluster.client([writing])];

@@ -6,7 +6,7 @@
 import { describe, expect, test } from "bun:test";
 import type { RaftOptions } from "../../src/raft/ready.ts";
 import { CALM, Chaos, type Hazards } from "./support/chaos.ts";
-import { endurance, IS_ENDURANCE } from "../scale.ts";
+import { SCALE, scaled } from "../scale.ts";
 
 const STEPS = 12000;
 /** Milliseconds: a shared machine may be slow, and nothing here is about time. */
@@ -24,7 +24,7 @@ function run(seed: number, size: number, options: Partial<RaftOptions>, hazards:
 }
 
 function runSeeds(first: number, fullCount: number, size: number, options: Partial<RaftOptions>): number {
-  const count = endurance(fullCount);
+  const count = scaled(fullCount);
   let committed = 0;
   for (let seed = first; seed < first + count; seed++) committed += run(seed, size, options).committed.length;
   return committed / count;
@@ -107,7 +107,7 @@ describe("a group under chaos keeps every promise and recovers", () => {
   test(
     "whose members come, go and change their roles, one at a time, from any number to any other",
     () => {
-      const seen = runHazards(8000, [1, 2, 3, 4, 5], IS_ENDURANCE ? 15 : 5, { joiners: 2 });
+      const seen = runHazards(8000, [1, 2, 3, 4, 5], SCALE === "full" ? 15 : 5, { joiners: 2 });
       expect(seen.committed).toBeGreaterThan(20);
       expect(seen.changes).toBeGreaterThan(100);
     },
@@ -128,7 +128,7 @@ describe("a group under chaos keeps every promise and recovers", () => {
     "whose members give up their logs when they have been removed, and come back with nothing",
     () => {
       const hazards = { joiners: 2, partings: true, snapshots: true, transfers: true };
-      const seen = runHazards(12_000, [1, 2, 3, 4, 5], IS_ENDURANCE ? 15 : 9, hazards);
+      const seen = runHazards(12_000, [1, 2, 3, 4, 5], SCALE === "full" ? 15 : 9, hazards);
       expect(seen.committed).toBeGreaterThan(15);
       expect(seen.changes).toBeGreaterThan(100);
       expect(seen.partings).toBeGreaterThan(50);
@@ -139,7 +139,7 @@ describe("a group under chaos keeps every promise and recovers", () => {
   test(
     "whose leaders read on leases, by clocks that run at different rates, and hand over",
     () => {
-      const seen = runHazards(10_000, [2, 3, 5], IS_ENDURANCE ? 12 : 4, { leases: true, transfers: true });
+      const seen = runHazards(10_000, [2, 3, 5], SCALE === "full" ? 12 : 4, { leases: true, transfers: true });
       expect(seen.committed).toBeGreaterThan(20);
       expect(seen.leases).toBeGreaterThan(5000);
       expect(seen.transfers).toBeGreaterThan(20);
@@ -151,7 +151,7 @@ describe("a group under chaos keeps every promise and recovers", () => {
     "to which all of that happens",
     () => {
       const all = { joiners: 2, transfers: true, snapshots: true, restraints: true, leases: true };
-      const seen = runHazards(11_000, [1, 3, 5], IS_ENDURANCE ? 15 : 5, all);
+      const seen = runHazards(11_000, [1, 3, 5], SCALE === "full" ? 15 : 5, all);
       expect(seen.committed).toBeGreaterThan(15);
       for (const what of ["leases", "installs", "changes", "transfers"] as const) {
         expect([what, seen[what] > 10]).toEqual([what, true]);

@@ -9,7 +9,7 @@ import { commandTable } from "../../src/server/commands.ts";
 import { allRoutes } from "../../src/server/routes.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
 import { cli } from "../cli/import/served-database.ts";
-import { nightly } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 import { serve } from "./http/served.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
 import { HTTP_MODULES } from "../../src/node/http-modules.ts";
@@ -19,7 +19,7 @@ const NAMES = [
   "不上",
   'x] "FLUSHALL" a=b,c:d\\',
   "a\r\n+OK\x1b[2J",
-  ...nightly("=}{<b>&%2F?#😀", "a\u2028\u202eb", "__proto__"),
+  ...atFullScale("=}{<b>&%2F?#😀", "a\u2028\u202eb", "__proto__"),
 ];
 const QUOTED = String.raw`"(?:[ !#-\[\]-~]|\\.)*"`;
 const MONITOR_LINE = new RegExp(String.raw`^\d+\.\d+ \[[!#-Z\\^-~]+ [\d.:]+\]( ${QUOTED})+$`);

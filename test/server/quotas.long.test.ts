@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { open } from "../../src/embedded.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
-import { IS_ENDURANCE } from "../scale.ts";
+import { SCALE } from "../scale.ts";
 
 const QUOTA_BYTES = 400_000;
 const VALUE = "x".repeat(10_000);
 /** Twice or five times the quota. */
-const COUNT = IS_ENDURANCE ? 200 : 80;
+const COUNT = SCALE === "full" ? 200 : 80;
 
 function times(command: (i: number) => string | string[]): string[] {
   return Array.from({ length: COUNT }, (_, i) => command(i)).flat();

@@ -22,7 +22,7 @@ import {
   testOptions,
 } from "./shard-harness.ts";
 import { newSeed } from "../seed.ts";
-import { IS_FULL_SCALE, longTest, scaled } from "../scale.ts";
+import { longTest, SCALE, scaled } from "../scale.ts";
 
 interface ModelValue {
   readonly text: string;
@@ -147,7 +147,7 @@ test.each(PLACES_OF_VALUES)(
       }
     }
     // A short run need not reach every case.
-    if (!IS_FULL_SCALE) return;
+    if (SCALE === "small") return;
     expect(harness.stats().tableCount, `seed ${seed}: memory was small enough to be flushed`).toBeGreaterThan(0);
   },
 );

@@ -2,11 +2,11 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { runClusterSim } from "../../src/sim/cluster-sim.ts";
 import { Tally } from "../../src/sim/run.ts";
-import { endurance, IS_ENDURANCE, nightly, nightlyTest } from "../scale.ts";
+import { atFullScale, SCALE, scaled } from "../scale.ts";
 
 setDefaultTimeout(300_000);
 
-const SEED_COUNT = IS_ENDURANCE ? 25 : 2;
+const SEED_COUNT = SCALE === "full" ? 25 : 2;
 const RENEWALS_SEED_COUNT = 15;
 
 async function runSeeds(weather, seedCount) {
@@ -22,7 +22,7 @@ test("a seed replays the same run, another seed is another run", async () => {
   expect((await runClusterSim(4, "mixed")).fingerprint).not.toBe(first.fingerprint);
 });
 
-test.each(["divergence", ...nightly("mixed", "rot")])("%s: encrypted nodes break no promise", async (weather) => {
+test.each(["divergence", ...atFullScale("mixed", "rot")])("%s: encrypted nodes break no promise", async (weather) => {
   expect((await runClusterSim(4_000_000_000, weather)).violations).toEqual([]);
 });
 
@@ -36,7 +36,7 @@ test("crashes, partitions and lost messages break no promise", async () => {
 });
 
 test("transactions that share a commit break no promise", async () => {
-  const result = await runSeeds("transfers", endurance(5));
+  const result = await runSeeds("transfers", scaled(5));
   expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
   expect(result.mergedCount).toBeGreaterThan(0);
 });
@@ -62,26 +62,21 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
 test.each([
   ["shards are added under faults, and new buckets use them", "growth", 13],
   ["long frames on narrow links cause no election and no error", "distances", 2],
-  ...nightly(
-    ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
-    ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
-    ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],
-    ["a transaction does not wait for locks whose lease has ended without a leader", "growth", 483],
-    ["reads that wait for memory through a move of their bucket make no request fail", "growth", 650],
-    ["reads that wait for memory through a change of the leader make no request fail", "growth", 290],
-    ["a transaction that only reads takes locks after its collection has changed under it", "growth", 414],
-    ["a session does not keep the failed read of a page as the outcome of its transaction", "everything", 52_316],
-  ),
+  ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
+  ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
+  ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],
+  ["a transaction does not wait for locks whose lease has ended without a leader", "growth", 483],
+  ["reads that wait for memory through a move of their bucket make no request fail", "growth", 650],
+  ["reads that wait for memory through a change of the leader make no request fail", "growth", 290],
+  ["a transaction that only reads takes locks after its collection has changed under it", "growth", 414],
+  ["a session does not keep the failed read of a page as the outcome of its transaction", "everything", 52_316],
 ])("%s (%s, seed %d)", async (_, weather, seed) => {
   expect((await runClusterSim(seed, weather)).violations).toEqual([]);
 });
 
-nightlyTest(
-  "a bucket that is emptied again and again while leaders change keeps the order of every connection",
-  async () => {
-    const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
-    expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
-    expect(result.renewalCount).toBeGreaterThan(RENEWALS_SEED_COUNT);
-    expect(result.undecidedCount).toBe(0);
-  },
-);
+test("a bucket that is emptied again and again while leaders change keeps the order of every connection", async () => {
+  const result = await runSeeds("renewals", RENEWALS_SEED_COUNT);
+  expect(result.failures.map(({ seed, violations }) => ({ seed, violations }))).toEqual([]);
+  expect(result.renewalCount).toBeGreaterThan(RENEWALS_SEED_COUNT);
+  expect(result.undecidedCount).toBe(0);
+});

@@ -1,12 +1,12 @@
-/** The Go driver. At night and with a C compiler, all its programs and tests run under the race detector. */
+/** The Go driver. At full scale and with a C compiler, all its programs and tests run under the race detector. */
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Language, ROOT, run } from "../language.ts";
-import { IS_ENDURANCE } from "../../../test/scale.ts";
+import { SCALE } from "../../../test/scale.ts";
 
 const DRIVER = join(ROOT, "sdk/go");
 const STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2";
-const RACE = IS_ENDURANCE && Bun.which("gcc") !== null ? ["-race"] : [];
+const RACE = SCALE === "full" && Bun.which("gcc") !== null ? ["-race"] : [];
 /** All commands have the same flags, so that the standard library is compiled once, without debug information or inlining. */
 const BUILD = [...RACE, "-gcflags=all=-dwarf=false -l", "-ldflags=-w"];
 /** The compiler collects its garbage less often. Only the race detector needs C. */
@@ -31,7 +31,9 @@ export const language: Language = {
     // The check above includes the part of vet that `go test` would repeat for the whole standard library.
     "go test": { argv: ["go", "test", ...BUILD, "-vet=off", "-count=1", "./..."], cwd: DRIVER, env },
     // This linter has to be compiled first, with a second build of the standard library.
-    ...(IS_ENDURANCE && { staticcheck: { argv: ["go", "run", STATICCHECK, "-checks", "all", "./..."], cwd: DRIVER } }),
+    ...(SCALE === "full" && {
+      staticcheck: { argv: ["go", "run", STATICCHECK, "-checks", "all", "./..."], cwd: DRIVER },
+    }),
   }),
   readme: {
     path: "sdk/go/README.md",

@@ -13,7 +13,7 @@ import envelopedb
 
 ROOT = Path(__file__).parents[3]
 PATIENT = {"timeout": 60, "connect_timeout": 60}
-EXAMPLES = 100 if os.environ.get("EDB_ENDURANCE") == "1" else 30
+EXAMPLES = 100 if os.environ.get("EDB_SCALE") == "full" else 30
 settings.register_profile(
     "seeded",
     max_examples=EXAMPLES,

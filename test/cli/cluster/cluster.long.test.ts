@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
-import { nightlyTest } from "../../scale.ts";
 import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
 import { until } from "../../until.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
@@ -31,7 +30,7 @@ test("three processes make a cluster, a death is reported and survived, and all 
   expect(await Promise.all([0, 1, 2].map((i) => isListening(base + i)))).toEqual([false, false, false]);
 });
 
-nightlyTest("cluster shards outlasts the node that it talks to, and the grown cluster starts again", async () => {
+test("cluster shards outlasts the node that it talks to, and the grown cluster starts again", async () => {
   using directory = temporaryDirectory();
   const base = await freeBasePort();
   const addresses = [0, 1, 2].map((i) => `127.0.0.1:${base + i}`);

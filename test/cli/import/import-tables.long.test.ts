@@ -8,7 +8,7 @@ import { ReplacedRecords } from "../../../src/cli/import/replaced-records.ts";
 import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../run-main.ts";
 import { contents, type Served, serve } from "./served-database.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const directory = temporaryDirectory();
 let server: Served;
@@ -91,7 +91,7 @@ describe("quotation marks", () => {
 
   test("wherever marks fall, no row vanishes without a message (seed 16)", async () => {
     const random = new Random(16);
-    for (let round = 0; round < endurance(500); round++) {
+    for (let round = 0; round < scaled(500); round++) {
       const separator = random.chance(0.5) ? "," : "\t";
       const cell = () => ["x", "x", "x", "", '"x', 'x"', '"x"', '"x""', '""'][random.below(9)];
       const rows = Array.from({ length: 5 }, (_, i) => [i, cell(), cell()].join(separator));
@@ -123,7 +123,7 @@ test("valid CSV with commas or semicolons needs no option (seed 4180)", async ()
   const random = new Random(4180);
   const pieces = ["x", ",", ";", "\n", '"', "\\", " ", "\t", "|id|a|b", ";id;a;b", '\n{"a":1}'];
   const text = () => Array.from({ length: random.below(6) }, () => random.pick(pieces)).join("");
-  for (let round = 0; round < endurance(400); round++) {
+  for (let round = 0; round < scaled(400); round++) {
     const separator = random.pick([",", ";"]);
     const quoted = (cell) =>
       /["\n]/.test(cell) || cell.includes(separator) ? `"${cell.replaceAll('"', '""')}"` : cell;

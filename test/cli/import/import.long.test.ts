@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { open } from "../../../src/embedded.ts";
 import { keyTemplate } from "../../../src/cli/import/record-key.ts";
-import { nightlyTest } from "../../scale.ts";
 import { FakeServer } from "../fake-server.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
 
@@ -156,43 +155,40 @@ describe("import", () => {
     expect(JSON.parse(readFileSync(`${file}.checkpoint`, "utf8"))).toMatchObject(place);
   });
 
-  nightlyTest(
-    "resumes only where the records of the checkpoint are: in the same database and the same life of the bucket",
-    async () => {
-      await using db = await open({ path: ":memory:" });
-      await using other = await open({ path: ":memory:" });
-      const { client: target } = await db.serve({ client: "127.0.0.1:0" });
-      const { client: otherTarget } = await other.serve({ client: "127.0.0.1:0" });
-      using directory = temporaryDirectory();
-      const file = join(directory.path, "in.jsonl");
-      const checkpoint = `${file}.checkpoint`;
-      writeFileSync(file, records(RECORD_COUNT).join("\n"));
-      const resume = async (address: string): Promise<string> => {
-        const run = await runMain(["import", file, "--key", "id", "--target", address, "--resume"]);
-        expect(run).toMatchObject({ code: 0, out: expect.stringContaining(`${RECORD_COUNT} acknowledged`) });
-        return run.err;
-      };
-      // The same records from a pipe that ends too early.
-      const killed = spawnMain(["import", "-", "--key", "id", "--target", target, "--checkpoint", checkpoint]);
-      killed.stdin.write(`${records(1_000).join("\n")}\n`);
-      await killed.stdin.flush();
-      while (!existsSync(checkpoint)) await Bun.sleep(10);
-      killed.kill("SIGKILL");
-      await killed.exited;
-      const interruptedText = readFileSync(checkpoint, "utf8");
-      expect(await resume(target)).toContain("resuming behind line");
-      expect(await db.buckets.count("0")).toBe(RECORD_COUNT);
+  test("resumes only where the records of the checkpoint are: in the same database and the same life of the bucket", async () => {
+    await using db = await open({ path: ":memory:" });
+    await using other = await open({ path: ":memory:" });
+    const { client: target } = await db.serve({ client: "127.0.0.1:0" });
+    const { client: otherTarget } = await other.serve({ client: "127.0.0.1:0" });
+    using directory = temporaryDirectory();
+    const file = join(directory.path, "in.jsonl");
+    const checkpoint = `${file}.checkpoint`;
+    writeFileSync(file, records(RECORD_COUNT).join("\n"));
+    const resume = async (address: string): Promise<string> => {
+      const run = await runMain(["import", file, "--key", "id", "--target", address, "--resume"]);
+      expect(run).toMatchObject({ code: 0, out: expect.stringContaining(`${RECORD_COUNT} acknowledged`) });
+      return run.err;
+    };
+    // The same records from a pipe that ends too early.
+    const killed = spawnMain(["import", "-", "--key", "id", "--target", target, "--checkpoint", checkpoint]);
+    killed.stdin.write(`${records(1_000).join("\n")}\n`);
+    await killed.stdin.flush();
+    while (!existsSync(checkpoint)) await Bun.sleep(10);
+    killed.kill("SIGKILL");
+    await killed.exited;
+    const interruptedText = readFileSync(checkpoint, "utf8");
+    expect(await resume(target)).toContain("resuming behind line");
+    expect(await db.buckets.count("0")).toBe(RECORD_COUNT);
 
-      writeFileSync(checkpoint, interruptedText);
-      expect(await resume(otherTarget)).toContain("starting over instead of resuming");
-      expect(await other.buckets.count("0")).toBe(RECORD_COUNT);
+    writeFileSync(checkpoint, interruptedText);
+    expect(await resume(otherTarget)).toContain("starting over instead of resuming");
+    expect(await other.buckets.count("0")).toBe(RECORD_COUNT);
 
-      writeFileSync(checkpoint, interruptedText);
-      await db.buckets.empty("0");
-      expect(await resume(target)).toContain("the bucket has been emptied or made anew since");
-      expect(await db.buckets.count("0")).toBe(RECORD_COUNT);
-    },
-  );
+    writeFileSync(checkpoint, interruptedText);
+    await db.buckets.empty("0");
+    expect(await resume(target)).toContain("the bucket has been emptied or made anew since");
+    expect(await db.buckets.count("0")).toBe(RECORD_COUNT);
+  });
 
   test("refuses to resume with another input, another bucket or a damaged checkpoint", async () => {
     await using server = await FakeServer.start();

@@ -1,7 +1,7 @@
 /** A restore while an application keeps selecting, and thereby creating, the restored bucket. */
 import { expect, spyOn, test } from "bun:test";
 import { ClusterLink } from "../../../src/cli/resp/cluster-link.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 import { contents, serve } from "../import/served-database.ts";
 import { temporaryDirectory } from "../run-main.ts";
 
@@ -9,7 +9,7 @@ const KINDS = [
   "CONSISTENCY quorum",
   "INTEGRITY ledger",
   "PLACEMENT single",
-  ...nightly("INTEGRITY state", "PLACEMENT spread"),
+  ...atFullScale("INTEGRITY state", "PLACEMENT spread"),
 ];
 
 async function saved(kind, ...lines) {

@@ -4,11 +4,11 @@ import { runPool } from "../../../src/cli/sim/sim-pool.ts";
 import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import type { RunOrder, RunReport } from "../../../src/sim/run.ts";
 import { WHOLE } from "../../../src/sim/faults/shortening.ts";
-import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
-const SHORTENING = IS_ENDURANCE ? WHOLE : { ...WHOLE, clientsMax: 1, troubledMsMax: 300 };
+const SHORTENING = SCALE === "full" ? WHOLE : { ...WHOLE, clientsMax: 1, troubledMsMax: 300 };
 
 function orders(seeds: readonly number[]): () => RunOrder | null {
   const left = [...seeds];
@@ -33,7 +33,7 @@ test("threads come to the same as this one", async () => {
     expect((await runClusterSim(seed, "hunt", SHORTENING)).fingerprint).toBe(fingerprint);
 });
 
-nightlyTest("a run that takes too long is lost, and the next ones are made", async () => {
+test("a run that takes too long is lost, and the next ones are made", async () => {
   const lost: number[] = [];
   const reported: number[] = [];
   await runPool({

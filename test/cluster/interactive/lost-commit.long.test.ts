@@ -5,7 +5,6 @@ import { SocketChannel } from "../../../src/client/transport/socket-channel.ts";
 import { Dispatcher } from "../../../src/cluster/routing/dispatcher.ts";
 import { open } from "../../../src/embedded.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
-import { longTest } from "../../scale.ts";
 
 let host: Awaited<ReturnType<typeof open>>;
 let nodes: string[];
@@ -70,18 +69,12 @@ test.each([
   expect(await db.bucket("0").getMany(keys)).toEqual(keys.map(() => 1));
 });
 
-longTest(
-  "the largest transaction is found committed too",
-  async () => {
-    await using db = await connect({ nodes, timeoutMs: 170_000 });
-    using _ = loseCommit("before");
-    await db.transaction((tx) =>
-      tx.bucket("0").putMany(Array.from({ length: 10_000 }, (_, i) => [`k${i}`, tx.attempt])),
-    );
-    expect(await db.bucket("0").getMany(["k0", "k9999"])).toEqual([1, 1]);
-  },
-  180_000,
-);
+test("the largest transaction is found committed too", async () => {
+  await using db = await connect({ nodes, timeoutMs: 170_000 });
+  using _ = loseCommit("before");
+  await db.transaction((tx) => tx.bucket("0").putMany(Array.from({ length: 10_000 }, (_, i) => [`k${i}`, tx.attempt])));
+  expect(await db.bucket("0").getMany(["k0", "k9999"])).toEqual([1, 1]);
+}, 180_000);
 
 test("without sessions the outcome is reported as unknown", async () => {
   await using db = await connect({ nodes, exactlyOnce: false });

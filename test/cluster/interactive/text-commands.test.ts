@@ -5,7 +5,7 @@ import * as bytes from "../../../src/core/bytes/bytes.ts";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
 import { type TextClient, textClient, until } from "./text-client.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 import { holdTime } from "../../held-time.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
@@ -27,7 +27,7 @@ test("a tracking client does not keep what it has read inside a transaction", as
   expect(await peer.take(2)).toEqual(["uncommitted", "> invalidate cached"]);
 });
 
-longTestEach(["", " REV"])("RANGE%s looks at each own write of a transaction about once", async (direction) => {
+longTest.each(["", " REV"])("RANGE%s looks at each own write of a transaction about once", async (direction) => {
   using peer = new RespPeer(Number(address.split(":")[1]));
   const keys = Array.from(
     { length: 1500 },

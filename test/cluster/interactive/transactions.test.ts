@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Bucket, connect, type Database, type Transaction, type TransactionBucket } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { open } from "../../../src/embedded.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { countProposals } from "../proposal-count.ts";
 
@@ -149,7 +149,7 @@ describe.each([1, 4])("%d shards", (shards) => {
     expect(attempts).toBe(2);
   });
 
-  longTestEach([false, true])("many on one key end in few attempts; with tx.lock: %p", async (isLocking) => {
+  longTest.each([false, true])("many on one key end in few attempts; with tx.lock: %p", async (isLocking) => {
     const bucket = await newBucket({ n: 0 });
     const add = async (tx: Transaction): Promise<number> => {
       const own = tx.bucket(bucket);

@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../../src/cluster/growth/round-copy.ts";
 import { runCatching } from "../../../src/core/waiting.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
-import { nightly, nightlyTest } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 /** A cluster whose leaders are balanced. */
 function clusterWith(nodeCount: number, electionMs: number, shardCount: number) {
@@ -16,7 +16,7 @@ function clusterWith(nodeCount: number, electionMs: number, shardCount: number) 
 const shardsOf = (cluster, name = "n1") => cluster.nodes[name].coordinator.status.shards();
 const stallsOf = (cluster) => cluster.nodes.n1.coordinator.members.list().flatMap(({ stall }) => stall ?? []);
 
-test.each([3_000, ...nightly(600_000)])("a removal and a join end with electionMs %d", (electionMs) => {
+test.each([3_000, ...atFullScale(600_000)])("a removal and a join end with electionMs %d", (electionMs) => {
   const cluster = clusterWith(4, electionMs, 4);
   cluster.must("n1", ({ members }) => members.remove("n4", false));
   cluster.until(() => cluster.nodes.n1.members.length === 3, 30 * electionMs);
@@ -28,7 +28,7 @@ test.each([3_000, ...nightly(600_000)])("a removal and a join end with electionM
   expect(stallsOf(cluster)).toEqual([]);
 });
 
-nightlyTest("a growth ends with the longest times", () => {
+test("a growth ends with the longest times", () => {
   const cluster = clusterWith(3, 600_000, 1);
   cluster.put("n1", "0", "k", "v");
   cluster.call("n1", ({ growth }) => growth.grow(2, {}));

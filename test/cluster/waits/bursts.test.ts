@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
 import { run } from "../../../src/core/waiting.ts";
 import { VersionKind } from "../../../src/record/version.ts";
-import { IS_FULL_SCALE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 import { countProposals } from "../proposal-count.ts";
 import { NAMES, Queues } from "./simulated-queues.ts";
 
@@ -51,7 +51,7 @@ function popAfterNotice(cluster: Queues, name: string, isAlive = true) {
 }
 
 describe.each(["the leader", "a follower", "all nodes"])("40 workers on %s", (where) => {
-  test.each(IS_FULL_SCALE || where === "all nodes" ? BURSTS : BURSTS.slice(0, 1))(
+  test.each(SCALE !== "small" || where === "all nodes" ? BURSTS : BURSTS.slice(0, 1))(
     "get their jobs in order within 12 round trips: %s",
     (pop, pushes, preparations) => {
       const cluster = new Queues();

@@ -1,6 +1,6 @@
 /** Counts the round trips and syncs that callers wait for, in simulated time. */
 import { expect, test } from "bun:test";
-import { longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 import { DistantCluster, getting, setting } from "../distant-cluster.ts";
 
 const TRIP_MS = 40;
@@ -25,7 +25,7 @@ test.each([
   expect(cluster.errors).toEqual([]);
 });
 
-longTestEach([
+longTest.each([
   ["in a loop", 1, 1.15],
   ["that arrive at random", 100, 1.25],
 ])("on a long link with a slow disk, callers %s wait for little more than one of each", (_, pauseMs, factorMax) => {

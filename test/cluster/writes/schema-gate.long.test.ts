@@ -11,9 +11,9 @@ import { SchemaChange } from "../../../src/record/system/schema-format.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import { SchemaAdmin } from "../../../src/modules/schemas/node.ts";
 import { awaitedOk } from "../../../src/cluster/api/request.ts";
-import { endurance, IS_ENDURANCE } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 
-const SEEDS = Number(process.env["SEEDS"] ?? endurance(2));
+const SEEDS = Number(process.env["SEEDS"] ?? scaled(2));
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };
 
 function send(coordinator, way: "put" | "append" | "spread", value: string, done) {
@@ -72,7 +72,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))("a bucket is emptied u
   const pick = (items) => items[random.below(items.length)];
   const on = (node, work) => cluster.scheduler.schedule(0, node.process, () => work(node.coordinator));
   const outcomes = new Set();
-  for (let round = 0; round < (IS_ENDURANCE ? 6 : 2); round++) {
+  for (let round = 0; round < (SCALE === "full" ? 6 : 2); round++) {
     on(pick(cluster.running), ({ buckets }) => runCatching(buckets.renew("b")));
     const faultStep = random.below(12);
     const victim = pick(cluster.running);

@@ -13,7 +13,7 @@ import { MemoryDisk } from "../support/memory-disk.ts";
 import { Model, sorted } from "../support/model.ts";
 import { ArrayCursor, IDENTITY, type PlainVersion, position, SMALL } from "../support/versions.ts";
 import { newSeed } from "../../seed.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const COMPACTIONS_MAX = 3;
 
@@ -137,7 +137,7 @@ function checkRun(disk: Disk, directory: string, seed: number, actions: number):
 test("a tree agrees with a sorted Map through flushes, compactions, aborts and reopens", () => {
   const first = newSeed();
   let compactionsMost = 0;
-  for (let seed = first; seed < first + endurance(12); seed++) {
+  for (let seed = first; seed < first + scaled(12); seed++) {
     const disk = new MemoryDisk();
     compactionsMost = Math.max(compactionsMost, checkRun(disk, "d", seed, 700));
     expect(disk.mappingCount).toBe(0);

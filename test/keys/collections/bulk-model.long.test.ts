@@ -4,7 +4,7 @@ import { Random } from "../../../src/core/random.ts";
 import { decodeHead } from "../../../src/record/collections/head-format.ts";
 import { largeWrite, MEMBER_COUNT, memberOf } from "./large-commands.ts";
 import { newStore, times } from "./memory-store.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const SEED = 46;
 /** Under this limit a range of more than about 60 members is cut, and up to about 900 are built anew. */
@@ -57,7 +57,7 @@ test(`random large commands give the same replies in bulk, seed ${SEED}`, () => 
   const bulk = newStore();
   const plain = newStore({ allowsBulk: false });
   let staleChecks = 0;
-  for (let i = 1; i <= (IS_ENDURANCE ? 1000 : 400); i++) {
+  for (let i = 1; i <= (SCALE === "full" ? 1000 : 400); i++) {
     const line = largeWrite(random);
     expect([line, runWithLimit(bulk, line), bulk.events]).toEqual([line, runWithLimit(plain, line), plain.events]);
     if (!bulk.heads.has("z")) continue;

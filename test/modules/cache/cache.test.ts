@@ -5,7 +5,7 @@ import { movableTime } from "../../held-time.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { figure, type Served, serve } from "../../server/http/served.ts";
 import { until } from "../../until.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 
 let served: Served;
 let bucketCount = 0;
@@ -179,7 +179,7 @@ test("SWAPDB gives no key the default expiry", async () => {
 
 const LARGE_SETS = times(100, (i) => `SET k${i} ${VALUE.repeat(50)} EX 3600`);
 
-longTestEach([
+longTest.each([
   ["maxmemory-policy allkeys-lru", "maxmemory 2mb"],
   ["maxmemory 2097152", "maxmemory-policy volatile-ttl"],
 ])("CONFIG SET %s and %s make the selected bucket a cache", async (...settings) => {

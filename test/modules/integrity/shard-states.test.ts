@@ -12,7 +12,7 @@ import { SLOT_BYTES } from "../../../src/modules/integrity/shard/trie-slots.ts";
 import { repair, Replica, Replicas } from "../../shard/repair/replicas.ts";
 import { BUCKET, command, KIB, put, testOptions, u32 } from "../../shard/shard-harness.ts";
 import { StateModel } from "./state-model.ts";
-import { longTestEach, scaled } from "../../scale.ts";
+import { longTest, scaled } from "../../scale.ts";
 import { CAUSED } from "../../../src/record/error-cause-format.ts";
 
 const SEPARATED = {
@@ -65,7 +65,7 @@ function randomWrite(random, nowMs) {
 
 const SEEDS = Array.from({ length: scaled(3) }, (_, i) => i + 1);
 
-longTestEach(SEEDS)("the root and the paths are those of the content, through restarts, seed %d", (seed) => {
+longTest.each(SEEDS)("the root and the paths are those of the content, through restarts, seed %d", (seed) => {
   const random = new Random(seed);
   using shard = new Replica(seed === 2 ? { tree: SEPARATED } : {});
   // The settings arrive after the first writes.

@@ -7,7 +7,6 @@ import { sendToS3 } from "../../../src/tools/backup/locations/s3-request.ts";
 import { s3Settings } from "../../../src/tools/backup/locations/s3-settings.ts";
 import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { contents, serve, type Served } from "../../cli/import/served-database.ts";
-import { nightlyTest } from "../../scale.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
 import { until } from "../../until.ts";
 import { freePorts } from "../free-ports.ts";
@@ -113,14 +112,14 @@ describe.skipIf(Bun.which("weed") === null)("SeaweedFS", () => {
     expect((await s3("backup", "verify", "s3://safe/damaged")).code).toBe(0);
   });
 
-  nightlyTest("refusals are named, and a prefix that the store shortens fails", async () => {
+  test("refusals are named, and a prefix that the store shortens fails", async () => {
     const args = ["backup", "s3://safe/refused", "--target", server.address];
     expect(await s3As({ S3_ACCESS_KEY_ID: "reader" }, ...args)).toMatchObject(refusal("access is denied"));
     expect((await s3As({ S3_SECRET_ACCESS_KEY: "wrong" }, ...args)).err).toContain("SignatureDoesNotMatch");
     expect(await withServer("backup", "s3://safe/a//b")).toMatchObject(refusal("the listing does not show it"));
   });
 
-  nightlyTest("a listing of more than 1,000 files is complete", async () => {
+  test("a listing of more than 1,000 files is complete", async () => {
     const retries = { giveUpAfterMs: 20_000, signal: new AbortController().signal, onRetry: () => {} };
     const location = new S3Location(s3Address("s3://safe/many"), settings(), async () => settings().keys, retries);
     for (let i = 0; i < 1_010; i++) await location.write(`files/${i}`, new Uint8Array(0));

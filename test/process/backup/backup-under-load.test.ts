@@ -9,9 +9,9 @@ import { until } from "../../until.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { endurance, nightly } from "../../scale.ts";
+import { atFullScale, scaled } from "../../scale.ts";
 
-const CLIENTS = endurance(50);
+const CLIENTS = scaled(50);
 const SHAPE = { nodes: 3, shards: 4, workers: 0, flags: ["--segment-bytes", "1MiB"] };
 
 interface Committed {
@@ -86,7 +86,7 @@ test(`${CLIENTS} clients, kill -9 during a backup, another number of shards: equ
   expect(stateAt(history, stampOf(second))).not.toEqual(stateAt(history, 1n << 64n));
   for (const backup of [first, second]) await expectState(stampOf(backup), "--backup", backup.id);
   const archived = history.filter(({ version }) => version > stampOf(first));
-  for (const fifth of [0, 3, ...nightly(1, 2, 4)]) {
+  for (const fifth of [0, 3, ...atFullScale(1, 2, 4)]) {
     const { version } = archived[Math.floor((archived.length * fifth) / 5)];
     await expectState(version | 0xffffn, "--to-time", String(version >> 16n));
   }

@@ -3,7 +3,6 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync
 import { join } from "node:path";
 import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
@@ -169,7 +168,7 @@ test("every point in time comes back, across compactions, FLUSHDB and BUCKET DRO
   expect(await restore(inGap)).toMatchObject(refusal("reach only to"));
 });
 
-nightlyTest("the versions kept of one key are limited, and a time beyond them is refused", async () => {
+test("the versions kept of one key are limited, and a time beyond them is refused", async () => {
   using place = temporaryDirectory();
   await using server = await serve({ shards: 1 });
   const value = (round: number) => Buffer.alloc(8 * 1024 * 1024, round);

@@ -21,7 +21,7 @@ import { Random } from "../../../src/core/random.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { chanceBytes } from "../../fuzz/mutation.ts";
 import { contents, type Served, serve } from "../../cli/import/served-database.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 const ENGINES = join(import.meta.dir, "../../../bench/engine");
 const hasEngines = existsSync(join(ENGINES, "node_modules/lmdb"));
@@ -106,7 +106,7 @@ describe.skipIf(!hasEngines)("LevelDB", () => {
     return path;
   }
 
-  test.each([true, ...nightly(false)])(
+  test.each([true, ...atFullScale(false)])(
     "levels and log are merged, and no file changes (compression: %p)",
     async (compression) => {
       const [path, model] = [newPath(), new Map()];

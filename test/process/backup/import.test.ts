@@ -11,11 +11,11 @@ import { ELECTION_MS, TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 import { PROGRAM } from "../../program.ts";
 import { OUTSIDE_FILES } from "../../outside-files.ts";
-import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const TEST_MS_MAX = 300_000;
 const CITIES = OUTSIDE_FILES.cities;
-const RECORDS = IS_ENDURANCE ? 10_000 : 4_000;
+const RECORDS = SCALE === "full" ? 10_000 : 4_000;
 const READ_TOGETHER = 500;
 
 let lines: readonly string[] = [];
@@ -50,7 +50,7 @@ test(
   TEST_MS_MAX,
 );
 
-nightlyTest(
+test(
   "the leader is stopped for two election timeouts under load and continued: nothing acknowledged is lost, nothing old is read",
   async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1 });

@@ -7,10 +7,10 @@ import { cli, contents, plain, serve } from "../../cli/import/served-database.ts
 import { resultOf } from "./backup-kit.ts";
 import { until } from "../../until.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { IS_ENDURANCE, nightly } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const SHAPE = { nodes: 3, shards: 2, workers: 0, linked: true, flags: ["--request-timeout-ms", "2000"] };
-const KEYS = Array.from({ length: IS_ENDURANCE ? 20_000 : 8_000 }, (_, i) => `k${i}`);
+const KEYS = Array.from({ length: SCALE === "full" ? 20_000 : 8_000 }, (_, i) => `k${i}`);
 const PART_KEYS = 1_000;
 /** Far more than the messages of an idle node, and far less than the keys. */
 const HELD_AFTER_BYTES = 5 * KEYS.length;
@@ -38,7 +38,7 @@ const TOOLS = {
   },
 };
 
-test.each(["import", ...nightly("restore")])("writes that %s has abandoned do not undo newer ones", async (tool) => {
+test.each(["import", "restore"])("writes that %s has abandoned do not undo newer ones", async (tool) => {
   await using cleanUp = new AsyncDisposableStack();
   const cluster = cleanUp.adopt(await TestCluster.start(SHAPE), (one) => one.stop());
   await cluster.handOver(0);

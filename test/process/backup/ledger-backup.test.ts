@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { cli, serve, type Served } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { refusal, resultOf } from "./backup-kit.ts";
 
 async function add(server: Served, from: number, to: number): Promise<void> {
@@ -49,7 +48,7 @@ test("an old checkpoint holds after a restore into another cluster, however its 
   expect((await infoOf(to)).hashes).toEqual(saved.hashes);
 });
 
-nightlyTest("a point in time gives the ledger of that time, while transactions over shards add records", async () => {
+test("a point in time gives the ledger of that time, while transactions over shards add records", async () => {
   using place = temporaryDirectory();
   await using server = await serve({ shards: 3 });
   const { database } = server;

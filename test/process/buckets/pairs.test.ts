@@ -7,7 +7,7 @@ import { ERRORS } from "../../../src/core/errors.ts";
 import { cli, contents, plain } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { rowsUnder, textOf } from "../../docs/pages.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 import { grpcClient } from "../ports/grpc-client.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { type Cell, FIRST, PROBES } from "./probes.ts";
@@ -60,9 +60,9 @@ test("the table has a column for each kind, a row for each probe, and no empty c
 
 for (const [r, { row, cells }] of rows.entries()) {
   for (const [c, kind] of columns.entries()) {
-    // Except at night, a row that needs new buckets runs on its first supported kind and on every third other.
+    // Except at full scale, a row that needs new buckets runs on its first supported kind and on every third other.
     const isVariant = cells[c] === "yes" && c > cells.indexOf("yes") && PROBES[row]?.keepsBucket !== true;
-    if (!IS_ENDURANCE && isVariant && (r + c) % 3 !== 0) continue;
+    if (SCALE !== "full" && isVariant && (r + c) % 3 !== 0) continue;
     test(`${row}, ${kind}: ${cells[c]}`, async () => {
       const [probe, { settings, named }] = [PROBES[row]!, KINDS[kind]];
       // Creating buckets takes most of the time, so the cells that change nothing share one of each kind.

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { KeptJobs } from "./kept-jobs.ts";
-import { endurance, nightly } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const LEADER = 0;
 const FOLLOWER = 1;
@@ -26,8 +26,8 @@ async function turnsOf(node: number): Promise<number> {
 }
 
 test.each([
-  ["removeOnComplete", endurance(10_000), LEADER],
-  ...nightly(["drain", 1_000, LEADER] as const),
+  ["removeOnComplete", scaled(10_000), LEADER],
+  ["drain", 1_000, LEADER],
   ["clean", 1_000, FOLLOWER],
 ] as const)("%s removes %i jobs through node %i, without a wait for each", async (call, jobCount, node) => {
   await using jobs = new KeptJobs(cluster.clientPorts[node], call, jobCount);

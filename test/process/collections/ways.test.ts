@@ -4,10 +4,10 @@ import { Redis } from "ioredis";
 import { WrongTypeError } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { serve } from "../../server/http/served.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const SEED = 32;
-const ROUNDS = IS_ENDURANCE ? 50 : 20;
+const ROUNDS = SCALE === "full" ? 50 : 20;
 const SCRIPT = `local replies = {}
   for i, words in ipairs(cjson.decode(ARGV[1])) do replies[i] = redis.call(unpack(words)) end
   return replies`;

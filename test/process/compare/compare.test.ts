@@ -7,7 +7,7 @@ import { cli } from "../../cli/import/served-database.ts";
 import { until } from "../../until.ts";
 import { type ClusterShape, TestCluster } from "../test-cluster.ts";
 import { tamper } from "./tampering.ts";
-import { nightly, nightlyTest } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 import { PROGRAM } from "../../program.ts";
 
 const SMALL = [
@@ -114,7 +114,7 @@ async function follower(cluster: TestCluster): Promise<number> {
   return ((await cluster.leader()) + 1) % cluster.nodes.length;
 }
 
-test.each([["follower", 1], ...nightly(["leader", 0])])(
+test.each([["follower", 1], ...atFullScale(["leader", 0])])(
   "cluster check finds the wrong value of a %s in a plain bucket, and repairs it",
   async (role, workers) => {
     const cluster = await start({ workers });
@@ -159,7 +159,7 @@ test("the background comparison repairs a plain bucket, and then leaves an idle 
   });
 });
 
-test.each([...nightly("follower"), "leader"])(
+test.each([...atFullScale("follower"), "leader"])(
   "the wrong value of a %s in a state bucket is repaired unasked",
   async (role) => {
     const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
@@ -181,7 +181,7 @@ test.each([...nightly("follower"), "leader"])(
   },
 );
 
-nightlyTest("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
+test("the scrubber has a changed value of a ledger repaired, which no root shows", async () => {
   const cluster = await start({}, ["--compare-bytes-per-second", "0"]);
   await fill(cluster, "INTEGRITY", "ledger");
   const wrong = await follower(cluster);
@@ -210,7 +210,7 @@ test("a ledger with a wrong root is repaired unasked, and goes on like the other
   expect(await check(cluster)).toMatchObject({ code: 0 });
 });
 
-nightlyTest("a member that gets a ledger and a state by a snapshot has their roots, and signs them", async () => {
+test("a member that gets a ledger and a state by a snapshot has their roots, and signs them", async () => {
   const cluster = await start({}, ["--log-retain-bytes", "256KiB", "--log-level", "info"]);
   await fill(cluster, "INTEGRITY", "ledger", "BATCH", "7");
   const client = await clientOf(cluster, 0);
@@ -258,7 +258,7 @@ test("without a majority there is an alarm, and nothing changes until the key is
   await until(async () => (await differing(cluster, 2)).length === 0);
 });
 
-nightlyTest("two replicas that differ change nothing, also while the third is down", async () => {
+test("two replicas that differ change nothing, also while the third is down", async () => {
   const cluster = await start();
   await fill(cluster);
   await cluster.end(2, "SIGTERM");
@@ -271,55 +271,52 @@ nightlyTest("two replicas that differ change nothing, also while the third is do
   expect(await awaitedValue(cluster, 1)).not.toBe(VALUE);
 });
 
-nightlyTest(
-  "the hash depends on names, keys, values and expiry, and not on shards, replicas or the order of writes",
-  async () => {
-    const keys = Array.from({ length: KEY_COUNT }, (_, key) => `key:${key}`);
-    const load = async (cluster: TestCluster, buckets: string[], order: string[]): Promise<RespClient> => {
-      const client = await clientOf(cluster, 0);
-      for (const bucket of buckets) {
-        await run(client, "BUCKET", "CREATE", bucket);
-        await run(client, "USE", bucket);
-        await Promise.all(order.map((key) => run(client, "SET", key, bucket + key, "PXAT", "4000000000000")));
-      }
-      return client;
-    };
-    const [three, single] = [await start({ shards: 3 }), await start({ nodes: 1 })];
-    await load(three, ["a", "b"], keys);
-    const client = await load(single, ["dropped", "b", "a"], keys.toReversed());
-    await run(client, "BUCKET", "DROP", "dropped");
-    const { hash } = await check(three);
-    expect(await check(single)).toMatchObject({ code: 0, hash, keys: 2 * KEY_COUNT });
-    const hashes = new Set([hash]);
-    for (const change of [
-      ["PERSIST", "key:1"],
-      ["APPEND", "key:1", "x"],
-      ["RENAME", "key:1", "other"],
-    ]) {
-      await run(client, ...change);
-      hashes.add((await check(single)).hash);
+test("the hash depends on names, keys, values and expiry, and not on shards, replicas or the order of writes", async () => {
+  const keys = Array.from({ length: KEY_COUNT }, (_, key) => `key:${key}`);
+  const load = async (cluster: TestCluster, buckets: string[], order: string[]): Promise<RespClient> => {
+    const client = await clientOf(cluster, 0);
+    for (const bucket of buckets) {
+      await run(client, "BUCKET", "CREATE", bucket);
+      await run(client, "USE", bucket);
+      await Promise.all(order.map((key) => run(client, "SET", key, bucket + key, "PXAT", "4000000000000")));
     }
-    const value = (await run(client, "GETDEL", "other"))!;
-    await run(client, "USE", "b");
-    await run(client, "SET", "other", value);
-    const step = await fetch(`http://${single.httpAddressOf(0)}/v1/cluster/check`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: "{}",
-    });
-    expect(step.status).toBe(200);
-    expect(hashes.add((await check(single)).hash).size).toBe(5);
-    for (const command of [
-      ["CHECK", "nonsense"],
-      ["ROOTS", "a"],
-      ["ROOTS", "absent"],
-    ])
-      expect(await client.command("MEMBER", ...command)).toMatchObject({ kind: "error" });
-    expect(await figure(single, "compared_shards")).toBe(0);
-  },
-);
+    return client;
+  };
+  const [three, single] = [await start({ shards: 3 }), await start({ nodes: 1 })];
+  await load(three, ["a", "b"], keys);
+  const client = await load(single, ["dropped", "b", "a"], keys.toReversed());
+  await run(client, "BUCKET", "DROP", "dropped");
+  const { hash } = await check(three);
+  expect(await check(single)).toMatchObject({ code: 0, hash, keys: 2 * KEY_COUNT });
+  const hashes = new Set([hash]);
+  for (const change of [
+    ["PERSIST", "key:1"],
+    ["APPEND", "key:1", "x"],
+    ["RENAME", "key:1", "other"],
+  ]) {
+    await run(client, ...change);
+    hashes.add((await check(single)).hash);
+  }
+  const value = (await run(client, "GETDEL", "other"))!;
+  await run(client, "USE", "b");
+  await run(client, "SET", "other", value);
+  const step = await fetch(`http://${single.httpAddressOf(0)}/v1/cluster/check`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: "{}",
+  });
+  expect(step.status).toBe(200);
+  expect(hashes.add((await check(single)).hash).size).toBe(5);
+  for (const command of [
+    ["CHECK", "nonsense"],
+    ["ROOTS", "a"],
+    ["ROOTS", "absent"],
+  ])
+    expect(await client.command("MEMBER", ...command)).toMatchObject({ kind: "error" });
+  expect(await figure(single, "compared_shards")).toBe(0);
+});
 
-nightlyTest("writes, expiry, transactions, compactions, long values and a snapshot raise no alarm", async () => {
+test("writes, expiry, transactions, compactions, long values and a snapshot raise no alarm", async () => {
   const flags = [
     "--compare-bytes-per-second",
     "16GiB",

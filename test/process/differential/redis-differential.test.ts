@@ -9,9 +9,9 @@ import { findDifferences, showDifference } from "./differential.ts";
 import { INTENDED_DIFFERENCES } from "./intended-differences.ts";
 import { REDIS_SERVER, startRedis } from "./redis-process.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
-const COMMANDS = IS_ENDURANCE ? 20_000 : 2_000;
+const COMMANDS = SCALE === "full" ? 20_000 : 2_000;
 const SEED = 1;
 const TEST_MS_MAX = 240_000;
 

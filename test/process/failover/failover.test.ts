@@ -1,7 +1,6 @@
 /** A short form of bench/cluster/failover.ts, with RESP, REST and gRPC clients. */
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { nightly } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { createBuckets, playRound } from "./fault-round.ts";
 
@@ -11,7 +10,7 @@ test("clients of surviving nodes get only true replies while a leader is lost", 
   try {
     await createBuckets(cluster);
     const random = new Random(1);
-    for (const fault of ["kill", ...nightly("partition" as const)] as const) {
+    for (const fault of ["kill", "partition"] as const) {
       const { problems, answeredCount } = await playRound(cluster, fault, random);
       expect({ fault, problems }).toEqual({ fault, problems: [] });
       expect(answeredCount).toBeGreaterThan(0);

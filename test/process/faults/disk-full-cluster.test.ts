@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { WrittenRecords } from "../written-records.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 mounted(`full disks of all three nodes${reasonToSkip === null ? "" : ` (skipped: ${reasonToSkip})`}`, () => {
-  for (const shards of [...nightly(1), 4]) {
+  for (const shards of [...atFullScale(1), 4]) {
     test(`${shards} shards: reads go on after every change of leader, writes are refused until there is room`, async () => {
       disks = NODES.map(() => new SmallDisk(DISK_BYTES, 1, FILLER_BYTES));
       const dataElsewhere = new Map(disks.map(({ path }, node) => [node, join(path, "data")]));

@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { MIB, SmallDisk, whyNoSmallDisk } from "./small-disk.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { VALUE_BYTES, WrittenRecords } from "../written-records.ts";
-import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const PAGE_BYTES = 4096;
-const DISK_BYTES = (IS_ENDURANCE ? 48 : 36) * MIB;
+const DISK_BYTES = (SCALE === "full" ? 48 : 36) * MIB;
 const FILLER_BYTES = 6 * MIB;
 const FILLERS = 2;
 /** The node with the small disk. */
@@ -100,7 +100,7 @@ mounted(`a full disk${reasonToSkip === null ? "" : ` (skipped: ${reasonToSkip})`
 });
 
 mounted("one full disk of three", () => {
-  nightlyTest("a follower's: the others go on, and it catches up when there is room", async () => {
+  test("a follower's: the others go on, and it catches up when there is room", async () => {
     const leader = 0;
     const running = await clusterWithSmallDisk(leader);
     const records = new WrittenRecords(await running.client([leader]));

@@ -10,7 +10,7 @@ import { BinaryClient, operation } from "../../server/binary/binary-client.ts";
 import { requester, until } from "../../server/http/served.ts";
 import { grpcClient } from "../ports/grpc-client.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const TEST_MS_MAX = 120_000;
 const BUCKET = "wide";
@@ -125,7 +125,7 @@ test(
       await until(async () => (await cluster.status(0)).features.every(({ agreed }) => agreed));
       const node = await cluster.leader();
       const { tallies: all, ended } = startClients(cluster, node);
-      await until(() => all.every((one) => one.answered + one.popped.length > endurance(20) || one.errors.length > 0));
+      await until(() => all.every((one) => one.answered + one.popped.length > scaled(20) || one.errors.length > 0));
       expect(await cluster.end(node, "SIGTERM")).toMatchObject({ code: 0 });
       await ended;
       expect(all.flatMap(({ key, errors }) => errors.map((error) => `${key}: ${error}`))).toEqual([]);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 import { PROGRAM } from "../../program.ts";
 
 const FLAGS = [
@@ -53,7 +53,7 @@ function damage(directory: string): number {
   return chosen.length;
 }
 
-for (const workers of [0, ...nightly(1)]) {
+for (const workers of [0, ...atFullScale(1)]) {
   test(`a member with damaged tables repairs itself from the others, and leads afterwards, workers: ${workers}`, async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 1, workers, flags: FLAGS });
     cluster = running;

@@ -8,7 +8,7 @@ import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../../src/client/target.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { MAIN } from "../test-cluster.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 const WITHOUT_FLOCK = join(import.meta.dir, "without-flock.ts");
 const NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
@@ -84,7 +84,7 @@ async function writeUntilLost(address: string, prefix: string): Promise<string[]
   }
 }
 
-test.concurrent.if(hasNamespaces).each([...nightly(0), 1])(
+test.concurrent.if(hasNamespaces).each([...atFullScale(0), 1])(
   "a second container is refused, and takes over from one that is frozen (%p workers)",
   async (workers) => {
     using directory = temporaryDirectory();

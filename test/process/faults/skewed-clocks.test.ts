@@ -5,7 +5,6 @@
 import { afterEach, expect, test } from "bun:test";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
-import { nightlyTest } from "../../scale.ts";
 import { RecordedClients } from "../recorded-clients.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
@@ -67,46 +66,40 @@ test("an hour ahead and an hour behind: newer writes win whoever leads, and all 
   expect(undecidedCount).toBe(0);
 });
 
-nightlyTest(
-  "a time to live set through a follower is as long as was said, though the leader's clock is ahead",
-  async () => {
-    const running = await startLedBy(AHEAD, 5000);
-    const follower = await running.client([BEHIND]);
-    // The shard's newest stamp is older than the key is to live: only the leader's clock tells what time it is there.
-    await Bun.sleep(LIFE_MS + 500);
-    await expectLife(follower, LIFE_MS);
-    follower.close();
-  },
-);
+test("a time to live set through a follower is as long as was said, though the leader's clock is ahead", async () => {
+  const running = await startLedBy(AHEAD, 5000);
+  const follower = await running.client([BEHIND]);
+  // The shard's newest stamp is older than the key is to live: only the leader's clock tells what time it is there.
+  await Bun.sleep(LIFE_MS + 500);
+  await expectLife(follower, LIFE_MS);
+  follower.close();
+});
 
-nightlyTest(
-  "when a clock that was an hour ahead is put right, keys live as long as was said, whoever leads",
-  async () => {
-    const running = await startLedBy(AHEAD, HOUR_MS);
-    const [leader, follower] = [await running.client([AHEAD]), await running.client([BEHIND])];
-    expect(await leader.command("SET", "before", "1", "PX", String(TEN_MINUTES_MS))).toMatchObject({ text: "OK" });
-    running.setClock(AHEAD, 0);
-    await until(async () => (await hoursOff(running, AHEAD)) === 0);
+test("when a clock that was an hour ahead is put right, keys live as long as was said, whoever leads", async () => {
+  const running = await startLedBy(AHEAD, HOUR_MS);
+  const [leader, follower] = [await running.client([AHEAD]), await running.client([BEHIND])];
+  expect(await leader.command("SET", "before", "1", "PX", String(TEN_MINUTES_MS))).toMatchObject({ text: "OK" });
+  running.setClock(AHEAD, 0);
+  await until(async () => (await hoursOff(running, AHEAD)) === 0);
 
-    const end = Math.round((Date.now() + TEN_MINUTES_MS) / 1000);
-    for (const [key, client] of [["leader", leader] as const, ["follower", follower] as const]) {
-      await expectLife(client, LIFE_MS);
-      expect(await client.command("SET", key, "1", "EXAT", String(end))).toMatchObject({ text: "OK" });
-    }
-    const ends = async (): Promise<readonly number[]> => {
-      const keys = ["before", "leader", "follower"];
-      return Promise.all(keys.map(async (key) => integer(await follower.command("EXPIRETIME", key)) - end));
-    };
-    for (const differs of await ends()) expect(Math.abs(differs)).toBeLessThanOrEqual(CLOSE_S);
-    leader.close();
-    await running.kill(AHEAD);
-    await running.leader();
-    for (const differs of await ends()) expect(Math.abs(differs)).toBeLessThanOrEqual(CLOSE_S);
-    follower.close();
-  },
-);
+  const end = Math.round((Date.now() + TEN_MINUTES_MS) / 1000);
+  for (const [key, client] of [["leader", leader] as const, ["follower", follower] as const]) {
+    await expectLife(client, LIFE_MS);
+    expect(await client.command("SET", key, "1", "EXAT", String(end))).toMatchObject({ text: "OK" });
+  }
+  const ends = async (): Promise<readonly number[]> => {
+    const keys = ["before", "leader", "follower"];
+    return Promise.all(keys.map(async (key) => integer(await follower.command("EXPIRETIME", key)) - end));
+  };
+  for (const differs of await ends()) expect(Math.abs(differs)).toBeLessThanOrEqual(CLOSE_S);
+  leader.close();
+  await running.kill(AHEAD);
+  await running.leader();
+  for (const differs of await ends()) expect(Math.abs(differs)).toBeLessThanOrEqual(CLOSE_S);
+  follower.close();
+});
 
-nightlyTest("reports that arrive late are not taken for a wrong clock", async () => {
+test("reports that arrive late are not taken for a wrong clock", async () => {
   const running = await startLedBy(AHEAD, 0);
   const [leader, follower] = [await running.client([AHEAD]), await running.client([BEHIND])];
   const endMs = Date.now() + TEN_MINUTES_MS;

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 let cluster: TestCluster;
 let a: Redis;
@@ -26,12 +26,12 @@ const pairs = (keys: string[], value: string) => keys.flatMap((key) => [key, val
 test("MGET and EXISTS never see a part of an MSET or DEL", async () => {
   const keys = names("m", 8);
   const write = async (client: Redis, name: string) => {
-    for (let i = 0; i < (IS_ENDURANCE ? 30 : 12); i++)
+    for (let i = 0; i < (SCALE === "full" ? 30 : 12); i++)
       await (i % 5 === 0 ? client.del(keys) : client.mset(pairs(keys, name + i)));
   };
   const reader = a.duplicate();
   const writers = Promise.all([write(a, "a"), write(b, "b")]);
-  for (let i = 0; i < (IS_ENDURANCE ? 40 : 16); i++) {
+  for (let i = 0; i < (SCALE === "full" ? 40 : 16); i++) {
     expect(new Set(await reader.mget(keys)).size).toBe(1);
     expect([0, 8]).toContain(await reader.exists(keys));
   }

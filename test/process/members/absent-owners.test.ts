@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { connect } from "../../../src/client/connect.ts";
 import { cli } from "../../cli/import/served-database.ts";
 import { runMain } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { said, until } from "../faults/quorum-kit.ts";
 import { TestCluster } from "../test-cluster.ts";
 
@@ -67,7 +66,7 @@ test("restore, FLUSHALL, DROP and doctor name a node that is cut off", async () 
   expect((await tool(2, "export", "--bucket", "a", "--partial")).out).toContain("later");
 });
 
-nightlyTest("the steps of doctor save the keys of all survivors, although some partitions are lost", async () => {
+test("the steps of doctor save the keys of all survivors, although some partitions are lost", async () => {
   cluster = await TestCluster.start({ nodes: 5, ...SMALL });
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   const create = "BUCKET CREATE carts CONSISTENCY quorum REPLICAS 2 WRITE all";
@@ -104,7 +103,7 @@ nightlyTest("the steps of doctor save the keys of all survivors, although some p
   expect(await readable()).toEqual(surviving);
 });
 
-nightlyTest("a node without a link to the leader locks a deleted user out, also after its recovery", async () => {
+test("a node without a link to the leader locks a deleted user out, also after its recovery", async () => {
   cluster = await TestCluster.start({ nodes: 3, linked: true, ...SMALL });
   await cluster.handOver(0);
   const [root, ann] = ["AUTH root root-secret", "AUTH ann ann-secret"];

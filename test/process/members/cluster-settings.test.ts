@@ -2,7 +2,6 @@
 import { afterEach, expect, test } from "bun:test";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { nightlyTest } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const KIB = 1024;
@@ -68,7 +67,7 @@ test(
   TEST_MS_MAX,
 );
 
-nightlyTest(
+test(
   "the number of replicas changes by a command; a node with another setting takes part all the same",
   async () => {
     const factors = new Map([0, 1, 2].map((node) => [node, 3]));

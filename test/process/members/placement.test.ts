@@ -3,7 +3,6 @@ import { afterEach, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { runMain } from "../../cli/run-main.ts";
-import { nightlyTest } from "../../scale.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
@@ -63,7 +62,7 @@ test.skipIf(!hasRelease)("a directory of a release stays spread, and the release
   await expect(cluster.replace(0, old.main)).rejects.toThrow("feature 22");
 });
 
-nightlyTest.skipIf(!hasRelease)("single buckets wait until every member has been upgraded", async () => {
+test.skipIf(!hasRelease)("single buckets wait until every member has been upgraded", async () => {
   using old = unpackBuild(RELEASE);
   cluster = await TestCluster.start({ nodes: 2, shards: 3, workers: 0, program: old.main });
   await fill();
@@ -76,18 +75,15 @@ nightlyTest.skipIf(!hasRelease)("single buckets wait until every member has been
   expect(await ask(0, "USE one", "MGET a b c")).toBe("1 2 3");
 });
 
-nightlyTest.skipIf(!hasRelease)(
-  "the client sets what a release knows, and gets a clear error for the rest",
-  async () => {
-    using old = unpackBuild(RELEASE);
-    cluster = await TestCluster.start({ nodes: 1, shards: 2, workers: 0, program: old.main });
-    await using db = await connect({ nodes: [cluster.targets] });
-    await db.buckets.create("kept", { history: "1h", durability: "os", placement: "spread" });
-    expect(await db.buckets.list()).toContainEqual(
-      expect.objectContaining({ name: "kept", durability: "os", historyMs: 3_600_000 }),
-    );
-    await expect(db.buckets.create("one", { placement: "single" })).rejects.toThrow("needs a newer build");
-    await expect(db.buckets.alter("kept", { quotaKeys: 5 })).rejects.toThrow("needs a newer build");
-    expect((await db.buckets.list()).map(({ name }) => name)).not.toContain("one");
-  },
-);
+test.skipIf(!hasRelease)("the client sets what a release knows, and gets a clear error for the rest", async () => {
+  using old = unpackBuild(RELEASE);
+  cluster = await TestCluster.start({ nodes: 1, shards: 2, workers: 0, program: old.main });
+  await using db = await connect({ nodes: [cluster.targets] });
+  await db.buckets.create("kept", { history: "1h", durability: "os", placement: "spread" });
+  expect(await db.buckets.list()).toContainEqual(
+    expect.objectContaining({ name: "kept", durability: "os", historyMs: 3_600_000 }),
+  );
+  await expect(db.buckets.create("one", { placement: "single" })).rejects.toThrow("needs a newer build");
+  await expect(db.buckets.alter("kept", { quotaKeys: 5 })).rejects.toThrow("needs a newer build");
+  expect((await db.buckets.list()).map(({ name }) => name)).not.toContain("one");
+});

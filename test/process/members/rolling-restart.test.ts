@@ -5,14 +5,14 @@
 import { afterEach, expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
 const CLIENTS_PER_NODE = 4;
 /** Commands that each of them has under way at a time. */
 const PIPELINED = 8;
 /** Of all clients together, between two restarts. */
-const CALLS = endurance(2_000);
+const CALLS = scaled(2_000);
 /** Clients that never pause would take the processor from the node that starts. */
 const PAUSE_MS = 20;
 const TEST_MS_MAX = 120_000;

@@ -7,7 +7,6 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { cli } from "../../cli/import/served-database.ts";
-import { nightlyTest } from "../../scale.ts";
 import { isInHistory, type OldBuild, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 import { UpgradeLoad } from "./upgrade-load.ts";
@@ -64,7 +63,7 @@ test.skipIf(!hasRelease)(
   TEST_MS_MAX,
 );
 
-nightlyTest.skipIf(!hasRelease)(
+test.skipIf(!hasRelease)(
   `an old node installs and reads a snapshot whose large values lie outside the tables${reason}`,
   async () => {
     const flags = ["--segment-bytes", "256KiB", "--log-retain-bytes", "0"];

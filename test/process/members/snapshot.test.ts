@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { nightly, nightlyTest } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 /** Small files, so that the log of a thousand writes is many segments, and none of it is kept for members that are away. */
 const FLAGS = [
@@ -40,7 +40,7 @@ async function expectAll(client: RespClient, count: number): Promise<void> {
   }
 }
 
-for (const workers of [...nightly(0), 1]) {
+for (const workers of [...atFullScale(0), 1]) {
   test(`a member that was away for long installs a snapshot and leads afterwards, workers: ${workers}`, async () => {
     const running = await TestCluster.start({ nodes: 3, shards: 1, workers, flags: FLAGS });
     cluster = running;
@@ -75,7 +75,7 @@ for (const workers of [...nightly(0), 1]) {
   }, 120_000);
 }
 
-nightlyTest("over a narrow link a snapshot takes its time, and the leader stays", async () => {
+test("over a narrow link a snapshot takes its time, and the leader stays", async () => {
   const flags = [...FLAGS, "--election-ms", "600"];
   const running = await TestCluster.start({ nodes: 3, shards: 1, workers: 1, flags, linked: true });
   cluster = running;

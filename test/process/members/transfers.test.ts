@@ -1,17 +1,13 @@
-/**
- * Interactive transactions on three real nodes with four shards, while a leader is killed. The long run:
- *
- *   EDB_TRANSFERS=10000 bun run test:full process/members/transfers
- */
+/** Interactive transactions on three real nodes with four shards, while a leader is killed. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Transaction } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { textClient, until } from "../../cluster/interactive/text-client.ts";
 import { newSeed } from "../../seed.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
-const TRANSFERS = endurance(5_000);
+const TRANSFERS = scaled(5_000);
 const CLIENTS = 64;
 const ACCOUNTS = Array.from({ length: 1_000 }, (_, i) => `account:${i}`);
 const BALANCE = 100;

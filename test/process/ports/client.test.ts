@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Database } from "../../../src/client.ts";
 import { databaseContract } from "../../client/contract.ts";
 import { TestCluster } from "../test-cluster.ts";
-import { endurance, IS_ENDURANCE } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 let server: TestCluster;
 let cluster: TestCluster;
@@ -18,7 +18,7 @@ afterAll(async () => {
 });
 
 databaseContract("one server", () => connect({ nodes: server.targets.split(",") }));
-if (IS_ENDURANCE) databaseContract("a cluster of three", () => connect({ nodes: cluster.targets.split(",") }));
+databaseContract("a cluster of three", () => connect({ nodes: cluster.targets.split(",") }));
 databaseContract("a cluster, through one node that was named, with compression and short sessions", () =>
   connect({ nodes: [cluster.targets.split(",")[1] ?? ""], compress: true, sessionTtlMs: 1_000 }),
 );
@@ -91,7 +91,7 @@ test("counters and chains of versions are exact through the death and the stands
     const [links, increments] = [sum() + count, counting.done + count];
     while (sum() < links || counting.done < increments) await Promise.race([all, Bun.sleep(10)]);
   };
-  await progress(endurance(500));
+  await progress(scaled(500));
   for (let round = 0; round < 3; round++) {
     const leader = await cluster.leader(round);
     // A node that stands still is only noticed by its silence.
@@ -100,7 +100,7 @@ test("counters and chains of versions are exact through the death and the stands
     await progress(500);
     if (round === 1) cluster.signal(leader, "SIGCONT");
     else await cluster.restart(leader);
-    await progress(endurance(500));
+    await progress(scaled(500));
   }
   isOver = true;
   await Promise.all([all, counting.stop()]);

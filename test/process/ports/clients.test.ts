@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { TestCluster } from "../test-cluster.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const TEST_MS_MAX = 180_000;
 const NODES = [0, 1, 2];
@@ -71,7 +71,7 @@ describe("works on every node:", () => {
     "redis-benchmark",
     () => {
       for (const node of NODES) {
-        const load = ["-t", "ping,set,get,incr,mset", "-n", `${endurance(2000)}`, "-c", "10", "-P", "4", "-q"];
+        const load = ["-t", "ping,set,get,incr,mset", "-n", `${scaled(2000)}`, "-c", "10", "-P", "4", "-q"];
         const said = output([benchmark ?? "", "-p", String(cluster.clientPorts[node]), ...load]);
         for (const name of ["PING", "SET", "GET", "INCR", "MSET"]) expect(said).toContain(`${name}`);
         expect(said).toContain("requests per second");
@@ -86,7 +86,7 @@ test(
   "what one node has acknowledged, the others show at once",
   async () => {
     await withAll(cluster, async (clients) => {
-      for (let i = 0; i < endurance(100); i++) {
+      for (let i = 0; i < scaled(100); i++) {
         const writer = pick(clients, i);
         expect(await writer.set(`fresh${i % 7}`, String(i))).toBe("OK");
         for (const reader of clients) expect(await reader.get(`fresh${i % 7}`)).toBe(String(i));

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { verifyProof } from "../../../src/verify.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
-import { nightlyTest } from "../../scale.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
@@ -56,7 +55,7 @@ test("a recovery and a fork renew keys and origins, and the ledger keeps its tre
   }
 });
 
-nightlyTest.skipIf(!isInHistory(RELEASE))(
+test.skipIf(!isInHistory(RELEASE))(
   "there is no key, ledger or state before every member has been upgraded",
   async () => {
     using old = unpackBuild(RELEASE);

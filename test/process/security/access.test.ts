@@ -11,7 +11,6 @@ import { RespClient } from "../../../src/cli/resp/resp-client.ts";
 import { type Reply, replyText } from "../../../src/cli/resp/reply.ts";
 import { type Login, parseTargets } from "../../../src/client/target.ts";
 import { PROGRAM } from "../../program.ts";
-import { nightlyTest } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 
@@ -102,7 +101,7 @@ test("users hold on every node, through a crash, and their end reaches whoever i
   for (const node of cluster.nodes) expect(runAuditVerify(cluster.dataOf(node))).toBe(0);
 });
 
-nightlyTest("a node without a replica of the catalog hears of users and of their end", async () => {
+test("a node without a replica of the catalog hears of users and of their end", async () => {
   cluster = await TestCluster.start({ nodes: 2, shards: 2, workers: 0, flags: ["--replication-factor", "1"] });
   const { clientPorts } = cluster;
   const holder = await cluster.leader(0);
@@ -245,20 +244,17 @@ test("no node of a new cluster is open before the first user, also if only one n
   expect(await Promise.all(cluster.nodes.map(atReadiness))).toEqual(cluster.nodes.map(() => ["NOAUTH", "OK"]));
 });
 
-nightlyTest(
-  "every node that has known users is closed when it is started alone, with or without a replica of them",
-  async () => {
-    cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--replication-factor", "2"] });
-    await until(async () => (await cluster.status(await cluster.leader()))?.shards[0]?.voters.length === 2);
-    for (const node of cluster.nodes) expect(await anonymously(node, "PING")).toBe("PONG");
-    (await closeCluster(cluster.clientPorts[0] ?? 0)).close();
-    for (const port of cluster.clientPorts) (await logIn(port, ANN)).close();
-    for (const node of cluster.nodes) await cluster.kill(node);
-    for (const node of cluster.nodes) {
-      await cluster.restart(node);
-      const answers = [await anonymously(node, "CONFIG", "GET", "data"), await httpStatus(node, "/status")];
-      expect([node, answers]).toEqual([node, ["NOAUTH", 401]]);
-      await cluster.kill(node);
-    }
-  },
-);
+test("every node that has known users is closed when it is started alone, with or without a replica of them", async () => {
+  cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flags: ["--replication-factor", "2"] });
+  await until(async () => (await cluster.status(await cluster.leader()))?.shards[0]?.voters.length === 2);
+  for (const node of cluster.nodes) expect(await anonymously(node, "PING")).toBe("PONG");
+  (await closeCluster(cluster.clientPorts[0] ?? 0)).close();
+  for (const port of cluster.clientPorts) (await logIn(port, ANN)).close();
+  for (const node of cluster.nodes) await cluster.kill(node);
+  for (const node of cluster.nodes) {
+    await cluster.restart(node);
+    const answers = [await anonymously(node, "CONFIG", "GET", "data"), await httpStatus(node, "/status")];
+    expect([node, answers]).toEqual([node, ["NOAUTH", 401]]);
+    await cluster.kill(node);
+  }
+});

@@ -7,7 +7,6 @@ import { readFileSync } from "node:fs";
 import type { Socket } from "bun";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import type { RespClient } from "../../../src/cli/resp/resp-client.ts";
-import { nightlyTest } from "../../scale.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { until } from "../../until.ts";
 
@@ -113,7 +112,7 @@ test.skipIf(!isLinux)("replies that are never read take bounded memory, and the 
   await expectOrder();
 });
 
-nightlyTest.skipIf(!isLinux)("a million of the shortest commands are all answered, in bounded memory", async () => {
+test.skipIf(!isLinux)("a million of the shortest commands are all answered, in bounded memory", async () => {
   const before = residentBytes();
   const client = await RawClient.open();
   const count = 1_000_000;

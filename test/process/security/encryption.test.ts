@@ -9,7 +9,7 @@ import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { until } from "../../until.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 import { PROGRAM } from "../../program.ts";
 
 const scratch = temporaryDirectory();
@@ -24,7 +24,7 @@ const SMALL = [
   ...["--segment-bytes", "256KiB", "--log-retain-bytes", "0", "--separate-value-bytes", "1KiB", "--compactors", "1"],
 ];
 /** A node that misses two such parts needs a snapshot. */
-const PART_KEYS = IS_ENDURANCE ? 1000 : 500;
+const PART_KEYS = SCALE === "full" ? 1000 : 500;
 const LAST_PLAIN_RELEASE = "102c98d";
 
 function filesIn(directory: string): Map<string, Buffer> {

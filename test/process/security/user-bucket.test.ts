@@ -1,7 +1,6 @@
 /** The bucket of a user on real nodes: on all of them, after a restart, when it has been dropped, and beside nodes that lack it. */
 import { afterEach, expect, test } from "bun:test";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { nightlyTest } from "../../scale.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
@@ -65,7 +64,7 @@ test("every node starts the user's connections there, after a restart too; a dro
   expect(await said(1, "shop shop-secret", "SELECT 0", "DBSIZE")).toBe("0");
 });
 
-nightlyTest.skipIf(!isInHistory(RELEASE))(`it waits until the last node of ${RELEASE} has been replaced`, async () => {
+test.skipIf(!isInHistory(RELEASE))(`it waits until the last node of ${RELEASE} has been replaced`, async () => {
   build = unpackBuild(RELEASE);
   cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, program: build.main });
   await closeWithUsers();

@@ -5,7 +5,7 @@ import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { until } from "../../until.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 
 const FAR_MS = "4000000000000";
 
@@ -58,7 +58,7 @@ longTest("a search misses an expired field, and the collector frees its space", 
   expect([await found(), await run("OBJECT ENCODING h")]).toEqual([["0"], "listpack"]);
 });
 
-longTestEach(["jsonl", "resp"])("an export as %s keeps the expiries of fields", async (format) => {
+longTest.each(["jsonl", "resp"])("an export as %s keeps the expiries of fields", async (format) => {
   await using served = await started();
   using folder = temporaryDirectory();
   const { run, cli } = served;

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { open } from "../../../src/embedded.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { until } from "../../until.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 
 async function started() {
   const db = await open({ path: ":memory:", shards: 2, logLevel: "silent" });
@@ -77,7 +77,7 @@ test("a monitor needs the right cluster, and sees only buckets that it may read"
   expect(await monitor.next()).toEndWith('"SET" "shown" "3"');
 });
 
-longTestEach([
+longTest.each([
   ["its user loses the right", "USER SET ann GRANT * * read", []],
   ["it logs in as a user without the right", "PING", ["AUTH bob long-enough"]],
 ])("a monitor gets an error and is closed when %s", async (_, ofAdmin, ofMonitor) => {

@@ -6,7 +6,6 @@ import { Redis } from "ioredis";
 import { connect } from "../../../src/client.ts";
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { MemoryPool } from "../../../src/core/memory-pool.ts";
-import { nightlyTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 import { BinaryClient } from "../binary/binary-client.ts";
 import { figure, type Served, serve } from "../http/served.ts";
@@ -133,20 +132,17 @@ test("a client that has stopped reading is closed when others wait, and a small 
   }
 });
 
-nightlyTest(
-  "a write with a long reply waits until a few writers that do not read are closed, and not for all",
-  async () => {
-    const earlierCount = await figure(served, "evicted_clients");
-    await redis.setrange("long", 8 * POOL_BYTES, "x");
-    const port = Number(served.client.split(":")[1]);
-    const stopped = Array.from({ length: 8 }, () => connectSocket(port, "127.0.0.1").on("error", () => undefined));
-    try {
-      for (const socket of stopped) socket.pause().write(`USE b\r\n${"SET long x NX GET\r\n".repeat(2)}`);
-      await until(async () => (await redis.client("LIST")).match(/cmd=set\b/g)?.length === stopped.length);
-      expect((await redis.getdel("long")).length).toBe(8 * POOL_BYTES + 1);
-      expect((await figure(served, "evicted_clients")) - earlierCount).toBeLessThan(stopped.length / 2);
-    } finally {
-      for (const socket of stopped) socket.destroy();
-    }
-  },
-);
+test("a write with a long reply waits until a few writers that do not read are closed, and not for all", async () => {
+  const earlierCount = await figure(served, "evicted_clients");
+  await redis.setrange("long", 8 * POOL_BYTES, "x");
+  const port = Number(served.client.split(":")[1]);
+  const stopped = Array.from({ length: 8 }, () => connectSocket(port, "127.0.0.1").on("error", () => undefined));
+  try {
+    for (const socket of stopped) socket.pause().write(`USE b\r\n${"SET long x NX GET\r\n".repeat(2)}`);
+    await until(async () => (await redis.client("LIST")).match(/cmd=set\b/g)?.length === stopped.length);
+    expect((await redis.getdel("long")).length).toBe(8 * POOL_BYTES + 1);
+    expect((await figure(served, "evicted_clients")) - earlierCount).toBeLessThan(stopped.length / 2);
+  } finally {
+    for (const socket of stopped) socket.destroy();
+  }
+});

@@ -8,7 +8,7 @@ import { crc32Range } from "../../../src/core/bytes/crc32.ts";
 import { HELLO, operation, requestFrame } from "../binary/binary-client.ts";
 import { command, type StartedPort, startPort } from "../started-port.ts";
 import { WritingClient, wires } from "../writing-client.ts";
-import { IS_ENDURANCE, nightlyTest } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const KEY = "k".repeat(100);
 const VALUE = "v".repeat(1_000);
@@ -56,7 +56,7 @@ function framesIn(bytes: Buffer): readonly BinaryFrame[] {
 }
 
 describe.each([...(await wires())])("$name", ({ network, tls }) => {
-  const count = IS_ENDURANCE && tls === undefined ? 200_000 : 50_000;
+  const count = SCALE === "full" && tls === undefined ? 200_000 : 50_000;
   test(`a client that writes ${count} requests before it reads gets all answers`, async () => {
     started = startPort({}, { network });
     client = await WritingClient.open(started.port, tls);
@@ -139,7 +139,7 @@ test("a client that never reads is closed when it has sent more than clients may
   neighbour.close();
 });
 
-nightlyTest("requests that are longer than their answers are carried out instead of kept", async () => {
+test("requests that are longer than their answers are carried out instead of kept", async () => {
   started = startPort({ clientMemoryBytes: 64 * 1024 * 1024 });
   client = await WritingClient.open(started.port);
   const key = "k".repeat(200);

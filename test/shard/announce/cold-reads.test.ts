@@ -6,7 +6,7 @@ import { RedisClient } from "bun";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { ColdReads } from "../../../src/engine/cold-reads.ts";
-import { longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 import { temporaryDirectory, withoutSamples } from "../shard-harness.ts";
 import { PageCacheModel } from "./page-cache-model.ts";
 
@@ -147,7 +147,7 @@ test.each([
   ["HGET big %", "hash"],
   ["HINCRBY big % 1", "hash"],
 ])("many of %s descend a large %s together", sharesWaitsForPages);
-longTestEach([
+longTest.each([
   ["ZINCRBY big 77 %", "zset"],
   ["LRANGE big 1#0 2#0", "list"],
 ])("many of %s descend a large %s together", sharesWaitsForPages);
@@ -191,7 +191,7 @@ test.each([
   ["HGETALL big", "hash", "plain"],
   ["LRANGE big 0 -1", "list", "plain"],
 ])("%s reads a cold MiB with few waits (%s, %s)", readsMebibyte);
-longTestEach([
+longTest.each([
   ["HGETALL big", "hash", "encrypted"],
   ["HSCAN big 0 COUNT 5000", "hash", "zstd"],
   ["COPY big other", "hash", "plain"],

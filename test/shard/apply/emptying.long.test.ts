@@ -8,7 +8,7 @@ import { EnvelopeError } from "../../../src/core/errors.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const { log } = testOptions("");
 const OPTIONS = { log: { ...log, segmentBytes: 16 * KIB } };
@@ -103,7 +103,7 @@ for (const fault of FAULTS) {
   const what = fault.kind === "crash" ? "a crash" : `an error ${"code" in fault ? fault.code : ""}`;
   test(`${what} at any call of an emptying leaves everything or nothing, and never less than the vote`, () => {
     const seen = { all: 0, nothing: 0 };
-    const callsApart = IS_ENDURANCE || fault.kind === "crash" ? 1 : 4;
+    const callsApart = SCALE === "full" || fault.kind === "crash" ? 1 : 4;
     for (let call = 1; ; call += callsApart) {
       const disk = newDisk();
       const before = filled(disk);

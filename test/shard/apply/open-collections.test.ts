@@ -11,7 +11,7 @@ import { encodeArgs } from "../../../src/record/collections/call-format.ts";
 import { CommandType, MODIFIER_BULK } from "../../../src/record/command-format.ts";
 import { Want } from "../../../src/record/notice-format.ts";
 import { KINDS, randomCommand } from "../../../src/sim/collections/random-commands.ts";
-import { endurance, longTest } from "../../scale.ts";
+import { longTest, SCALE } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
 import { BUCKET, command, KIB, put, ShardHarness, START_MS } from "../shard-harness.ts";
 
@@ -71,7 +71,7 @@ function randomEntry(random: Random, padding: string, tick: () => number) {
 
 longTest("random batches agree with single commands", () => {
   const firstSeed = newSeed();
-  for (let seed = firstSeed; seed < firstSeed + endurance(60); seed++) {
+  for (let seed = firstSeed; seed < firstSeed + (SCALE === "full" ? 60 : 12); seed++) {
     const random = new Random(seed);
     const sizes = [random.pick([128, 4096]) * KIB, random.pick([8, 16, 32]) * KIB] as const;
     using batched = newHarness(...sizes);

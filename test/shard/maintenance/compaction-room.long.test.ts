@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { SYSTEM_BUCKET } from "../../../src/core/ids.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
-import { nightlyTest } from "../../scale.ts";
 import { command, KIB, put, ShardHarness, testOptions, u32 } from "../shard-harness.ts";
 
 const KEY_COUNT = 3000;
@@ -51,7 +50,7 @@ test("writes and flushes continue, and the compaction follows when there is room
   expect([harness.stats().runCount, harness.content().size, harness.get("z")]).toEqual([1, KEY_COUNT + 2, "3"]);
 });
 
-nightlyTest("the pauses between attempts double up to a limit, and the shard wakes up after each", () => {
+test("the pauses between attempts double up to a limit, and the shard wakes up after each", () => {
   const { harness } = stuck();
   harness.clock.nowMs += 60_000;
   for (const seconds of [2, 4, 8, 16, 32, 32]) {

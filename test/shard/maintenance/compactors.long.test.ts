@@ -15,7 +15,7 @@ import {
 import { Compactors } from "../../../src/shard/maintenance/compactors.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
 import { KIB, put, ShardHarness, SILENT, testOptions } from "../shard-harness.ts";
-import { nightly } from "../../scale.ts";
+import { atFullScale } from "../../scale.ts";
 
 const COMPACTOR = new URL("../../../workers/compactor.worker.ts", import.meta.url);
 const STEPS_MAX = 1_000_000;
@@ -100,7 +100,7 @@ function tableNames(harness: ShardHarness): string[] {
 }
 
 describe("on a thread of their own", () => {
-  test.each(["mmap", ...nightly("direct")])(
+  test.each(["mmap", ...atFullScale("direct")])(
     "flushes and compactions come out as here, and a restart without compactors finds the same: %s",
     async (tableIo) => {
       const tree = { ...testOptions("").tree, tableIo };

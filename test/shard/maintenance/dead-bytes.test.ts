@@ -5,7 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, KIB, put, ShardHarness, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
-import { IS_ENDURANCE, IS_FULL_SCALE, longTest, longTestEach, nightly } from "../../scale.ts";
+import { atFullScale, longTest, SCALE } from "../../scale.ts";
 
 const MEMTABLE_BYTES = 128 * KIB;
 const VALUE = "v".repeat(500);
@@ -67,18 +67,18 @@ const TREES = [
   ["with value files", SEPARATE],
 ];
 
-describe.each(IS_FULL_SCALE ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
-  longTestEach([
-    ...nightly(["ascending keys expire", false, true]),
+describe.each(SCALE !== "small" ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
+  longTest.each([
+    ...atFullScale(["ascending keys expire", false, true]),
     ["random keys expire", true, true],
     ["ascending keys are deleted", false, false],
-    ...nightly(["random keys are deleted", true, false]),
+    ...atFullScale(["random keys are deleted", true, false]),
   ])("the files stay under 2.5 times the live data and a memtable while %s", (_, isRandom, expires) => {
     using shard = new AgeingShard(tree);
     const [perSecond, seconds] = [25, 20];
     const nameOf = (i: number): string => keyOf(isRandom ? (i * 7_654_321) % 9_999_991 : i);
     let peakBytes = 0;
-    for (let second = 0; second < (IS_ENDURANCE ? 12 : 6) * seconds; second++) {
+    for (let second = 0; second < (SCALE === "full" ? 12 : 6) * seconds; second++) {
       const expiryMs = expires ? shard.clock.nowMs + seconds * 1000 : 0;
       const numbers = Array.from({ length: perSecond }, (_, i) => second * perSecond + i);
       const ended = expires || second < seconds ? [] : numbers.map((n) => remove(nameOf(n - seconds * perSecond)));
@@ -132,7 +132,7 @@ describe.each(IS_FULL_SCALE ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
     const writtenWith = (pauseMs: number): number => {
       using shard = new AgeingShard(tree);
       const random = new Random(1);
-      for (let round = 0; round < (IS_ENDURANCE ? 60 : 30); round++) {
+      for (let round = 0; round < (SCALE === "full" ? 60 : 30); round++) {
         shard.write(100, () => put(keyOf(random.below(400)), VALUE));
         // No pass begins while the clock stands still.
         shard.clock.nowMs += pauseMs;

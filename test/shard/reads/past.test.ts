@@ -13,7 +13,7 @@ import { newSeed } from "../../seed.ts";
 import { repair, Replicas } from "../repair/replicas.ts";
 import { COLLECTED, separated } from "../store/separation-kit.ts";
 import { BUCKET, command, put, ShardHarness, type TestCommand, u32 } from "../shard-harness.ts";
-import { longTest, longTestEach } from "../../scale.ts";
+import { longTest } from "../../scale.ts";
 
 const GONE = "HISTORY_GONE";
 const [VOLATILE, DURABLE] = [2, 3];
@@ -86,7 +86,7 @@ class Model {
   }
 }
 
-longTestEach([
+longTest.each([
   [newSeed(), undefined],
   [newSeed(), COLLECTED],
 ])("a moment is answered as it was if it is kept, and refused otherwise (seed %d)", (seed, values) => {
@@ -235,7 +235,7 @@ function stepsOf(run: () => void): number {
   return links.mock.calls.length + entries.mock.calls.length;
 }
 
-longTestEach(["a memtable", "a table", "both"])(
+longTest.each(["a memtable", "a table", "both"])(
   "a read of the past does not walk the newer versions in %s",
   (place) => {
     using shard = new ShardHarness({ memtableBytes: 8 << 20 });

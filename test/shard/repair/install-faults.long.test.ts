@@ -6,7 +6,7 @@ import { nodeId, term } from "../../../src/core/ids.ts";
 import { type PlannedFault, SimDisk, SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { decodeSnapshotDescription } from "../../../src/engine/lsm/snapshot-format.ts";
 import { KIB, put, ShardHarness, testOptions } from "../shard-harness.ts";
-import { IS_ENDURANCE, nightly } from "../../scale.ts";
+import { atFullScale, SCALE } from "../../scale.ts";
 
 const { tree, log } = testOptions("");
 const OPTIONS = {
@@ -80,7 +80,7 @@ function install(disk: SimDisk, { description, files }: Snapshot): ShardHarness 
 const FAULTS: readonly PlannedFault[] = [
   { kind: "crash" },
   { kind: "fail", code: "IO" },
-  ...nightly<PlannedFault>({ kind: "fail", code: "DISKFULL" }),
+  ...atFullScale<PlannedFault>({ kind: "fail", code: "DISKFULL" }),
 ];
 
 for (const fault of FAULTS) {
@@ -88,7 +88,7 @@ for (const fault of FAULTS) {
   test(`${what} at any call of an installation leaves the old state or the new one, and it can be gone on with`, () => {
     const snapshot = snapshotOfAnother();
     const seen = { old: 0, new: 0 };
-    const callsApart = IS_ENDURANCE || fault.kind === "crash" ? 1 : 2;
+    const callsApart = SCALE === "full" || fault.kind === "crash" ? 1 : 2;
     for (let call = 1; ; call += callsApart) {
       const disk = newDisk();
       const before = begun(disk);

@@ -5,12 +5,12 @@ import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { encodeEntry, KIB, put, testOptions } from "../shard-harness.ts";
 import { Replica, ROOT } from "./replicas.ts";
-import { IS_ENDURANCE, longTest } from "../../scale.ts";
+import { longTest, SCALE } from "../../scale.ts";
 
 const { log } = testOptions("");
 const OPTIONS = { hasPeers: true, log: { ...log, segmentBytes: 64 * KIB } };
 /** Every so many calls of a start the process dies. */
-const CALLS_APART = IS_ENDURANCE ? 5 : 11;
+const CALLS_APART = SCALE === "full" ? 5 : 11;
 const SEGMENT = /\d{8}\.evp$/;
 
 /** Writes enough for several segments; the tables end somewhere in the second one if anything is flushed. */

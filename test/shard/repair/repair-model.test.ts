@@ -12,7 +12,7 @@ import { encodeSessionTtl } from "../../../src/record/system/session-format.ts";
 import { SimulatedCrash } from "../../../src/sim/world/sim-disk.ts";
 import { BUCKET, command, i64, KIB, put, type TestCommand, testOptions } from "../shard-harness.ts";
 import { repair, type Replica, Replicas } from "./replicas.ts";
-import { IS_FULL_SCALE, scaled } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 const COUNTERS = ["n0", "n1", "n2", "n3"];
@@ -195,7 +195,7 @@ test("whatever rots, and whenever a replica dies, it shows what the others do or
     refusalCount += run.refusalCount;
   }
   // A short run need not reach every case.
-  if (!IS_FULL_SCALE) return;
+  if (SCALE === "small") return;
   expect(repairCount).toBeGreaterThan(SEED_COUNT);
   expect(refusalCount).toBeGreaterThan(SEED_COUNT);
 }, 300_000);

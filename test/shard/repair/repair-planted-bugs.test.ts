@@ -19,7 +19,7 @@ for (const [bug, { changes, foundBy }] of Object.entries(PLANTED_REPAIR_BUGS)) {
       ],
       {
         cwd: ROOT,
-        env: { ...process.env, PLANTED_BUG: bug, EDB_ENDURANCE: "1" },
+        env: { ...process.env, PLANTED_BUG: bug, EDB_SCALE: "full" },
         stdout: "pipe",
         stderr: "pipe",
       },

@@ -12,7 +12,7 @@ import { SimDisk } from "../../../src/sim/world/sim-disk.ts";
 import { readTableFile } from "../../../src/engine/sstable/table-file.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-import { IS_FULL_SCALE, scaled } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 
 const KEYS = Array.from({ length: 150 }, (_, i) => `k${String(i).padStart(3, "0")}`);
 const STEPS = 500;
@@ -149,7 +149,7 @@ test("with bits flipping in tables, whatever is said is true", () => {
     flipCount += run.flipCount;
   }
   // A short run need not reach every case.
-  if (!IS_FULL_SCALE) return;
+  if (SCALE === "small") return;
   expect(flipCount).toBeGreaterThan(0);
   expect(refusedCount).toBeGreaterThan(0);
 });

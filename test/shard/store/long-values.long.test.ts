@@ -8,7 +8,7 @@ import type { Result } from "../../../src/record/result.ts";
 import { encodeTransaction, type TransactionOperation } from "../../../src/record/transaction-format.ts";
 import { BUCKET, command, i64, KIB, put, ShardHarness, START_MS, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-import { endurance } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const MIB = 1024 * KIB;
 const COUNT = 1000;
@@ -146,7 +146,7 @@ test("an entry of many commands comes to the same as each of them in an entry of
   const random = new Random(seed);
   using together = new ShardHarness({ memtableBytes: 128 * KIB });
   using apart = new ShardHarness({ memtableBytes: 128 * KIB });
-  for (let round = 0; round < endurance(50); round++) {
+  for (let round = 0; round < scaled(50); round++) {
     const commands = Array.from({ length: 1 + random.below(30) }, () => randomChange(random));
     const results: Result[] = commands.flatMap((one) => apart.run(one));
     const said = (all: readonly Result[]): string[] => all.map(inWords);

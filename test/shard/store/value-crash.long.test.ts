@@ -9,7 +9,7 @@ import type { ValueOptions } from "../../../src/engine/tree-options.ts";
 import { COLLECTED, EVERY_VALUE, HOT_AND_COLD, LARGE_VALUES, separated } from "./separation-kit.ts";
 import { command, KIB, put, ShardHarness, type TestCommand } from "../shard-harness.ts";
 import { newSeed } from "../../seed.ts";
-import { IS_FULL_SCALE, scaled } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 
 const KEY_COUNT = 25;
 const LIVES = 6;
@@ -143,7 +143,7 @@ test.each([
     collected += seen.collected;
   }
   // A short run need not reach every case.
-  if (!IS_FULL_SCALE) return;
+  if (SCALE === "small") return;
   if (values.collectBelow === 0) expect(kept, `seed ${seed}: segments left the log`).toBeGreaterThan(0);
   expect(collected > 0, `seed ${seed}: values were moved`).toBe(values.collectBelow > 0);
 });

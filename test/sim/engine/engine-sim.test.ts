@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { EngineProfile } from "../../../src/sim/engine/engine-profiles.ts";
 import { runEngineCampaign, runEngineSim } from "../../../src/sim/engine/engine-run.ts";
-import { IS_FULL_SCALE, longTest, scaled } from "../../scale.ts";
+import { longTest, SCALE, scaled } from "../../scale.ts";
 
 longTest("a seed replays the same run, another seed is another run", () => {
   const first = runEngineSim(3, "mixed", null);
@@ -49,7 +49,7 @@ test.each(CAMPAIGNS)("%s: no promise is broken by any of %i seeds", async (profi
   expect(restartCount).toBeGreaterThan(2 * seedCount);
   expect(readCount).toBeGreaterThan(200 * seedCount);
   // A few seeds need not reach a compaction.
-  if (!IS_FULL_SCALE) return;
+  if (SCALE === "small") return;
   expect(compactionCount).toBeGreaterThan(seedCount / 2);
   expect(deepestLevel).toBeGreaterThanOrEqual(2);
 });

@@ -4,7 +4,7 @@ import type { ClusterRun } from "../../../src/sim/cluster-run.ts";
 import { runClusterSim } from "../../../src/sim/cluster-sim.ts";
 import { describeNumbers, parseNumbers, type Shortening, WHOLE } from "../../../src/sim/faults/shortening.ts";
 import { shrink } from "../../../src/sim/faults/shrink.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 setDefaultTimeout(300_000);
 
@@ -47,7 +47,7 @@ test("faults that are left out do not change the others, and the rest of a run i
     },
   );
   const whole: string[] = [];
-  await runClusterSim(7, "clocks", IS_ENDURANCE ? WHOLE : { ...WHOLE, troubledMsMax: 1000 }, (line) =>
+  await runClusterSim(7, "clocks", SCALE === "full" ? WHOLE : { ...WHOLE, troubledMsMax: 1000 }, (line) =>
     whole.push(line),
   );
   const struck = (trace: readonly string[], number: number) =>

@@ -2,12 +2,12 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { runWipedMajority } from "./wiped-majority.ts";
-import { endurance, nightlyTest } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 
 const SEEDS = 15;
 
 test("nodes with wiped disks serve nothing, and what was acknowledged is never missed", () => {
-  const seedCount = endurance(SEEDS);
+  const seedCount = scaled(SEEDS);
   let answeredCount = 0;
   for (let seed = 1; seed <= seedCount; seed++) {
     const run = runWipedMajority(seed);
@@ -17,7 +17,7 @@ test("nodes with wiped disks serve nothing, and what was acknowledged is never m
   expect(answeredCount).toBeGreaterThan(20 * seedCount);
 });
 
-nightlyTest("the simulator finds: a node with a new data directory takes part at once", async () => {
+test("the simulator finds: a node with a new data directory takes part at once", async () => {
   const script = [join(import.meta.dir, "wiped-majority.ts"), String(SEEDS)];
   const preload = ["--preload", join(import.meta.dir, "plant-founding-bug.ts")];
   const child = Bun.spawn([process.execPath, ...preload, ...script], { stdout: "pipe", stderr: "pipe" });

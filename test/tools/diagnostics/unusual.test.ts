@@ -4,7 +4,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MINUTE_MS } from "../../../src/core/reports/node-figures.ts";
 import { unusualIn } from "../../../src/tools/diagnostics/unusual.ts";
 import { DAY, daysAt, minutesOf, type Shape } from "./synthetic-day.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const SEEDS = Array.from({ length: Number(process.env["DAY_SEEDS"] ?? 1) }, (_, i) => i + 1);
 const during = (minute: number, fromHour: number, toHour: number) =>
@@ -27,7 +27,7 @@ test.each<[string, Shape, number]>([
 ])("nothing is unusual in %s", (_, shape, from) => {
   for (const seed of SEEDS) {
     const minutes = minutesOf(seed, 2 * DAY, shape);
-    for (let now = from + seed; now < 2 * DAY; now += IS_ENDURANCE ? 47 : 139)
+    for (let now = from + seed; now < 2 * DAY; now += SCALE === "full" ? 47 : 139)
       expect(unusualIn(daysAt(minutes, now)), `seed ${seed}, minute ${now}`).toEqual([]);
   }
 });

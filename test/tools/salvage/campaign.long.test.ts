@@ -9,13 +9,13 @@ import { temporaryDirectory } from "../../cli/run-main.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { checkSalvage, damage, TARGETS } from "./damage-case.ts";
 import { buildSample, type Shape } from "./sample-database.ts";
-import { IS_ENDURANCE } from "../../scale.ts";
+import { SCALE } from "../../scale.ts";
 
 const GROUP_CASES = 100;
 const GROUP_TIMEOUT_MS = 30 * 60_000;
 const ORDERED_COUNT = process.env["EDB_SALVAGE_CASES"];
-/** The default cases end a plain group and begin an encrypted one. At night they damage each target once. */
-const DEFAULT_COUNT = IS_ENDURANCE ? TARGETS.length : 4;
+/** The default cases end a plain group and begin an encrypted one. At full scale they damage each target once. */
+const DEFAULT_COUNT = SCALE === "full" ? TARGETS.length : 4;
 const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - Math.floor(DEFAULT_COUNT / 2) : FIRST_SEED;
 
 const groups = Map.groupBy(

@@ -11,7 +11,6 @@ import { bytes, connect } from "../../../src/client.ts";
 import { cli, contents, plain, respClient, serve } from "../../cli/import/served-database.ts";
 import { fingerprint } from "../../cli/shard-directory.ts";
 import { freePorts } from "../../process/free-ports.ts";
-import { nightlyTest } from "../../scale.ts";
 import { directories, faultsIn, filesIn, findingsIn, flipAt } from "./damage-case.ts";
 import { KEY, PASSWORD, SMALL } from "./sample-database.ts";
 
@@ -305,32 +304,29 @@ test("a database that has lost its users and a bucket's record requires a login,
   expect(await database.bucket("salvaged-65").getMany(entries.map(([key]) => key))).not.toContain(undefined);
 });
 
-nightlyTest(
-  "a grown database with a quorum bucket loses nothing with its node.meta, manifests and table ends",
-  async () => {
-    using paths = directories();
-    const { from, to } = paths;
-    const entries = Array.from({ length: 300 }, (_, at) => [`key ${at}`, "v".repeat(100)]);
-    const names = ["0", "1", "spread", "quorum"];
-    {
-      await using server = await serve({ path: from, compression: "zstd" });
-      await server.database.buckets.create("spread");
-      await server.database.buckets.create("quorum", { consistency: "quorum" });
-      await server.database.grow(2);
-      for (const name of names) await server.database.bucket(name).putMany(entries);
-      await server.ask("FLUSH");
-    }
-    for (const name of filesIn(from)) if (/(node\.meta|shard-0001.*manifest)$/.test(name)) rmSync(join(from, name));
-    flipAt(join(from, "shard-0000"), ".sst", "EDB.sst");
-    flipAt(join(from, "shard-0001"), ".sst", "EDB.end");
-    expect(await cli("salvage", from, to)).toMatchObject({ code: 0, out: expect.stringContaining("nothing was lost") });
-    expect(faultsIn(to)).toEqual([]);
-    await using database = await open({ path: to });
-    for (const name of names)
-      expect(await database.bucket(name).getMany(entries.map(([key]) => key))).not.toContain(undefined);
-    await database.grow(3);
-  },
-);
+test("a grown database with a quorum bucket loses nothing with its node.meta, manifests and table ends", async () => {
+  using paths = directories();
+  const { from, to } = paths;
+  const entries = Array.from({ length: 300 }, (_, at) => [`key ${at}`, "v".repeat(100)]);
+  const names = ["0", "1", "spread", "quorum"];
+  {
+    await using server = await serve({ path: from, compression: "zstd" });
+    await server.database.buckets.create("spread");
+    await server.database.buckets.create("quorum", { consistency: "quorum" });
+    await server.database.grow(2);
+    for (const name of names) await server.database.bucket(name).putMany(entries);
+    await server.ask("FLUSH");
+  }
+  for (const name of filesIn(from)) if (/(node\.meta|shard-0001.*manifest)$/.test(name)) rmSync(join(from, name));
+  flipAt(join(from, "shard-0000"), ".sst", "EDB.sst");
+  flipAt(join(from, "shard-0001"), ".sst", "EDB.end");
+  expect(await cli("salvage", from, to)).toMatchObject({ code: 0, out: expect.stringContaining("nothing was lost") });
+  expect(faultsIn(to)).toEqual([]);
+  await using database = await open({ path: to });
+  for (const name of names)
+    expect(await database.bucket(name).getMany(entries.map(([key]) => key))).not.toContain(undefined);
+  await database.grow(3);
+});
 
 test("the member of a cluster becomes a single node", async () => {
   using paths = directories();
@@ -425,7 +421,7 @@ test("an interrupted salvage leaves nothing that opens as a database", async () 
 });
 
 /** The keys are written in a scattered order, so a block of a new table spans many keys of the older ones. */
-nightlyTest("one flipped bit costs under 1,000 keys, and the heap does not grow with the keys", async () => {
+test("one flipped bit costs under 1,000 keys, and the heap does not grow with the keys", async () => {
   using paths = directories();
   const { from, to } = paths;
   const keyCount = Number(process.env["EDB_SALVAGE_KEYS"] ?? 24_000);

@@ -20,7 +20,7 @@ import {
 } from "../log-kit.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { newSeed } from "../../../seed.ts";
-import { IS_ENDURANCE, longTest } from "../../../scale.ts";
+import { longTest, SCALE } from "../../../scale.ts";
 
 const BLOCK = 4096;
 
@@ -135,8 +135,8 @@ describe("damage before what was proven synced", () => {
     const disk = threeGroups();
     const bytes = disk.bytes(segmentFile(1));
     // The two proven groups and the segment's header; header blocks are mostly alike, so those are sampled.
-    // Except at night, so is every other block after its start.
-    for (let i = 0; i < THIRD_GROUP; i += i % BLOCK > 100 && (i < BLOCK || !IS_ENDURANCE) ? 13 : 1) {
+    // Except at full scale, so is every other block after its start.
+    for (let i = 0; i < THIRD_GROUP; i += i % BLOCK > 100 && (i < BLOCK || SCALE !== "full") ? 13 : 1) {
       bytes[i]! ^= 1 << (i % 8);
       const { log, error } = openCopy(disk);
       bytes[i]! ^= 1 << (i % 8);

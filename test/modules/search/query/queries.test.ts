@@ -15,7 +15,7 @@ import { jsonOfValue } from "../../../../src/indexing/value-format.ts";
 import { rangeOfPrefix } from "../../../../src/indexing/rows.ts";
 import { changesOfStep } from "../../../../src/modules/search/shard/upkeep.ts";
 import { newSeed } from "../../../seed.ts";
-import { nightlyTest, scaled } from "../../../scale.ts";
+import { longTest, scaled } from "../../../scale.ts";
 
 const LONG = "x".repeat(300);
 const INDEXES = [
@@ -307,7 +307,7 @@ test("an index without strays gives the order only to a query that may not scan"
   expect(planQuery(older, { orderBy: "n", scan: true }, [""]).plans.map(({ index }) => index)).toEqual([null]);
 });
 
-nightlyTest("a value with 500,001 elements is tested like any other", () => {
+longTest("a value with 500,001 elements is tested like any other", () => {
   const rows = new MemoryRows();
   rows.put("long", { n: [...Array(500_000).fill(0), 2] });
   rows.put("short", { n: 1 });

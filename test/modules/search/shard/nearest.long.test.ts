@@ -13,7 +13,7 @@ import { createIndex, dropIndex, listIndexes } from "../../../../src/modules/sea
 import { nearest } from "../../../../src/modules/search/ports/nearest.ts";
 import { newSeed } from "../../../seed.ts";
 import { randomVector } from "../vectors/samples.ts";
-import { nightly } from "../../../scale.ts";
+import { atFullScale } from "../../../scale.ts";
 
 const seed = newSeed();
 const DIMENSIONS = 9;
@@ -101,7 +101,7 @@ async function opened(options = {}, model = new Map()) {
   };
 }
 
-test.each([{ shards: 3, workers: 0 }, ...nightly({ shards: 3, workers: 2 })])(
+test.each([{ shards: 3, workers: 0 }, ...atFullScale({ shards: 3, workers: 2 })])(
   `a search finds the nearest, also under filters: %j (seed ${seed})`,
   async (options) => {
     await using db = await opened(options);
@@ -131,7 +131,7 @@ test("a flat index is exact, and an index on the filter's field saves the walk o
   expect(await db.readsOf({ where: { n: { lt: 5 } } })).toEqual(["graph", "walk"]);
 });
 
-test.each([...nightly(0), 1])("a search sees every acknowledged write, with %d workers", async (workers) => {
+test.each([...atFullScale(0), 1])("a search sees every acknowledged write, with %d workers", async (workers) => {
   await using db = await opened({ workers });
   await db.create();
   await db.fill(2000);
@@ -193,7 +193,7 @@ test("an index at its memory limit says so, takes all writes, and stays exact", 
   expect(await db.recall()).toBe(1);
 });
 
-test.each([0, ...nightly(1)])(
+test.each([0, ...atFullScale(1)])(
   "a saved graph is corrected or rebuilt at a start, and removed by a drop, with %d workers",
   async (workers) => {
     using scratch = scratchDirectory();

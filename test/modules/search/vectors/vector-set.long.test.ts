@@ -8,7 +8,7 @@ import { DOUBTFUL_SLOTS_MAX } from "../../../../src/modules/search/vectors/short
 import { type MemoryBudget, type VectorSearch, VectorSet } from "../../../../src/modules/search/vectors/vector-set.ts";
 import { newSeed } from "../../../seed.ts";
 import { randomVector, readerOf, UNLIMITED } from "./samples.ts";
-import { endurance } from "../../../scale.ts";
+import { scaled } from "../../../scale.ts";
 
 const METRICS: Metric[] = ["cosine", "l2", "ip"];
 const seed = newSeed();
@@ -203,7 +203,7 @@ test(`a saved set that is damaged, cut or of another shape is refused (seed ${se
   const saved = Buffer.concat(set.save());
   const budget = limitedTo(1e9);
   const corruption = expect.objectContaining({ code: "CORRUPTION" });
-  for (let i = 0; i < 40 + endurance(160); i++) {
+  for (let i = 0; i < 40 + scaled(160); i++) {
     const at = i < 40 ? i : random.below(saved.length);
     const damaged = i % 5 === 4 ? saved.subarray(0, at) : saved.with(at, saved[at]! ^ (1 << random.below(8)));
     expect(() => VectorSet.load(set.shape, budget, readerOf(damaged))).toThrow(corruption);
