@@ -2,14 +2,14 @@
  * Generates gRPC clients for Python and Go from the .proto file, and runs them against a node with users, without and with TLS.
  * Needs python3, go, and their package registries. With a directory, the installed tools stay there for the next run.
  *
- *   bun run test:grpc-clients [directory]
+ *   bun test/foreign/grpc-clients.ts [directory]
  */
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { copyFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { createAuthority } from "../../src/cli/security/certificate-authority.ts";
 import protoFile from "../../src/server/grpc/envelopedb.proto" with { type: "text" };
 import { serve } from "../server/http/served.ts";
+import { Workspace } from "./workspace.ts";
 
 const GO_MODULE = `module client
 
@@ -23,34 +23,19 @@ require (
 `;
 const GO_PLUGINS = ["google.golang.org/protobuf/cmd/protoc-gen-go", "google.golang.org/grpc/cmd/protoc-gen-go-grpc"];
 
-const kept = process.argv[2];
-const directory = kept === undefined ? mkdtempSync(join(tmpdir(), "edb-grpc-clients-")) : resolve(kept);
-const file = (name: string): string => join(directory, name);
-const python = file("venv/bin/python");
-
-async function run(...command: string[]): Promise<void> {
-  const env = {
-    ...process.env,
-    GOBIN: directory,
-    GOFLAGS: "-mod=mod",
-    CGO_ENABLED: "0",
-    PATH: `${directory}:${process.env.PATH}`,
-  };
-  const code = await Bun.spawn(command, { cwd: directory, env, stdout: "inherit", stderr: "inherit" }).exited;
-  if (code !== 0) throw new Error(`${command.slice(0, 2).join(" ")} ended with ${code}`);
-}
+using workspace = new Workspace(process.argv[2]);
+const { python } = workspace;
+const file = (name: string): string => workspace.file(name);
 
 async function generate(): Promise<void> {
-  mkdirSync(directory, { recursive: true });
   writeFileSync(file("envelopedb.proto"), protoFile);
   writeFileSync(file("go.mod"), GO_MODULE);
   for (const name of ["client.py", "client.go"]) copyFileSync(join(import.meta.dir, name), file(name));
-  if (!existsSync(python)) await run("python3", "-m", "venv", "venv");
-  await run(python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "grpcio-tools==1.86.0");
-  await run("go", "install", ...GO_PLUGINS);
+  await workspace.installPython("grpcio-tools==1.86.0");
+  await workspace.run("go", "install", ...GO_PLUGINS);
   const outputs = ["python", "grpc_python", "go", "go-grpc"].map((kind) => `--${kind}_out=.`);
-  await run(python, "-m", "grpc_tools.protoc", "-I.", ...outputs, "envelopedb.proto");
-  await run("go", "build", "-o", "go-client", "client.go");
+  await workspace.run(python, "-m", "grpc_tools.protoc", "-I.", ...outputs, "envelopedb.proto");
+  await workspace.run("go", "build", "-o", "go-client", "client.go");
 }
 
 async function tlsSettings() {
@@ -79,7 +64,7 @@ async function check(hasTls: boolean): Promise<void> {
       ["Python", python, "client.py"],
       ["Go", file("go-client")],
     ]) {
-      await run(...command, address, token, hasTls ? file("ca.pem") : "");
+      await workspace.run(...command, address, token, hasTls ? file("ca.pem") : "");
       console.log(`${name}, ${hasTls ? "with" : "without"} TLS: passed`);
     }
   } finally {
@@ -88,10 +73,6 @@ async function check(hasTls: boolean): Promise<void> {
   }
 }
 
-try {
-  await generate();
-  await check(false);
-  await check(true);
-} finally {
-  if (kept === undefined) rmSync(directory, { recursive: true, force: true });
-}
+await generate();
+await check(false);
+await check(true);

@@ -3,57 +3,37 @@
  * leader, a growth and the death of a leader. Needs python3, go, and their package registries. With a directory, the
  * installed clients stay there for the next run.
  *
- *   bun run test:cluster-clients [directory]
+ *   bun test/foreign/cluster-clients/main.ts [directory]
  *
  * Each client gets the ports of the nodes. In every round it writes a key, reads it and sends a pipeline, and prints
  * "ok", "wrong" or "error". Now and then it scans all masters, and prints "keys" and their number.
  */
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { freePorts } from "../../process/free-ports.ts";
 import { TestCluster } from "../../process/test-cluster.ts";
+import { type Client, Workspace } from "../workspace.ts";
 
 const SETTLE_MS_MAX = 90_000;
 /** A client uses 30 keys in turn, so it visits every shard and scans in this many rounds. */
 const QUIET_ROUNDS = 60;
 const SEEDS = 500;
 
-const kept = process.argv[2];
-const directory = kept === undefined ? mkdtempSync(join(tmpdir(), "edb-cluster-clients-")) : resolve(kept);
-const python = join(directory, "venv/bin/python");
+using workspace = new Workspace(process.argv[2]);
 
 const COMMANDS = {
   ioredis: [process.execPath, join(import.meta.dir, "client.ts"), "ioredis"],
   "node-redis": [process.execPath, join(import.meta.dir, "client.ts"), "node-redis"],
-  "redis-py": [python, "client.py"],
-  "go-redis": [join(directory, "go-client")],
+  "redis-py": [workspace.python, "client.py"],
+  "go-redis": [workspace.file("go-client")],
 };
 
-async function run(...command: string[]): Promise<void> {
-  const env = { ...process.env, GOFLAGS: "-mod=mod", CGO_ENABLED: "0" };
-  const code = await Bun.spawn(command, { cwd: directory, env, stdout: "inherit", stderr: "inherit" }).exited;
-  if (code !== 0) throw new Error(`${command.join(" ")} ended with ${code}`);
-}
-
 async function install(): Promise<void> {
-  cpSync(import.meta.dir, directory, { recursive: true });
-  if (!existsSync(python)) await run("python3", "-m", "venv", "venv");
-  await run(python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "redis==8.2.1");
-  await run("go", "build", "-o", "go-client", "client.go");
+  cpSync(import.meta.dir, workspace.path, { recursive: true });
+  await workspace.installPython("redis==8.2.1");
+  await workspace.run("go", "build", "-o", "go-client", "client.go");
 }
-
-function startClient(name: string, command: string[], ports: readonly number[]) {
-  const child = Bun.spawn([...command, ...ports.map(String)], { cwd: directory, stdout: "pipe", stderr: "ignore" });
-  const lines: string[] = [];
-  createInterface({ input: Readable.fromWeb(child.stdout) }).on("line", (line) => lines.push(line));
-  return { name, child, lines };
-}
-
-type Client = ReturnType<typeof startClient>;
 
 async function ask(port: number, ...commands: string[]): Promise<string> {
   using peer = new RespPeer(port);
@@ -117,23 +97,15 @@ async function check(cluster: TestCluster, ports: readonly number[], clients: re
   report("it returns", clients, false);
 }
 
+await install();
+const ports = await freePorts(3);
+const flagsOf = (node: number): string[] => ["--redis-cluster", `127.0.0.1:${ports[node]}`];
+const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flagsOf });
 try {
-  await install();
-  const ports = await freePorts(3);
-  const flagsOf = (node: number): string[] => ["--redis-cluster", `127.0.0.1:${ports[node]}`];
-  const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flagsOf });
-  const clients: Client[] = [];
-  try {
-    await ask(cluster.clientPorts[0], ...Array.from({ length: SEEDS }, (_, i) => `SET seed:${i} 1`));
-    clients.push(...Object.entries(COMMANDS).map(([name, command]) => startClient(name, command, ports)));
-    await check(cluster, ports, clients);
-  } finally {
-    for (const { child } of clients) child.kill("SIGKILL");
-    await cluster.stop();
-  }
-  console.log(
-    process.exitCode === 1 ? "failed: a client has had a wrong result, or an error without a fault" : "passed",
-  );
+  await ask(cluster.clientPorts[0], ...Array.from({ length: SEEDS }, (_, i) => `SET seed:${i} 1`));
+  using clients = workspace.startClients(COMMANDS, ports);
+  await check(cluster, ports, clients);
 } finally {
-  if (kept === undefined) rmSync(directory, { recursive: true, force: true });
+  await cluster.stop();
 }
+console.log(process.exitCode === 1 ? "failed: a client has had a wrong result, or an error without a fault" : "passed");

@@ -3,8 +3,8 @@
  * producer and two workers. The run fails if a worker exits, an add fails, or an added job does not run exactly once.
  * Needs python3 with its package registry, and `sidekiq` (Debian: ruby-sidekiq).
  *
- *   bun run test:job-queues [--only celery,rq,bullmq,sidekiq] [--fault leader] [--count 10] [--shards 1]
- *                           [--patient] [--tools DIRECTORY]
+ *   bun test/foreign/job-queues/main.ts [--only celery,rq,bullmq,sidekiq] [--fault leader] [--count 10] [--shards 1]
+ *                                       [--patient] [--tools DIRECTORY]
  *
  * `--tools` keeps the Python packages for the next run. The faults `majority` and `own-node` show the limits that the
  * guide on job queues describes, so a run with them may fail. `--patient` uses its settings for a lost majority.
@@ -13,14 +13,15 @@
  * `added NUMBER` or `error TEXT` for each. It then waits up to FINISH_SECONDS, and prints `unfinished COUNT`: the jobs
  * that its library does not report as successful.
  */
-import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { openSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { cleanedUp, outputOf, scratchDirectory } from "../../../bench/support/processes.ts";
+import { cleanedUp, scratchDirectory } from "../../../bench/support/processes.ts";
 import { startNodes } from "../../../bench/support/servers.ts";
 import { printTable } from "../../../bench/support/table.ts";
 import { untilWhole } from "../../process/failover/fault-round.ts";
 import { PeerLink } from "../../process/members/peer-links.ts";
+import { Workspace } from "../workspace.ts";
 
 const PYTHON_PACKAGES = ["celery[redis]==5.5.3", "rq==3.1.0"];
 /** BullMQ needs up to a minute to find a job whose worker never received it. */
@@ -44,8 +45,8 @@ const { values } = parseArgs({
   },
 });
 using scratch = scratchDirectory();
-const venv = resolve(values.tools ?? scratch.path, "venv");
-const python = join(venv, "bin/python");
+using workspace = new Workspace(values.tools);
+const { python } = workspace;
 const here = (name: string): string => join(import.meta.dir, name);
 
 /** RQ starts a process for each job, so it gets fewer. */
@@ -56,7 +57,7 @@ const LIBRARIES = {
     pauseSeconds: 0.03,
   },
   rq: {
-    worker: () => [join(venv, "bin/rq"), "worker"],
+    worker: () => [workspace.file("venv/bin/rq"), "worker"],
     producer: [python, here("rq_jobs.py")],
     pauseSeconds: 0.15,
   },
@@ -85,10 +86,7 @@ const names = values.only.split(",");
 for (const name of names) if (!Object.hasOwn(LIBRARIES, name)) throw new Error(`there is no library ${name}`);
 if (!Object.hasOwn(FAULTS, values.fault)) throw new Error(`there is no fault ${values.fault}`);
 const fault = FAULTS[values.fault];
-if (names.includes("celery") || names.includes("rq")) {
-  if (!existsSync(python)) await outputOf(["python3", "-m", "venv", venv]);
-  await outputOf([python, "-m", "pip", "install", "--quiet", ...PYTHON_PACKAGES]);
-}
+if (names.includes("celery") || names.includes("rq")) await workspace.installPython(...PYTHON_PACKAGES);
 
 const flags = values.patient ? ["--request-timeout-ms", "60000"] : [];
 using nodes = await startNodes({ nodes: 3, shards: Number(values.shards), flags });

@@ -3,56 +3,36 @@
  * its master is well. Needs java, mvn, python3, go, and their package registries. With a directory, the installed
  * clients stay there for the next run.
  *
- *   bun run test:sentinel-clients [directory]
+ *   bun test/foreign/sentinel-clients/main.ts [directory]
  *
  * Each client gets the ports of the nodes. It writes in a loop, and prints after each write the port of the node that
  * it uses, or "error" and the reason.
  */
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
-import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
+import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { TestCluster } from "../../process/test-cluster.ts";
+import { type Client, Workspace } from "../workspace.ts";
 
 /** Redisson asks the Sentinels in turn, once a second. */
 const HEALTHY_MS = 10_000;
 const FOLLOW_MS_MAX = 120_000;
 const FOLLOWED_WRITES = 20;
 
-const kept = process.argv[2];
-const directory = kept === undefined ? mkdtempSync(join(tmpdir(), "edb-sentinel-clients-")) : resolve(kept);
-const python = join(directory, "venv/bin/python");
+using workspace = new Workspace(process.argv[2]);
 
 const COMMANDS = {
   Redisson: ["java", "-XX:TieredStopAtLevel=1", "-cp", "jars/*", "Client.java"],
   ioredis: [process.execPath, join(import.meta.dir, "client.ts")],
-  "redis-py": [python, "client.py"],
-  "go-redis": [join(directory, "go-client")],
+  "redis-py": [workspace.python, "client.py"],
+  "go-redis": [workspace.file("go-client")],
 };
 
-async function run(...command: string[]): Promise<void> {
-  const env = { ...process.env, GOFLAGS: "-mod=mod", CGO_ENABLED: "0" };
-  const code = await Bun.spawn(command, { cwd: directory, env, stdout: "inherit", stderr: "inherit" }).exited;
-  if (code !== 0) throw new Error(`${command.slice(0, 2).join(" ")} ended with ${code}`);
-}
-
 async function install(): Promise<void> {
-  cpSync(import.meta.dir, directory, { recursive: true });
-  if (!existsSync(python)) await run("python3", "-m", "venv", "venv");
-  await run(python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "redis==8.2.1");
-  await run("go", "build", "-o", "go-client", "client.go");
-  await run("mvn", "--quiet", "--batch-mode", "dependency:copy-dependencies", "-DoutputDirectory=jars");
+  cpSync(import.meta.dir, workspace.path, { recursive: true });
+  await workspace.installPython("redis==8.2.1");
+  await workspace.run("go", "build", "-o", "go-client", "client.go");
+  await workspace.run("mvn", "--quiet", "--batch-mode", "dependency:copy-dependencies", "-DoutputDirectory=jars");
 }
-
-function startClient(name: string, command: string[], ports: readonly number[]) {
-  const child = Bun.spawn([...command, ...ports.map(String)], { cwd: directory, stdout: "pipe", stderr: "ignore" });
-  const lines: string[] = [];
-  createInterface({ input: Readable.fromWeb(child.stdout) }).on("line", (line) => lines.push(line));
-  return { name, child, lines };
-}
-
-type Client = ReturnType<typeof startClient>;
 
 async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   const endMs = performance.now() + FOLLOW_MS_MAX;
@@ -124,17 +104,12 @@ async function check(cluster: TestCluster, clients: readonly Client[]): Promise<
   }
 }
 
+await install();
+const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0 });
 try {
-  await install();
-  const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0 });
-  const clients = Object.entries(COMMANDS).map(([name, command]) => startClient(name, command, cluster.clientPorts));
-  try {
-    await check(cluster, clients);
-  } finally {
-    for (const { child } of clients) child.kill("SIGKILL");
-    await cluster.stop();
-  }
-  console.log(process.exitCode === 1 ? "failed: a client has switched without need" : "passed");
+  using clients = workspace.startClients(COMMANDS, cluster.clientPorts);
+  await check(cluster, clients);
 } finally {
-  if (kept === undefined) rmSync(directory, { recursive: true, force: true });
+  await cluster.stop();
 }
+console.log(process.exitCode === 1 ? "failed: a client has switched without need" : "passed");
