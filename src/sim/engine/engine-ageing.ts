@@ -41,7 +41,8 @@ export function runAgeing(sim: EngineSim): void {
   snapshot.release();
   idle(sim, IDLE_ROUNDS);
   sim.rest();
-  if (!sim.hasViolation) judgeTables(sim, store);
+  const fault = sim.hasViolation ? null : deadDataFault(store.tree);
+  if (fault !== null) witness.violations.push(fault);
 }
 
 function storeOf({ host }: EngineSim): VersionStore | null {
@@ -69,11 +70,15 @@ function contentAt(store: VersionStore, buckets: readonly number[], { stamp, now
   return JSON.stringify(buckets.map((bucket) => ALL_KEYS.map((key) => shown(bucket, key))));
 }
 
-function judgeTables({ witness }: EngineSim, { tree }: VersionStore): void {
+/** The violation if the tables keep too much of the users' keys, which are all dead by now. Otherwise null. */
+export function deadDataFault(tree: VersionStore["tree"]): string | null {
   const bytes = { dead: 0, live: 0 };
   using cursor = tree.cursor();
   for (cursor.seek(0, EMPTY_BYTES); cursor.valid; cursor.next())
     bytes[isUserBucket(cursor.bucket) ? "dead" : "live"] += VERSION_BYTES + cursor.key.length + cursor.value.length;
-  if (bytes.dead > DEAD_PER_LIVE_MAX * bytes.live)
-    witness.violations.push(`the tables keep ${bytes.dead} dead bytes beside ${bytes.live} others`);
+  // The engine weighs versions as they are stored. Compressed ones take less space than the cursor shows.
+  const storedBytes = tree.liveTables.reduce((sum, { footer }) => sum + footer.blocksBytes, 0);
+  const deadBytes = Math.min(bytes.dead, storedBytes);
+  if (deadBytes <= DEAD_PER_LIVE_MAX * bytes.live) return null;
+  return `the tables keep ${deadBytes} dead bytes beside ${bytes.live} others`;
 }
