@@ -37,6 +37,11 @@ export class Elections {
   role: Role = "follower";
   /** The leader of this term, or NO_NODE if unknown. */
   leader: NodeId = NO_NODE;
+  /**
+   * The member whose messages restart the election timeout. That is the leader. Until a transfer has produced one, it
+   * is the successor for a member that has voted for it, and the former leader for the successor.
+   */
+  #awaited: NodeId = NO_NODE;
   #changed = true;
   /** Whether this member has refused a pre-vote for its older log, and has heard no leader since. */
   #hasRefusedOlder = false;
@@ -115,9 +120,20 @@ export class Elections {
   }
 
   /** The leader transfers its leadership to this voter: campaign at once, whatever voters have promised. */
-  takeOver(): void {
+  takeOver(leader: NodeId): void {
     this.#timer.restart();
     this.#becomeCandidate(true);
+    this.#await(leader);
+  }
+
+  /** A former leader repeats its `timeoutNow`, so the request for its vote is still on its way. */
+  onLateTimeoutNow(from: NodeId): void {
+    if (this.role === "candidate" && from === this.#awaited) this.#timer.hear();
+  }
+
+  #await(member: NodeId): void {
+    this.#awaited = member;
+    this.#timer.hear();
   }
 
   lead(): void {
@@ -138,15 +154,16 @@ export class Elections {
   hear(leader: NodeId): void {
     assert(this.role !== "leader", "one leader a term");
     assert(this.leader === NO_NODE || this.leader === leader, "one leader a term");
-    this.#timer.hear();
     this.#hasRefusedOlder = false;
     if (this.role !== "follower" || this.leader !== leader) this.follow(this.#hardState.term, leader);
+    this.#await(leader);
   }
 
-  /** See `Raft.noteSignOfLife`. True if the sign takes the place of an overdue heartbeat. */
+  /** See `Raft.noteSignOfLife`. True if the sign takes the place of an overdue message. */
   onSignOfLife(from: NodeId, excusedTicks: number): boolean {
     const { silentTicks } = this.#timer;
-    if (from !== this.leader || silentTicks < this.#options.heartbeatTicks || silentTicks > excusedTicks) return false;
+    const isExcused = silentTicks >= this.#options.heartbeatTicks && silentTicks <= excusedTicks;
+    if (from !== this.#awaited || !isExcused) return false;
     this.#timer.prolong();
     return true;
   }
@@ -179,6 +196,7 @@ export class Elections {
       this.#hardState.voteFor(message.from);
       this.#timer.reset();
       if (this.role === "preCandidate") this.#enterRole("follower", NO_NODE);
+      if (message.isTransfer) this.#await(message.from);
     }
     this.reply("voteReply", message.from, this.#hardState.term, granted);
   }
@@ -224,7 +242,13 @@ export class Elections {
     this.#enterTerm(term, this.#options.id);
     this.#enterRole("candidate", NO_NODE);
     this.#tally.reset(this.#log.configurations.current.voters);
-    for (const to of this.#others()) this.#outbox.send({ type: "vote", to, ...this.#request(term), isTransfer });
+    this.requestVotes(isTransfer);
+  }
+
+  /** A repeated request restarts the timeout of a member that has granted its vote. */
+  requestVotes(isTransfer: boolean): void {
+    const request = { ...this.#request(this.#hardState.term), isTransfer };
+    for (const to of this.#others()) this.#outbox.send({ type: "vote", to, ...request });
   }
 
   #others(): readonly NodeId[] {
@@ -250,6 +274,7 @@ export class Elections {
   #enterTerm(term: Term, vote: NodeId): void {
     this.#hardState.enterTerm(term, vote);
     this.#following.enterTerm();
+    this.#awaited = NO_NODE;
     this.#changed = true;
   }
 
@@ -257,6 +282,7 @@ export class Elections {
     if (role === this.role && leader === this.leader) return;
     this.role = role;
     this.leader = leader;
+    this.#awaited = NO_NODE;
     this.#changed = true;
   }
 }

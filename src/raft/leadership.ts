@@ -182,8 +182,9 @@ export class Leadership {
 
   // ---- what the followers answer
 
-  /** Counts only for the quorum check. */
+  /** Counts only for the quorum check and for the time limit of a transfer. */
   onSignOfLife(from: NodeId, excusedTicks: number): void {
+    this.#transfer.onSignOfLife(from, excusedTicks);
     const peer = this.#roster.find(from);
     if (peer !== undefined && Math.min(peer.silentTicks, this.#ledTicks) <= excusedTicks) peer.active = true;
   }

@@ -176,8 +176,9 @@ export class Raft {
   noteSignOfLife(from: NodeId, excusedTicks: number): boolean {
     this.#leadership?.onSignOfLife(from, excusedTicks);
     if (!this.#elections.onSignOfLife(from, excusedTicks) || this.#following.isInstalling) return false;
-    // The leader cannot see that its bytes arrive.
-    this.#following.acknowledge(from);
+    // The sender cannot see that its bytes arrive.
+    if (this.role === "candidate") this.#elections.requestVotes(true);
+    else this.#following.acknowledge(from);
     return true;
   }
 
@@ -228,7 +229,7 @@ export class Raft {
 
   /**
    * Leader only: transfers the leadership to another voter as soon as that one has all entries. Proposals are refused
-   * meanwhile. The attempt ends after the least election timeout.
+   * meanwhile. The attempt ends after the least election timeout, unless signs of life of the successor prolong it.
    */
   transferLeadership(to: NodeId): true | "notLeader" | "notVoter" {
     if (this.#leadership === null) return "notLeader";
@@ -523,6 +524,7 @@ export class Raft {
       this.#following.answerHeartbeat(message.from);
     else if (message.type === "vote") this.#elections.reply("voteReply", message.from, this.term, false);
     else if (message.type === "preVote") this.#elections.reply("preVoteReply", message.from, this.term, false);
+    else if (message.type === "timeoutNow") this.#elections.onLateTimeoutNow(message.from);
   }
 
   get #mayLead(): boolean {
@@ -530,7 +532,7 @@ export class Raft {
   }
 
   #takeOver(leader: NodeId): void {
-    if (this.role === "follower" && this.leader === leader && this.#mayLead) this.#elections.takeOver();
+    if (this.role === "follower" && this.leader === leader && this.#mayLead) this.#elections.takeOver(leader);
   }
 
   #lead(): void {

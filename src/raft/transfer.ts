@@ -1,7 +1,8 @@
 /**
  * One leader's attempts to transfer its leadership (thesis §3.10). One attempt at a time; it ends after the least
- * election timeout. Meanwhile the leader accepts no proposals. It tells the successor to campaign when that one has all
- * entries and all open writes and reads are answered, or when half of the time has passed.
+ * election timeout, or later behind a long frame. Meanwhile the leader accepts no proposals. It tells the successor to
+ * campaign when that one has all entries and all open writes and reads are answered, or when half of the time has
+ * passed.
  *
  * A successor may campaign whenever the message reaches it, even after the attempt has ended, and its vote requests
  * override the promises of voters. So after an attempt this leader never relies on those promises again.
@@ -13,6 +14,8 @@ export class Transfer {
   /** The successor of the current attempt, or NO_NODE. */
   to: NodeId = NO_NODE;
   #elapsedTicks = 0;
+  /** The attempt ends when `#elapsedTicks` reaches this. */
+  #endTicks = 0;
   #isTold = false;
   #mayBeOverridden = false;
 
@@ -38,13 +41,23 @@ export class Transfer {
     if (this.to === to) return;
     this.to = to;
     this.#elapsedTicks = 0;
+    this.#endTicks = this.#ticksMax;
     this.#isTold = false;
   }
 
   tick(): void {
     if (!this.isOn) return;
     this.#elapsedTicks += 1;
-    if (this.#elapsedTicks >= this.#ticksMax) this.to = NO_NODE;
+    if (this.#elapsedTicks >= this.#endTicks) this.to = NO_NODE;
+  }
+
+  /**
+   * The successor's request for a vote may be waiting behind a long frame. New entries would make it lose its election,
+   * and leave the group without a leader.
+   */
+  onSignOfLife(from: NodeId, excusedTicks: number): void {
+    if (from !== this.to || !this.#isTold || this.#elapsedTicks > excusedTicks) return;
+    this.#endTicks = Math.max(this.#endTicks, this.#elapsedTicks + this.#ticksMax / 2);
   }
 
   /**

@@ -60,6 +60,50 @@ longTest.each([
   expectCalm(cluster.spread(40, megabits), cluster.leader, (i) => setting(`long${i}`, mib * MIB), 8);
 });
 
+/** Hands the shard to a follower. Long frames enter the given links just before the follower campaigns. */
+function handOverBehind(links) {
+  const cluster = new DistantCluster().spread(40, 1);
+  const { leader: former, followers, scheduler } = cluster;
+  const roles = { former, successor: followers[0], voter: followers[1] };
+  scheduler.schedule(0, former.process, () => former.lanes[0].group.succession.handOverTo(idOf(roles.successor)));
+  for (const [from, to, afterMs] of links) {
+    scheduler.schedule(afterMs, roles[from].process, () =>
+      roles[from].running.questions.ask(idOf(roles[to]), "padding", new Uint8Array(2 * LONG_BYTES), () => undefined),
+    );
+  }
+  return { cluster, ...roles };
+}
+
+const REQUESTS_WAIT = [
+  ["successor", "former", 1],
+  ["successor", "voter", 1],
+];
+const VOTES_WAIT = [
+  ["former", "successor", 20],
+  ["voter", "successor", 20],
+];
+
+test.each([
+  ["the requests for votes", REQUESTS_WAIT],
+  ["the votes", VOTES_WAIT],
+  ["the successor's first entries", REQUESTS_WAIT.map(([from, to]) => [from, to, 45])],
+])("a hand-over causes no election while %s wait behind long frames", (_, links) => {
+  const { cluster, successor } = handOverBehind(links);
+  const terms = cluster.terms.map(([term]) => [term + 1]);
+  const writers = cluster.running.map((node) => cluster.repeat(node, 1, 200, (i) => setting(`small${i}`)));
+  cluster.settle(4_000);
+  expect([cluster.leader?.name, cluster.terms, cluster.errors]).toEqual([successor.name, terms, []]);
+  for (const durations of writers) expect(durations).not.toBeEmpty();
+});
+
+test("a successor that dies behind a long frame is replaced after the usual timeout", () => {
+  const { cluster, successor, former, voter } = handOverBehind(VOTES_WAIT);
+  cluster.settle(1_000);
+  expect(successor.lanes[0].group.role).toBe("candidate");
+  successor.kill();
+  cluster.until(() => [former, voter].some(({ lanes }) => lanes[0].group.role !== "follower"), 600);
+});
+
 test("a leader that is cut off in the middle of a frame is replaced after the usual timeout", () => {
   const cut = ({ leader, followers, wire }) => {
     for (const { name } of followers) wire.block(leader.name, name);
