@@ -8,7 +8,7 @@ import {
   startNodes,
   startReplicatedValkey,
 } from "../support/servers.ts";
-import { takeTurns } from "../support/turns.ts";
+import { byContestant } from "../support/turns.ts";
 import {
   Contestant,
   namesOf,
@@ -19,7 +19,7 @@ import {
   TEN_MILLION,
   USUAL,
 } from "./contestant.ts";
-import { type Plan, type Row, type Suite, scaled } from "./row.ts";
+import { type Plan, type Row, type Suite, scaled, steadyTurns } from "./row.ts";
 import { standard } from "./standard-generator.ts";
 import { MIXES } from "./workload.ts";
 
@@ -27,6 +27,7 @@ const FIRST_SETS = 20_000;
 const YOUNG_SECONDS = 3;
 const RESTARTED_SECONDS = 2;
 const WARM_SECONDS = 10;
+const WARM_CLUSTER_WORK = `SET at the leader of \`bun run cluster\`, after ${WARM_SECONDS} s of load`;
 const SETS = standard({ mix: "set", clients: 50, depth: 1 });
 
 type Start = () => Promise<Server>;
@@ -68,12 +69,12 @@ const FIRST_OF_CLUSTER = clusterSuite(firstSets, [
 const WARM_CLUSTER = clusterSuite(warmSets, [
   {
     name: "warm-sets-cluster",
-    work: `the same after ${WARM_SECONDS} s of load`,
+    work: WARM_CLUSTER_WORK,
     unit: "/s",
     goal: 1,
     peers: ["valkey-replicas", "etcd"],
   },
-  { name: "floor-warm", work: `the same after ${WARM_SECONDS} s of load`, unit: "/s", goal: 0.8, peers: ["floor"] },
+  { name: "floor-warm", work: WARM_CLUSTER_WORK, unit: "/s", goal: 0.8, peers: ["floor"] },
 ]);
 
 const YOUNG: Suite<ServerRow> = {
@@ -110,21 +111,26 @@ const RESTARTED: Suite<ServerRow> = {
     await own.fill();
     await node.command(["FLUSH"]);
     await untilIdle(node.pids);
-    const samples = selected.map((): [Sample[], Sample[]] => [[], []]);
-    for (let round = 0; round < plan.rounds; round++) {
-      for (const [i, { traffic }] of selected.entries()) {
+    const rounds = await plan.speed.takeRounds(plan.rounds, async () => {
+      const pairs: Sample[][] = [];
+      for (const { traffic } of selected) {
         await node.cluster.end(0, "SIGTERM");
         await readFiles(node.cluster.dataOf(0));
         await node.cluster.restart(0);
         await node.cluster.leader();
-        samples[i]![0].push(await own.run({ ...traffic, seconds: RESTARTED_SECONDS * plan.seconds }));
+        pairs.push([await own.run({ ...traffic, seconds: RESTARTED_SECONDS * plan.seconds })]);
       }
       await own.readTables();
       for (const [i, { traffic }] of selected.entries()) {
-        samples[i]![1].push(await own.run({ ...traffic, seconds: plan.seconds }));
+        pairs[i]!.push(await own.run({ ...traffic, seconds: plan.seconds }));
       }
+      return pairs;
+    });
+    const names = [node.name, "itself, warm"];
+    for (const [i, row] of selected.entries()) {
+      const pairs = rounds.map((round) => round[i]!);
+      yield resultOf(row, names, byContestant(names, pairs));
     }
-    for (const [i, row] of selected.entries()) yield resultOf(row, [node.name, "itself, warm"], samples[i]!);
   },
 };
 
@@ -174,7 +180,7 @@ async function warmSets(starts: readonly Start[], plan: Plan): Promise<Rounds> {
   // The peers have little or no code to compile.
   for (const [i, one] of all.entries())
     await one.run({ ...SETS, seconds: (i === 0 ? WARM_SECONDS : 2) * plan.seconds });
-  const samples = await takeTurns(all, plan.rounds, (one) => one.run({ ...SETS, seconds: plan.seconds }));
+  const samples = await steadyTurns(all, plan, (one) => one.run({ ...SETS, seconds: plan.seconds }));
   return { names: namesOf(all), samples };
 }
 
@@ -189,7 +195,7 @@ async function measureFresh(
   measure: (contestant: Contestant, isOwn: boolean) => Promise<Sample>,
 ): Promise<Rounds> {
   const names: string[] = [];
-  const samples = await takeTurns([...starts.keys()], plan.rounds, async (i) => {
+  const samples = await steadyTurns([...starts.keys()], plan, async (i) => {
     using contestant = new Contestant(await starts[i]!(), USUAL, plan);
     names[i] = contestant.server.name;
     return await measure(contestant, i === 0);

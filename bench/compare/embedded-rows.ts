@@ -3,8 +3,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf, scratchDirectory } from "../support/processes.ts";
 import { type Remote, startRemote } from "../support/remote.ts";
-import { takeTurns } from "../support/turns.ts";
-import { type Row, type Suite, scaled } from "./row.ts";
+import { type Row, type Suite, scaled, steadyTurns } from "./row.ts";
 import type { StoreData, StoreFunctions, StoreLoad } from "./store-process.ts";
 import type { StoreName } from "./stores.ts";
 import { MIXES } from "./workload.ts";
@@ -56,7 +55,7 @@ const UNCLOSED: Suite = {
   async *run([row], plan) {
     const script = (path: string, keys: number, ending: string): Promise<string> =>
       outputOf([process.execPath, join(import.meta.dir, "short-script.ts"), path, String(keys), ending]);
-    const [ended = [], closed = []] = await takeTurns(["end", "close"], plan.rounds, async (ending) => {
+    const [ended = [], closed = []] = await steadyTurns(["end", "close"], plan, async (ending) => {
       using directory = scratchDirectory();
       await script(directory.path, scaled(IN_MEMORY.keys, plan), ending);
       return Number(await script(directory.path, 0, "close"));
@@ -144,7 +143,7 @@ function freshSuite(data: StoreData): Suite<FreshRow> {
         const names: StoreName[] = plan.peers.has(row.peer) ? ["EnvelopeDB", row.peer] : ["EnvelopeDB"];
         using copy = scratchDirectory();
         await copyPackage(copy.path, row.isPrecompiled === true);
-        const figures = await takeTurns(names, plan.rounds, async (name) => {
+        const figures = await steadyTurns(names, plan, async (name) => {
           using directory = scratchDirectory();
           const setup = { ...data, keys: scaled(data.keys, plan), name, path: directory.path };
           if (row.call === "firstRead") {
@@ -177,7 +176,7 @@ function suite(data: StoreData, peers: readonly StoreName[], rows: readonly Stor
       for (const row of selected) {
         const turn = { load: row.load, seconds: plan.seconds };
         for (const store of stores) await store.call("run", { ...turn, seconds: plan.seconds / 2 });
-        const rates = await takeTurns(stores, plan.rounds, (store) => store.call("run", turn));
+        const rates = await steadyTurns(stores, plan, (store) => store.call("run", turn));
         yield { row, figures: names.map((contestant, i) => ({ contestant, values: rates[i]! })) };
       }
     },

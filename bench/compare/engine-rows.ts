@@ -15,10 +15,9 @@ const SPEED: Suite = {
   async *run(selected, plan) {
     const peers = plan.peers.has("rocksdb") ? "rocksdb-tuned" : "none";
     for (const row of selected) {
-      const measured: EngineRow[] = [];
-      for (let round = 0; round < plan.rounds; round++) {
-        measured.push(...(await runEngines(row.name.replace("engine-", ""), scaled(1_000_000, plan), peers)));
-      }
+      const measure = row.name.replace("engine-", "");
+      const round = (): Promise<EngineRow[]> => runEngines(measure, scaled(1_000_000, plan), peers);
+      const measured = (await plan.speed.takeRounds(plan.rounds, round)).flat();
       const figures = Object.entries(NAMES).map(([name, contestant]) => {
         return { contestant, values: measured.filter(({ engine }) => engine === name).map((one) => one.opsPerSecond) };
       });

@@ -1,35 +1,27 @@
 /** EnvelopeDB beside the installed peers, with the same durability and load, in alternating rounds: bun run bench compare --help */
-import { accessSync, constants, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { realNumber, wholeNumber } from "../../src/cli/options.ts";
 import { describeDisk } from "../../src/cli/tune/machine.ts";
+import { type DiskTimes, diskTimes } from "../support/device.ts";
 import { placeScratchUnder, scratchDirectory } from "../support/processes.ts";
 import { selectionFrom } from "../support/selection.ts";
-import { printTable } from "../support/table.ts";
+import { figure, printTable } from "../support/table.ts";
 import { APPLICATIONS } from "./application-rows.ts";
-import { chartOf } from "./chart.ts";
 import { COLD } from "./cold-rows.ts";
 import { COLLECTIONS } from "./collection-rows.ts";
 import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
-import {
-  barsIn,
-  cellsOf,
-  forReadme,
-  README_HEAD,
-  README_ROWS,
-  remarksOf,
-  withReadmeResult,
-  withResult,
-} from "./report.ts";
+import { publish, Refusal, rowsOfDisk } from "./publish.ts";
+import { cellsOf, README_HEAD, README_ROWS, remarksOf, withReadmeResult } from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
+import { SpeedCheck, thisMachine } from "./steadiness.ts";
 import { UNCACHED } from "./uncached-rows.ts";
 
-const DOCS = join(import.meta.dir, "../../docs/reference");
-const README = join(import.meta.dir, "../../README.md");
+const ROOT = join(import.meta.dir, "../..");
 const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("100b", 100, 100_000),
   suite("1k", 1_000, 100_000),
@@ -54,7 +46,7 @@ const PEERS: Readonly<Record<string, string | null>> = {
   floor: null,
 };
 
-const README_PEERS = ["valkey", "valkey-replicas", "kvrocks", "etcd", "lmdb"];
+const README_PEERS = ["valkey", "valkey-replicas", "kvrocks"];
 
 interface Flags extends Pick<Plan, "seconds" | "scale"> {
   readonly rounds?: number;
@@ -92,8 +84,8 @@ const flags = new Command("bench compare")
   .addOption(
     new Option(
       "--write",
-      "replace the measured rows in docs/reference/benchmarks.md, its chart and the README",
-    ).conflicts(["short", "scale", "nodeFlags", "peers", "directory"]),
+      "replace the measured rows in docs/reference/benchmarks.md, its chart and the README, if the machine was steady",
+    ).conflicts(["short", "scale", "nodeFlags", "peers"]),
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .parse()
@@ -103,39 +95,60 @@ if (flags.list) {
   for (const { name, work } of ROWS) if (flags.only?.includes(name) ?? true) console.log(name.padEnd(32) + work);
 } else {
   // Not awaited: during a top-level await, Bun continues after an uncaught exception.
-  void compare(flags.only ?? NAMES.filter((name) => !name.startsWith("matrix-"))).then(() => process.exit());
+  void compare(flags.only ?? NAMES.filter((name) => !name.startsWith("matrix-")))
+    .catch(reportRefusal)
+    .then(() => process.exit());
 }
 
-async function compare(names: readonly string[]): Promise<void> {
-  const isReadme = names.join() === Object.keys(README_ROWS).join();
+async function compare(selected: readonly string[]): Promise<void> {
+  const isReadme = selected.join() === Object.keys(README_ROWS).join();
   const wanted = flags.peers ?? (isReadme ? README_PEERS : Object.keys(PEERS));
   for (const peer of wanted) if (PEERS[peer] !== null) console.error(`Without ${peer}: ${PEERS[peer]}.`);
   if (!HAS_BENCHMARK_PROGRAM)
     console.error("Without valkey-benchmark or redis-benchmark on the PATH, the comparison uses its own generator.");
   if (flags.directory !== undefined) placeScratchUnder(flags.directory);
-  printDisk();
+  const disk = measureDisk();
+  const names = flags.write ? rowsOfDisk(selected, flags.directory === undefined ? null : disk) : selected;
+  const skipped = selected.filter((name) => !names.includes(name));
+  if (skipped.length > 0) console.error(`Without ${skipped.join(", ")}: --write takes them from another disk.`);
+  const speed = await SpeedCheck.start(thisMachine(1000 * flags.seconds));
+  console.error(`The machine: the fixed work takes ${figure(speed.referenceMs)} ms.`);
   const peers = new Set(wanted.filter((peer) => PEERS[peer] === null));
-  const plan: Plan = { rounds: isReadme ? 5 : 7, ...flags, peers, nodeFlags: flags.nodeFlags ?? [] };
-  if (isReadme) await printReadmeTable(measure(names, plan));
-  else await printRows(names, measure(names, plan));
+  const plan: Plan = { rounds: isReadme ? 5 : 7, ...flags, peers, nodeFlags: flags.nodeFlags ?? [], speed };
+  const results = await (isReadme
+    ? printReadmeTable(measure(names, plan), disk)
+    : printRows(names, measure(names, plan)));
+  if (speed.repeatCount > 0) console.error(`Rounds repeated after a change of speed: ${speed.repeatCount}.`);
+  if (speed.failure !== null)
+    console.error(`The machine changed its speed, and repeats did not help: ${speed.failure}.`);
+  if (flags.write) for (const note of publish(ROOT, { results, disk, speed })) console.error(note);
 }
 
-function printDisk(): void {
+function reportRefusal(cause: unknown): void {
+  if (!(cause instanceof Refusal)) throw cause;
+  console.error(`--write has changed no file: ${cause.message}.`);
+  process.exitCode = 1;
+}
+
+function measureDisk(): DiskTimes {
   using directory = scratchDirectory();
-  console.error(`The disk: ${describeDisk(directory.path)}.`);
+  const disk = diskTimes(directory.path);
+  console.error(`The disk: ${describeDisk(directory.path)}, uncached read ${Math.ceil(1000 * disk.readMs)} µs.`);
+  return disk;
 }
 
 /** Standard output gets only the table. The details of each row go to standard error as soon as it is measured. */
-async function printReadmeTable(results: AsyncIterable<Result>): Promise<void> {
-  let table = README_HEAD;
+async function printReadmeTable(results: AsyncIterable<Result>, disk: DiskTimes): Promise<Result[]> {
+  const printed: Result[] = [];
   for await (const result of results) {
     console.error([result.row.name, ...cellsOf(result), remarksOf(result)].join(" | "));
-    table = withReadmeResult(table, result);
+    printed.push(result);
   }
-  console.log(table.trimEnd());
+  console.log(printed.reduce((table, result) => withReadmeResult(table, result, disk), README_HEAD).trimEnd());
+  return printed;
 }
 
-async function printRows(names: readonly string[], results: AsyncIterable<Result>): Promise<void> {
+async function printRows(names: readonly string[], results: AsyncIterable<Result>): Promise<Result[]> {
   const first = "row".padEnd(Math.max(...names.map((name) => name.length)));
   const print = printTable(
     first,
@@ -146,7 +159,12 @@ async function printRows(names: readonly string[], results: AsyncIterable<Result
     "generator".padEnd(26),
     "remarks",
   );
-  for await (const result of results) print(result.row.name, ...cellsOf(result), remarksOf(result));
+  const printed: Result[] = [];
+  for await (const result of results) {
+    print(result.row.name, ...cellsOf(result), remarksOf(result));
+    printed.push(result);
+  }
+  return printed;
 }
 
 async function* measure(names: readonly string[], plan: Plan): AsyncIterable<Result> {
@@ -157,7 +175,8 @@ async function* measure(names: readonly string[], plan: Plan): AsyncIterable<Res
       try {
         for await (const result of suite.run([...left], plan)) {
           yield result;
-          if (flags.write) publish(result);
+          // Nothing will be written, so further rows would only cost time.
+          if (flags.write && plan.speed.failure !== null) return;
           left.shift();
         }
       } catch (cause) {
@@ -166,22 +185,6 @@ async function* measure(names: readonly string[], plan: Plan): AsyncIterable<Res
       }
     }
   }
-}
-
-function publish(result: Result): void {
-  const isInReadme = Object.hasOwn(README_ROWS, result.row.name);
-  if ((isInReadme ? forReadme(result) : result).figures.length === 1 && result.row.limit === undefined) {
-    console.error(`${result.row.name} is not written: it had no peer.`);
-    return;
-  }
-  if (isInReadme) {
-    writeFileSync(README, withReadmeResult(readFileSync(README, "utf8"), result));
-    return;
-  }
-  const path = join(DOCS, "benchmarks.md");
-  const page = withResult(readFileSync(path, "utf8"), result, NAMES);
-  writeFileSync(path, page);
-  writeFileSync(join(DOCS, "benchmarks.svg"), chartOf(barsIn(page)));
 }
 
 function peerList(text: string): string[] {

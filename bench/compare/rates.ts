@@ -2,7 +2,7 @@
 import { type Nodes, type Server, startNodes } from "../support/servers.ts";
 import { medians, type Turn, takeTurns } from "../support/turns.ts";
 import { respPeers } from "./contestant.ts";
-import type { Plan, Result, Row } from "./row.ts";
+import { type Plan, type Result, type Row, steadyTurns } from "./row.ts";
 
 const WARM_UP_TURNS = 4;
 
@@ -21,7 +21,7 @@ export async function measureRates(
   // The peers have no compiler to wait for.
   await takeTurns(servers.slice(0, 1), WARM_UP_TURNS, turn);
   await takeTurns(servers, 1, turn);
-  const figures = (await takeTurns(servers, plan.rounds, turn)).map((turns, i) => ({
+  const figures = (await steadyTurns(servers, plan, turn)).map((turns, i) => ({
     contestant: servers[i]!.name,
     values: turns.map(({ rate }) => rate),
     serverMicros: medians(turns).micros,

@@ -1,26 +1,27 @@
 /**
- * Results as text. Each row is published in one table: that of the README, or else that of
+ * Results as text. A row is published in at most one table: that of the README, or that of
  * docs/reference/benchmarks.md, from which the chart is derived. A run replaces its own rows there.
  */
+import type { DiskTimes } from "../support/device.ts";
 import { figure } from "../support/table.ts";
 import { median } from "../support/turns.ts";
 import { type Figures, type Result, type Row, ratiosOf } from "./row.ts";
 
 const HEAD = "| row | work | EnvelopeDB | best peer | ratio (rounds) | generator |\n|---|---|---|---|---|---|\n";
 
-const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks", "etcd", "LMDB"];
-export const README_HEAD = `| work | ${README_COLUMNS.join(" | ")} | ratio (rounds) |\n|${"---|".repeat(README_COLUMNS.length + 2)}\n`;
+const README_COLUMNS = ["EnvelopeDB", "Valkey", "Kvrocks"];
+export const README_HEAD = `| work | disk | ${README_COLUMNS.join(" | ")} | ratio (rounds) |\n|${"---|".repeat(README_COLUMNS.length + 3)}\n`;
 
 /** The rows that the README shows, in its order, each with a description that needs no other page. */
 export const README_ROWS: Readonly<Record<string, string>> = {
-  "first-sets": "one node: its first 20,000 SETs",
-  "server-set-1": "one node: SET, warm",
-  "server-set-16": "one node: SET, 16 pipelined",
-  "server-get-16": "one node: GET, 16 pipelined",
-  "spread-hset": "one node: HSET over 1,000 keys",
-  "first-sets-cluster": "three nodes: their first 20,000 SETs",
-  "warm-sets-cluster": "three nodes: SET, warm",
-  "ycsb-e": "library: scans, with 5 % inserts",
+  "first-sets": "the first 20,000 SETs of a node",
+  "first-sets-cluster": "the first 20,000 SETs of three nodes",
+  "server-set-16": "SET, 16 pipelined",
+  "server-get-16": "GET, 16 pipelined",
+  web: "requests of a web application",
+  workers: "jobs of 25 workers",
+  "disk-set": "SET, not pipelined",
+  "uncached-get": "GET of data beyond memory",
 };
 
 /** The cells from "EnvelopeDB" on. */
@@ -48,20 +49,27 @@ export function remarksOf(result: Result): string {
   const remarks = peers.slice(1).map((peer) => named(result.row, peer));
   const micros = [result.figures[0]!, ...peers].flatMap(({ serverMicros }) => serverMicros ?? []);
   if (micros.length > 0) remarks.push(`processor ${micros.map(figure).join(", ")} µs`);
-  if (result.condition !== undefined) remarks.push(result.condition);
   for (const { contestant, remark } of result.figures) if (remark) remarks.push(`${contestant}: ${remark}`);
   return remarks.join("; ");
 }
 
-/** The page with this result in its table. `order` has the names of all rows. */
-export function withResult(page: string, result: Result, order: readonly string[]): string {
+export function diskText({ syncMs, readMs }: DiskTimes): string {
+  const rounded = (ms: number): number => Number(ms.toPrecision(2));
+  return `sync ${rounded(syncMs)} ms, read ${rounded(readMs)} ms`;
+}
+
+export function hasRow(page: string, name: string): boolean {
+  return tableIn(page).lines.has(name);
+}
+
+/** The page with this result in the place of its row. */
+export function withResult(page: string, result: Result): string {
   const { start, end, lines } = tableIn(page);
-  const { name } = result.row;
-  const work = result.row.work + (result.condition === undefined ? "" : `, ${result.condition}`);
+  const { name, work } = result.row;
   // Goals guide our own work, so only the terminal shows them.
   const [own, peer, ratio, , generator] = cellsOf(result);
   lines.set(name, `| ${[name, work, own, peer, ratio, generator].join(" | ")} |\n`);
-  return page.slice(0, start) + order.map((each) => lines.get(each) ?? "").join("") + page.slice(end);
+  return page.slice(0, start) + [...lines.values()].join("") + page.slice(end);
 }
 
 /** The result without the peers that have no column in the README. */
@@ -70,15 +78,17 @@ export function forReadme({ row, figures }: Result): Result {
 }
 
 /** The README with this result in its table. */
-export function withReadmeResult(readme: string, result: Result): string {
+export function withReadmeResult(readme: string, result: Result, disk: DiskTimes): string {
   const { start, end, lines } = tableIn(readme, README_HEAD);
   const work = README_ROWS[result.row.name]!;
+  // A peer can take part with several settings. Its column shows the best.
+  const ranked = [result.figures[0]!, ...ratiosOf(result).map(({ peer }) => peer)];
   const amounts = README_COLUMNS.map((column) => {
-    const figures = result.figures.find((each) => belongsTo(column, each));
+    const figures = ranked.find((each) => belongsTo(column, each));
     return figures === undefined ? "" : amount(result.row, figures);
   });
   const [, , ratio] = cellsOf(forReadme(result));
-  lines.set(work, `| ${[work, ...amounts, ratio].join(" | ")} |\n`);
+  lines.set(work, `| ${[work, diskText(disk), ...amounts, ratio].join(" | ")} |\n`);
   const ordered = Object.values(README_ROWS).map((each) => lines.get(each) ?? "");
   return readme.slice(0, start) + ordered.join("") + readme.slice(end);
 }

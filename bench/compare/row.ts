@@ -1,5 +1,6 @@
 /** What the parts of the comparison have in common: rows, their results, and the ratio to the best peer. */
-import { median } from "../support/turns.ts";
+import { byContestant, median, takeRound } from "../support/turns.ts";
+import type { SpeedCheck } from "./steadiness.ts";
 
 export interface Row {
   readonly name: string;
@@ -30,8 +31,6 @@ export interface Result {
   readonly row: Row;
   /** EnvelopeDB's, then the peers'. */
   readonly figures: readonly Figures[];
-  /** A measured property of the machine, without which the figures say little. */
-  readonly condition?: string;
 }
 
 export interface Plan {
@@ -42,6 +41,7 @@ export interface Plan {
   readonly scale: number;
   readonly peers: ReadonlySet<string>;
   readonly nodeFlags: readonly string[];
+  readonly speed: SpeedCheck;
 }
 
 /** Rows that share their processes and data. */
@@ -66,6 +66,16 @@ export function ratiosOf({ row, figures: [own, ...peers] }: Result): Ratio[] {
     byRound: peer.values.map((value, round) => better(own!.values[round]!, value)),
   }));
   return ratios.sort((a, b) => a.ratio - b.ratio);
+}
+
+/** The samples of each contestant, from alternating rounds in which the machine kept its speed. */
+export async function steadyTurns<Contestant, Sample>(
+  contestants: readonly Contestant[],
+  plan: Plan,
+  measure: (contestant: Contestant) => Promise<Sample>,
+): Promise<Sample[][]> {
+  const rounds = await plan.speed.takeRounds(plan.rounds, (round) => takeRound(contestants, round, measure));
+  return byContestant(contestants, rounds);
 }
 
 export function scaled(keys: number, { scale }: Plan): number {

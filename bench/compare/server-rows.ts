@@ -1,7 +1,7 @@
 /** The rows of warm servers: one node beside Valkey, Kvrocks and memcached, three nodes beside three of etcd. */
 import { memoryBytes, untilIdle } from "../support/processes.ts";
 import { type Server, startEtcd, startMemcached, startNodes } from "../support/servers.ts";
-import { median, takeTurns } from "../support/turns.ts";
+import { median } from "../support/turns.ts";
 import {
   Contestant,
   type Data,
@@ -16,7 +16,7 @@ import {
 } from "./contestant.ts";
 import { COMPOUNDS, type CompoundName } from "./dialects.ts";
 import type { Traffic } from "./generator.ts";
-import { type Plan, type Result, type Suite, scaled } from "./row.ts";
+import { type Plan, type Result, type Suite, scaled, steadyTurns } from "./row.ts";
 import { standard } from "./standard-generator.ts";
 import { MIXES, type MixName } from "./workload.ts";
 
@@ -47,7 +47,7 @@ const THREE_NODES: Suite = {
     using peer = plan.peers.has("etcd") ? new Contestant(await startEtcd(3), USUAL, plan) : null;
     const contestants = peer === null ? [own] : [own, peer];
     const traffic = standard({ mix: "set", clients: 50, depth: 1, seconds: 2 * plan.seconds });
-    const turns = (): Promise<Sample[][]> => takeTurns(contestants, plan.rounds, (one) => one.run(traffic));
+    const turns = (): Promise<Sample[][]> => steadyTurns(contestants, plan, (one) => one.run(traffic));
     for (const contestant of contestants) await contestant.run({ ...traffic, seconds: 5 * plan.seconds });
     const fresh = await turns();
     // Three processes on shared cores spend a quarter of their time in the compiler until then. etcd needs no such time.
@@ -68,10 +68,9 @@ const TAIL: Suite = {
       all.push(started.use(new Contestant(await start(), { ...USUAL, keys: 1_500_000 }, plan)));
     for (const contestant of all) await contestant.fill();
     const traffic: Traffic = { mix: "set", clients: 50, depth: 1, rate: 15_000, percentile: 99.9 };
-    const turns = (rounds: number, seconds: number): Promise<Sample[][]> =>
-      takeTurns(all, rounds, (one) => one.run({ ...traffic, seconds: seconds * plan.seconds }));
-    await turns(1, TAIL_SECONDS / 2);
-    yield resultOf(row!, namesOf(all), await turns(plan.rounds, TAIL_SECONDS));
+    const seconds = TAIL_SECONDS * plan.seconds;
+    for (const contestant of all) await contestant.run({ ...traffic, seconds: seconds / 2 });
+    yield resultOf(row!, namesOf(all), await steadyTurns(all, plan, (one) => one.run({ ...traffic, seconds })));
   },
 };
 
@@ -200,14 +199,14 @@ function oneNode(setup: Setup, rows: readonly ServerRow[]): Suite<ServerRow> {
 }
 
 async function measure(row: ServerRow, contestants: readonly Contestant[], plan: Plan): Promise<Result> {
-  const turns = (rounds: number, traffic: Traffic, among = contestants): Promise<Sample[][]> =>
-    takeTurns(among, rounds, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
+  const turns = (traffic: Traffic, among = contestants): Promise<Sample[][]> =>
+    steadyTurns(among, plan, (contestant) => contestant.run({ ...traffic, seconds: plan.seconds }));
   for (const [i, contestant] of contestants.entries()) {
     // The peers have no compiler to wait for.
     const rounds = i === 0 && row.goal !== undefined ? WARM_UP_ROUNDS : 1;
     await contestant.run({ ...row.traffic, seconds: rounds * plan.seconds });
   }
-  const samples = await turns(plan.rounds, row.traffic);
+  const samples = await turns(row.traffic);
   if (row.unit !== " ms") return resultOf(row, namesOf(contestants), samples);
   // Only the fastest peer takes part, because the rate of a slow one would leave the others almost idle.
   const rates = samples.map((own) => median(own.map(({ rate }) => rate)));
@@ -215,6 +214,6 @@ async function measure(row: ServerRow, contestants: readonly Contestant[], plan:
   const isKept = (_: unknown, i: number): boolean => i === 0 || rates[i] === peerRate;
   const paced = { ...row.traffic, rate: PARTIAL_LOAD * Math.min(...rates.filter(isKept)) };
   const pair = contestants.filter(isKept);
-  await turns(1, paced, pair);
-  return resultOf(row, namesOf(pair), await turns(plan.rounds, paced, pair));
+  for (const contestant of pair) await contestant.run({ ...paced, seconds: plan.seconds });
+  return resultOf(row, namesOf(pair), await turns(paced, pair));
 }

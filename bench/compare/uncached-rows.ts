@@ -7,12 +7,12 @@ import { existsSync } from "node:fs";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { until } from "../../test/until.ts";
-import { evict, readCount, readMs } from "../support/device.ts";
+import { evict, readCount } from "../support/device.ts";
 import { processorMicros, scratchDirectory, untilIdle } from "../support/processes.ts";
 import { ask, type Server, startKvrocksIn, startNodes } from "../support/servers.ts";
 import { figure } from "../support/table.ts";
 import { median, medians, takeTurns } from "../support/turns.ts";
-import type { Plan, Row, Suite } from "./row.ts";
+import { type Plan, type Row, type Suite, steadyTurns } from "./row.ts";
 
 const CLIENTS = 50;
 const TURN_REQUESTS = 2_500;
@@ -65,20 +65,27 @@ export const UNCACHED: Suite<Row & { readonly request: (group: number) => Reques
     const turnRequests = Math.ceil(TURN_REQUESTS * plan.scale);
     const groupCount = (WARM_UP_TURNS + plan.rounds) * turnRequests;
     await Promise.all(stores.map((store) => fill(store, groupCount)));
-    const diskMs = readMs(started.use(scratchDirectory()).path);
     for (const row of selected) {
-      await Promise.all(stores.map((store) => store.restartUncached()));
       const all = Array.from({ length: groupCount }, (_, i) => row.request((i * STRIDE) % groupCount));
-      const unsent = new Map(stores.map((store) => [store, [...all]]));
-      const turn = (store: Store): Promise<Sample> => measure(store, unsent.get(store)!.splice(0, turnRequests));
-      await takeTurns(stores, WARM_UP_TURNS, turn);
-      const figures = (await takeTurns(stores, plan.rounds, turn)).map((samples, i) => {
+      const unsent = new Map<Store, Request[]>();
+      const restart = async (): Promise<void> => {
+        await Promise.all(stores.map((store) => store.restartUncached()));
+        for (const store of stores) unsent.set(store, [...all]);
+        await takeTurns(stores, WARM_UP_TURNS, turn);
+      };
+      const turn = async (store: Store): Promise<Sample> => {
+        // Repeated rounds use up the uncached keys of all stores at the same time.
+        if (unsent.get(store)!.length === 0) await restart();
+        return await measure(store, unsent.get(store)!.splice(0, turnRequests));
+      };
+      await restart();
+      const figures = (await steadyTurns(stores, plan, turn)).map((samples, i) => {
         const { micros, reads, setMs } = medians(samples);
         const counted = Number.isNaN(reads) ? "uncounted" : reads.toFixed(1);
         const remark = `${counted} reads each, SET beside them ${figure(setMs)} ms`;
         return { contestant: stores[i]!.name, values: samples.map(({ rate }) => rate), serverMicros: micros, remark };
       });
-      yield { row, figures, condition: `reads of ${diskMs.toPrecision(2)} ms` };
+      yield { row, figures };
     }
   },
 };

@@ -12,14 +12,27 @@ export async function takeTurns<Contestant, Sample>(
   rounds: number,
   measure: (contestant: Contestant) => Promise<Sample>,
 ): Promise<Sample[][]> {
-  const samples = contestants.map((): Sample[] => []);
-  for (let round = 0; round < rounds; round++) {
-    for (let turn = 0; turn < contestants.length; turn++) {
-      const index = (round + turn) % contestants.length;
-      samples[index]!.push(await measure(contestants[index]!));
-    }
+  const taken: Sample[][] = [];
+  for (let round = 0; round < rounds; round++) taken.push(await takeRound(contestants, round, measure));
+  return byContestant(contestants, taken);
+}
+
+/** Returns one sample of each contestant, in their order. The number of the round decides which one begins. */
+export async function takeRound<Contestant, Sample>(
+  contestants: readonly Contestant[],
+  round: number,
+  measure: (contestant: Contestant) => Promise<Sample>,
+): Promise<Sample[]> {
+  const samples: Sample[] = [];
+  for (let turn = 0; turn < contestants.length; turn++) {
+    const index = (round + turn) % contestants.length;
+    samples[index] = await measure(contestants[index]!);
   }
   return samples;
+}
+
+export function byContestant<Sample>(contestants: readonly unknown[], rounds: readonly Sample[][]): Sample[][] {
+  return contestants.map((_, i) => rounds.map((samples) => samples[i]!));
 }
 
 export function median(figures: readonly number[]): number {

@@ -30,14 +30,11 @@ describe("the report", () => {
   });
 
   test("a result replaces its own row and nothing else", async () => {
-    const put = (page: string, name: string, unit: Row["unit"]) => withResult(page, result(name, unit), ["a", "b"]);
     const published = await docs("benchmarks.md");
-    const page = put(put(put(published, "b", "/s"), "a", "/s"), "b", " ms");
-    expect(barsIn(page)).toEqual([
-      { name: "a", peer: "high", ratio: 2 },
-      { name: "b", peer: "low", ratio: 0.25 },
-    ]);
-    expect(page).toContain("| b | work | 6,000 ms | low: 1,500 ms | 0.25 (0.0–0.5) |  |\n");
+    const page = withResult(withResult(published, result("mget", "/s")), result("mset", " ms"));
+    const changed = { mget: { peer: "high", ratio: 2 }, mset: { peer: "low", ratio: 0.25 } };
+    expect(barsIn(page)).toEqual(barsIn(published).map((bar) => ({ ...bar, ...changed[bar.name] })));
+    expect(page).toContain("| mset | work | 6,000 ms | low: 1,500 ms | 0.25 (0.0–0.5) |  |\n");
     const aroundTable = (text: string) => text.replace(/\| row \| work.*\n(\|.*\n)+/, "");
     expect(aroundTable(page)).toBe(aroundTable(published));
   });
@@ -46,12 +43,15 @@ describe("the report", () => {
     const readme = await docs("../../README.md");
     const measured = result("first-sets", "/s");
     // The fastest peer has no column, so the ratio ignores it.
-    const figures = [...measured.figures, { contestant: "Kvrocks 2.14", values: [2_000, 2_000, 2_000] }];
+    const figures = [
+      ...measured.figures,
+      { contestant: "Kvrocks 2.14 with its defaults", values: [1_000, 1_000, 1_000] },
+      { contestant: "Kvrocks 2.14", values: [2_000, 2_000, 2_000] },
+    ];
+    const cells = "sync 0.21 ms, read 4.3 ms | 6 k/s |  | 2 k/s | 3.00 (1.5–45.0)";
     const row = `| ${README_ROWS["first-sets"]} |`;
-    const lines = readme
-      .split("\n")
-      .map((line) => (line.startsWith(row) ? `${row} 6 k/s |  | 2 k/s |  |  | 3.00 (1.5–45.0) |` : line));
-    expect(withReadmeResult(readme, { ...measured, figures })).toBe(lines.join("\n"));
+    const lines = readme.split("\n").map((line) => (line.startsWith(row) ? `${row} ${cells} |` : line));
+    expect(withReadmeResult(readme, { ...measured, figures }, { syncMs: 0.214, readMs: 4.31 })).toBe(lines.join("\n"));
     expect(lines.join("\n")).not.toBe(readme);
   });
 
@@ -137,7 +137,7 @@ describe("the commands", () => {
     const rows = await rowsOf(`compare --only ${only} --peers sqlite --scale 0.0001 --seconds 0.01 --rounds 1`);
     expect(rows.map((row) => row.split(" ")[1]).join()).toBe(only.replace("[de]", "d,ycsb-e"));
     expect(rows[1]).toMatch(/k\/s +\| sqlite: .* k\/s +\| \d+\.\d\d /);
-  }, 120_000);
+  });
 
   test("compare measures an application in --directory, and removes only its own folders", async () => {
     using directory = temporaryDirectory();
@@ -156,6 +156,18 @@ describe("the commands", () => {
   test("--only readme selects the rows of the README", async () => {
     const { out } = await runSource(["bench", "compare", "--list", "--only", "readme"]);
     expect(out.match(/^\S+/gm)?.sort()).toEqual(Object.keys(README_ROWS).sort());
+  });
+
+  test("the rows that earlier releases published can still be selected", async () => {
+    const names =
+      "ycsb-e,warm-sets-cluster,floor-first,young-set-16,young-get-16,server-set-1,server-get-1,spread-hset";
+    const { out } = await runSource(["bench", "compare", "--list", "--only", names]);
+    expect(out.match(/^\S+/gm)?.sort()).toEqual(names.split(",").sort());
+  });
+
+  test("--write refuses a row of the slow disk without --directory", async () => {
+    const run = await runSource(["bench", "compare", "--only", "disk-set", "--write"]);
+    expect(run).toMatchObject({ code: 1, out: "", err: expect.stringContaining("--write has changed no file") });
   });
 
   test("micro runs all its rows", async () => {

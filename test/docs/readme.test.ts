@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
+import { SLOW_DISK_ROWS } from "../../bench/compare/publish.ts";
 import { barsIn, README_HEAD, README_ROWS } from "../../bench/compare/report.ts";
 import { open } from "../../src/embedded.ts";
 import { longTest } from "../scale.ts";
@@ -14,7 +15,9 @@ test("the README's table is that of the comparison, and the benchmarks repeat no
   const speed = sectionOf("README.md", "Speed");
   expect(speed).toContain(README_HEAD);
   expect(Object.keys(README_ROWS).length).toBeLessThanOrEqual(8);
-  expect(Object.values(README_ROWS)).toEqual(expect.arrayContaining(rowsIn(speed).map(([work]) => work)));
+  expect(rowsIn(speed).map(([work]) => work)).toEqual(Object.values(README_ROWS));
+  expect(Object.keys(README_ROWS).slice(-4)).toEqual(SLOW_DISK_ROWS);
+  expect(speed).toContain("The last four rows ran on a disk that was slowed on purpose");
   expect(barsIn(textOf("docs/reference/benchmarks.md")).filter(({ name }) => name in README_ROWS)).toEqual([]);
 });
 
