@@ -46,7 +46,7 @@ export interface ShardHost {
   failed(shard: number, code: ErrorCode, message: string): void;
 }
 
-/** `health`, `membership` and `subsystems` are made after the first groups. */
+/** `health`, `membership`, `servers` and `subsystems` are made after the first groups. */
 export interface GroupsParts extends RoutingParts {
   readonly environment: Environment;
   readonly identity: Identity;
@@ -61,6 +61,7 @@ export interface GroupsParts extends RoutingParts {
   readonly questions: NodeQuestions;
   readonly health: NodeHealth;
   readonly membership: { readonly aims: GroupAims };
+  readonly servers: Pick<GroupEvents, "accountOf">;
   readonly subsystems: Subsystems;
 }
 
@@ -124,7 +125,9 @@ export class NodeGroups implements Subsystem {
     peerCalls.serve(SNAPSHOT_CALL, (ask, from, answer) =>
       lanes[from.shard]?.group.catchUp?.snapshotAsked(from.node, ask, answer),
     );
-    peerCalls.serve(REPAIR_CALL, (ask, from, answer) => lanes[from.shard]?.group.catchUp?.repairAsked(ask, answer));
+    peerCalls.serve(REPAIR_CALL, (ask, from, answer) =>
+      lanes[from.shard]?.group.catchUp?.repairAsked(from.node, ask, answer),
+    );
   }
 
   /** The groups of all lanes, and that of the local shard if it is open. */
@@ -263,6 +266,7 @@ export class NodeGroups implements Subsystem {
       },
       frame: transport.frame.bind(transport),
       peerCalls,
+      accountOf: (peer) => this.#node.servers.accountOf(peer),
       ...turns.eventsOf(shard),
       wakeLane,
       applied: () => {

@@ -252,6 +252,17 @@ export class MemoryAccount implements ReadAccount {
   }
 
   /**
+   * Sets the kept bytes of a window (transfer-window.ts), or returns false. Like an offer, a window grows only while the
+   * pool is less than half full.
+   */
+  keepWindow(byteCount: number): boolean {
+    const moreBytes = byteCount - this.#keptBytes;
+    if (moreBytes > 0 && !this.#pool.mayOffer(this, moreBytes)) return false;
+    this.keep(moreBytes);
+    return true;
+  }
+
+  /**
    * Waits before the first read of a request until there is room for a result like the recent ones. Otherwise the
    * shards would begin thousands of reads only to defer them.
    */

@@ -9,6 +9,7 @@
  */
 import type { InstallFile, ShardBoot } from "../../bridge/shard-protocol.ts";
 import type { NodeId } from "../../core/ids.ts";
+import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import { TransferWindow } from "../../core/transfer-window.ts";
 import type { Clock } from "../../env/clock.ts";
@@ -42,6 +43,8 @@ export interface SnapshotFetchPorts {
   readonly timeoutFactor: number;
   /** The most bytes that are requested and not yet written. */
   readonly windowBytesMax: number;
+  /** Holds those of them that exceed the least window. */
+  readonly account?: Pick<MemoryAccount, "keepWindow"> | undefined;
   /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
   /** Asks whether the complete snapshot may still replace the log. */
@@ -89,6 +92,7 @@ export class SnapshotFetch {
     const window = new TransferWindow(WINDOW_BYTES_MIN, this.#ports.windowBytesMax);
     const fetching = { offer, window, missing: missingPieces([]), asked: [], unwritten: 0 };
     this.#fetching = fetching;
+    this.#reserve(0);
     this.#ask(fetching, null, (description) => this.#describe(fetching, description));
   }
 
@@ -122,12 +126,17 @@ export class SnapshotFetch {
 
   /** Fills the window, or lets the shard install the complete snapshot. */
   #goOn(fetching: Fetching): void {
-    while ((fetching.unwritten + 1) * PIECE_BYTES <= fetching.window.bytes) {
+    while ((fetching.unwritten + 1) * PIECE_BYTES <= fetching.window.bytes && this.#reserve(fetching.unwritten + 1)) {
       const piece = fetching.missing.next().value;
       if (piece === undefined) break;
       this.#fetch(fetching, piece);
     }
+    this.#reserve(fetching.unwritten);
     if (fetching.unwritten === 0) this.#end(fetching);
+  }
+
+  #reserve(pieceCount: number): boolean {
+    return this.#ports.account?.keepWindow(Math.max(0, pieceCount * PIECE_BYTES - WINDOW_BYTES_MIN)) ?? true;
   }
 
   #fetch(fetching: Fetching, piece: Piece): void {
@@ -173,6 +182,7 @@ export class SnapshotFetch {
   #abandon(fetching: Fetching, why: string): void {
     if (this.#fetching !== fetching) return;
     this.#fetching = null;
+    this.#reserve(0);
     this.#abandonedLine.write({ shard: this.#shard, index: fetching.offer.index, why });
     this.#ports.abandoned();
   }

@@ -1,8 +1,8 @@
 /**
  * Provides snapshots of a shard to members that are too far behind for its log. A snapshot is made on demand, shared by
  * all members that fetch it, and dropped when none has asked for a piece for a while. Followers fetch a limited number
- * of bytes at a time, as fast as they can. So a slow one costs the leader no memory, and only the disk space of files
- * that have been compacted meanwhile. Main thread only.
+ * of bytes at a time, as fast as they can. So a slow one costs the leader only its unsent pieces, and the disk space of
+ * files that have been compacted meanwhile. Main thread only.
  */
 import type { LogIndex, NodeId, Term } from "../../core/ids.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
@@ -25,6 +25,8 @@ export interface OfferedSnapshot {
 /** The callbacks to the group whose snapshots these are. */
 export interface SnapshotSourcePorts {
   ask(question: Question, done: (answer: Answer) => void): void;
+  /** As `ask`, for a piece of up to `bytesMax` that goes to a member. It waits for memory first. */
+  askPiece(to: NodeId, bytesMax: number, question: Question, done: (answer: Answer) => void): void;
   drop(id: number): void;
   /** Offers the snapshot to a follower, through Raft. */
   offer(to: NodeId, snapshot: OfferedSnapshot): void;
@@ -74,7 +76,7 @@ export class SnapshotSource {
     this.#usedMs = this.#clock.monotonicMs();
     if (piece === null) return give({ kind: "description", snapshot, description: made.description });
     const { file, offset, byteCount } = piece;
-    this.#ports.ask({ type: "snapshotRead", id: snapshot, file, offset, byteCount }, (answer) => {
+    this.#ports.askPiece(from, byteCount, { type: "snapshotRead", id: snapshot, file, offset, byteCount }, (answer) => {
       if (answer.type === "snapshotPiece") return give({ kind: "piece", snapshot, file, offset, bytes: answer.bytes });
       // After a read error the follower needs a new snapshot, if one can be made.
       if (this.#made?.id === snapshot) this.#drop();

@@ -7,6 +7,7 @@
  */
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { repairPieceBytesMax } from "../../core/transfer-window.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import { RangeFetch } from "../catch-up/range-fetch.ts";
@@ -14,7 +15,7 @@ import type { RepairAsk, RepairGiven } from "../catch-up/repair-frame-format.ts"
 import { SnapshotFetch } from "../catch-up/snapshot-fetch.ts";
 import type { SnapshotAsk, SnapshotGiven } from "../catch-up/snapshot-frame-format.ts";
 import { SnapshotSource } from "../catch-up/snapshot-source.ts";
-import { type Answer, type ShardQuestions, whyNot } from "../link/shard-questions.ts";
+import { type Answer, type Question, type ShardQuestions, whyNot } from "../link/shard-questions.ts";
 import { configurationIn } from "../peers/raft-message-format.ts";
 import type { GroupContext } from "./group-events.ts";
 
@@ -27,6 +28,7 @@ export interface CatchUpEvents {
 
 export class GroupCatchUp {
   readonly #raft: Raft;
+  readonly #context: GroupContext;
   readonly #questions: ShardQuestions;
   readonly #source: SnapshotSource;
   readonly #snapshot: SnapshotFetch;
@@ -38,9 +40,11 @@ export class GroupCatchUp {
     const { timeoutFactor = 1 } = options;
     const ask = questions.ask.bind(questions);
     this.#raft = raft;
+    this.#context = context;
     this.#questions = questions;
     this.#source = new SnapshotSource(options.shard, clock, log, {
       ask,
+      askPiece: this.#askPiece.bind(this),
       drop: (id) => questions.tell({ type: "snapshotDrop", id }),
       offer: (to, snapshot) => {
         const body = snapshot.configuration;
@@ -54,8 +58,8 @@ export class GroupCatchUp {
       ask,
       peerCalls,
       timeoutFactor,
-      // A member that needs a snapshot gets no appends, so on both nodes the pieces take their memory.
       windowBytesMax: options.inflightBytesMax,
+      account: options.memory?.open("request"),
       leader: () => (raft.isLed ? raft.leader : NO_NODE),
       startInstall: () => raft.startInstall(),
       installed,
@@ -90,7 +94,7 @@ export class GroupCatchUp {
     this.#source.asked(from, ask, give);
   }
 
-  repairAsked(ask: RepairAsk, give: (given: RepairGiven) => void): void {
+  repairAsked(from: NodeId, ask: RepairAsk, give: (given: RepairGiven) => void): void {
     const { number } = ask;
     const pass = (answer: Answer): void => {
       if (answer.type === "rangeOpened") give({ ...answer, kind: "opened", number });
@@ -102,11 +106,25 @@ export class GroupCatchUp {
         const ranges = ask.ranges.map((one) => ({ smallest: one.smallest.slice(), largest: one.largest.slice() }));
         return this.#questions.ask({ type: "rangeOpen", minIndex: ask.minIndex, ranges }, pass);
       }
-      case "read":
-        return this.#questions.ask({ type: "rangeRead", id: ask.id, ordinal: ask.ordinal }, pass);
+      case "read": {
+        const bytesMax = repairPieceBytesMax(this.#context.options.inflightBytesMax);
+        return this.#askPiece(from, bytesMax, { type: "rangeRead", id: ask.id, ordinal: ask.ordinal }, pass);
+      }
       case "close":
         return this.#questions.tell({ type: "rangeClose", id: ask.id });
     }
+  }
+
+  /** Like the result of a forwarded read, a piece is reserved before it is read, and counts until it is sent. */
+  #askPiece(to: NodeId, bytesMax: number, question: Question, done: (answer: Answer) => void): void {
+    const account = this.#context.events.accountOf(to);
+    const read = (): void =>
+      this.#questions.ask(question, (answer) => {
+        account.end(bytesMax, "bytes" in answer ? answer.bytes.length : 0);
+        done(answer);
+      });
+    if (account.take(bytesMax)) read();
+    else account.wait(bytesMax, 0, read);
   }
 }
 

@@ -3,7 +3,7 @@ import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { MemoryPool } from "../../core/memory-pool.ts";
+import type { MemoryPool, ReadAccount } from "../../core/memory-pool.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -32,7 +32,7 @@ export type GroupOptions = Omit<RaftOptions, "emptyEntry" | "preVote"> & {
   readonly isReadOnly?: boolean | undefined;
   readonly usage: UsageLimits;
   readonly features: Pick<Features, "isAgreed">;
-  readonly memory?: Pick<MemoryPool, "delaysReply" | "isFarOverdrawn">;
+  readonly memory?: Pick<MemoryPool, "delaysReply" | "isFarOverdrawn" | "open">;
   /** Without the catalog, emptying a bucket ends the watches of its absent keys. */
   readonly catalog?: Pick<Catalog, "isSameBucket">;
 };
@@ -42,6 +42,8 @@ export interface GroupEvents {
   /** Sends another frame to a peer; lost if it cannot be sent now. */
   readonly frame: (to: NodeId, type: FrameType, shard: number, write: (writer: ByteWriter) => void) => void;
   readonly peerCalls: PeerCalls;
+  /** The account of the bytes on their way to a peer. */
+  readonly accountOf: (peer: NodeId) => ReadAccount;
   /** The group has work for the next turn, whenever that is. */
   readonly touched: () => void;
   /** The group has work and needs a turn soon. */

@@ -44,9 +44,14 @@ export class ForwardServers implements Subsystem {
     this.#node = node;
   }
 
+  /** The account of the results on their way to a peer. The pieces of snapshots and repairs count there too. */
+  accountOf(peer: NodeId): MemoryAccount {
+    return this.#accounts.getOrInsertComputed(peer, () => this.#node.memory.open("peer"));
+  }
+
   /** Takes a frame of operations from a peer's process. Throws PROTOCOL. */
   #received(from: NodeId, session: number, { type, shard, body }: Frame): void {
-    const { groups, transport, memory, turns } = this.#node;
+    const { groups, transport, turns } = this.#node;
     const lane = groups.openLane(shard);
     if (lane === undefined) return;
     this.frameCount += 1;
@@ -54,7 +59,7 @@ export class ForwardServers implements Subsystem {
     let server = this.#servers.get(key);
     if (server === undefined || server.session !== session) {
       server?.lose();
-      const account = this.#accounts.getOrInsertComputed(from, () => memory.open("peer"));
+      const account = this.accountOf(from);
       server = new ForwardServer(lane.group, from, session, { transport, account, wake: turns.wakeForPeers });
       this.#servers.set(key, server);
     }

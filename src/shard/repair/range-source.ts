@@ -13,7 +13,7 @@ import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { LogIndex } from "../../core/ids.ts";
 import { compareStamps, stampMs, stampOf } from "../../core/stamp.ts";
-import { TransferWindow } from "../../core/transfer-window.ts";
+import { repairPieceBytesMax, TransferWindow } from "../../core/transfer-window.ts";
 import type { Clock } from "../../env/clock.ts";
 import { RangePieceWriter } from "../../record/range-piece-format.ts";
 import { compareUserKeys, type VersionCursor, VersionKind } from "../../record/version.ts";
@@ -30,7 +30,6 @@ const SOURCES_MAX = 2;
 const IDLE_MS_MAX = 60_000;
 /** The other member asks for one piece in each round trip, so the pieces grow on a long link. */
 const PIECE_BYTES_MIN = 128 * 1024;
-const PIECE_BYTES_MAX = 2 * 1024 * 1024;
 /** Versions examined for one piece, so that it takes no longer if most of them are left out. */
 const VERSIONS_PER_PIECE_MAX = 16_384;
 
@@ -67,8 +66,7 @@ export class RangeSources {
   #lastId = 0;
 
   constructor(clock: Clock, inflightBytesMax: number) {
-    // Each source keeps its last piece, and the connection has a copy.
-    this.#pieceBytesMax = Math.min(PIECE_BYTES_MAX, inflightBytesMax / (2 * SOURCES_MAX));
+    this.#pieceBytesMax = repairPieceBytesMax(inflightBytesMax);
     this.#clock = clock;
   }
 

@@ -3,10 +3,11 @@ import { expect, test } from "bun:test";
 import { DistantCluster, MIB, setting } from "../distant-cluster.ts";
 
 const VALUE_BYTES = 64 * 1024;
+const PIECE_BYTES = 128 * 1024;
 
 /** Returns the rate of a snapshot in Mbit/s, and the longest write through its receiver meanwhile. */
-function fetchSnapshot(byteCount, roundTripMs, megabits) {
-  const cluster = new DistantCluster({ sizeFactor: 256, logRetainBytes: 0 });
+function fetchSnapshot(byteCount, roundTripMs, megabits, shape = {}, watch = (_leader, _late) => undefined) {
+  const cluster = new DistantCluster({ sizeFactor: 256, logRetainBytes: 0, ...shape });
   const {
     leader,
     followers: [late],
@@ -20,7 +21,10 @@ function fetchSnapshot(byteCount, roundTripMs, megabits) {
   cluster.call(leader.name, (_, done) => leader.lanes[0].group.maintain("compact", done));
   cluster.spread(roundTripMs, megabits).start(late.name);
   const timeOf = (words) => {
-    cluster.until(() => cluster.lines.slice(-5).some((line) => line.includes(words)), 60_000);
+    cluster.until(() => {
+      watch(leader, late);
+      return cluster.lines.slice(-5).some((line) => line.includes(words));
+    }, 60_000);
     return scheduler.nowMs;
   };
   const beganMs = timeOf("fetching a snapshot");
@@ -30,11 +34,26 @@ function fetchSnapshot(byteCount, roundTripMs, megabits) {
   const rate = sentBytes / 125 / tookMs;
   expect(sentBytes).toBeWithin(byteCount / 2, 1.1 * byteCount);
   expect([cluster.leader, cluster.errors]).toEqual([leader, []]);
+  cluster.until(() => cluster.running.every(({ coordinator }) => coordinator.memory.heldBytes === 0));
   return { rate, writeMs: Math.max(...writes) };
 }
 
 test("a snapshot fills half of 100 Mbit/s at 100 ms", () => {
   expect(fetchSnapshot(24 * MIB, 100, 100).rate).toBeWithin(50, 100);
+});
+
+test("the pool of the smallest plan lets a snapshot fill half of that link too", () => {
+  expect(fetchSnapshot(24 * MIB, 100, 100, { poolBytes: 16 * MIB }).rate).toBeWithin(50, 100);
+});
+
+test("both nodes reserve the pieces of a snapshot, and the window takes at most half of the pool", () => {
+  const most = { sender: 0, receiver: 0 };
+  fetchSnapshot(8 * MIB, 100, 100, { poolBytes: MIB }, (leader, late) => {
+    most.sender = Math.max(most.sender, leader.coordinator.memory.heldBytes);
+    most.receiver = Math.max(most.receiver, late.coordinator?.memory.heldBytes ?? 0);
+  });
+  expect(most.receiver).toBe(MIB / 2);
+  expect(most.sender).toBeWithin(PIECE_BYTES, MIB / 2);
 });
 
 test("a snapshot fills a narrow link without a long queue in front of writes", () => {

@@ -21,6 +21,7 @@ class Leader {
     const clock = { monotonicMs: () => this.nowMs } as Clock;
     this.source = new SnapshotSource(0, clock, SILENT, {
       ask: (question, done) => done(this.#answer(question)),
+      askPiece: (_to, _bytesMax, question, done) => done(this.#answer(question)),
       drop: (id) => this.events.push(`drop ${id}`),
       offer: (to, { id, index }) => this.events.push(`offer ${to} ${id} at ${index}`),
       failed: (to) => this.events.push(`failed ${to}`),

@@ -169,9 +169,10 @@ test("a cluster without quorum buckets has no ring and no local shard", () => {
     expect([quorum.local.group, quorum.report().epoch, quorum.links.sentBytes]).toEqual([null, 0, 0]);
 });
 
-test("a sweep over a long link sends more than a page in each round trip", () => {
+/** Returns the round trips for each page of a sweep with differences, and the most bytes that the pool has held. */
+function sweepOverLongLink(shape) {
   const [pageCount, tripMs] = [24, 100];
-  const cluster = new QuorumCluster(2, { replicationFactor: 2, sizeFactor: 256 });
+  const cluster = new QuorumCluster(2, { replicationFactor: 2, sizeFactor: 256, ...shape });
   const { wire, scheduler } = cluster;
   cluster.setLimits({ hintBytes: 0, sweepBytesPerSecond: 1 << 30 });
   cluster.kill("n2");
@@ -187,7 +188,22 @@ test("a sweep over a long link sends more than a page in each round trip", () =>
   const { counts } = cluster.nodes.n1.quorum;
   cluster.until(() => counts.sentKeys > 0);
   const beganMs = scheduler.nowMs;
-  cluster.until(() => counts.sentKeys >= 16 * pageCount);
-  expect((scheduler.nowMs - beganMs) / tripMs).toBeLessThan(pageCount);
+  const { memory } = cluster.nodes.n1.coordinator;
+  let heldBytes = 0;
+  cluster.until(() => {
+    heldBytes = Math.max(heldBytes, memory.heldBytes);
+    return counts.sentKeys >= 16 * pageCount;
+  });
+  const trips = (scheduler.nowMs - beganMs) / tripMs / pageCount;
   expect(Object.keys(cluster.stored("n2"))).toHaveLength(16 * pageCount);
+  cluster.until(() => memory.heldBytes === 0);
+  return { trips, heldBytes };
+}
+
+test("a sweep over a long link sends more than a page in each round trip", () => {
+  expect(sweepOverLongLink({}).trips).toBeLessThan(1);
+});
+
+test("the further pages of a sweep are reserved in the pool, and take at most half of it", () => {
+  expect(sweepOverLongLink({ poolBytes: 5 << 20 }).heldBytes).toBeWithin(1 << 20, 2.5 * (1 << 20));
 });

@@ -5,6 +5,7 @@
  * thread only.
  */
 import type { NodeId } from "../../../core/ids.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import type { EndedSweep, QuorumFigures } from "../../../core/reports/quorum-report.ts";
 import { TransferWindow } from "../../../core/transfer-window.ts";
 import { run, runAll, type Waiting } from "../../../core/waiting.ts";
@@ -46,6 +47,8 @@ export class Sweeps {
   /** See QuorumFigures. */
   sweptLayout = 0;
   readonly #parts: SweepParts;
+  /** Holds the pages beyond the first, and their copies for the other owners. */
+  readonly #account: MemoryAccount;
   #pass: Pass | null = null;
   #begunCount = 0;
   #last: EndedSweep | null = null;
@@ -62,6 +65,7 @@ export class Sweeps {
 
   constructor(parts: SweepParts) {
     this.#parts = parts;
+    this.#account = parts.node.memory.open("request");
     this.#endedMs = this.#nowMs;
   }
 
@@ -164,8 +168,11 @@ export class Sweeps {
       const beganMs = this.#nowMs;
       const sweep = new PageSweep(this.#parts, ring, bucket, pass.missed);
       const { sentKeys } = counts;
-      const { pages, end }: Pages = yield* this.#readPages(id, after, Math.floor(window.bytes / SWEEP_PAGE.bytesMax));
+      let count = Math.floor(window.bytes / SWEEP_PAGE.bytesMax);
+      while (!this.#account.keepWindow((count - 1) * SWEEP_PAGE.bytesMax * bucket.owners.replicas)) count -= 1;
+      const { pages, end }: Pages = yield* this.#readPages(id, after, count);
       yield* runAll(pages.map((page) => sweep.run(page)));
+      this.#account.keepWindow(0);
       // Digests alone say nothing about the bandwidth.
       if (counts.sentKeys > sentKeys) window.answered(this.#nowMs - beganMs);
       // The peers may have refused the pages for their epoch, so they are swept again.
