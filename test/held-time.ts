@@ -37,7 +37,10 @@ export function holdTime(): { release(): void } & Disposable {
   return { release, [Symbol.dispose]: release };
 }
 
-/** Lets time pass at once for every `RealClock` of this thread, until the test ends. Running timers keep their pace. */
+/**
+ * Lets time pass at once for every `RealClock` of this thread, until the test ends. Running timers keep their pace.
+ * The clock then jumps back, so the file must have no node that outlives the test.
+ */
 export function movableTime(): { pass(ms: number): void } {
   let passedMs = 0;
   for (const name of ["wallMs", "monotonicMs"] as const) {

@@ -1,7 +1,5 @@
 /** Eviction, the default expiry and Redis's settings for them, as a client of one node with four shards sees them. */
-import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
-import { CacheTally } from "../../../src/modules/cache/shard/cache-tally.ts";
-import { movableTime } from "../../held-time.ts";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { figure, type Served, serve } from "../../server/http/served.ts";
 import { until } from "../../until.ts";
@@ -321,21 +319,4 @@ test("the metrics have the fill of each cache, by its tighter limit", async () =
   await until(async () => (await metric("fill_ratio", byKeys)) === "0.1", 2);
   await until(async () => (await metric("fill_ratio", byBytes)) === "0.05", 2);
   expect([await metric("used_bytes", byBytes), await metric("used_bytes", plain)]).toEqual(["50", undefined]);
-});
-
-test("a bucket that evicts nothing is tallied only while its size is asked for", async () => {
-  const time = movableTime();
-  const own = await serve();
-  await using _database = own.database;
-  using client = await inBucket("MAXMEMORY 2MiB", { port: Number(own.client.split(":")[1]) });
-  const isTallied = async (): Promise<boolean> => {
-    using lookUp = spyOn(CacheTally.prototype, "willWrite");
-    await client.ask("SET k v");
-    return lookUp.mock.calls.length > 0;
-  };
-  await client.ask("INFO memory");
-  await until(isTallied);
-  time.pass(180_000);
-  await until(async () => !(await isTallied()));
-  await until(async () => /used_memory:2\b/.test(await client.ask("INFO memory")));
 });
