@@ -1,7 +1,7 @@
 /** The parts of the soak that judge without a cluster. */
 import { expect, test } from "bun:test";
 import { OwnedKeys } from "./owned-keys.ts";
-import { growthOf, type Usage } from "./resources.ts";
+import { isFlat, quartersOf, type Usage } from "./resources.ts";
 
 test("a key shows its last acknowledged write, or an unknown one once, but never a refused one", () => {
   const keys = new OwnedKeys();
@@ -16,11 +16,11 @@ test("a key shows its last acknowledged write, or an unknown one once, but never
 });
 
 test("a warm-up, saw teeth and a peak are flat, and a leak is not", () => {
-  const isFlat = (mibAt: (seconds: number) => number): boolean => {
+  const isJudgedFlat = (mibAt: (seconds: number) => number): boolean => {
     const samples = Array.from({ length: 900 }, (_, i) => ({ seconds: 2 * i, memoryMib: mibAt(2 * i) }) as Usage);
-    return growthOf(samples, "memoryMib").isFlat;
+    return isFlat(quartersOf(samples, "memoryMib"));
   };
-  expect(isFlat((seconds) => Math.min(seconds, 250) + (seconds % 60))).toBe(true);
-  expect(isFlat((seconds) => (seconds > 1_700 ? 900 : 250))).toBe(true);
-  expect(isFlat((seconds) => 250 + seconds / 10)).toBe(false);
+  expect(isJudgedFlat((seconds) => Math.min(seconds, 250) + (seconds % 60))).toBe(true);
+  expect(isJudgedFlat((seconds) => (seconds > 1_700 ? 900 : 250))).toBe(true);
+  expect(isJudgedFlat((seconds) => 250 + seconds / 10)).toBe(false);
 });

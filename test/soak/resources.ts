@@ -64,12 +64,20 @@ export function describeUsage(usage: Usage | null): string {
   return `${column(memoryMib, 4)} MiB ${column(descriptors, 3)} fds ${column(files, 3)} files ${column(diskMib, 3)} MiB on disk`;
 }
 
-/** Medians ignore the saw teeth of the garbage collector and the peaks of faults. */
-export function growthOf(samples: readonly Usage[], figure: "memoryMib" | "otherDescriptors") {
+/** The parts of a node's memory in MiB, by their names in the reply to INFO. */
+export function memoryPartsOf(info: string): Record<string, number> {
+  return Object.fromEntries([...info.matchAll(/^(mem_\w+):(\d+)\r?$/gm)].map(([, name, n]) => [name, Number(n) / MIB]));
+}
+
+/** The median of each quarter of the run. Medians ignore the saw teeth of the garbage collector and the peaks of faults. */
+export function quartersOf<Sample extends { seconds: number }>(samples: readonly Sample[], figure: keyof Sample) {
   const endSeconds = samples.at(-1)!.seconds;
-  const [before, after] = [2, 3].map((quarter) => {
+  return [0, 1, 2, 3].map((quarter) => {
     const within = samples.filter(({ seconds }) => Math.min(3, Math.floor((4 * seconds) / endSeconds)) === quarter);
-    return within.map((sample) => sample[figure]).sort((a, b) => a - b)[within.length >> 1] ?? Number.NaN;
-  }) as [number, number];
-  return { before, after, isFlat: after - before <= Math.max(GROWTH_SHARE_MAX * before, GROWTH_ALWAYS_ALLOWED) };
+    return within.map((sample) => Number(sample[figure])).sort((a, b) => a - b)[within.length >> 1] ?? Number.NaN;
+  });
+}
+
+export function isFlat([, , before, after]: readonly number[]): boolean {
+  return after! - before! <= Math.max(GROWTH_SHARE_MAX * before!, GROWTH_ALWAYS_ALLOWED);
 }

@@ -8,7 +8,16 @@ import { TestCluster } from "../process/test-cluster.ts";
 import { backUpAtRest, backUpUnderLoad } from "./backups.ts";
 import { injectFaults, STEADY } from "./faults.ts";
 import { patientTool, Resp, tool } from "./ports.ts";
-import { describeUsage, growthOf, JUDGED_SECONDS_MIN, RULE, type Usage, usageOf } from "./resources.ts";
+import {
+  describeUsage,
+  isFlat,
+  JUDGED_SECONDS_MIN,
+  memoryPartsOf,
+  quartersOf,
+  RULE,
+  type Usage,
+  usageOf,
+} from "./resources.ts";
 import { Run } from "./run.ts";
 import { BUCKET_NAMES, upgradeUnderLoad } from "./upgrade.ts";
 
@@ -34,6 +43,7 @@ const FLAGS = [
   ...["--block-cache-bytes", "1MiB", "--row-cache-bytes", "1MiB", "--sweep-interval-ms", "60000"],
 ];
 const SAMPLE_MS = 2_000;
+const PARTS_SAMPLE_MS = 10_000;
 const USAGE_LINES = 30;
 const BACKUP_SECONDS = 180;
 /** The errors that a node may log while its disk is full. */
@@ -121,6 +131,7 @@ async function play(
   }, SAMPLE_MS);
 
   const workloads = await upgradeUnderLoad(run, options.from);
+  const partSamples = sampleMemoryParts(run);
   let areFaultsOver = false;
   const backups = run.guard("a backup under load", async () => {
     // A run that is too short for one takes only the backup at the end.
@@ -149,6 +160,32 @@ async function play(
   await Promise.all(NODES.map((node) => cluster.end(node, "SIGTERM")));
   await Promise.all(NODES.map((node) => tool("verify", cluster.dataOf(node), ...key)));
   report(run, faultCounts, samples);
+  reportMemoryParts(run, await partSamples);
+}
+
+type PartSample = { seconds: number } & Record<string, number>;
+
+/** Asks the steady node what its memory holds, until the clients stop. */
+async function sampleMemoryParts(run: Run): Promise<PartSample[]> {
+  const resp = new Resp(run, "0", STEADY);
+  const samples: PartSample[] = [];
+  for (let dueSeconds = 0; !run.isStopping; await Bun.sleep(200)) {
+    if (run.seconds < dueSeconds) continue;
+    dueSeconds = run.seconds + PARTS_SAMPLE_MS / 1000;
+    const info = await run.attempt("INFO", () => resp.ask("INFO", "memory"));
+    if (info.fate === "done") samples.push({ ...memoryPartsOf(String(info.value)), seconds: run.seconds });
+  }
+  return samples;
+}
+
+/** The parts show where a rise comes from. */
+function reportMemoryParts(run: Run, samples: readonly PartSample[]): void {
+  for (const part of Object.keys(samples[0] ?? {}).filter((name) => name !== "seconds"))
+    run.options.print(`  ${part}: ${describeQuarters(quartersOf(samples, part))} MiB`);
+}
+
+function describeQuarters(medians: readonly number[]): string {
+  return medians.map((median) => (Number.isNaN(median) ? "-" : Number(median.toFixed(1)))).join(", ");
 }
 
 /** The defects of a node's earlier processes are errors in their logs. */
@@ -170,13 +207,13 @@ function report(run: Run, faultCounts: ReadonlyMap<string, number>, samples: rea
     isJudged ? RULE : `Memory and descriptors are judged only in runs of ${JUDGED_SECONDS_MIN / 60} minutes or more.`,
   );
   const figures = [
-    ["memoryMib", "MiB of memory"],
     ["otherDescriptors", "descriptors beside its data files"],
+    ["memoryMib", "MiB of memory"],
   ] as const;
   for (const [figure, title] of figures) {
-    const { before, after, isFlat } = growthOf(samples, figure);
-    const line = `n${STEADY + 1} has ${before.toFixed(0)} ${title} in the third quarter, and ${after.toFixed(0)} in the last`;
-    print(isJudged && isFlat ? `${line}: flat` : line);
-    run.check(isFlat || !isJudged, `${line}: not flat`);
+    const quarters = quartersOf(samples, figure);
+    const line = `by quarter, n${STEADY + 1} has ${describeQuarters(quarters)} ${title}`;
+    print(isJudged && isFlat(quarters) ? `${line}: flat` : line);
+    run.check(isFlat(quarters) || !isJudged, `${line}: not flat`);
   }
 }
