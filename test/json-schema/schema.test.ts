@@ -12,8 +12,8 @@ import { CheckRun } from "../../src/json-schema/run.ts";
 import { Schema } from "../../src/json-schema/schema.ts";
 import { longTest, scaled } from "../scale.ts";
 import { OUTSIDE_FILES } from "../outside-files.ts";
+import { FIRST_SEED } from "../seed.ts";
 
-const SEED = Number(process.env["SEED"] ?? 41);
 const SUITE = OUTSIDE_FILES.jsonSchemaSuite;
 const BY_NAME = /(remote references|dynamic references|unevaluated\.\.\. keywords|vocabularies) are not|only dialect/;
 
@@ -88,8 +88,8 @@ function randomSchema(random: Random, depth = 0, mayRecur = false) {
   return Object.fromEntries(keywords.map((key) => [pick(random, key.split(" ")), makers[key]()]));
 }
 
-test(`ajv agrees on random schemas and values (seed ${SEED})`, () => {
-  const random = new Random(SEED);
+test(`ajv agrees on random schemas and values (seed ${FIRST_SEED})`, () => {
+  const random = new Random(FIRST_SEED);
   const ajv = new Ajv({ strict: false, validateSchema: false, code: { optimize: false } });
   // With its tracking of evaluated properties, the code of ajv throws for some schemas.
   ajv.opts.unevaluated = false;
@@ -107,8 +107,8 @@ test(`ajv agrees on random schemas and values (seed ${SEED})`, () => {
   expect(Math.min(...counts)).toBeGreaterThan(scaled(5000));
 });
 
-test(`a damaged schema is refused or checks values, and never throws anything else (seed ${SEED})`, () => {
-  const random = new Random(SEED);
+test(`a damaged schema is refused or checks values, and never throws anything else (seed ${FIRST_SEED})`, () => {
+  const random = new Random(FIRST_SEED);
   let refusedCount = 0;
   for (let i = 0; i < scaled(3000); i++) {
     const damage = (_, value) => (random.chance(0.1) ? randomValue(random) : value);
@@ -119,8 +119,8 @@ test(`a damaged schema is refused or checks values, and never throws anything el
   expect(refusedCount).toBeWithin(scaled(500), scaled(2500));
 });
 
-test(`patterns match as those of JavaScript do (seed ${SEED})`, () => {
-  const random = new Random(SEED);
+test(`patterns match as those of JavaScript do (seed ${FIRST_SEED})`, () => {
+  const random = new Random(FIRST_SEED);
   const pieces = String.raw`a b . ^ $ | * + ? {2} ( ) (?: [ ] [^ - \s \S \d \W \b \n \/ \[ \u00a0 \u{1F600} \ud83d\ude00 \x61 \cJ \p{Letter} \P{Lu} 😀 :`;
   let count = 0;
   for (let i = 0; i < scaled(4000); i++) {
@@ -149,8 +149,8 @@ test.each([
     "aAb18_,-{}\\ckpux\0\x01\x11\n",
   ],
   ["repetitions", "a b a [ab] . (?:a (?: ) ) | ^ $ {2} {0,3} {2,4} {3,} {0} * + ?", "aaab"],
-])(`patterns without flags match as in JavaScript: %s (seed ${SEED})`, (_, pieces, characters) => {
-  const random = new Random(SEED);
+])(`patterns without flags match as in JavaScript: %s (seed ${FIRST_SEED})`, (_, pieces, characters) => {
+  const random = new Random(FIRST_SEED);
   let count = 0;
   for (let i = 0; i < scaled(6000); i++) {
     const source = some(random, 7, () => pick(random, pieces.split(" "))).join("");

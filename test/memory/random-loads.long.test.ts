@@ -1,6 +1,6 @@
 /**
  * Real nodes stay within their plan under random loads (random-loads.ts), and neither refuse nor close a client.
- * A campaign sets EDB_MEMORY_SEEDS=1-100, the work of a seed in EDB_MEMORY_WORK_MIB, and EDB_MEMORY_NODES=3.
+ * To explore the limits of the plan, set the work of a seed in EDB_MEMORY_WORK_MIB, and EDB_MEMORY_NODES=3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
@@ -11,12 +11,12 @@ import { randomLoads } from "./random-loads.ts";
 import { type Pace, slowLink } from "./slow-link.ts";
 import { LONG, MANY, storingCollections, storingStrings, WIDE } from "./stored-data.ts";
 import { scaled } from "../scale.ts";
+import { FIRST_SEED } from "../seed.ts";
 
 const MIB = 1024 * 1024;
 const PLAN_MIB = 512;
 const SAMPLE_MS = 10;
 const SEED_MS_MAX = 900_000;
-const [FIRST, LAST = FIRST] = (process.env["EDB_MEMORY_SEEDS"] ?? `1-${scaled(3)}`).split("-").map(Number);
 const WORK_BYTES = Number(process.env["EDB_MEMORY_WORK_MIB"] ?? 24) * MIB;
 const NODE_COUNT = Number(process.env["EDB_MEMORY_NODES"] ?? 1);
 /** Clients share their keys, and a command may pass a limit or be unfit for its way. Such errors are no faults. */
@@ -52,7 +52,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-for (let seed = FIRST; seed <= LAST; seed++) {
+for (let seed = FIRST_SEED; seed < FIRST_SEED + scaled(3); seed++) {
   const check = async (): Promise<void> => {
     const random = new Random(seed);
     const loads = randomLoads(random, WORK_BYTES);

@@ -1,6 +1,5 @@
 /**
- * The data of the examples, in two shapes: 30 values of 70 KB, and 10,000 short ones. EDB_MEMORY_SCALE=2 doubles their
- * numbers. A bucket of either shape has:
+ * The data of the examples, in two shapes: 30 values of 70 KB, and 10,000 short ones. A bucket of either shape has:
  *
  *   doc:000000 …             a JSON document for each value, with the index `docs`
  *   hash, list, set, zset    all values. The scores are also places, which lie close together.
@@ -11,9 +10,8 @@
  */
 import type { Argument } from "../../src/cli/resp/request.ts";
 
-const SCALE = Number(process.env["EDB_MEMORY_SCALE"] ?? 1);
-const WIDE_COUNT = 30 * SCALE;
-const MANY_COUNT = 10_000 * SCALE;
+const WIDE_COUNT = 30;
+const MANY_COUNT = 10_000;
 /** The ports and the pool treat values above 64 KiB as long. */
 const WIDE_BYTES = 70_000;
 export const DATA_BYTES = WIDE_COUNT * WIDE_BYTES;

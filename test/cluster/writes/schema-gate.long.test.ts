@@ -12,8 +12,9 @@ import { SimulatedCluster } from "../simulated-cluster.ts";
 import { SchemaAdmin } from "../../../src/modules/schemas/node.ts";
 import { awaitedOk } from "../../../src/cluster/api/request.ts";
 import { SCALE, scaled } from "../../scale.ts";
+import { FIRST_SEED } from "../../seed.ts";
 
-const SEEDS = Number(process.env["SEEDS"] ?? scaled(2));
+const SEEDS = Array.from({ length: scaled(2) }, (_, i) => FIRST_SEED + i);
 const NUMBERS = { kind: SchemaChange.add, version: 0, text: '{"type":"number"}' };
 
 function send(coordinator, way: "put" | "append" | "spread", value: string, done) {
@@ -66,7 +67,7 @@ test("an emptied bucket keeps its schema even while no shard has got its setting
   }
 });
 
-test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))("a bucket is emptied under faults (seed %d)", (seed) => {
+test.each(SEEDS)("a bucket is emptied under faults (seed %d)", (seed) => {
   const random = new Random(seed);
   const cluster = guarded(5, seed);
   const pick = (items) => items[random.below(items.length)];

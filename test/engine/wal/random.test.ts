@@ -6,7 +6,7 @@ import { MemoryDisk } from "./memory-disk.ts";
 import { newSeed } from "../../seed.ts";
 import { scaled } from "../../scale.ts";
 
-const RUNS = Number(process.env["EDB_RUNS"] ?? scaled(60));
+const RUNS = scaled(60);
 const STEPS = 120;
 
 /** The log as it should be: entries by index, from `first`; everything up to `durable` has been told to be synced. */

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
 import { Random } from "../../../src/core/random.ts";
 import { NAMES, Queues } from "../../cluster/waits/simulated-queues.ts";
+import { FIRST_SEED } from "../../seed.ts";
 
 test("waiters of all nodes keep their order through a crash of the leader, and the push waits for them", () => {
   const cluster = new Queues();
@@ -94,49 +95,44 @@ test("a pop whose answer is lost with its leader gets its element, and is not re
   expect([waiter.result.reply, cluster.ask(other, "lrange k 0 -1")]).toEqual([["k", "1"], ["2"]]);
 });
 
-const SEEDS = Number(process.env.WAIT_SEEDS ?? 2);
-
-test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
-  "under faults no element is popped twice or left, seed %d",
-  (seed) => {
-    const [cluster, random] = [new Queues(seed), new Random(seed)];
-    const [popped, pushed] = [[], []];
-    /** Each unknown pop, and each consumer of a killed node, may take one element with it. */
-    let lossMax = 0;
-    const consume = (name: string, timeout: number): void =>
-      void cluster.block(name, `blpop a b ${timeout}`, (result) => {
-        if (result.kind === "error") lossMax += result.code === "UNKNOWN_OUTCOME" ? 1 : 0;
-        else if (result.reply.form !== "nullArray") popped.push(result.reply[1]);
-        // A consumer with a timeout would hide a lost wake-up at the end.
-        if (timeout === 0 || pushed.length < 30) consume(name, timeout);
-      });
-    const startConsumers = (name: string): void => {
-      for (const timeout of [0, 0.05]) consume(name, timeout);
-    };
-    for (const name of NAMES) startConsumers(name);
-    for (let step = 0; step < 60; step++) {
-      const name = NAMES[random.below(3)];
-      cluster.submit(
-        name,
-        `rpush ${"ab"[random.below(2)]} ${step}`,
-        (result) => result.kind === "reply" && pushed.push(`${step}`),
-      );
-      cluster.settle(random.fraction() * 4);
-      const victim = (random.below(2) === 0 ? cluster.leader : name) ?? name;
-      if (step % 10 === 3) cluster.wire.cutStreams(victim);
-      if (step % 10 === 9) {
-        cluster.nodes[victim].kill();
-        lossMax += 2;
-        cluster.settle(random.below(800));
-        cluster.start(victim);
-        cluster.until(() => cluster.nodes[victim].coordinator.buckets.ref("q").id !== 0);
-        startConsumers(victim);
-      }
+test.each([FIRST_SEED, FIRST_SEED + 1])("under faults no element is popped twice or left, seed %d", (seed) => {
+  const [cluster, random] = [new Queues(seed), new Random(seed)];
+  const [popped, pushed] = [[], []];
+  /** Each unknown pop, and each consumer of a killed node, may take one element with it. */
+  let lossMax = 0;
+  const consume = (name: string, timeout: number): void =>
+    void cluster.block(name, `blpop a b ${timeout}`, (result) => {
+      if (result.kind === "error") lossMax += result.code === "UNKNOWN_OUTCOME" ? 1 : 0;
+      else if (result.reply.form !== "nullArray") popped.push(result.reply[1]);
+      // A consumer with a timeout would hide a lost wake-up at the end.
+      if (timeout === 0 || pushed.length < 30) consume(name, timeout);
+    });
+  const startConsumers = (name: string): void => {
+    for (const timeout of [0, 0.05]) consume(name, timeout);
+  };
+  for (const name of NAMES) startConsumers(name);
+  for (let step = 0; step < 60; step++) {
+    const name = NAMES[random.below(3)];
+    cluster.submit(
+      name,
+      `rpush ${"ab"[random.below(2)]} ${step}`,
+      (result) => result.kind === "reply" && pushed.push(`${step}`),
+    );
+    cluster.settle(random.fraction() * 4);
+    const victim = (random.below(2) === 0 ? cluster.leader : name) ?? name;
+    if (step % 10 === 3) cluster.wire.cutStreams(victim);
+    if (step % 10 === 9) {
+      cluster.nodes[victim].kill();
+      lossMax += 2;
+      cluster.settle(random.below(800));
+      cluster.start(victim);
+      cluster.until(() => cluster.nodes[victim].coordinator.buckets.ref("q").id !== 0);
+      startConsumers(victim);
     }
-    cluster.settle(5_000);
-    expect([cluster.ask("n1", "llen a"), cluster.ask("n1", "llen b")]).toEqual([0, 0]);
-    expect(popped.length).toBe(new Set(popped).size);
-    expect(pushed.filter((element) => !popped.includes(element)).length).toBeLessThanOrEqual(lossMax);
-    expect(popped.length).toBeGreaterThan(20);
-  },
-);
+  }
+  cluster.settle(5_000);
+  expect([cluster.ask("n1", "llen a"), cluster.ask("n1", "llen b")]).toEqual([0, 0]);
+  expect(popped.length).toBe(new Set(popped).size);
+  expect(pushed.filter((element) => !popped.includes(element)).length).toBeLessThanOrEqual(lossMax);
+  expect(popped.length).toBeGreaterThan(20);
+});

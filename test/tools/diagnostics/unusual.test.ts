@@ -1,4 +1,4 @@
-/** The rule for unusual figures, on synthetic days. DAY_SEEDS=20 tries more of them. */
+/** The rule for unusual figures, on synthetic days. */
 import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { MINUTE_MS } from "../../../src/core/reports/node-figures.ts";
@@ -6,7 +6,8 @@ import { unusualIn } from "../../../src/tools/diagnostics/unusual.ts";
 import { DAY, daysAt, minutesOf, type Shape } from "./synthetic-day.ts";
 import { SCALE } from "../../scale.ts";
 
-const SEEDS = Array.from({ length: Number(process.env["DAY_SEEDS"] ?? 1) }, (_, i) => i + 1);
+/** The rule may miss a few steps, so the seeds are fixed. */
+const SEEDS = Array.from({ length: SCALE === "full" ? 20 : 1 }, (_, i) => i + 1);
 const during = (minute: number, fromHour: number, toHour: number) =>
   minute % DAY >= 60 * fromHour && minute % DAY < 60 * toHour;
 const STEADY: Shape = { load: () => 500 };

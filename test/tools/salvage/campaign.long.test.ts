@@ -1,6 +1,6 @@
 /**
- * Damages each kind of file in turn, at random places. `EDB_SALVAGE_CASES` sets the number of cases, and `EDB_SEED` the
- * first seed. The cases of a group share one sample, whose files also depend on the timing of its build.
+ * Damages each kind of file in turn, at random places. The cases of a group share one sample, whose files also depend
+ * on the timing of its build.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -13,13 +13,13 @@ import { SCALE } from "../../scale.ts";
 
 const GROUP_CASES = 100;
 const GROUP_TIMEOUT_MS = 30 * 60_000;
-const ORDERED_COUNT = process.env["EDB_SALVAGE_CASES"];
-/** The default cases end a plain group and begin an encrypted one. At full scale they damage each target once. */
-const DEFAULT_COUNT = SCALE === "full" ? TARGETS.length : 4;
-const FIRST = ORDERED_COUNT === undefined ? FIRST_SEED + GROUP_CASES - Math.floor(DEFAULT_COUNT / 2) : FIRST_SEED;
+/** At full scale the cases damage each target once. */
+const CASE_COUNT = SCALE === "full" ? TARGETS.length : 4;
+/** The cases end one group and begin the next. With the default seed, the first is plain and the second encrypted. */
+const FIRST = FIRST_SEED + GROUP_CASES - Math.floor(CASE_COUNT / 2);
 
 const groups = Map.groupBy(
-  Array.from({ length: Number(ORDERED_COUNT ?? DEFAULT_COUNT) }, (_, at) => FIRST + at),
+  Array.from({ length: CASE_COUNT }, (_, at) => FIRST + at),
   (seed) => Math.floor((seed - 1) / GROUP_CASES),
 );
 

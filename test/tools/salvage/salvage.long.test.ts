@@ -424,7 +424,7 @@ test("an interrupted salvage leaves nothing that opens as a database", async () 
 test("one flipped bit costs under 1,000 keys, and the heap does not grow with the keys", async () => {
   using paths = directories();
   const { from, to } = paths;
-  const keyCount = Number(process.env["EDB_SALVAGE_KEYS"] ?? 24_000);
+  const keyCount = 24_000;
   const batchCount = 2_000;
   {
     await using server = await serve({ path: from });
@@ -442,14 +442,13 @@ test("one flipped bit costs under 1,000 keys, and the heap does not grow with th
     const { salvage } = await import(${JSON.stringify(join(import.meta.dir, "../../../src/embedded.ts"))});
     const heaps = [];
     const onProgress = (count) => {
-      if (count % (4096 * ${Math.ceil(keyCount / 24_000)}) > 1) return;
+      if (count % 4096 > 1) return;
       Bun.gc(true);
       heaps.push(process.memoryUsage().heapUsed - process.memoryUsage().external);
     };
     const { keyCount } = await salvage(process.argv[1], process.argv[2], { onProgress });
     console.log(JSON.stringify({ keyCount, heaps }));`;
   const found = await new Response(Bun.spawn([process.execPath, "-e", program, from, to]).stdout).json();
-  if (process.env["EDB_SALVAGE_KEYS"]) console.log(found);
   expect(keyCount - found.keyCount).toBeWithin(1, 1000);
   expect(Math.max(...found.heaps) - found.heaps[0]).toBeLessThan(2 * 2 ** 20);
 });

@@ -8,8 +8,8 @@ import { documentOf } from "../../../../src/indexing/json-document.ts";
 import { planQuery } from "../../../../src/modules/search/query/planner.ts";
 import { parseSearchQuery } from "../../../../src/modules/search/ports/query-syntax.ts";
 import { scaled } from "../../../scale.ts";
+import { FIRST_SEED } from "../../../seed.ts";
 
-const SEED = Number(process.env.EDB_SEED ?? 1);
 const index = parseDefinition("i", {
   separate: true,
   fields: { tag: "string", n: "number", title: "text", body: "text", v: { type: "vector", dimensions: 2 } },
@@ -59,8 +59,8 @@ function randomTerm(random, depth) {
   ]);
 }
 
-test(`random queries match the documents that their trees match (seed ${SEED})`, () => {
-  const random = new Random(SEED);
+test(`random queries match the documents that their trees match (seed ${FIRST_SEED})`, () => {
+  const random = new Random(FIRST_SEED);
   const words = () => `${random.pick(WORDS)} ${random.pick(WORDS)}`;
   const docs = Array.from({ length: 40 }, () => ({
     tag: random.pick([...TAGS, undefined]),
@@ -79,8 +79,8 @@ test(`random queries match the documents that their trees match (seed ${SEED})`,
   }
 });
 
-test(`a damaged query is understood, or refused with an offset inside it (seed ${SEED})`, () => {
-  const random = new Random(SEED);
+test(`a damaged query is understood, or refused with an offset inside it (seed ${FIRST_SEED})`, () => {
+  const random = new Random(FIRST_SEED);
   const pieces = [...'(){}[]|-*@:$\\"=>~%;, \0\n😀', "=>", "KNN", "__proto__", "1e999", ""];
   let refusedCount = 0;
   for (let round = 0; round < scaled(5000); round++) {
