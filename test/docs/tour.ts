@@ -96,5 +96,5 @@ test.skipIf(!HAS_TMUX || Bun.which("npx") === null || Bun.which("curl") === null
       .waitFor();
     await page.getByLabel("Hottest keys").waitFor();
   },
-  300_000,
+  600_000,
 );

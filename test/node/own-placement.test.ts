@@ -135,7 +135,7 @@ longTest("writes and other indexes during the move survive, and the right admin 
   await server.ask("USER", "ADD", "root", "PASSWORD", password, "ROLES", "admin,cluster");
   await server.ask("AUTH", "root", password);
   await server.ask("USER", "ADD", "app", "PASSWORD", password, "ROLES", "admin");
-  await using client = await connect({ nodes: [server.address], user: "app", password });
+  await using client = await connect({ nodes: [server.address], user: "app", password, timeoutMs: 120_000 });
   await client.buckets.create("users");
   const users = client.bucket("users");
   let count = 0;

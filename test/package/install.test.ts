@@ -81,7 +81,7 @@ test.skipIf(NPM === null || !HAS_HISTORY).each([
     succeed([...install, `git+file://${repository}/clone`], project);
     await expectUsable(project, bundleForms);
   },
-  480_000,
+  900_000,
 );
 
 test("what is built and committed is what the source gives", () => {

@@ -95,7 +95,7 @@ test("two builds at once leave bytecode that the library and its threads use", a
   expect(readdirSync(join(project, HOME, "precompiled")).filter((name) => name.startsWith("draft"))).toEqual([]);
   expect(outcome()).toEqual(FROM_BYTECODE);
   expect(check().code).toBe(0);
-}, 120_000);
+});
 
 test("it keeps the real timers, which a program replaces between the import and open", () => {
   const program = `import { open } from "envelopedb";
@@ -163,14 +163,14 @@ test("an application that is compiled to bytecode runs without the package", () 
   const { works, started } = JSON.parse(succeed([join(empty, "app")], empty));
   expect(works).toEqual(WORKS);
   expect(started.join()).not.toMatch(/\.cjs|\.ts/);
-}, 120_000);
+});
 
 test("a build under a strict umask is as readable as the package, and removes an old draft", () => {
   const directory = join(project, HOME, "precompiled");
+  mkdirSync(join(directory, "draft-killed"), { recursive: true });
   chmodSync(directory, 0o755);
-  mkdirSync(join(directory, "draft-killed"));
   utimesSync(join(directory, "draft-killed"), 1, 1);
   succeed(["sh", "-c", 'umask 077; exec "$@"', "sh", BUN, MAIN, "precompile"], project);
   const modes = readdirSync(directory).map((name) => statSync(join(directory, name)).mode & 0o777);
   expect(new Set(modes)).toEqual(new Set([0o644]));
-}, 120_000);
+});
