@@ -252,8 +252,8 @@ export class MemoryAccount implements ReadAccount {
   }
 
   /**
-   * Sets the kept bytes of a window (transfer-window.ts), or returns false. Like an offer, a window grows only while the
-   * pool is less than half full.
+   * Sets the kept bytes of a window (transfer-window.ts), or returns false. Like an offer, a window grows only while
+   * the pool is less than half full.
    */
   keepWindow(byteCount: number): boolean {
     const moreBytes = byteCount - this.#keptBytes;
