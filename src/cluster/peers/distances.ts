@@ -1,10 +1,11 @@
 /**
  * Measures the round trip to each peer. The probe is a question (node-questions.ts), so it needs no leader and no disk,
- * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds, or
- * about 40 on a loaded link. Main thread only.
+ * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds. A rise
+ * is ignored while the link may be full, because it is then our own queue. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { RecentLeast } from "../../core/recent-least.ts";
+import type { Clock } from "../../env/clock.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { Members } from "../members/members.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
@@ -14,30 +15,35 @@ import type { PeerTransport } from "./peer-transport.ts";
 /** No node serves this topic, so the answer is nil. */
 const PROBE_TOPIC = "ping";
 const PROBE_INTERVAL_MS = 300;
-/** A probe may have waited behind this much traffic. Of such probes, only one in LOADED_PERIOD may raise the result. */
+/** A probe may have waited behind this much traffic. */
 const LOADED_BYTES = 128 * 1024;
-const LOADED_PERIOD = 16;
+/** A link that carries less than this part of its best rate is not full, even if that rate had both directions. */
+const FULL_SHARE = 1 / 3;
+/** A link can become narrower, so each probe keeps only this part of its best rate. */
+const RATE_KEPT = 0.98;
 /** With this much traffic the nodes are at work, and their processors may delay every probe by up to WORK_MS_MAX. */
 const WORKING_BYTES = 4096;
 const WORK_MS_MAX = 10;
 
 class Distance {
   readonly least = new RecentLeast();
-  /** The link's traffic when the last answered probe was sent. No later probe waits behind those bytes. */
-  passedBytes = 0;
-  #loadedCount = 0;
+  /** The link's traffic and the time when the last answered probe was sent. No later probe waits behind those bytes. */
+  passed = { byteCount: 0, ms: Number.MIN_SAFE_INTEGER };
+  /** The best recent rate of both directions together. */
+  bytesPerMs = 0;
 
-  /** `trafficBytes`: the other traffic around the probe. */
-  add(ms: number, trafficBytes: number): void {
+  /** `trafficBytes`: the other traffic around the probe, within `trafficMs`. */
+  add(ms: number, trafficBytes: number, trafficMs: number): void {
     const riseMs = ms - (this.least.ms ?? ms);
+    const mayBeFull = trafficBytes >= Math.max(LOADED_BYTES, FULL_SHARE * this.bytesPerMs * trafficMs);
     if (riseMs > 0 && riseMs < WORK_MS_MAX && trafficBytes >= WORKING_BYTES) this.least.add(ms - riseMs);
-    else if (riseMs <= 0 || trafficBytes < LOADED_BYTES || ++this.#loadedCount % LOADED_PERIOD === 0)
-      this.least.add(ms);
+    else if (riseMs <= 0 || !mayBeFull) this.least.add(ms);
   }
 }
 
 interface DistanceHost {
   readonly identity: { readonly nodeId: NodeId };
+  readonly environment: { readonly clock: Clock };
   readonly members: Members;
   readonly transport: PeerTransport;
   readonly questions: NodeQuestions;
@@ -73,14 +79,16 @@ export class Distances implements Subsystem {
   }
 
   #probe(peer: NodeId): void {
-    const { transport, questions } = this.#node;
+    const { transport, questions, environment } = this.#node;
     const distance = this.#roundTrips.getOrInsertComputed(peer, () => new Distance());
-    const { passedBytes } = distance;
-    const sentBytes = transport.trafficBytes(peer);
+    const { passed } = distance;
+    const sent = { byteCount: transport.trafficBytes(peer), ms: environment.clock.monotonicMs() };
     questions.ask(peer, PROBE_TOPIC, null, ({ roundTripMs }) => {
       if (roundTripMs === 0) return;
-      distance.passedBytes = sentBytes;
-      distance.add(roundTripMs, transport.trafficBytes(peer) - passedBytes);
+      const trafficMs = sent.ms + roundTripMs - passed.ms;
+      distance.bytesPerMs = Math.max((sent.byteCount - passed.byteCount) / trafficMs, distance.bytesPerMs * RATE_KEPT);
+      distance.passed = sent;
+      distance.add(roundTripMs, transport.trafficBytes(peer) - passed.byteCount, trafficMs);
     });
   }
 }
