@@ -58,7 +58,11 @@ export function addImport(parent: Command, finish: (code: number) => void): void
       new Option("--quotes <style>", "csv: trust the quotation marks of a table; none: they are text").choices(QUOTES),
     )
     .option("--all-rows", "also import totals, footnotes and repeated headers of a table", false)
-    .option("--pipeline <count>", "limit of unacknowledged records", wholeNumber(1, 65_536), 256)
+    .option(
+      "--pipeline <count>",
+      "limit of unacknowledged records (default: 256, up to 8192 on a long link)",
+      wholeNumber(1, 65_536),
+    )
     .option("--resume", "continue an interrupted import", false)
     .option("--checkpoint <file>", "file for the progress (default: FILE.checkpoint)")
     .addOption(

@@ -73,7 +73,7 @@ export async function runImport<Position>(
     const others = options.targets.filter((one) => one !== target);
     // The targets of an import are one database, so another node can answer for one that has died meanwhile.
     const targets = target === null ? others : [target, ...(verifyOnly ? [] : others)];
-    await using link = new KeyLink({ ...DEFAULT_TIMES, bucket, giveUpAfterMs, targets, onRetry });
+    await using link = new KeyLink({ ...DEFAULT_TIMES, bucket, giveUpAfterMs, targets, onRetry, mayReorder: true });
     const pass: Pass<Position> = { options, input, progress, link, interrupted, retryCount: 0 };
     try {
       if (target === null) {

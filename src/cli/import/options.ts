@@ -34,8 +34,8 @@ export interface ImportOptions extends ImportInput {
   /** Null: the server's default bucket. */
   readonly bucket: string | null;
   readonly targets: readonly Target[];
-  /** Limit of unacknowledged records. */
-  readonly pipeline: number;
+  /** Limit of unacknowledged records. Without it, the limit follows the link (load/rounds.ts). */
+  readonly pipeline?: number;
   readonly resume: boolean;
   /** Null: next to the input. Standard input has none unless it is set. */
   readonly checkpoint: string | null;

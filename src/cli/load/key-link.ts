@@ -20,6 +20,9 @@ import type { Request } from "../resp/connection.ts";
 import type { Target } from "../../client/target.ts";
 
 const FIRST_BUCKET = "0";
+/** By default a node runs so many commands of a connection at once. More reads are divided among connections. */
+const READS_PER_CONNECTION = 1024;
+const CONNECTIONS_MAX = 8;
 /** Every key would get these errors. */
 const OF_LOGIN: ReadonlySet<string> = new Set(["NOAUTH", "WRONGPASS", "NOPERM"]);
 
@@ -35,6 +38,8 @@ export class KeyLink implements AsyncDisposable {
   readonly #options: LinkOptions;
   readonly #closing = new AbortController();
   readonly #client: RespClient;
+  /** The further connections for reads, by their place and target. */
+  readonly #readers = new Map<string, RespClient>();
   readonly #commands = new CommandWriter();
   /** Resolves to null for a server without sessions. */
   #writer: Promise<SessionWriter | null> | null = null;
@@ -67,8 +72,10 @@ export class KeyLink implements AsyncDisposable {
   };
 
   /** The replies to commands that change nothing. */
-  read(commands: readonly Request[]): Promise<readonly Reply[]> {
-    return this.#exchange(commands, true);
+  async read(commands: readonly Request[]): Promise<readonly Reply[]> {
+    const count = Math.max(READS_PER_CONNECTION, Math.ceil(commands.length / CONNECTIONS_MAX));
+    const parts = Map.groupBy(commands, (_, i) => Math.floor(i / count));
+    return (await Promise.all(Array.from(parts, ([place, part]) => this.#exchange(part, true, place)))).flat();
   }
 
   /** Throws NO_BUCKET if the bucket does not exist. It uses a link without a bucket, because USE could create it. */
@@ -91,7 +98,7 @@ export class KeyLink implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort();
-    this.#client.close();
+    for (const client of [this.#client, ...this.#readers.values()]) client.close();
     // A failure to connect has reached the call that waited for it.
     await (await this.#writer?.catch(() => null))?.close();
   }
@@ -129,8 +136,13 @@ export class KeyLink implements AsyncDisposable {
     return reply?.kind === "error" ? "" : (replyText(reply!) ?? "");
   }
 
-  async #exchange(commands: readonly Request[], isRepeatable: boolean): Promise<readonly Reply[]> {
-    const replies = await withRetries(this.#options, () => this.#attempt(commands, isRepeatable));
+  /** The connection at a `place` above 0 gets one attempt. After any failure there, the first connection takes over. */
+  async #exchange(commands: readonly Request[], isRepeatable: boolean, place = 0): Promise<readonly Reply[]> {
+    const open = (): RespClient => new RespClient({ ...this.#options, targets: [this.target] });
+    const reader = place === 0 ? null : this.#readers.getOrInsertComputed(`${place} ${this.target.address}`, open);
+    const replies =
+      (reader && (await this.#attempt(reader, commands, true).catch(() => null))) ??
+      (await withRetries(this.#options, () => this.#attempt(this.#client, commands, isRepeatable)));
     for (const reply of replies) {
       if (reply.kind === "error" && OF_LOGIN.has(reply.code)) throw refusal(`${reply.code} ${reply.message}`);
     }
@@ -138,8 +150,8 @@ export class KeyLink implements AsyncDisposable {
   }
 
   /** Throws an error that `withRetries` repeats only if no command can take effect after its repetition. */
-  async #attempt(commands: readonly Request[], isRepeatable: boolean): Promise<readonly Reply[]> {
-    const connection = await this.#client.connection();
+  async #attempt(client: RespClient, commands: readonly Request[], isRepeatable: boolean): Promise<readonly Reply[]> {
+    const connection = await client.connection();
     const replies = await connection.pipeline(commands).catch((cause: EnvelopeError) => {
       if (isRepeatable || cause.code !== "UNKNOWN_OUTCOME") throw cause;
       throw new EnvelopeError("IO", `${cause.message}, and this server cannot recognize a repeated write`);

@@ -1,12 +1,18 @@
 /**
  * A window of keys on their way to a server. They are sent in rounds, and a round begins when the one before has all
  * its answers. A round takes half of the window, so the caller can fill the other half meanwhile. Each key is answered
- * once, in the order in which it was added.
+ * once, in the order in which it was added. A round takes at least one round trip, so on a long link the window grows.
  */
 import { EnvelopeError } from "../../core/errors.ts";
 import type { KeyWrite } from "../export/key-entry.ts";
 
 const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
+const KEYS_USUAL = { min: 256, max: 8192 };
+/**
+ * The window doubles after a full round that took between `near` and `grows`, and halves after one below `near` or
+ * above `shrinks`. The fastest round is no measure, because a failover can make the way much longer.
+ */
+const ROUND_MS = { near: 20, grows: 1_000, shrinks: 2_000 };
 
 /** Returns one answer for each key, or throws and so ends all rounds. */
 export type SendRound<Answer> = (round: readonly KeyWrite[]) => Promise<readonly Answer[]>;
@@ -19,7 +25,8 @@ interface Queued<Answer> {
 }
 
 export class Rounds<Answer> {
-  readonly #windowMax: number;
+  readonly #keys: typeof KEYS_USUAL;
+  #windowMax: number;
   readonly #send: SendRound<Answer>;
   /** All keys without an answer. The running round is at the front. */
   readonly #window: Queued<Answer>[] = [];
@@ -28,8 +35,10 @@ export class Rounds<Answer> {
   /** Stays set after a failure, which every later wait then throws. */
   #running: Promise<void> | null = null;
 
-  constructor(windowMax: number, send: SendRound<Answer>) {
-    this.#windowMax = windowMax;
+  /** With `windowMax`, the window has that many keys and does not grow. */
+  constructor(windowMax: number | undefined, send: SendRound<Answer>) {
+    this.#keys = windowMax === undefined ? KEYS_USUAL : { min: windowMax, max: windowMax };
+    this.#windowMax = this.#keys.min;
     this.#send = send;
   }
 
@@ -70,8 +79,10 @@ export class Rounds<Answer> {
     // The caller adds all keys that it has at hand first.
     if (this.#window.length < this.#windowMax / 2) await new Promise(setImmediate);
     const round = this.#window.slice(0, Math.ceil(this.#windowMax / 2));
+    const sentMs = performance.now();
     const answers = await this.#send(round.map(({ write }) => write));
     if (answers.length !== round.length) throw new EnvelopeError("PROTOCOL", "the server has not answered every key");
+    this.#resize(performance.now() - sentMs, round.length);
     this.#window.splice(0, round.length);
     for (const [i, { write, answered, followers }] of round.entries()) {
       this.#windowBytes -= bytesOf(write);
@@ -81,6 +92,13 @@ export class Rounds<Answer> {
     }
     if (this.#window.length > 0) this.#begin();
     else this.#running = null;
+  }
+
+  #resize(tookMs: number, keyCount: number): void {
+    const { min, max } = this.#keys;
+    if (tookMs < ROUND_MS.near || tookMs > ROUND_MS.shrinks) this.#windowMax = Math.max(min, this.#windowMax / 2);
+    else if (tookMs < ROUND_MS.grows && 2 * keyCount >= this.#windowMax)
+      this.#windowMax = Math.min(max, 2 * this.#windowMax);
   }
 }
 

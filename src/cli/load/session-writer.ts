@@ -2,7 +2,8 @@
  * Writes the keys of a tool through sessions of the binary protocol. A request without an answer is repeated at the
  * next target under the same sequence number, so the abandoned copy has no effect, however late it arrives.
  *
- * The keys of each shard go in atomic batches, one after the other, so the later of two writes to a key wins.
+ * The keys of each shard go in atomic batches. A batch waits for the earlier ones that share a key with it, so the
+ * later of two writes to a key wins. Where the order of different keys matters too, it waits for all earlier ones.
  *
  * A quorum bucket has neither sessions nor atomic batches. There each write gets its stamp here, and every copy of its
  * request carries the same stamp. So a late copy loses to every later write. A write that loses to an earlier one,
@@ -56,6 +57,8 @@ export interface LinkOptions extends RetryOptions {
   readonly bucket: string | null;
   readonly connectTimeoutMs: number;
   readonly replyTimeoutMs: number;
+  /** Whether the caller's writes to different keys are independent of each other. */
+  readonly mayReorder?: boolean;
 }
 
 type Operation = Parameters<KeyCalls["send"]>[0];
@@ -79,6 +82,8 @@ export class SessionWriter {
   /** The server's clock minus `performance.now()`. This machine's wall clock may be wrong. */
   #clockOffset: Promise<number> | null = null;
   #nextStamp = 0n;
+  /** Whether batches may overtake each other; null until that is needed. */
+  #isOrderFree: boolean | null = null;
   /** The keys of refused collections whose last piece is still to come. */
   readonly #refused = new Set<string>();
 
@@ -102,9 +107,12 @@ export class SessionWriter {
     const groups = Map.groupBy(writes, ({ key }) =>
       isQuorum ? murmur3(key, 0, key.length, 0) & (QUORUM_GROUPS - 1) : routes.shardOf(bucket, key),
     );
+    if (this.#options.mayReorder === true && writes.length > BATCH_KEYS_MAX)
+      this.#isOrderFree ??= !isQuorum && (await this.#askOrderFree());
     await Promise.all(
       Array.from(groups.values(), async (group) => {
-        for (const batch of batchesOf(group)) await this.#writeBatch(batch, problems);
+        for (const wave of wavesOf(batchesOf(group), this.#isOrderFree === true ? BATCH_BYTES_MAX : 0))
+          await Promise.all(wave.map((batch) => this.#writeBatch(batch, problems)));
       }),
     );
     return writes.map((write) => problems.get(write) ?? null);
@@ -122,6 +130,18 @@ export class SessionWriter {
   close(): Promise<void> {
     this.#closing.abort();
     return this.#calls.caller.close();
+  }
+
+  /** A ledger records the order of all writes. With a limit or a unique index, that order decides which are refused. */
+  async #askOrderFree(): Promise<boolean> {
+    const { caller, bucket } = this.#calls;
+    const describe = plainCall("read", { type: "describeBucket", bucket, countKeys: false });
+    const described = await outcomeOf(caller.perform(describe, this.#call, ["buckets"]));
+    if (described instanceof EnvelopeError || described.buckets[0]?.more?.some(([name]) => name !== "placement"))
+      return false;
+    const list = plainCall("read", { type: "listIndexes", bucket });
+    const listed = await outcomeOf(caller.perform(list, this.#call, ["indexes"]));
+    return !(listed instanceof EnvelopeError || listed.indexes.some(({ definition }) => JSON.parse(definition).unique));
   }
 
   /** A refused batch is halved until the refusal belongs to one key. */
@@ -310,6 +330,27 @@ function* batchesOf(writes: readonly KeyWrite[]): Generator<readonly KeyWrite[]>
     byteCount = bytesOf(write);
   }
   yield writes.slice(first);
+}
+
+/** Joins consecutive batches that have no key in common, up to `bytesMax`. The batches of a wave are sent together. */
+function* wavesOf(batches: Iterable<readonly KeyWrite[]>, bytesMax: number): Generator<(readonly KeyWrite[])[]> {
+  let wave: (readonly KeyWrite[])[] = [];
+  let byteCount = 0;
+  const keys = new Set<string>();
+  for (const batch of batches) {
+    const names = batch.map(({ key }) => byteString(key));
+    const batchBytes = batch.reduce((sum, write) => sum + bytesOf(write), 0);
+    if (byteCount + batchBytes >= bytesMax || names.some((name) => keys.has(name))) {
+      yield wave;
+      wave = [];
+      byteCount = 0;
+      keys.clear();
+    }
+    wave.push(batch);
+    byteCount += batchBytes;
+    for (const name of names) keys.add(name);
+  }
+  yield wave;
 }
 
 function goesAlone({ piece }: KeyWrite): boolean {
