@@ -8,10 +8,14 @@ import type { Row, Suite } from "./row.ts";
 interface ApplicationRow extends Row {
   readonly nodes?: number;
   readonly isThroughFollower?: true;
+  /** A peer that cannot run the load. */
+  readonly without?: string;
   load(server: Server, seconds: number): Promise<Turn>;
 }
 
 const BULLMQ_JOBS_PER_SECOND = 3_000;
+/** Kvrocks announces itself as Redis 4, which BullMQ refuses in an endless loop. */
+const BULLMQ = { unit: "/s", without: "kvrocks", load: bullmq } as const;
 
 export const APPLICATIONS: Suite<ApplicationRow> = {
   rows: [
@@ -25,13 +29,14 @@ export const APPLICATIONS: Suite<ApplicationRow> = {
       load: web,
     },
     { name: "workers", work: "jobs of 25 workers in BRPOP, in bursts of 100", unit: "/s", goal: 1, load: workers },
-    { name: "bullmq", work: "jobs of BullMQ, added and completed, 50 at once", unit: "/s", goal: 0.4, load: bullmq },
-    { name: "bullmq-cluster", work: "the same on three nodes", unit: "/s", nodes: 3, load: bullmq },
+    { name: "bullmq", work: "jobs of BullMQ, added and completed, 50 at once", goal: 0.4, ...BULLMQ },
+    { name: "bullmq-cluster", work: "the same on three nodes", nodes: 3, ...BULLMQ },
   ],
   async *run(selected, plan) {
     for (const row of selected) {
       using started = new DisposableStack();
-      const servers = await startAll(row.nodes ?? 1, plan, started);
+      const peers = new Set([...plan.peers].filter((peer) => peer !== row.without));
+      const servers = await startAll(row.nodes ?? 1, { ...plan, peers }, started);
       const [own] = servers;
       yield await measureRates(row, servers, plan, async (server) =>
         row.load(server === own && row.isThroughFollower ? await followersOf(own) : server, plan.seconds),
