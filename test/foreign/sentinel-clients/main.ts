@@ -23,6 +23,7 @@ using workspace = new Workspace(process.argv[2]);
 const COMMANDS = {
   Redisson: ["java", "-XX:TieredStopAtLevel=1", "-cp", "jars/*", "Client.java"],
   ioredis: [process.execPath, join(import.meta.dir, "client.ts")],
+  "ioredis with failoverDetector": [process.execPath, join(import.meta.dir, "client.ts"), "--detector"],
   "redis-py": [workspace.python, "client.py"],
   "go-redis": [workspace.file("go-client")],
 };
@@ -34,10 +35,10 @@ async function install(): Promise<void> {
   await workspace.run("mvn", "--quiet", "--batch-mode", "dependency:copy-dependencies", "-DoutputDirectory=jars");
 }
 
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+async function until(what: string, holds: () => boolean | Promise<boolean>, lines: string[] = []): Promise<void> {
   const endMs = performance.now() + FOLLOW_MS_MAX;
   while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error(`this never happened: ${what}`);
+    if (performance.now() > endMs) throw new Error([`this never happened: ${what}`, ...new Set(lines)].join("\n  "));
     await Bun.sleep(50);
   }
 }
@@ -63,7 +64,8 @@ async function phase(title: string, clients: readonly Client[], before: string, 
   for (const { lines } of clients) lines.length = 0;
   const after = await disturb();
   for (const { name, lines } of clients) {
-    await until(`${name} writes to ${after}`, () => lines.filter((line) => line === after).length >= FOLLOWED_WRITES);
+    const hasFollowed = (): boolean => lines.filter((line) => line === after).length >= FOLLOWED_WRITES;
+    await until(`${name} writes to ${after}`, hasFollowed, lines);
     const errors = lines.filter((line) => line.startsWith("error"));
     const ports = [before, ...lines.filter((line) => !line.startsWith("error"))];
     const switchCount = ports.filter((port, at) => at > 0 && port !== ports[at - 1]).length;
