@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { DistantCluster, getting, setting } from "../distant-cluster.ts";
 
+const VALUE_BYTES = 40_000;
 const LONG_BYTES = 125_000;
 
 /** The figures of all nodes for all their peers. */
@@ -14,11 +15,11 @@ function roundTrips(cluster) {
 }
 
 test.each([
-  ["entries", (cluster) => cluster.repeat(cluster.leader, 4, 0, () => setting("long", LONG_BYTES))],
-  ["replies", (cluster) => cluster.repeat(cluster.followers[0], 4, 0, () => getting("long"))],
+  ["entries", (cluster) => cluster.repeat(cluster.leader, 10, 200, () => setting("long", VALUE_BYTES))],
+  ["replies", (cluster) => cluster.repeat(cluster.followers[0], 10, 200, () => getting("long"))],
 ])("a link that is full of %s for a minute keeps its figure", (_, load) => {
   const cluster = new DistantCluster({ sizeFactor: 256 });
-  cluster.send(cluster.leader, setting("long", LONG_BYTES));
+  cluster.send(cluster.leader, setting("long", VALUE_BYTES));
   const durations = load(cluster.spread(40, 5));
   for (let second = 0; second < 60; second++) {
     cluster.settle(1_000);
