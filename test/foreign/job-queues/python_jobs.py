@@ -10,12 +10,14 @@ def record(number):
         runs.write(f"{number}\n")
 
 
-def produce(add, is_finished):
+def produce(add, is_finished, is_full=lambda: False):
     jobs = []
     number = 0
     while not select.select([sys.stdin], [], [], float(os.environ["PAUSE_SECONDS"]))[0]:
         number += 1
         try:
+            if is_full():
+                continue
             jobs.append(add(number))
             print("added", number, flush=True)
         except Exception as error:
