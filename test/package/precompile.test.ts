@@ -62,10 +62,19 @@ const WORKS = [7, true, 200];
 const FROM_SOURCE = { works: WORKS, isSource: true, started: ["compactor.worker.ts", "shard.worker.ts"] };
 const FROM_BYTECODE = { works: WORKS, isSource: false, started: ["compactor.cjs", "shard.cjs"] };
 
+let tarball;
+/** The project that the tests share. It has bytecode. */
 let project;
 
 const outcome = (directory = project) => JSON.parse(succeed([BUN, "program.ts"], directory));
-const check = () => run([BUN, MAIN, "precompile", "--check"], project);
+const check = (directory = project) => run([BUN, MAIN, "precompile", "--check"], directory);
+
+function newProject() {
+  const directory = temporaryProject({ "program.ts": PROGRAM });
+  unpack(tarball, directory, "envelopedb");
+  linkDependencies(directory);
+  return directory;
+}
 
 /** Changes a file of the package until the end of the block. */
 function changed(path, change) {
@@ -76,25 +85,27 @@ function changed(path, change) {
 }
 
 beforeAll(() => {
-  project = temporaryProject({ "program.ts": PROGRAM });
-  unpack(pack(ROOT, temporaryProject()), project, "envelopedb");
-  linkDependencies(project);
+  tarball = pack(ROOT, temporaryProject());
+  project = newProject();
+  succeed([BUN, MAIN, "precompile"], project);
 });
 
 afterAll(removeProjects, 120_000);
 
 test("nothing is built unasked", () => {
-  expect(outcome()).toEqual(FROM_SOURCE);
-  expect(check()).toMatchObject({ code: 1, out: expect.stringContaining("no bytecode has been built") });
-  expect(existsSync(join(project, HOME, "precompiled"))).toBe(false);
+  const own = newProject();
+  expect(outcome(own)).toEqual(FROM_SOURCE);
+  expect(check(own)).toMatchObject({ code: 1, out: expect.stringContaining("no bytecode has been built") });
+  expect(existsSync(join(own, HOME, "precompiled"))).toBe(false);
 });
 
 test("two builds at once leave bytecode that the library and its threads use", async () => {
-  const builds = [0, 1].map(() => Bun.spawn([BUN, MAIN, "precompile"], { cwd: project, stdout: "ignore" }));
+  const own = newProject();
+  const builds = [0, 1].map(() => Bun.spawn([BUN, MAIN, "precompile"], { cwd: own, stdout: "ignore" }));
   expect(await Promise.all(builds.map(({ exited }) => exited))).toEqual([0, 0]);
-  expect(readdirSync(join(project, HOME, "precompiled")).filter((name) => name.startsWith("draft"))).toEqual([]);
-  expect(outcome()).toEqual(FROM_BYTECODE);
-  expect(check().code).toBe(0);
+  expect(readdirSync(join(own, HOME, "precompiled")).filter((name) => name.startsWith("draft"))).toEqual([]);
+  expect(outcome(own)).toEqual(FROM_BYTECODE);
+  expect(check(own).code).toBe(0);
 });
 
 test("it keeps the real timers, which a program replaces between the import and open", () => {
@@ -166,11 +177,12 @@ test("an application that is compiled to bytecode runs without the package", () 
 });
 
 test("a build under a strict umask is as readable as the package, and removes an old draft", () => {
-  const directory = join(project, HOME, "precompiled");
+  const own = newProject();
+  const directory = join(own, HOME, "precompiled");
   mkdirSync(join(directory, "draft-killed"), { recursive: true });
   chmodSync(directory, 0o755);
   utimesSync(join(directory, "draft-killed"), 1, 1);
-  succeed(["sh", "-c", 'umask 077; exec "$@"', "sh", BUN, MAIN, "precompile"], project);
+  succeed(["sh", "-c", 'umask 077; exec "$@"', "sh", BUN, MAIN, "precompile"], own);
   const modes = readdirSync(directory).map((name) => statSync(join(directory, name)).mode & 0o777);
   expect(new Set(modes)).toEqual(new Set([0o644]));
 });
