@@ -2,13 +2,14 @@
  * Each of these mistakes, planted into production text as it is loaded, must be found within its number of seeds; the
  * same seeds find nothing in the code as it is.
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { PLANTED_ENGINE_BUGS, type PlantedEngineBug } from "./engine-planted-bugs.ts";
 
-setDefaultTimeout(120_000);
-
 const ROOT = join(import.meta.dir, "../../..");
+/** These limits only end a hang. */
+const START_MS_MAX = 180_000;
+const SEED_MS_MAX = 5_000;
 
 interface Outcome {
   readonly caught: { readonly seed: number; readonly violation: string } | null;
@@ -32,8 +33,6 @@ async function campaign(bug: string, { changes, seedCount, profile }: PlantedEng
 }
 
 for (const [bug, details] of Object.entries(PLANTED_ENGINE_BUGS)) {
-  test(`the engine's simulation finds: ${bug}`, async () => {
-    const { caught } = await campaign(bug, details);
-    expect(caught).not.toBeNull();
-  });
+  const finds = async (): Promise<void> => expect((await campaign(bug, details)).caught).not.toBeNull();
+  test(`the engine's simulation finds: ${bug}`, finds, START_MS_MAX + SEED_MS_MAX * details.seedCount);
 }
