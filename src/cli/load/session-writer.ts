@@ -111,7 +111,8 @@ export class SessionWriter {
       this.#isOrderFree ??= !isQuorum && (await this.#askOrderFree());
     await Promise.all(
       Array.from(groups.values(), async (group) => {
-        for (const wave of wavesOf(batchesOf(group), this.#isOrderFree === true ? BATCH_BYTES_MAX : 0))
+        const batches = batchesOf(group);
+        for (const wave of this.#isOrderFree === true ? wavesOf(batches) : Array.from(batches, (batch) => [batch]))
           await Promise.all(wave.map((batch) => this.#writeBatch(batch, problems)));
       }),
     );
@@ -332,15 +333,15 @@ function* batchesOf(writes: readonly KeyWrite[]): Generator<readonly KeyWrite[]>
   yield writes.slice(first);
 }
 
-/** Joins consecutive batches that have no key in common, up to `bytesMax`. The batches of a wave are sent together. */
-function* wavesOf(batches: Iterable<readonly KeyWrite[]>, bytesMax: number): Generator<(readonly KeyWrite[])[]> {
+/** Joins consecutive batches without a common key, up to BATCH_BYTES_MAX. The batches of a wave are sent together. */
+function* wavesOf(batches: Iterable<readonly KeyWrite[]>): Generator<(readonly KeyWrite[])[]> {
   let wave: (readonly KeyWrite[])[] = [];
   let byteCount = 0;
   const keys = new Set<string>();
   for (const batch of batches) {
     const names = batch.map(({ key }) => byteString(key));
     const batchBytes = batch.reduce((sum, write) => sum + bytesOf(write), 0);
-    if (byteCount + batchBytes >= bytesMax || names.some((name) => keys.has(name))) {
+    if (byteCount + batchBytes >= BATCH_BYTES_MAX || names.some((name) => keys.has(name))) {
       yield wave;
       wave = [];
       byteCount = 0;

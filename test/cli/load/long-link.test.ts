@@ -11,8 +11,8 @@ import { plain, serve } from "../import/served-database.ts";
 
 const TIMES = { connectTimeoutMs: 60_000, replyTimeoutMs: 60_000, giveUpAfterMs: 120_000 };
 const put = (key, value) => ({ key: utf8(key), value: utf8(value), expiryMs: 0 });
-const linkTo = ({ address }, bucket = null) =>
-  new KeyLink({ targets: parseTargets(address), bucket, ...TIMES, onRetry: () => {}, mayReorder: true });
+const linkTo = ({ address }, bucket = null, login = null) =>
+  new KeyLink({ targets: parseTargets(address, login), bucket, ...TIMES, onRetry: () => {}, mayReorder: true });
 
 /** The keys of the rounds that take these times. */
 async function roundSizes(windowMax, times) {
@@ -43,7 +43,7 @@ test("rounds grow when a failover lengthens the way, and shrink on a full or a s
 
 /** Writes 1,024 records, and returns the most batches that were under way. Each batch lets later ones overtake it. */
 async function batchesAtOnce(link, keyOf, padding = "") {
-  await link.write([put("first", "{}")]);
+  await link.write([put("k", "{}")]);
   const { batch } = KeyCalls.prototype;
   const waiting = [];
   let most = 0;
@@ -82,6 +82,14 @@ test.each([
   await using server = await serve({ shards: 1 });
   await create(server.database);
   await using link = linkTo(server, "b");
+  expect(await batchesAtOnce(link, (i) => `k${i}`)).toBe(1);
+});
+
+test.each(["allkeys", "~k*"])("a user who may only write %s keeps the order under a unique index", async (keys) => {
+  await using server = await serve({ shards: 1 });
+  await server.database.bucket("0").indexes.create("n", { fields: { n: "number" }, unique: true });
+  await server.ask("ACL", "SETUSER", "w", "on", ">long-enough", keys, "+@write");
+  await using link = linkTo(server, null, { user: "w", password: "long-enough" });
   expect(await batchesAtOnce(link, (i) => `k${i}`)).toBe(1);
 });
 
