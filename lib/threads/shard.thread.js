@@ -1794,18 +1794,14 @@ var package_default = {
     "build:client": "bun packaging/build.ts client",
     "build:kernel": "bun packaging/build.ts kernel",
     "build:proto": "protoc -I src/server/grpc --es_out=packaging/generated --es_opt=target=js+dts envelopedb.proto",
-    "test:full": "EDB_SCALE=full bun --config=bunfig.long.toml test",
-    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:full --parallel=2 --no-isolate test/bench/ .long.test",
-    "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} BUN_JSC_useFTLJIT=${EDB_ENDURANCE:-0} bun run test:full --parallel=3 --no-isolate test/process/',
-    "test:planted": "bun run test:full --parallel planted-bugs",
+    "test:file": "EDB_SCALE=${EDB_SCALE:-medium} bun --config=bunfig.long.toml test",
+    "test:long": "BUN_JSC_useWasmFastMemory=0 bun run test:file --parallel=2 --no-isolate test/bench/ .long.test",
+    "test:process": '([ -n "$EDB_PROGRAM" ] || bun run build) && EDB_PROGRAM=${EDB_PROGRAM:-dist/envelopedb} bun run test:file --parallel=3 --no-isolate test/process/',
+    "test:planted": "bun run test:file --parallel planted-bugs",
     "test:tour": "bun test ./test/docs/tour.ts",
-    "test:package": "bun run test:full test/package/",
-    "test:salvage": "EDB_SALVAGE_CASES=${EDB_SALVAGE_CASES:-1000} bun run test:full test/tools/salvage/campaign",
+    "test:package": "bun run test:file test/package/",
     "test:sdk": "bun sdk/contract/main.ts",
-    "test:grpc-clients": "bun test/foreign/grpc-clients.ts",
-    "test:job-queues": "bun test/foreign/job-queues/main.ts",
-    "test:sentinel-clients": "bun test/foreign/sentinel-clients/main.ts",
-    "test:cluster-clients": "bun test/foreign/cluster-clients/main.ts",
+    "test:foreign": "bun test/foreign/main.ts",
     check: "bun check --no-script && bun check --no-script -p src/console",
     format: "biome format --write .",
     lint: "biome lint . && biome format ."
@@ -38578,6 +38574,9 @@ class RangeRepair {
 var GROWS_BELOW = 2;
 var SHRINKS_ABOVE = 3;
 var DISTANT_MS = 5;
+function repairPieceBytesMax(inflightBytesMax) {
+  return Math.min(2 * 1024 * 1024, Math.floor(inflightBytesMax / 4));
+}
 
 class TransferWindow {
   bytes;
@@ -38601,7 +38600,6 @@ class TransferWindow {
 var SOURCES_MAX = 2;
 var IDLE_MS_MAX = 60000;
 var PIECE_BYTES_MIN2 = 128 * 1024;
-var PIECE_BYTES_MAX2 = 2 * 1024 * 1024;
 var VERSIONS_PER_PIECE_MAX = 16384;
 
 class RangeSources {
@@ -38611,7 +38609,7 @@ class RangeSources {
   #pieceBytesMax;
   #lastId = 0;
   constructor(clock, inflightBytesMax) {
-    this.#pieceBytesMax = Math.min(PIECE_BYTES_MAX2, inflightBytesMax / (2 * SOURCES_MAX));
+    this.#pieceBytesMax = repairPieceBytesMax(inflightBytesMax);
     this.#clock = clock;
   }
   open(store, quarantine, ranges, index) {
@@ -38755,7 +38753,7 @@ function isBehind(cursor, { largest }) {
 
 // src/shard/repair/transfer-snapshots.ts
 var SNAPSHOTS_MAX = 2;
-var PIECE_BYTES_MAX3 = 1024 * 1024;
+var PIECE_BYTES_MAX2 = 1024 * 1024;
 
 class TransferSnapshots {
   #home;
@@ -38827,7 +38825,7 @@ class TransferSnapshots {
       throw new EnvelopeError("MISSING_FILE", `there is no file ${file} in a snapshot ${id}`);
     const opened = this.#home.disk.open(`${snapshotDirectory(this.#home.root, id)}/${name}`, "read");
     try {
-      const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX3, Math.max(0, opened.size() - offset)));
+      const bytes = new Uint8Array(Math.min(byteCount, PIECE_BYTES_MAX2, Math.max(0, opened.size() - offset)));
       return bytes.length === 0 ? EMPTY_BYTES : bytes.subarray(0, opened.read(bytes, offset));
     } finally {
       opened.close();
@@ -42865,7 +42863,7 @@ var MAGIC8 = 1447183429;
 var VERSION9 = 1;
 var METRIC_CODES = { cosine: 1, l2: 2, ip: 3 };
 var HEADER_WORDS = 8;
-var PIECE_BYTES_MAX4 = 2 ** 26;
+var PIECE_BYTES_MAX3 = 2 ** 26;
 function encodeSaved2(shape, counts, arrays) {
   const header = Uint32Array.of(...identityOf(shape), counts.slotCount, counts.keyBytes, counts.entry + 1);
   return [[header], arrays].flatMap((part) => piecesOf([...part, Uint32Array.of(checksumOf(part))]));
@@ -42892,9 +42890,9 @@ function checksumOf(arrays) {
   return piecesOf(arrays).reduce((checksum, piece) => crc32(piece, checksum), 0);
 }
 function piecesOf(arrays) {
-  return arrays.flatMap(({ buffer, byteOffset, byteLength }) => Array.from({ length: Math.ceil(byteLength / PIECE_BYTES_MAX4) }, (_, i) => {
-    const start = i * PIECE_BYTES_MAX4;
-    return new Uint8Array(buffer, byteOffset + start, Math.min(PIECE_BYTES_MAX4, byteLength - start));
+  return arrays.flatMap(({ buffer, byteOffset, byteLength }) => Array.from({ length: Math.ceil(byteLength / PIECE_BYTES_MAX3) }, (_, i) => {
+    const start = i * PIECE_BYTES_MAX3;
+    return new Uint8Array(buffer, byteOffset + start, Math.min(PIECE_BYTES_MAX3, byteLength - start));
   }));
 }
 
