@@ -27,6 +27,7 @@ import {
 import { isPipe } from "./input-file.ts";
 import type { ImportOptions } from "./options.ts";
 import { ReplacedRecords } from "./replaced-records.ts";
+import { resumedWrites } from "./resumed-writes.ts";
 import { DEFAULT_TIMES } from "../resp/resp-client.ts";
 import type { Target } from "../../client/target.ts";
 import { rmSync } from "node:fs";
@@ -109,7 +110,7 @@ class ImportRun<Position> {
   constructor(pass: Pass<Position>, isReadOnce: boolean, isFile: boolean) {
     const { options, input, link } = pass;
     this.#pass = pass;
-    this.#rounds = new Rounds(options.pipeline, link.write);
+    this.#rounds = new Rounds(options.pipeline, options.resume ? resumedWrites(link) : link.write);
     this.#replaced = isFile ? new ReplacedRecords() : null;
     this.#path = options.checkpoint ?? (isReadOnce ? null : `${input.checkpointStem}.checkpoint`);
   }
