@@ -178,7 +178,7 @@ test.each([
 });
 
 test("a write with a long reply waits for an overdrawn pool, unless a peer has forwarded it", () => {
-  const { leading, router, heavy, turn } = begin({ memory: { delaysReply: () => true } });
+  const { leading, router, heavy, turn } = begin({ memory: { open: () => undefined, delaysReply: () => true } });
   heavy(router.newOrdering(), "long", 1);
   for (let i = 0; i < 2; i++) turn();
   const take = new Write().set(CommandType.getDelete, whole(utf8("long")), whole(EMPTY_BYTES));
@@ -188,7 +188,7 @@ test("a write with a long reply waits for an overdrawn pool, unless a peer has f
 });
 
 test("a poll whose long reply is a guess waits only for a pool that is far overdrawn", () => {
-  const memory = { delaysReply: () => true, isFarOverdrawn: false };
+  const memory = { open: () => undefined, delaysReply: () => true, isFarOverdrawn: false };
   const { leading, router } = begin({ memory });
   const call = encodeArgs(COLLECTION_ROWS.get("xreadgroup").number, "xreadgroup GROUP g c STREAMS key >".split(" "));
   const poll = new Write().set(CommandType.changeCollection, whole(utf8("key")), whole(call));
