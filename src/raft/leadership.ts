@@ -184,9 +184,13 @@ export class Leadership {
 
   /** Counts only for the quorum check and for the time limit of a transfer. */
   onSignOfLife(from: NodeId, excusedTicks: number): void {
-    this.#transfer.onSignOfLife(from, excusedTicks);
     const peer = this.#roster.find(from);
-    if (peer !== undefined && Math.min(peer.silentTicks, this.#ledTicks) <= excusedTicks) peer.active = true;
+    if (peer !== undefined && Math.min(peer.silentTicks, this.#ledTicks) <= excusedTicks) this.#noteAlive(peer);
+  }
+
+  #noteAlive(peer: Progress): void {
+    peer.active = true;
+    this.#transfer.onAlive(peer.id, peer.readRound);
   }
 
   onAppendReply(message: AppendReply): void {
@@ -301,8 +305,9 @@ export class Leadership {
     this.#heartbeatDue = this.#isRoundDue = false;
   }
 
-  /** A heartbeat begins a round to renew the lease, or so that its answers can show lost entries. */
+  /** A heartbeat begins a round to renew the lease, or so that its answers can show what has arrived. */
   get #needsHeartbeatRound(): boolean {
+    if (this.#transfer.isOn && this.#transfer.isTold) return true;
     return (this.#options.leaseMs > 0 && !this.#roster.isAlone) || this.#roster.peers.some((peer) => peer.isAwaited);
   }
 
@@ -336,7 +341,7 @@ export class Leadership {
    */
   #handOver(to: NodeId): void {
     const isReady = this.#roster.find(to)?.matchIndex === this.#log.lastIndex;
-    if (!isReady || !this.#transfer.tell(this.#heartbeatDue)) return;
+    if (!isReady || !this.#transfer.tell(this.#heartbeatDue, this.#rounds.number)) return;
     this.#outbox.send({ type: "timeoutNow", from: this.#options.id, to, term: this.#term });
   }
 
@@ -453,9 +458,9 @@ export class Leadership {
   #heardFrom(id: NodeId, readRound: number): Progress {
     const peer = this.#roster.find(id);
     assert(peer !== undefined, "a reply comes from a member");
-    peer.active = true;
     peer.silentTicks = 0;
     peer.readRound = Math.max(peer.readRound, Math.min(readRound, this.#rounds.number));
+    this.#noteAlive(peer);
     if (this.#rounds.waiting) this.#confirmReads();
     return peer;
   }

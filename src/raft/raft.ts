@@ -229,7 +229,7 @@ export class Raft {
 
   /**
    * Leader only: transfers the leadership to another voter as soon as that one has all entries. Proposals are refused
-   * meanwhile. The attempt ends after the least election timeout, unless signs of life of the successor prolong it.
+   * meanwhile. The attempt ends after the least election timeout, or later behind long frames (transfer.ts).
    */
   transferLeadership(to: NodeId): true | "notLeader" | "notVoter" {
     if (this.#leadership === null) return "notLeader";

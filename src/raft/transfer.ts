@@ -9,6 +9,10 @@
  */
 import { NO_NODE, type NodeId } from "../core/ids.ts";
 
+const NOT_TOLD = -1;
+/** Writes wait during an attempt, so it ends after this many election timeouts in any case. */
+const TIMEOUTS_MAX = 16;
+
 export class Transfer {
   readonly #ticksMax: number;
   /** The successor of the current attempt, or NO_NODE. */
@@ -16,7 +20,8 @@ export class Transfer {
   #elapsedTicks = 0;
   /** The attempt ends when `#elapsedTicks` reaches this. */
   #endTicks = 0;
-  #isTold = false;
+  /** The newest round when the successor was first told. */
+  #toldRound = NOT_TOLD;
   #mayBeOverridden = false;
 
   constructor(ticksMax: number) {
@@ -25,6 +30,10 @@ export class Transfer {
 
   get isOn(): boolean {
     return this.to !== NO_NODE;
+  }
+
+  get isTold(): boolean {
+    return this.#toldRound !== NOT_TOLD;
   }
 
   /** Whether this leader can rely on the promises of voters. */
@@ -42,7 +51,7 @@ export class Transfer {
     this.to = to;
     this.#elapsedTicks = 0;
     this.#endTicks = this.#ticksMax;
-    this.#isTold = false;
+    this.#toldRound = NOT_TOLD;
   }
 
   tick(): void {
@@ -52,21 +61,22 @@ export class Transfer {
   }
 
   /**
-   * The successor's request for a vote may be waiting behind a long frame. New entries would make it lose its election,
-   * and leave the group without a leader.
+   * A member is alive, and has answered the rounds up to `readRound`. Until the successor answers a round that began
+   * after it was told, that message or its request for a vote may be waiting behind long frames. New entries would make
+   * it lose its election, and leave the group without a leader. So the time limit starts again.
    */
-  onSignOfLife(from: NodeId, excusedTicks: number): void {
-    if (from !== this.to || !this.#isTold || this.#elapsedTicks > excusedTicks) return;
-    this.#endTicks = Math.max(this.#endTicks, this.#elapsedTicks + this.#ticksMax / 2);
+  onAlive(member: NodeId, readRound: number): void {
+    if (member !== this.to || readRound > this.#toldRound) return;
+    this.#endTicks = Math.min(this.#elapsedTicks + this.#ticksMax, TIMEOUTS_MAX * this.#ticksMax);
   }
 
   /**
    * The successor has all entries. True if it must be told now: once, and with `again` once more, in case that was
    * lost.
    */
-  tell(again: boolean): boolean {
-    if (this.#isTold && !again) return false;
-    this.#isTold = true;
+  tell(again: boolean, readRound: number): boolean {
+    if (!this.isTold) this.#toldRound = readRound;
+    else if (!again) return false;
     this.#mayBeOverridden = true;
     return true;
   }

@@ -82,14 +82,24 @@ describe("leases", () => {
     one.raft.transferLeadership(2 as NodeId);
     expect(one.raft.leaseIndex(1000)).toBeNull();
     one.collect();
-    for (let ticks = 0; ticks < 10; ticks++) {
-      one.raft.tick();
-      answer(one, 1);
-    }
+    for (let beats = 0; beats < 4; beats++) answer(one, beat(one, 1000));
     expect(one.raft.isTransferring).toBe(false);
     answer(one, beat(one, 1010));
     // The successor may still receive the message, and would get votes.
     expect(one.raft.leaseIndex(1010)).toBeNull();
+  });
+
+  test("answers to rounds before the call to campaign prolong a transfer, up to 16 election timeouts", () => {
+    const one = leader(3, {}, LEASE);
+    tell(one, accepted(1, 1));
+    one.raft.transferLeadership(2 as NodeId);
+    one.collect();
+    let ticks = 0;
+    for (; one.raft.isTransferring && ticks < 1_000; ticks++) {
+      one.raft.tick();
+      answer(one, 1);
+    }
+    expect(ticks).toBe(160);
   });
 
   test("lease safety: a transfer that is off before the successor was told costs the lease nothing", () => {

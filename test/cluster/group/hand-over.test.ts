@@ -89,7 +89,9 @@ test("it is over when the successor speaks, or when it never does", () => {
   ignored.group.succession.handOver(everybody);
   for (let ticks = 0; ticks < 6; ticks++) {
     ignored.tick();
-    ignored.confirm();
+    ignored.turn();
+    // The successor has answered a round after the call to campaign, so it has declined.
+    if (ticks >= 3) ignored.confirm(Number.MAX_SAFE_INTEGER);
   }
   expect([ignored.group.role, ignored.group.isHandingOver, ignored.group.accepting]).toEqual(["leader", false, true]);
 });

@@ -65,7 +65,7 @@ function handOverBehind(links) {
   const cluster = new DistantCluster().spread(40, 1);
   const { leader: former, followers, scheduler } = cluster;
   const roles = { former, successor: followers[0], voter: followers[1] };
-  scheduler.schedule(0, former.process, () => former.lanes[0].group.succession.handOverTo(idOf(roles.successor)));
+  scheduler.schedule(1, former.process, () => former.lanes[0].group.succession.handOverTo(idOf(roles.successor)));
   for (const [from, to, afterMs] of links) {
     scheduler.schedule(afterMs, roles[from].process, () =>
       roles[from].running.questions.ask(idOf(roles[to]), "padding", new Uint8Array(2 * LONG_BYTES), () => undefined),
@@ -75,8 +75,8 @@ function handOverBehind(links) {
 }
 
 const REQUESTS_WAIT = [
-  ["successor", "former", 1],
-  ["successor", "voter", 1],
+  ["successor", "former", 2],
+  ["successor", "voter", 2],
 ];
 const VOTES_WAIT = [
   ["former", "successor", 20],
@@ -84,6 +84,7 @@ const VOTES_WAIT = [
 ];
 
 test.each([
+  ["the calls to campaign", [["former", "successor", 0]]],
   ["the requests for votes", REQUESTS_WAIT],
   ["the votes", VOTES_WAIT],
   ["the successor's first entries", REQUESTS_WAIT.map(([from, to]) => [from, to, 45])],

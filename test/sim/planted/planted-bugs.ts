@@ -236,7 +236,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     changes: [
       {
         file: "src/raft/leadership.ts",
-        text: "<= excusedTicks) peer.active = true;",
+        text: "<= excusedTicks) this.#noteAlive(peer);",
         replacement: "<= excusedTicks) this.#heardFrom(from, this.#rounds.number);",
       },
     ],
