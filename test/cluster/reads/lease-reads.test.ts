@@ -172,7 +172,8 @@ test("lease safety: a leader that hands over has no lease", () => {
   const { get, leading } = onLease();
   expect(get("lease", 1)).toBe(true);
   leading.group.succession.handOver(() => true);
-  for (let ticks = 0; ticks < 6; ticks++) {
+  // The successor declines by answering the next heartbeat's round, and then the election timeout passes.
+  for (let ticks = 0; ticks < 3 + 6; ticks++) {
     leading.tick();
     leading.confirm(leading.round);
     leading.turn();
