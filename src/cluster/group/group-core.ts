@@ -75,7 +75,6 @@ export function openGroupCore(
   const extensions = new PendingExtensions(port.state);
   const unapplied = new UnappliedKeys(port.state);
   const proposer = new Proposer(raft, gathering, pace, events.turnWallMs, { extensions, unapplied });
-  proposer.clock.observe(boot.stampHigh, boot.stampLow);
   const commits = new CommitDelay({ raft, link: port.link, clock, demand: group, wake: events.wake }, boot.commitIndex);
   const disk = new DiskRequests(port.link, commits, logRetainBytes);
   const reader = new LocalReader({ raft, port, clock, proposer, unapplied, commits, wake: events.wake });

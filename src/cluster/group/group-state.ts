@@ -62,6 +62,8 @@ export abstract class GroupState {
   readonly electionCounts = new ElectionCounts();
   readonly ownDisk: OwnDisk;
   appliedIndex = 0;
+  /** The time in the newest stamp that the shard has reported from its log. */
+  protected loggedStampMs = 0;
   /** False if so many voters have full disks that no majority can append. node-health.ts updates it. */
   hasQuorumRoom = true;
   /** This node is about to stop. */
@@ -273,9 +275,10 @@ export abstract class GroupState {
     this.core?.proposer.clock.observe(high, low);
   }
 
-  /** The time in the newest stamp that this node has seen here. */
+  /** The time in the shard's newest stamp. The clock of a deposed leader may still show a discarded entry's stamp. */
   get newestStampMs(): number {
-    return stampMs(this.core?.proposer.clock ?? ZERO_STAMP);
+    const { core } = this;
+    return core?.raft.role === "leader" ? stampMs(core.proposer.clock) : this.loggedStampMs;
   }
 
   /** Whether this replica is undamaged and its disk answers, so that everything it has applied can be read. */

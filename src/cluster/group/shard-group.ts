@@ -17,6 +17,7 @@ import type {
 import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
+import { stampMilliseconds } from "../../core/stamp.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { type Done, errorResult } from "../../record/result.ts";
@@ -379,6 +380,7 @@ export class ShardGroup extends GroupState {
     const { raft } = core;
     const succession = new Succession(this, core, context);
     this.core = core;
+    this.#observeLog(core, boot);
     this.appliedIndex = boot.appliedIndex;
     this.#learn(boot.system, true);
     this.#admission = new Admission(this, core, context);
@@ -416,9 +418,14 @@ export class ShardGroup extends GroupState {
     // A waiting read would see the whole snapshot, with writes that its connection has sent later.
     core.reader.failAll();
     core.raft.snapshotInstalled(raftBoot(boot, this.#context.options.firstMembers));
-    core.proposer.clock.observe(boot.stampHigh, boot.stampLow);
+    this.#observeLog(core, boot);
     this.#continueAt(core, boot);
     this.#learn(boot.system, true);
+  }
+
+  #observeLog({ proposer }: GroupCore, { stampHigh, stampLow }: Pick<ShardBoot, "stampHigh" | "stampLow">): void {
+    proposer.clock.observe(stampHigh, stampLow);
+    this.loggedStampMs = stampMilliseconds(stampHigh, stampLow);
   }
 
   #continueAt({ disk }: GroupCore, boot: ShardBoot): void {
@@ -437,7 +444,7 @@ export class ShardGroup extends GroupState {
     if (this.applyListeners.size > 0) for (const listener of this.applyListeners) listener();
     // Operations that were held until now continue in the next turn.
     if (this.isLeading !== this.#wasLeading) this.#events.wake();
-    core.proposer.clock.observe(reply.stampHigh, reply.stampLow);
+    this.#observeLog(core, reply);
     this.#learn(reply.system, false, isOld);
     if (reply.results.length === 0) return;
     // A single voter's shard applies entries by itself, so results may arrive before this thread has seen the commit.

@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { waiterOf } from "../../../src/cluster/api/request.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
-import { read, reading, transact } from "../../../src/sim/requests.ts";
+import { CommandType, rangeOf } from "../../../src/record/command-format.ts";
+import { read, readAtOnce, reading, transact, write, writing } from "../../../src/sim/requests.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 import { longTest } from "../../scale.ts";
 
@@ -57,4 +58,30 @@ test("an MGET whose bucket has been spread meanwhile is repeated as one transact
   cluster.until(() => answers.length === 1);
   expect(answers).toEqual([keys]);
   expect(leader.coordinator.status.figures().transactions_committed).toBe(1);
+});
+
+test("a lifetime is not counted from the stamp of an entry that the next leader has discarded", () => {
+  const cluster = new SimulatedCluster(3, { shardCount: 1 });
+  const key = utf8("key");
+  const leader = cluster.running.find((node) => node.lanes[0].group.role === "leader");
+  const other = cluster.running.find((node) => node !== leader);
+  const ask = (request) =>
+    cluster.call(leader.name, (coordinator, _, waiter) =>
+      request(coordinator, waiter, 0, coordinator.clients.newOrdering()),
+    );
+  const put = (expiryMs) => ask(write("0", writing(CommandType.put, key, key, expiryMs)));
+  for (const { name } of cluster.running) cluster.wire.block(leader.name, name);
+  leader.jumpClock(3_600_000);
+  expect(put(0).code).toBe("UNKNOWN_OUTCOME");
+  cluster.wire.healAll();
+  cluster.put(other.name, "0", "other", "value");
+  cluster.settle(6000);
+  expect(leader.lanes[0].group.role).toBe("follower");
+
+  const bucket = leader.coordinator.buckets.ref("0");
+  expect(put(leader.coordinator.keysOf(bucket).timeOf(bucket, rangeOf(key)) + 1000).kind).toBe("ok");
+  const get = readAtOnce("0", key, "linearizable", true);
+  expect(ask(get).kind).toBe("version");
+  cluster.settle(1500);
+  expect(ask(get).kind).toBe("nil");
 });

@@ -313,13 +313,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "a leader's clock does not start above the stamps of its log": {
     changes: [
       {
-        file: "src/cluster/group/group-core.ts",
-        text: "proposer.clock.observe(boot.stampHigh, boot.stampLow);",
-        replacement: "",
-      },
-      {
         file: "src/cluster/group/shard-group.ts",
-        text: "core.proposer.clock.observe(reply.stampHigh, reply.stampLow);",
+        text: "proposer.clock.observe(stampHigh, stampLow);",
         replacement: "",
       },
     ],
