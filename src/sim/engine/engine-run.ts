@@ -3,7 +3,7 @@ import { runAgeing } from "./engine-ageing.ts";
 import { runBitrot } from "./engine-bitrot.ts";
 import type { EngineProfile } from "./engine-profiles.ts";
 import { EngineSim } from "./engine-sim.ts";
-import { endInOrder, takeSteps } from "./engine-steps.ts";
+import { crashBehindSplitEntry, endInOrder, takeSteps } from "./engine-steps.ts";
 import type { PlannedFault } from "../world/sim-disk.ts";
 import type { TraceListener } from "../world/trace.ts";
 
@@ -41,6 +41,7 @@ export function runEngineSim(seed: number, profile: EngineProfile, listener: Tra
   const range = profile === "bitrot" ? BITROT_STEPS : STEPS;
   sim.open("nothing");
   takeSteps(sim, profile, random.between(range.min, range.max));
+  if (profile === "crash") crashBehindSplitEntry(sim);
   const isDamaged = profile === "bitrot" || (profile === "mixed" && random.chance(BITROT_IN_MIXED));
   if (isDamaged) runBitrot(sim);
   else {

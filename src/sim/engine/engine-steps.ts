@@ -1,7 +1,10 @@
 /**
  * The steps of a simulated engine's run, chosen at random by weight: operations, crashes, and disk faults.
  */
-import { randomKey } from "./engine-command.ts";
+import { CommandType } from "../../record/command-format.ts";
+import { encodeBit } from "../../record/strings/part-format.ts";
+import { draft, randomKey, textOf } from "./engine-command.ts";
+import { VALUE_BYTES_MAX } from "./engine-host.ts";
 import type { EngineSim } from "./engine-sim.ts";
 import { DISK_CALLS, type PlannedFault } from "../world/sim-disk.ts";
 
@@ -11,6 +14,9 @@ const CALLS_OF_KIND_AHEAD_MAX = 8;
 
 /** The clock is set wrong, and right again. */
 const CLOCK_ERRORS_MS = [0, 0, 5000, 3_600_000, -5000, -3_600_000];
+
+/** So many values of the largest size overflow a memtable. SETBIT makes one from a short command. */
+const FILLER_COUNT = 48;
 
 type Step = readonly [weight: number, run: (sim: EngineSim) => void];
 
@@ -80,6 +86,22 @@ export function endInOrder(sim: EngineSim): void {
   if (!sim.hasViolation) stopAndOpen(sim);
   if (!sim.hasViolation) sim.readAll();
   if (!sim.hasViolation) sim.rest();
+}
+
+/** Crashes when the tables have only the first commands of an entry. Random steps reach that in few runs. */
+export function crashBehindSplitEntry(sim: EngineSim): void {
+  sim.rest();
+  if (sim.hasViolation) return;
+  const bucket = sim.randomBucket();
+  const fillers = Array.from({ length: FILLER_COUNT }, (_, i) => `filler:${i}`);
+  const lastByte = textOf(encodeBit(8 * VALUE_BYTES_MAX - 1, 1));
+  sim.leader.appendAll([
+    draft(CommandType.append, bucket, randomKey(sim.random), "once"),
+    ...fillers.map((key) => draft(CommandType.setBit, bucket, key, lastByte)),
+    ...fillers.map((key) => draft(CommandType.delete, bucket, key)),
+  ]);
+  sim.rest();
+  if (!sim.hasViolation) crashAndOpen(sim, sim.random.chance(0.5));
 }
 
 /** Writes of clients are refused while the shard has no space; a leader's entries still arrive. */

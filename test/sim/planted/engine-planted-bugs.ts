@@ -169,7 +169,7 @@ export const PLANTED_ENGINE_BUGS: Readonly<Record<string, PlantedEngineBug>> = {
         replacement: "this.#isSplit = false;",
       },
     ],
-    seedCount: 1000,
+    seedCount: 50,
     profile: "crash",
   },
   "reads expire by the clock of the shard's machine": {
