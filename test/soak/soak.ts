@@ -157,6 +157,7 @@ async function play(
   for (const action of ["repair", "check"]) await patientTool(run, /exited with 4/, "cluster", action);
   await backUpAtRest(run, BUCKET_NAMES);
   await Promise.all(NODES.map((node) => checkDefects(run, node)));
+  await Promise.all(NODES.map((node) => checkReservations(run, node)));
   await Promise.all(NODES.map((node) => cluster.end(node, "SIGTERM")));
   await Promise.all(NODES.map((node) => tool("verify", cluster.dataOf(node), ...key)));
   report(run, faultCounts, samples);
@@ -194,6 +195,19 @@ async function checkDefects(run: Run, node: number): Promise<void> {
   const info = String(await run.insist("INFO", () => resp.ask("INFO", "all")));
   const count = /^command_defects:(\d+)/m.exec(info)?.[1];
   run.check(count === "0", `n${node + 1} reports ${count} defects in commands`);
+}
+
+/** A reservation that never ends takes no memory, so the resident size does not show it. It only shrinks the pool. */
+async function checkReservations(run: Run, node: number): Promise<void> {
+  const resp = new Resp(run, "0", node);
+  let heldMib: number | undefined;
+  await run.until(
+    () => `n${node + 1} did not free ${heldMib! * MIB} bytes of requests and replies`,
+    async () => {
+      heldMib = memoryPartsOf(String(await run.insist("INFO", () => resp.ask("INFO", "memory"))))["mem_clients"];
+      return heldMib === 0;
+    },
+  );
 }
 
 function report(run: Run, faultCounts: ReadonlyMap<string, number>, samples: readonly Usage[]): void {
