@@ -77,6 +77,8 @@ test("a lifetime is not counted from the stamp of an entry that the next leader 
   cluster.put(other.name, "0", "other", "value");
   cluster.settle(6000);
   expect(leader.lanes[0].group.role).toBe("follower");
+  const successor = cluster.running.find((node) => node.lanes[0].group.role === "leader");
+  expect(leader.lanes[0].group.newestStampMs).toBe(successor.lanes[0].group.newestStampMs);
 
   const bucket = leader.coordinator.buckets.ref("0");
   expect(put(leader.coordinator.keysOf(bucket).timeOf(bucket, rangeOf(key)) + 1000).kind).toBe("ok");
