@@ -88,7 +88,7 @@ export function endInOrder(sim: EngineSim): void {
   if (!sim.hasViolation) sim.rest();
 }
 
-/** Crashes when the tables have only the first commands of an entry. Random steps reach that in few runs. */
+/** Crashes after an entry that overflows a memtable, so that in some runs the tables have only its first commands. */
 export function crashBehindSplitEntry(sim: EngineSim): void {
   sim.rest();
   if (sim.hasViolation) return;
