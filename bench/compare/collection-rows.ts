@@ -53,7 +53,7 @@ const COMMANDS: Suite<Row & { readonly load: Load; readonly depth: number }> = {
   ),
   async *run(selected, plan) {
     using started = new DisposableStack();
-    const servers = await startAll(1, plan, started);
+    const servers = await startAll({}, plan, started);
     for (const row of selected) {
       const { command, fill, fillCount, keys = 100_000 } = row.load;
       const fillWith = (server: Server, requests: number): Promise<Turn> =>

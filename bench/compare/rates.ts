@@ -1,4 +1,5 @@
 /** Measures a row that brings its own load, on nodes and on the synced peers that speak RESP. */
+import type { ClusterShape } from "../../test/process/test-cluster.ts";
 import { type Nodes, type Server, startNodes } from "../support/servers.ts";
 import { medians, type Turn, takeTurns } from "../support/turns.ts";
 import { respPeers } from "./contestant.ts";
@@ -6,8 +7,12 @@ import { type Plan, type Result, type Row, steadyTurns } from "./row.ts";
 
 const WARM_UP_TURNS = 4;
 
-export async function startAll(nodes: number, plan: Plan, started: DisposableStack): Promise<[Nodes, ...Server[]]> {
-  const servers: [Nodes, ...Server[]] = [started.use(await startNodes({ nodes, flags: plan.nodeFlags }))];
+export async function startAll(
+  shape: Partial<ClusterShape>,
+  plan: Plan,
+  started: DisposableStack,
+): Promise<[Nodes, ...Server[]]> {
+  const servers: [Nodes, ...Server[]] = [started.use(await startNodes({ ...shape, flags: plan.nodeFlags }))];
   for (const start of respPeers(plan, true)) servers.push(started.use(await start()));
   return servers;
 }

@@ -4,7 +4,7 @@ import { processorMicros } from "./processes.ts";
 import type { Server } from "./servers.ts";
 import type { Turn } from "./turns.ts";
 
-const REQUESTS_AT_ONCE = 50;
+export const REQUESTS_AT_ONCE = 50;
 const USERS = 1_000;
 const WRITE_EVERY = 5;
 /** The window is longer than any run, so that the counters can be checked. */
@@ -35,21 +35,23 @@ export function forSeconds(seconds: number): Continues {
   };
 }
 
-/** The requests of a web server share one connection. Each passes a rate limiter and reads, and some also write. */
-export async function runWeb(target: Target, continues: Continues): Promise<Turn> {
+/** The requests of a web server share its connections. Each passes a rate limiter and reads, and some also write. */
+export async function runWeb(target: Target, continues: Continues, connectionCount = 1): Promise<Turn> {
   using connections = new DisposableStack();
-  const redis = await connect(target, connections);
-  const limiter = (await redis.script("LOAD", LIMITER)) as string;
+  const clients = await Promise.all(Array.from({ length: connectionCount }, () => connect(target, connections)));
+  const first = clients[0]!;
+  const limiter = (await first.script("LOAD", LIMITER)) as string;
   const counters = Array.from({ length: USERS }, (_, user) => `limit:${user}`);
-  const counts = (await redis.mget(counters)).map(Number);
+  const counts = (await first.mget(counters)).map(Number);
   let begunCount = 0;
-  const serve = async (): Promise<void> => {
+  const serve = async (redis: Redis): Promise<void> => {
     while (continues(begunCount)) {
       const request = ++begunCount;
       const user = Math.floor(Math.random() * USERS);
       const expected = ++counts[user]!;
       const count = await redis.evalsha(limiter, 1, counters[user]!, WINDOW_MS);
-      if (count !== expected) throw new Error(`${counters[user]} is ${count} instead of ${expected}`);
+      // Commands of different connections have no order, so their counters are only checked at the end.
+      if (connectionCount === 1) checkCounter(counters[user]!, count, expected);
       await redis.get(`session:${user}`);
       await redis.hgetall(`user:${user}`);
       if (request % WRITE_EVERY !== 0) continue;
@@ -58,10 +60,17 @@ export async function runWeb(target: Target, continues: Continues): Promise<Turn
       await redis.publish("changes", `user:${user}`);
     }
   };
-  return await timed(target, async () => {
-    await Promise.all(Array.from({ length: REQUESTS_AT_ONCE }, serve));
+  const turn = await timed(target, async () => {
+    await Promise.all(Array.from({ length: REQUESTS_AT_ONCE }, (_, i) => serve(clients[i % connectionCount]!)));
     return begunCount;
   });
+  const stored = await first.mget(counters);
+  for (const [user, counter] of counters.entries()) checkCounter(counter, Number(stored[user]), counts[user]!);
+  return turn;
+}
+
+function checkCounter(key: string, count: unknown, expected: number): void {
+  if (count !== expected) throw new Error(`${key} is ${count} instead of ${expected}`);
 }
 
 /** Workers wait in BRPOP, and a producer pushes a burst of jobs whenever the last one is done. */

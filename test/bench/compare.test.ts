@@ -144,11 +144,11 @@ describe("the commands", () => {
     await Bun.write(`${directory.path}/kept`, "");
     const created: string[] = [];
     const watcher = watch(directory.path, (_, name) => created.push(name));
-    const flags = "--only web,workers --peers none --seconds 0.01 --rounds 1 --directory".split(" ");
+    const flags = "--only web,web-shards-50,workers --peers none --seconds 0.01 --rounds 1 --directory".split(" ");
     const run = await runSource(["bench", "compare", ...flags, directory.path]);
     watcher.close();
     expect(run).toMatchObject({ code: 0, err: expect.stringMatching(/sync \d+ µs/) });
-    expect(run.out).toMatch(/\| web .* k\/s.*\n\| workers .* k\/s/);
+    expect(run.out).toMatch(/\| web .* k\/s.*\n\| web-shards-50 .*\/s.*\n\| workers .* k\/s/);
     expect(created).toContainEqual(expect.stringMatching(/^edb-bench-/));
     expect(readdirSync(directory.path)).toEqual(["kept"]);
   });
