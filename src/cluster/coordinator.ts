@@ -230,7 +230,7 @@ export interface Clients {
   setQuorumOptions(ordering: Ordering, options: QuorumOptions): void;
   /** The operations of a connection that wait for its own earlier transactions across shards. */
   queuedCount(ordering: Ordering): number;
-  /** The connection has ended. Its operations that still wait for a leader are dropped, not executed later. */
+  /** The connection has ended. Its operations that wait for a leader, or at one, are dropped and not executed later. */
   endOrdering(ordering: Ordering): void;
   /**
    * Opens a session that ends when it has not been used for `ttlMs`. Returns its number for the client. The other

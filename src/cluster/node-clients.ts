@@ -52,6 +52,7 @@ export class NodeClients implements Clients {
 
   endOrdering(ordering: ConnectionOrdering): void {
     ordering.hasEnded = true;
+    for (const lane of this.#node.lanes) lane.withdraw(ordering);
   }
 
   *openSession(owner: string, ttlMs: number): Waiting<number> {

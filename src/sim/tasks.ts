@@ -76,6 +76,12 @@ export class Tasks {
     this.#scheduler.schedule(delayMs, this.#scheduler.running, run);
   }
 
+  /** Like `later`, for a caller that runs elsewhere by then. */
+  laterHere(): (delayMs: number, run: () => void) => void {
+    const process = this.#scheduler.running;
+    return (delayMs, run) => this.#scheduler.schedule(delayMs, process, run);
+  }
+
   /** A request that its node answers after this time. */
   pause(ms: number): Request {
     return (_, waiter, tag) => this.later(ms, () => waiter.resolve(tag, OK));

@@ -313,7 +313,7 @@ export function routerOver(
     bucket: (name) => catalog.ref(name),
     newOrdering: () => clients.newOrdering(),
     setReadMode: clients.setReadMode,
-    endOrdering: clients.endOrdering,
+    endOrdering: (ordering) => clients.endOrdering(ordering),
     backlog,
     pump: () => backlog.pump(),
     executeReads() {

@@ -131,6 +131,8 @@ export const Feature = {
   unusedPast: 92,
   /** Commands share the calls and commits of scripts: MODIFIER_JOINED, and notes with placeholders. */
   joinedCommands: 100,
+  /** A node tells a leader that a connection has ended, and the leader drops its waiting operations. */
+  withdrawals: 130,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

@@ -236,6 +236,15 @@ export class LockGate {
     }
   }
 
+  /** Drops the parked operations of a connection that has ended. */
+  dropAll(source: number): void {
+    for (const parked of this.#parked.owners) {
+      if (parked.blocked.source !== source) continue;
+      this.#unpark(parked).answer(ABANDONED);
+      this.changed();
+    }
+  }
+
   /** Resumes the operations that need not wait any more. */
   pump(mustWait: MustWait): void {
     if (!this.#mayProceed) return;

@@ -52,11 +52,17 @@ export class Seats<Occupant> {
     seat.occupant = occupant;
   }
 
-  /** Returns false if a write has come, which then keeps its place in the row. */
+  /**
+   * If a write has come, it keeps its place among the other writes, but no longer waits for the empty seats before it.
+   * Returns whether a seat has left the row.
+   */
   cancel(seat: Seat<Occupant>): boolean {
-    const wasEmpty = this.#removeEmpty(seat);
-    if (wasEmpty) this.vacate(seat);
-    return wasEmpty;
+    const cancelled = [seat];
+    if (seat.occupant !== null)
+      for (let earlier = seat.previous; earlier !== null; earlier = earlier.previous) cancelled.push(earlier);
+    const empty = cancelled.filter((one) => this.#removeEmpty(one));
+    for (const one of empty) this.vacate(one);
+    return empty.length > 0;
   }
 
   vacate(seat: Seat<Occupant>): void {

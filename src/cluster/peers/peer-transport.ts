@@ -145,6 +145,10 @@ export class PeerTransport {
     return this.#node.features.isAgreed(Feature.twoPhaseCommit);
   }
 
+  get hasWithdrawals(): boolean {
+    return this.#node.features.isAgreed(Feature.withdrawals);
+  }
+
   get hasReservations(): boolean {
     return this.#node.features.isAgreed(Feature.readGrants);
   }

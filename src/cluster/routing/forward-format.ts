@@ -15,6 +15,7 @@
  *                   6  leader call (Feature.twoPhaseCommit): u8 type, blob body
  *                   7  close the epoch (`forwardEpoch`): u32 count, u32 request ids; the result has their receipts
  *                   8  reservation (Feature.readGrants) for the deferred read with this id: u32 bytes; 0 drops the read
+ *                   9  withdrawal (Feature.withdrawals): nothing. The id is that of a connection that has ended.
  *                 The flag says that the connection has an unanswered write before this read, or in `forwardEpoch` an
  *                 unanswered read before this write. With Feature.twoPhaseCommit, 128 may be added to any kind. Then
  *                 the u32 id of the client's connection follows the flag. With Feature.readGrants, 64 is added to a
@@ -34,13 +35,13 @@ import { list, u32 } from "../../core/bytes/message-fields.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { isInPlace } from "../../keys/command-table.ts";
 import { type CommandReader, writeCommandBlob } from "../../record/command-format.ts";
-import { checkCommitStep, decodeLock } from "../../record/system/commit-format.ts";
 import type { Result } from "../../record/result.ts";
 import { decodeResult, encodeResult } from "../../record/result-format.ts";
+import { checkCommitStep, decodeLock } from "../../record/system/commit-format.ts";
 import { CallType, type Operation, type Work } from "../api/operation.ts";
 import type { Proof, ReadMode } from "../api/request.ts";
-import { PROOF_OF } from "../reads/pending-reads.ts";
 import { Write } from "../api/write.ts";
+import { PROOF_OF } from "../reads/pending-reads.ts";
 
 const KIND_WRITE = 1;
 const KIND_READ = 2;
@@ -50,6 +51,7 @@ const KIND_VERSIONED_WRITE = 5;
 const KIND_CALL = 6;
 const KIND_CLOSING = 7;
 const KIND_RESERVATION = 8;
+const KIND_WITHDRAWAL = 9;
 const WITH_RESERVATION = 64;
 const WITH_CONNECTION = 128;
 const OUTCOME_RESULT = 1;
@@ -112,6 +114,12 @@ export function encodeReservation(requestId: number, byteCount: number, into: By
   into.u32(byteCount);
 }
 
+export function encodeWithdrawal(connection: number, into: ByteWriter): void {
+  into.u32(connection);
+  into.u8(KIND_WITHDRAWAL);
+  into.u8(0);
+}
+
 /** The fields of an operation that depend on the features of the cluster; 0 or false leaves one out. */
 export interface ForwardOptions {
   readonly connection?: number;
@@ -164,6 +172,10 @@ export interface ForwardedReservation {
   readonly reservationBytes: number;
 }
 
+export interface Withdrawal {
+  readonly endedConnection: number;
+}
+
 export interface Closing {
   readonly requestId: number;
   /** The requests whose receipts are wanted. */
@@ -174,7 +186,7 @@ export interface Closing {
 export function decodeForwarded(
   reader: ByteReader,
   command: CommandReader,
-): Forwarded | Closing | ForwardedReservation {
+): Forwarded | Closing | ForwardedReservation | Withdrawal {
   const requestId = reader.u32();
   const code = reader.u8();
   const kind = code & ~(WITH_CONNECTION | WITH_RESERVATION);
@@ -182,6 +194,7 @@ export function decodeForwarded(
   const connection = (code & WITH_CONNECTION) === 0 ? 0 : reader.u32();
   const reservationBytes = (code & WITH_RESERVATION) === 0 ? 0 : reader.u32();
   if (kind === KIND_RESERVATION) return { requestId, reservationBytes: reader.u32() };
+  if (kind === KIND_WITHDRAWAL) return { endedConnection: requestId };
   if (kind === KIND_CLOSING) return decodeClosing(requestId, reader);
   const proof = kind === KIND_LEASE_READ ? "lease" : "round";
   return { requestId, work: decodeWork(kind, reader, command), isDependent, proof, connection, reservationBytes };

@@ -132,6 +132,7 @@ export class ForwardServer {
         this.#hasReservations ||= operation.reservationBytes > 0;
         this.#take({ head, operation, sinceMs: null });
       } else if ("reservationBytes" in operation) this.#reads.reserved(operation.requestId, operation.reservationBytes);
+      else if ("endedConnection" in operation) this.#withdraw(operation.endedConnection);
       else if (hasReceipts) {
         this.#close(head.epoch);
         this.#closing = { head, closing: operation };
@@ -208,6 +209,15 @@ export class ForwardServer {
     const work = operation.work.kind === "write" ? operation.work.copy() : operation.work;
     this.#waiting.push({ ...taken, operation: { ...operation, work } });
     this.#group.admission?.foresee(work);
+  }
+
+  /** Refuses the operations of a connection that are not admitted yet. */
+  #withdraw(connection: number): void {
+    this.#group.locks.dropAll(sourceAt(this.peer, connection));
+    const isOwn = ({ operation }: WaitingOperation): boolean => operation.connection === connection;
+    const withdrawn = this.#waiting.filter(isOwn);
+    this.#waiting = this.#waiting.filter((waiting) => !isOwn(waiting));
+    for (const waiting of withdrawn) this.#refuse(waiting, ABANDONED);
   }
 
   /** Whether this node leads, but accepts nothing yet or for the time of a hand-over. */

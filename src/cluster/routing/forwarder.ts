@@ -10,40 +10,49 @@
  *   - There is one epoch at a time. The next begins when all of the last one is answered or held again.
  *   - Operations leave in the order of their arrival, so repeated ones go first.
  *   - A write is sent again only if it has certainly had no effect, and never will have.
- *   - Waiting operations of a connection that has ended are dropped.
+ *   - Waiting operations of a connection that has ended are dropped, here and at the leader.
  *
  * Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
+import type { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { FOUND_RECEIPTS, type Receipt, epochId } from "../../record/receipt-format.ts";
+import { epochId, FOUND_RECEIPTS, type Receipt } from "../../record/receipt-format.ts";
 import { type Done, errorResult, NIL, type Result } from "../../record/result.ts";
 import { FrameType } from "../../wire/peer-frame-format.ts";
 import { ABANDONED, bucketOf, isAbandoned, mayWrite, type Operation, workBytes } from "../api/operation.ts";
 import { Write } from "../api/write.ts";
 import { FENCED } from "../catalog/fence-set.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
+import { ForwardEpoch } from "./epoch.ts";
+import { type OwnResults, Request } from "./epoch-request.ts";
 import {
   decodeForwardOutcome,
   encodeClosing,
   encodeForwarded,
   encodeFrameHead,
   encodeReservation,
+  encodeWithdrawal,
   type FrameHead,
   type Unanswered,
   unansweredBy,
 } from "./forward-format.ts";
 import { AskedReads } from "./forwarded-accounts.ts";
-import { ForwardEpoch } from "./epoch.ts";
-import { type OwnResults, Request } from "./epoch-request.ts";
 import { isLock, jointRead, LOST, learn, NOT_EXECUTED, READ_LOST, requestsToAsk, settle } from "./settlement.ts";
 
 /** The part of the transport that a forwarder uses. */
 export type ForwardTransport = Pick<
   PeerTransport,
-  "connected" | "frame" | "backlogBytes" | "tellsVersions" | "namesConnections" | "hasReceipts" | "hasReservations"
+  | "connected"
+  | "frame"
+  | "backlogBytes"
+  | "tellsVersions"
+  | "namesConnections"
+  | "hasReceipts"
+  | "hasReservations"
+  | "hasWithdrawals"
 >;
 
 /** With more bytes of operations that wait for the leader of one shard, clients are paused. */
@@ -113,7 +122,9 @@ export class Forwarder implements OwnResults {
   #epoch: ForwardEpoch;
   /** The unanswered requests of an epoch at a peer, by their numbers. */
   readonly #sent = new Map<number, Request>();
-  readonly #reads = new AskedReads((number, byteCount) => this.#sendReservation(number, byteCount));
+  readonly #reads = new AskedReads((number, byteCount) =>
+    this.#tell((into) => encodeReservation(number, byteCount, into)),
+  );
   #question: Question | null = null;
   #lastNumber = 0;
   #epochBeganMs = 0;
@@ -234,11 +245,18 @@ export class Forwarder implements OwnResults {
     this.#reads.needs(request.number, request.operation!, byteCount);
   }
 
-  #sendReservation(number: number, byteCount: number): void {
+  /** Asks a peer that leads to drop the operations of an ended connection that it has not admitted yet. */
+  withdraw(connection: number): void {
+    if (this.#sent.size > 0 && this.#host.transport.hasWithdrawals)
+      this.#tell((into) => encodeWithdrawal(connection, into));
+  }
+
+  /** Sends the leader of the epoch a message that has no answer. */
+  #tell(encode: (into: ByteWriter) => void): void {
     const { shard, transport } = this.#host;
     transport.frame(this.#epoch.leader, this.#frameType, shard, (writer) => {
       encodeFrameHead(this.#frameHead(), writer);
-      encodeReservation(number, byteCount, writer);
+      encode(writer);
     });
     this.#host.wake();
   }
@@ -262,6 +280,7 @@ export class Forwarder implements OwnResults {
       else this.#endEpoch();
     } else if (epoch.count > 0) this.#expireRequests(nowMs);
     if (this.#held.length === 0) return;
+    if (this.#held.some(isAbandoned)) this.#keepHeld((operation) => !isAbandoned(operation), ABANDONED);
     const late = this.#held.filter((operation) => operation.deadlineMs <= nowMs);
     if (late.length > 0) this.#keepHeld((operation) => operation.deadlineMs > nowMs, NO_LEADER);
   }

@@ -190,6 +190,14 @@ export class Lane {
     this.group.wakeLane();
   }
 
+  /** Drops the waiting writes of a connection that has ended, so that its caller need not wait for their turn. */
+  withdraw(ordering: ConnectionOrdering): void {
+    const { shard, locks } = this.group;
+    if (!ordering.hasUnderway(shard)) return;
+    if (locks.waitingCount > 0) locks.changed();
+    this.forwarder.withdraw(ordering.id);
+  }
+
   /** Fails the operations that have waited too long. */
   expire(nowMs: number): void {
     this.forwarder.expire(nowMs);

@@ -65,7 +65,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   readonly #args: string[];
   readonly #keys: readonly string[];
   #calls: WaiterCalls;
-  /** Set when the call blocks. Its reads are linearizable, and its end drops a command that has no leader yet. */
+  /** Set when the call blocks. Its reads are linearizable, and its end drops a command that still waits. */
   #ordering: Ordering | null = null;
   #registrations: Registration[] = [];
   /** The registrations that have a wake-up, the oldest first, with the ids that they had then. */

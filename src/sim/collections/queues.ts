@@ -5,15 +5,16 @@
  *   - no element is delivered twice, or delivered and still there, or there although its push was refused
  *   - no more acknowledged elements are missing than pops had an unknown outcome
  *   - a waiter moves at most one element, and none unless it says so
+ *   - a waiter that has left takes nothing that a later write through its node still finds
  *   - after the faults, no waiter sleeps beside an element
  */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { TIMED_OUT, type WaitingCall } from "../../cluster/waits/waits.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
 import { isUnknown } from "../checks/client-errors.ts";
-import { promiseOf, type Request } from "../requests.ts";
+import { promiseOf, type Request, submit } from "../requests.ts";
 import type { Task, Tasks } from "../tasks.ts";
-import { CommandSender, SKIPPED, wordsOf } from "./calls.ts";
+import { CommandSender, direct, SKIPPED, wordsOf } from "./calls.ts";
 import type { Command } from "./model.ts";
 
 /** The time that a waiter has to take an element after the faults. */
@@ -21,6 +22,8 @@ const WAIT_MS_MAX = 5000;
 const BURST_CHANCE = 0.25;
 /** The most workers, and the most jobs, of a burst. */
 const BURST_MAX = 12;
+/** In some bursts, workers leave within this time, which is about that of the push and the pops. */
+const LEAVE_MS_MAX = 30;
 /** A task pauses after an error. */
 const PAUSE = errorResult("UNAVAILABLE", "the waiters need time");
 
@@ -30,25 +33,34 @@ interface QueueType {
   readonly push: string;
   readonly pops: readonly string[];
   readonly read: readonly string[];
+  /** A write that changes nothing. */
+  readonly touch: string;
 }
 
-const LIST = { push: "rpush K E", read: ["lrange K 0 -1"] };
+const LIST = { push: "rpush K E", read: ["lrange K 0 -1"], touch: "lrem K 0 none" };
 const MOVING = { ...LIST, pops: ["blmove K {K}W left right T", "brpoplpush K W T"] };
 const TYPES: readonly QueueType[] = [
   { ...LIST, pops: ["blpop K T", "brpop W K T", "blmpop T 2 K W left"] },
   MOVING,
-  { push: "zadd K N E", pops: ["bzpopmin K T", "bzmpop T 2 W K max"], read: ["zrange K 0 -1"] },
+  { push: "zadd K N E", pops: ["bzpopmin K T", "bzmpop T 2 W K max"], read: ["zrange K 0 -1"], touch: "zrem K none" },
   {
     open: "xgroup|create create K g 0 mkstream",
     push: "xadd K * f E",
     pops: ["xreadgroup group g W count 1 block M streams K >"],
     read: ["xrange K - +", "xpending K g - + 99"],
+    touch: "xack K g 0-1",
   },
 ];
 
 interface Waiter {
   readonly args: Command;
-  started: { readonly node: Coordinator; readonly call: WaitingCall } | null;
+  readonly node: Coordinator;
+  readonly call: WaitingCall;
+  /** Continues at its node, unless that process has ended. */
+  readonly later: (delayMs: number, run: () => void) => void;
+  isBlocked: boolean;
+  /** The elements that were in the queue after it had left. */
+  leftBehind: readonly string[];
   /** The simulator learns it even if a client would have given up. */
   result: Result | null;
 }
@@ -123,7 +135,26 @@ export class Queues {
   *#burst(sender: CommandSender, queue: Queue): Task {
     const { random } = this.#tasks;
     for (let count = random.between(3, BURST_MAX); count > 0; count--) yield this.#waiting(queue);
+    if (random.chance(0.5))
+      for (const waiter of queue.waiters.filter(() => random.chance(0.7)))
+        waiter.later(random.fraction() * LEAVE_MS_MAX, () => this.#leave(waiter, queue));
     yield* this.#push(sender, queue, random.between(2, BURST_MAX));
+  }
+
+  /** Stops a waiter. If its pop is under way, a write follows it to the leader and reads the queue there. */
+  #leave(waiter: Waiter, queue: Queue): void {
+    const { type, bucket, padding } = queue;
+    if (waiter.result === null) waiter.call.stop(TIMED_OUT);
+    // A first attempt is completed, and so is a move that has begun to lock two shards.
+    if (waiter.result !== null || !waiter.isBlocked || waiter.args[0] === "brpoplpush" || this.#tasks.isFounding)
+      return;
+    const commands = [type.touch, ...type.read].map((line) => this.#command(line, queue));
+    submit(direct(bucket, commands, undefined, false), waiter.node, (answer) => {
+      const replies = answer.kind === "results" ? answer.results.filter((one) => one.kind === "reply") : [];
+      if (replies.length < commands.length) return;
+      const texts = replies.slice(1).map(({ reply }) => wordsOf(reply).join(" ").replaceAll(padding, "~"));
+      waiter.leftBehind = elementsAmong(texts);
+    });
   }
 
   /** Some pushes are part of a transaction over shards. */
@@ -142,7 +173,9 @@ export class Queues {
     const args = this.#command(random.pick(queue.type.pops), queue, random.chance(0.7) ? 0 : random.between(1, 200));
     return (node, answer, tag, ordering) => {
       const call = this.isOver ? null : node.waits.prepare({ ordering, bucket: node.buckets.ref(queue.bucket), args });
-      const waiter: Waiter = { args, started: call && { node, call }, result: null };
+      if (call === null) return answer.resolve(tag, OK);
+      const later = this.#tasks.laterHere();
+      const waiter: Waiter = { args, node, call, later, isBlocked: false, leftBehind: [], result: null };
       const judge = promiseOf(node, args.join(" "));
       const ended = (result: Result): void => {
         if (waiter.result !== null) this.#tasks.violations.push(`${args.join(" ")} has ended twice`);
@@ -152,15 +185,15 @@ export class Queues {
         waiter.result = result;
         if (result.kind === "reply" && result.reply !== null) this.#tasks.work["blocking pops"] += 1;
       };
-      if (call !== null) queue.waiters.push(waiter);
-      call?.start({ blocked: () => undefined, ended });
+      queue.waiters.push(waiter);
+      call.start({ blocked: () => Object.assign(waiter, { isBlocked: true }), ended });
       answer.resolve(tag, OK);
     };
   }
 
   /** Lets the waiters take what they can, and then stops the others. */
   *#dismiss(sender: CommandSender, queue: Queue): Task<string | null> {
-    const isAsleep = ({ started, result }: Waiter): boolean => result === null && this.#isRunning(started!.node);
+    const isAsleep = ({ node, result }: Waiter): boolean => result === null && this.#isRunning(node);
     for (let sinceMs: number | null = null; queue.waiters.some(isAsleep); ) {
       const [element] = yield* elementsLeft(
         sender,
@@ -184,12 +217,13 @@ export class Queues {
       type.read.map((line) => this.#command(line, queue)),
     );
     let unknownCount = 0;
-    for (const { args, result } of waiters) {
+    for (const { args, result, leftBehind } of waiters) {
       const isOpen = result === null || (result.kind === "error" && isUnknown(result));
       const told = result?.kind === "reply" ? elementsIn(wordsOf(result.reply).join(" ").replaceAll(padding, "~")) : [];
       const [moved] = type === MOVING ? yield* sender.insist(bucket, [["lrange", args[2]!, "0", "-1"]], padding) : [];
       const taken = moved === undefined ? told : elementsIn(moved);
       if (taken.length > 1 || (!isOpen && String(taken) !== String(told))) return `${args.join(" ")} took [${taken}]`;
+      if (leftBehind.includes(taken[0]!)) return `${args.join(" ")} took ${taken} after it had left`;
       found.push(...taken.filter((element) => !isOpen || !found.includes(element)));
       if (isOpen && taken.length === 0) unknownCount += 1;
     }
@@ -203,14 +237,17 @@ export class Queues {
 /** Like CLIENT UNBLOCK, it works only if it reaches the waiter's node. */
 function stopping(waiter: Waiter): Request {
   return (node, answer, tag) => {
-    if (waiter.result === null && waiter.started?.node === node) waiter.started.call.stop(TIMED_OUT);
+    if (waiter.result === null && waiter.node === node) waiter.call.stop(TIMED_OUT);
     answer.resolve(tag, OK);
   };
 }
 
-/** The entries of a stream stay, but those that were delivered are pending. */
 function* elementsLeft(sender: CommandSender, { bucket, padding }: Queue, reads: readonly Command[]): Task<string[]> {
-  const [all, pending] = yield* sender.insist(bucket, reads, padding);
+  return elementsAmong(yield* sender.insist(bucket, reads, padding));
+}
+
+/** Takes the replies to the reads of a queue. The entries of a stream stay, but the delivered ones are pending. */
+function elementsAmong([all, pending]: readonly string[]): string[] {
   const delivered = pending?.split(" ") ?? [];
   return elementsIn(all!.replace(/(\S+) f \S+/g, (entry, id) => (delivered.includes(id) ? "" : entry)));
 }

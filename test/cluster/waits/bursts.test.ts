@@ -1,6 +1,8 @@
 /** A burst of jobs for many waiters on three simulated nodes: its round trips, and who gets which job. */
 import { describe, expect, test } from "bun:test";
 import { WaiterCalls } from "../../../src/cluster/waits/waiter-calls.ts";
+import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
+import { bytesOfString } from "../../../src/core/bytes/bytes.ts";
 import { run } from "../../../src/core/waiting.ts";
 import { VersionKind } from "../../../src/record/version.ts";
 import { SCALE } from "../../scale.ts";
@@ -37,11 +39,12 @@ function wait(cluster: Queues, name: string, line: string) {
 }
 
 function popAfterNotice(cluster: Queues, name: string, isAlive = true) {
-  const waiter = { result: null };
+  const waiter = { result: null, call: null };
   cluster.on(name, (coordinator) => {
     const { clients, buckets, waits } = coordinator;
     const bucket = buckets.ref("q");
     const popper = clients.newOrdering();
+    waiter.call = { stop: () => clients.endOrdering(popper) };
     const awaited = { bucket, key: "k", kind: VersionKind.list, group: null, timeoutMs: 0, takeCount: 1, popper };
     const pop = new WaiterCalls(coordinator, popper, bucket).run(["lpop", "k"]);
     const ended = () => isAlive && run(pop, (result) => Object.assign(waiter, { result }));
@@ -91,9 +94,7 @@ test("bursts on two keys give one job to each waiter of both", () => {
 });
 
 test("a silent node delays only the younger waiters of a burst, until its session ends", () => {
-  const cluster = new Queues();
-  // The leaders are balanced first, because a hand-over would end the burst.
-  cluster.settle(2_000);
+  const cluster = balanced();
   const { leader } = cluster;
   const [silent, other] = cluster.followers;
   const waiters = [other, silent, other, leader].map((name) => wait(cluster, name, "blpop k 0"));
@@ -103,6 +104,73 @@ test("a silent node delays only the younger waiters of a burst, until its sessio
   expect(waiters.map(jobsOf)).toEqual(["job1", "-", "-", "-"]);
   cluster.until(() => waiters[2].result !== null && waiters[3].result !== null);
   expect(waiters.map(jobsOf)).toEqual(["job1", "-", "job2", "job3"]);
+});
+
+/** A cluster whose leaders are balanced, because a hand-over would end a burst. */
+function balanced(): Queues {
+  const cluster = new Queues();
+  cluster.settle(2_000);
+  return cluster;
+}
+
+describe.each(["the leader", "a follower"])("workers on %s, whose pops wait at the leader,", (where) => {
+  /** Ten jobs wake ten workers, and the node of the second one is silent. Returns the last eight. */
+  function behindSilentNode(cluster: Queues, pop: string) {
+    const { leader } = cluster;
+    const [silent, other] = cluster.followers;
+    const name = where === "the leader" ? leader : other;
+    for (const first of [leader, silent]) wait(cluster, first, "blpop k 0");
+    const waiters = JOBS.slice(2, 10).map(() => wait(cluster, name, pop));
+    cluster.wire.block(silent, leader);
+    cluster.submit(leader, `rpush k ${JOBS.slice(0, 10).join(" ")}`, () => undefined);
+    cluster.settle(20);
+    return { name, waiters };
+  }
+
+  test.each(["blpop k 0", "blmove k busy left left 0", "a typed pop"])("take nothing after they leave: %s", (pop) => {
+    const cluster = balanced();
+    const { name, waiters } = behindSilentNode(cluster, pop);
+    cluster.on(name, () => waiters.map(({ call }) => call.stop(TIMED_OUT)));
+    cluster.settle(10);
+    expect(waiters.filter(({ result }) => result === null)).toEqual([]);
+    cluster.settle(2_000);
+    expect(cluster.ask(name, "lrange k 0 -1")).toEqual(JOBS.slice(1, 10));
+  });
+
+  test("time out when their time is up", () => {
+    const cluster = balanced();
+    const { name, waiters } = behindSilentNode(cluster, "blpop k 0.08");
+    cluster.settle(70);
+    expect(waiters.map(({ result }) => result)).toEqual(waiters.map(() => TIMED_OUT));
+    cluster.settle(2_000);
+    expect(cluster.ask(name, "llen k")).toBe(9);
+  });
+
+  test("wait only for the 100 ms of their notices if the pops are typed", () => {
+    const cluster = balanced();
+    const { waiters } = behindSilentNode(cluster, "a typed pop");
+    cluster.settle(100);
+    expect(waiters.map(jobsOf)).toEqual(JOBS.slice(1, 9));
+  });
+
+  test("take nothing after they leave if a transaction has locked the key", () => {
+    const cluster = balanced();
+    const { leader } = cluster;
+    const name = where === "the leader" ? leader : cluster.followers[0];
+    const waiter = wait(cluster, name, "blpop k 0");
+    cluster.setRoundTrip(TRIP_MS);
+    // The lock is taken behind the push, and before the pop arrives.
+    cluster.submit(leader, "rpush k job1", () => undefined);
+    cluster.on(leader, ({ interactive }) =>
+      interactive.hold([{ bucket: "q", key: bytesOfString("k"), isExclusive: true }], 1_000).take(false, () => {}),
+    );
+    cluster.settle(6 * TRIP_MS);
+    cluster.on(name, () => waiter.call.stop(TIMED_OUT));
+    cluster.settle(2 * TRIP_MS);
+    expect(waiter.result).toBe(TIMED_OUT);
+    cluster.settle(2_000);
+    expect(cluster.ask(name, "llen k")).toBe(1);
+  });
 });
 
 test("a client that does not pop after its notice delays the younger waiters by 100 ms", () => {

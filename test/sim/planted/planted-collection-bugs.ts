@@ -55,6 +55,11 @@ export const PLANTED_COLLECTION_BUGS = {
     "queue.isStale = queue.woken.size > 0;",
     "queue.isStale = false; if (queue.woken.size > 0) return;",
   ]),
+  "the parked pop of a waiter that has left takes from its collection": bug(150, [
+    "cluster/routing/lane",
+    "this.forwarder.withdraw(ordering.id);",
+    "",
+  ]),
   "a pop from a collection is repeated after a failover": bug(500, [
     "cluster/waits/blocked-call",
     '"FENCED"]',
