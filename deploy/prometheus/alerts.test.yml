@@ -88,6 +88,14 @@ tests:
         exp_samples: [{ labels: '{alertname="EnvelopeDBDiskAlmostFull", instance="bad"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'envelopedb_disk_full{instance="bad", shard="0"}', values: 1+0x30 }
+      - { series: 'envelopedb_disk_full{instance="good", shard="0"}', values: 0+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBDiskFull", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'envelopedb_log_sync_duration_seconds_sum{instance="bad"}', values: 0+10x30 }
       - { series: 'envelopedb_log_sync_duration_seconds_sum{instance="good"}', values: 0+0.1x30 }
       - { series: 'envelopedb_log_sync_duration_seconds_count{instance="bad"}', values: 0+100x30 }

@@ -81,6 +81,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has less than 15 % of its disk free"
           description: Compaction needs free space. Enlarge the disk or delete data.
+      - alert: EnvelopeDBDiskFull
+        expr: max without (shard) (envelopedb_disk_full) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full, so it stores no writes"
+          description: Enlarge the disk or remove other files from it. The node catches up by itself.
       - alert: EnvelopeDBSlowSyncs
         expr: rate(envelopedb_log_sync_duration_seconds_sum[5m]) / rate(envelopedb_log_sync_duration_seconds_count[5m]) > 0.05
         for: 10m

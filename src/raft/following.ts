@@ -58,7 +58,7 @@ export class Following {
     const isNewRound = this.#noteRound(sent.readRound);
     const message = isDiskFull && !this.#isAwaited(sent) ? { ...sent, entries: neededEntries(sent) } : sent;
     if (message.entries.length === 0 && sent.entries.length > 0) {
-      // Treat the entries as lost: the leader sends them again. Its readers need not wait for that.
+      // Treat the entries as lost: the leader sends them again later. Its readers need not wait for that.
       if (isNewRound) this.answerHeartbeat(sent.from);
       return;
     }

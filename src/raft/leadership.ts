@@ -220,14 +220,29 @@ export class Leadership {
     if (message.lastIndex > this.#log.lastIndex) return;
     const isLater = message.readRound > peer.awaitedRound;
     if (peer.state === "probe") {
-      if (!peer.found(message.lastIndex) && isLater) peer.paused = false;
+      if (!peer.found(message.lastIndex) && isLater && !this.#wouldDrop(peer, peer.nextIndex - 1)) peer.paused = false;
       return;
     }
     if (peer.state === "snapshot") return this.#goOnAfterSnapshot(peer, message.lastIndex);
     if (!peer.stalled || !isLater) return;
+    if (message.lastIndex < peer.awaitedIndex && this.#wouldDrop(peer, message.lastIndex)) return;
     peer.stalled = false;
     if (message.lastIndex < peer.awaitedIndex) this.#resume(peer, message.lastIndex);
     else this.#sendAppend(peer, NO_ENTRIES);
+  }
+
+  noteFull(isFull: (member: NodeId) => boolean): void {
+    for (const peer of this.#roster.peers) peer.isFull = isFull(peer.id);
+  }
+
+  /**
+   * Whether the member has no room for the entries after `received`. It accepts those that cannot wait even then
+   * (following.ts): this leader's first entry, a change of members, and entries for which a majority waits.
+   */
+  #wouldDrop(peer: Progress, received: number): boolean {
+    const { commitIndex, configurations } = this.#log;
+    const canWait = received >= this.startIndex && received < commitIndex && configurations.currentIndex <= commitIndex;
+    return peer.isFull && canWait;
   }
 
   /** The log now begins later. A member whose next entry is gone needs a snapshot. */

@@ -9,7 +9,8 @@
  * Replies may be repeated and out of order. So matchIndex only rises, and a refusal counts only if it answers a
  * question of the present state. Heartbeats detect lost messages: a follower that answers them but has acknowledged
  * nothing during an interval, although appends were in flight, is `stalled`. Its entries may only be slow, so they
- * count as lost only when it answers a later read round without having them.
+ * count as lost only when it answers a later read round without having them. A follower with a full disk drops entries,
+ * so it stays stalled, and gets only heartbeats until it has room.
  */
 import type { NodeId } from "../core/ids.ts";
 import type { Inflight } from "./inflight.ts";
@@ -43,6 +44,8 @@ export class Progress {
   hasSnapshotFailed = false;
   /** The disk reported that the next entry is released. The leader checks again after the member's next message. */
   isStarved = false;
+  /** The member has reported that its disk is full. */
+  isFull = false;
   /** The newest read round it has answered. */
   readRound = 0;
   /** The newest commit index sent to it. */
@@ -58,7 +61,7 @@ export class Progress {
 
   get canSend(): boolean {
     if (this.state === "snapshot") return false;
-    return this.state === "probe" ? !this.paused : !this.inflight.full;
+    return this.state === "probe" ? !this.paused : !this.inflight.full && !(this.isFull && this.stalled);
   }
 
   /** Whether the leader needs to learn if its entries were lost. */

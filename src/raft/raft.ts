@@ -249,6 +249,11 @@ export class Raft {
     return this.#leadership?.progressOf(id) ?? null;
   }
 
+  /** Leader only: entries that a member with a full disk has dropped are not sent again until it has room. */
+  noteFull(isFull: (member: NodeId) => boolean): void {
+    this.#leadership?.noteFull(isFull);
+  }
+
   get isTransferring(): boolean {
     return this.#leadership?.isTransferring ?? false;
   }

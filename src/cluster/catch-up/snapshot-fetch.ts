@@ -26,6 +26,8 @@ const WINDOW_BYTES_MIN = 2 * PIECE_BYTES;
 const ASK_AGAIN_MS = 2_000;
 /** Longest silence of the leader. If it still leads, it will make another offer. */
 const GIVE_UP_MS = 30_000;
+/** Offers are ignored for this time after the disk had no room for a snapshot. */
+const FULL_PAUSE_MS = 1_000;
 
 /** The snapshot, and the node that has it. */
 export interface FetchedSnapshot {
@@ -76,18 +78,20 @@ export class SnapshotFetch {
   readonly #beganLine: RepeatedLine;
   readonly #abandonedLine: RepeatedLine;
   #fetching: Fetching | null = null;
+  #pauseEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(shard: number, clock: Clock, log: Logger, ports: SnapshotFetchPorts) {
     this.#shard = shard;
     this.#clock = clock;
     this.#log = log;
     this.#ports = ports;
-    // These lines are rate-limited, because with a full disk every heartbeat offers the snapshot again.
+    // These lines are rate-limited, because after a failure every heartbeat offers the snapshot again.
     this.#beganLine = new RepeatedLine(clock, log, "info", "fetching a snapshot");
     this.#abandonedLine = new RepeatedLine(clock, log, "warn", "a snapshot was not installed");
   }
 
   begin(offer: FetchedSnapshot): void {
+    if (this.#clock.monotonicMs() < this.#pauseEndMs) return this.#ports.abandoned();
     this.#beganLine.write({ shard: this.#shard, from: offer.from, index: offer.index });
     const window = new TransferWindow(WINDOW_BYTES_MIN, this.#ports.windowBytesMax);
     const fetching = { offer, window, missing: missingPieces([]), asked: [], unwritten: 0 };
@@ -118,6 +122,8 @@ export class SnapshotFetch {
   #describe(fetching: Fetching, description: Uint8Array): void {
     this.#ports.ask({ type: "installBegin", description }, (answer) => {
       if (this.#fetching !== fetching) return;
+      const isFull = answer.type === "done" && answer.result.kind === "error" && answer.result.code === "DISKFULL";
+      if (isFull) this.#pauseEndMs = this.#clock.monotonicMs() + FULL_PAUSE_MS;
       if (answer.type !== "installBegun") return this.#abandon(fetching, whyNot(answer));
       fetching.missing = missingPieces(answer.files);
       this.#goOn(fetching);

@@ -85,6 +85,11 @@ export class GroupCatchUp {
     if (install !== null) this.#snapshot.begin(install);
   }
 
+  /** See `Raft.noteFull`. */
+  noteFull(isFull: (member: NodeId) => boolean): void {
+    this.#raft.noteFull(isFull);
+  }
+
   tick(isDamaged: boolean): void {
     this.#source.tick();
     this.#repair.tick(isDamaged);

@@ -18,6 +18,7 @@ import { assert, unreachable } from "../../core/assert.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
+import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
 import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { type Done, errorResult } from "../../record/result.ts";
@@ -36,6 +37,9 @@ import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
 import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
 import { type PeerHealth, Succession } from "./succession.ts";
 
+/** A follower repeats the error about its full disk at this interval. */
+const FULL_LINE_MS = 60_000;
+
 export class ShardGroup extends GroupState {
   readonly port: ShardPort;
   /** The parts are null until the shard has recovered. */
@@ -51,6 +55,7 @@ export class ShardGroup extends GroupState {
   readonly #events: GroupEvents;
   readonly #seed: number;
   readonly #questions: ShardQuestions;
+  readonly #fullLine: RepeatedLine;
   #wasLeading = false;
 
   constructor(context: GroupContext, seed: number, open: OpenShard) {
@@ -58,6 +63,8 @@ export class ShardGroup extends GroupState {
     this.#context = context;
     this.#events = context.events;
     this.#seed = seed;
+    const { clock, log } = context;
+    this.#fullLine = new RepeatedLine(clock, log, "error", "no room for the log; trying again", FULL_LINE_MS);
     // A shard on this thread replies while it is being opened, when the port is not there yet.
     let early: ShardBoot | null = null;
     let hasPort = false;
@@ -175,6 +182,8 @@ export class ShardGroup extends GroupState {
     ownDisk.tick(!this.hasStopped && this.port.pulse?.isBlocked(clock.monotonicMs()) === true);
     if (ownDisk.isHung && !wasHung) log.error("the disk hangs", { shard });
     if (wasHung && !ownDisk.isHung) log.info("the disk answers again", { shard });
+    // No client gets an error for the disk of a follower.
+    if (this.port.state.isTight && this.followedTerm > 0) this.#fullLine.write({ shard });
     // The new leader can answer the reads that wait for this disk.
     if (ownDisk.isHung && this.followedTerm > 0) this.core?.reader.failAll();
     if (ownDisk.beginProbe()) this.#questions.ask({ type: "probeDisk" }, () => ownDisk.endProbe());

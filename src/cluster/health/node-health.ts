@@ -135,6 +135,8 @@ export class NodeHealth implements Subsystem {
   tickDisks(): void {
     for (const { group } of this.#node.lanes)
       group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
+    const isFull = (node: NodeId): boolean => this.#gossip.reportOf(node)?.isWritable === false;
+    for (const { group } of this.#node.lanes) group.catchUp?.noteFull(isFull);
     const disk = this.#disk;
     if (!Bun.deepEquals(disk, this.#lastDisk)) this.hasNews = true;
     this.#lastDisk = disk;

@@ -132,6 +132,7 @@ const OF_SHARD: readonly Metric<ShardFigures>[] = [
 const OF_STORE: readonly Metric<StoreFigures>[] = [
   ["log_write_duration_seconds", "Time to write a group of entries.", (s) => s.writeTimes],
   ["log_sync_duration_seconds", "Time to sync the log.", (s) => s.syncTimes],
+  ["disk_full", "1 while the disk has no room for more writes.", (s) => Number(s.disk === "full")],
   ["disk_hung", "1 while the thread of the shard hangs in a wait for the disk.", (s) => Number(s.disk === "hung")],
   ["memtable_fill_ratio", "Used part of the active memtable.", ({ storage: s }) => s.memtableBytes / s.memtableBytesMax],
   ["memtables_in_use", "Active, frozen and still readable memtables.", (s) => s.storage.arenasInUse],

@@ -115,6 +115,7 @@ export class Installer {
       this.abandon();
       this.#incoming = this.#found(encoded, description) ?? this.#started(encoded, description);
     }
+    this.#checkRoomFor(this.#incoming.files);
     return this.#incoming.files;
   }
 
@@ -286,6 +287,11 @@ export class Installer {
     return this.#incoming;
   }
 
+  /** A snapshot that does not fit would only be fetched until the disk is full, again at each attempt. */
+  #checkRoomFor(files: readonly IncomingFile[]): void {
+    this.#checkRoom(files.reduce((sum, { byteCount, heldBytes }) => sum + byteCount - heldBytes, 0));
+  }
+
   #checkRoom(byteCount: number): void {
     const { disk, root, spareBytes } = this.#home;
     if (disk.freeBytes(root) >= byteCount + spareBytes) return;
@@ -345,9 +351,10 @@ export class Installer {
   }
 
   #started(encoded: Uint8Array, description: SnapshotDescription): Incoming {
+    const files = description.files.map((file) => incomingFile(file, 0));
+    this.#checkRoomFor(files);
     const { generation, directory } = this.#newDirectory();
     replaceFile(this.#home.disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
-    const files = description.files.map((file) => incomingFile(file, 0));
     return { generation, directory, encoded, description, files };
   }
 

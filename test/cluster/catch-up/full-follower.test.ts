@@ -1,0 +1,40 @@
+/** A follower without room is sent no entries and no snapshot until it has room. Links and disks are simulated. */
+import { expect, test } from "bun:test";
+import { KIB, LaggingCluster } from "./lagging-cluster.ts";
+
+function fullFollower(shape) {
+  const cluster = new LaggingCluster({ sizeFactor: 2, ...shape });
+  cluster.late.disk.leaveRoom(0);
+  cluster.write(20, 8 * KIB, 50);
+  return cluster;
+}
+
+/** The bytes that the late member exchanges with the leader in three seconds. */
+function idleBytes(cluster) {
+  const before = cluster.sentBytes;
+  cluster.settle(3_000);
+  return cluster.sentBytes - before;
+}
+
+test("a full follower gets only probes, logs an error, and catches up when it has room", () => {
+  const cluster = fullFollower({ logRetainBytes: 1 << 30 });
+  expect(cluster.lagEntries).toBeGreaterThan(0);
+  expect(idleBytes(cluster)).toBeLessThan(16 * KIB);
+  expect(cluster.linesOf(cluster.late, "no room for the log").filter((line) => line.includes(" error "))).toHaveLength(
+    1,
+  );
+  cluster.late.disk.giveRoom();
+  cluster.until(() => cluster.lagEntries === 0, 2_000);
+  expect(cluster.sentBytes).toBeLessThan(3 * cluster.writtenBytes);
+  expect(cluster.errors).toEqual([]);
+});
+
+test("a full follower fetches no piece of a snapshot until all of it fits", () => {
+  const cluster = fullFollower({ logRetainBytes: 0 });
+  cluster.write(60, 8 * KIB, 5);
+  cluster.until(() => cluster.linesOf(cluster.late, "no room for a snapshot").length > 0);
+  expect(idleBytes(cluster)).toBeLessThan(16 * KIB);
+  cluster.late.disk.giveRoom();
+  cluster.until(() => cluster.lagEntries === 0, 3_000);
+  expect(cluster.errors).toEqual([]);
+});
