@@ -103,7 +103,7 @@ export class ShardGroup extends GroupState {
     if (
       this.core.reader.get(
         read,
-        { minIndex, requester: this.self, proof: "index", account, sequence, limitMs },
+        { minIndex, requester: this.self, proof: "index", account, sequence, limitMs, isOfLeader: false },
         waiter,
         tag,
       )

@@ -53,9 +53,9 @@ export class DeferredReads {
     });
   }
 
-  /** The reads that find no room soon fail, and are repeated at the next leader. */
+  /** The leader's reads that find no room soon fail, and are repeated at the next leader. The others keep waiting. */
   leaderLost(requestTimeoutMs: number): void {
-    const deferralIds = [...this.#waiting.keys()];
+    const deferralIds = [...this.#waiting].flatMap(([deferralId, { isOfLeader }]) => (isOfLeader ? deferralId : []));
     if (deferralIds.length === 0) return;
     this.#clock.after(Math.min(DEPOSED_GRACE_MS_MAX, DEPOSED_GRACE_SHARE * requestTimeoutMs), () => {
       for (const deferralId of deferralIds) this.#fail(deferralId, LEADER_LOST);

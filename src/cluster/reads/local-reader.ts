@@ -44,7 +44,9 @@ import { ShardGets } from "./shard-gets.ts";
 import type { UnappliedKeys } from "./unapplied-keys.ts";
 import type { ShardPort } from "../link/shard-port.ts";
 
-type Asked = ChargedRead & Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs">;
+type Asked = ChargedRead &
+  Pick<GatheredRead, "minIndex" | "source" | "waiter" | "tag" | "limitMs"> &
+  Pick<ReplicaReadOptions, "isOfLeader">;
 type ReadersProposer = Pick<Proposer, "awaitedIndex" | "readingMs" | "extensions">;
 type ReadersCommits = Pick<CommitDelay, "sentIndex" | "expect" | "expectOnFollowers">;
 
@@ -57,6 +59,7 @@ interface Misses {
   readonly nowMs: number;
   readonly gate: ReadGate | null;
   readonly onLease: boolean;
+  readonly isOfLeader: boolean;
 }
 
 /** Fewer gathered reads go to the shard one by one, which costs less. */
@@ -329,15 +332,24 @@ export class LocalReader {
   }
 
   #addMiss(read: GatheredRead, hash: number, gate: ReadGate | null, onLease: boolean): void {
-    const { minIndex, limitMs } = read;
+    const { minIndex, limitMs, isOfLeader } = read;
     const open = this.#misses;
     const fits =
       open?.minIndex === minIndex && open.gate === gate && open.onLease === onLease && open.limitMs === limitMs;
-    if (!fits || open.gets.count === GETS_MAX) this.#sendMisses();
+    if (!fits || open.isOfLeader !== isOfLeader || open.gets.count === GETS_MAX) this.#sendMisses();
     if (this.#misses === null) {
       const gets = new ShardGets();
       const requestId = this.#reads.ask(gets, 0, gate, onLease, this.#clock.monotonicMs(), minIndex);
-      this.#misses = { gets, requestId, minIndex, limitMs, nowMs: this.#shardTimeMs(limitMs), gate, onLease };
+      this.#misses = {
+        gets,
+        requestId,
+        minIndex,
+        limitMs,
+        nowMs: this.#shardTimeMs(limitMs),
+        gate,
+        onLease,
+        isOfLeader,
+      };
     }
     this.#noteSent(read, this.#misses.requestId);
     const { account, waiter } = read;
@@ -357,7 +369,8 @@ export class LocalReader {
     if (this.#port.steps === null) this.#port.link.flush();
   }
 
-  #noteSent({ source, minIndex }: Asked, requestId: number): void {
+  #noteSent({ source, minIndex, isOfLeader }: Asked, requestId: number): void {
+    if (isOfLeader === false) this.#reads.noteReplicaRead(requestId);
     if (!this.#port.state.hasApplied(minIndex)) this.#commits.expect(minIndex);
     const { sentIndex } = this.#commits;
     if (source !== 0 && sentIndex > minIndex) this.#order.noteSent(source, requestId, sentIndex);

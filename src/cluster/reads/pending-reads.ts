@@ -72,6 +72,8 @@ interface PendingRead {
   readonly askedMs: number;
   /** The shard answers the read after it has applied this entry. */
   readonly minIndex: number;
+  /** False for a read of this replica in any role, which a loss of the lead does not concern. */
+  isOfLeader: boolean;
 }
 
 /** A read that has left the shard's queue, and waits for a larger reservation. */
@@ -79,6 +81,7 @@ export interface DeferredRead {
   readonly waiter: Reservation;
   readonly tag: number;
   readonly gate: ReadGate | null;
+  readonly isOfLeader: boolean;
 }
 
 function isLong({ bytes, tail }: ValuesResult): boolean {
@@ -164,8 +167,14 @@ export class PendingReads {
     minIndex: number,
   ): number {
     const requestId = ++this.#lastRequest;
-    this.#asked.set(requestId, { waiter, tag, gate, isOnLease, askedMs, minIndex });
+    this.#asked.set(requestId, { waiter, tag, gate, isOnLease, askedMs, minIndex, isOfLeader: true });
     return requestId;
+  }
+
+  /** The request reads this replica in any role. */
+  noteReplicaRead(requestId: number): void {
+    const read = this.#asked.get(requestId);
+    if (read !== undefined) read.isOfLeader = false;
   }
 
   /** Whether the shard still has to answer this request. */
@@ -200,14 +209,14 @@ export class PendingReads {
   defer(requestId: number, place: number, gateAfterLease: GateAfterLease): DeferredRead | null {
     const read = this.#asked.get(requestId);
     if (read === undefined) return null;
-    const { waiter, tag } = read;
+    const { waiter, tag, isOfLeader } = read;
     const gate = read.isOnLease ? this.#leaseGate(requestId, gateAfterLease) : read.gate;
     if (waiter instanceof Reservation) {
       this.#asked.delete(requestId);
-      return { waiter, tag, gate };
+      return { waiter, tag, gate, isOfLeader };
     }
     const one = (waiter as ShardGets).remove(place);
-    return one && { ...one, gate };
+    return one && { ...one, gate, isOfLeader };
   }
 
   #leaseGate(requestId: number, gateAfterLease: GateAfterLease): ReadGate | null {

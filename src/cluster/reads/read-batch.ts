@@ -40,6 +40,8 @@ export interface ReplicaReadOptions {
   source?: number;
   /** A follower knows the state of this time only, and must not judge expiry by a later one. */
   limitMs?: number;
+  /** False for a read of one key that this replica answers in any role. */
+  isOfLeader?: boolean;
 }
 
 export class GatheredRead implements KeyRead, ReplicaReadOptions {
@@ -51,6 +53,7 @@ export class GatheredRead implements KeyRead, ReplicaReadOptions {
   minIndex = 0;
   requester = NO_NODE;
   proof: Proof = "round";
+  isOfLeader = true;
   account: ReadAccount = UNCHARGED;
   sequence = 0;
   source = 0;
@@ -89,6 +92,7 @@ export class ReadBatch {
     read.minIndex = options.minIndex;
     read.requester = options.requester;
     read.proof = options.proof;
+    read.isOfLeader = options.isOfLeader ?? true;
     read.account = options.account;
     read.sequence = options.sequence ?? 0;
     read.source = options.source ?? 0;

@@ -17,7 +17,7 @@
  * repeated after a failover, and would then see a newer state than they.
  *
  * If a replica does not apply a known index within an election timeout, its reads go to the leader until it has caught
- * up. Main thread only.
+ * up. So do the reads that it gives up, for example for a snapshot or a hung disk. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
@@ -92,6 +92,10 @@ export class FollowerReads {
   /** In the order of their questions. */
   #asked: Batch[] = [];
   readonly #behind = new Map<ConnectionOrdering, Operation[]>();
+  /** Reads that the replica has given up. The next `pump` passes them to the leader. */
+  #givenUp: Operation[] = [];
+  /** For each connection, the newest read that was answered while another one was here. */
+  readonly #answeredSequences = new WeakMap<ConnectionOrdering, number>();
   #count = 0;
   /** Number of the operation that arrived last. */
   #lastSequence = 0;
@@ -116,7 +120,7 @@ export class FollowerReads {
 
   /** Whether operations wait here. If so, later ones must not take the fast path. */
   get busy(): boolean {
-    return this.#gathering !== null || this.#asked.length > 0 || this.#behind.size > 0;
+    return this.#gathering !== null || this.#asked.length > 0 || this.#behind.size > 0 || this.#givenUp.length > 0;
   }
 
   /** Operations that wait here. */
@@ -169,6 +173,7 @@ export class FollowerReads {
 
   /** Executes the reads that are ready, and sends a question for the new ones. */
   pump(): void {
+    if (this.#givenUp.length > 0) return this.#giveToLeader();
     const { appliedIndex } = this.#group;
     while (this.#asked.length > 0) {
       const batch = this.#asked[0]!;
@@ -267,7 +272,7 @@ export class FollowerReads {
     if (this.#group.isFenced(bucket)) return this.#answer(operation, FENCED);
     // A replica that lags may apply a fence and drop its keys before it answers. After a move these keys still exist.
     const resolve = (_: number, result: Result): void =>
-      this.#answer(operation, this.#group.isFenced(bucket) ? FENCED : result);
+      this.#executed(operation, this.#group.isFenced(bucket) ? FENCED : result);
     // Wait for all entries sent to the shard. Otherwise the connection's next read, from memory, might see less.
     const minIndex = Math.max(index, this.#group.commitIndex);
     this.#group.getApplied(
@@ -276,6 +281,21 @@ export class FollowerReads {
       { resolve },
       0,
     );
+  }
+
+  /** A read is not repeated after a later one of its connection has been answered, because it would see newer state. */
+  #executed(operation: Operation, result: Result): void {
+    const { sequence, deadlineMs } = operation;
+    const ordering = operation.ordering!;
+    const isUnavailable = result.kind === "error" && result.code === "UNAVAILABLE" && !isAbandoned(operation);
+    const mayRepeat = isUnavailable && sequence > (this.#answeredSequences.get(ordering) ?? 0);
+    if (mayRepeat && this.#clock.monotonicMs() < deadlineMs) {
+      this.#givenUp.push(operation);
+      return this.#events.wake();
+    }
+    this.#answer(operation, result);
+    if (ordering.hasFollowerReads(this.#group.shard))
+      this.#answeredSequences.set(ordering, Math.max(sequence, this.#answeredSequences.get(ordering) ?? 0));
   }
 
   #answer(operation: Operation, result: Result): void {
@@ -288,11 +308,12 @@ export class FollowerReads {
     const batches = this.#gathering === null ? this.#asked : [...this.#asked, this.#gathering];
     this.#gathering = null;
     this.#asked = [];
-    for (const batch of batches) {
-      batch.isOver = true;
-      for (const operation of batch.reads) this.#events.forward(operation);
-    }
-    for (const { reads } of batches) for (const operation of reads) this.#leave(operation);
+    for (const batch of batches) batch.isOver = true;
+    const givenUp = this.#givenUp.sort((a, b) => a.sequence - b.sequence);
+    const operations = [...givenUp, ...batches.flatMap(({ reads }) => reads)];
+    this.#givenUp = [];
+    for (const operation of operations) this.#events.forward(operation);
+    for (const operation of operations) this.#leave(operation);
   }
 
   /** The operation does not wait here any more. After the last one of a connection, those behind it continue. */

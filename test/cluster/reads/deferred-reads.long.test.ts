@@ -34,7 +34,7 @@ class Connection {
     this.#name = name;
     this.account = memory.open("connection");
     this.#ordering = clients.newOrdering(this.account);
-    clients.setReadMode(this.#ordering, mode, 0);
+    clients.setReadMode(this.#ordering, mode, mode === "stale" ? LONG_WAIT_MS : 0);
   }
 
   stopReading(): void {
@@ -154,6 +154,23 @@ test("a forwarded read that waits through two changes of the leader still sees n
   cluster.must(follower, ({ members, buckets }) => members.transferShard(buckets.ref("b").shard, leader));
   cluster.settle(LONG_WAIT_MS);
   expect(connection.resume()).toEqual([OLD, "ok", NEW]);
+  expectEmptyPools();
+});
+
+test.each(["follower", "stale"])("a read in the mode %s waits while its replica gains and loses the lead", (mode) => {
+  const { cluster, leader, follower, expectEmptyPools } = started(3);
+  new Connection(cluster, leader).send(`set k ${OLD}`).resume();
+  const connection = new Connection(cluster, follower, mode);
+  // From now on, a stale read needs no question.
+  connection.send("get k").resume();
+  connection.stopReading();
+  connection.send("get k", "get k", "get k");
+  for (const next of [follower, leader]) {
+    cluster.settle(100);
+    cluster.must(leader, ({ members, buckets }) => members.transferShard(buckets.ref("b").shard, next));
+  }
+  cluster.settle(1_000);
+  expect(connection.resume()).toEqual([OLD, OLD, OLD]);
   expectEmptyPools();
 });
 

@@ -20,7 +20,7 @@ class FakeReplica implements FollowingGroup {
   appliedIndex = 10;
   fenced = 0;
   readonly read: string[] = [];
-  readonly #open: (() => void)[] = [];
+  readonly open: ((result?: Result) => void)[] = [];
 
   isLocked = () => false;
   expectApplied = () => undefined;
@@ -31,11 +31,11 @@ class FakeReplica implements FollowingGroup {
 
   getApplied({ key }, { minIndex: index }, waiter: Waiter, tag: number): void {
     this.read.push(`${String.fromCharCode(...key.bytes.subarray(key.start, key.end))}@${index}`);
-    this.#open.push(() => waiter.resolve(tag, NIL));
+    this.open.push((result = NIL) => waiter.resolve(tag, result));
   }
 
   answer(): void {
-    for (const say of this.#open.splice(0)) say();
+    for (const say of this.open.splice(0)) say();
   }
 }
 
@@ -188,6 +188,37 @@ test("what a connection sends behind such a read waits for it, and other connect
   replica.answer();
   expect(resumed).toEqual([behind, last]);
   expect(reads.busy).toBe(false);
+});
+
+const REPLACED = errorResult("UNAVAILABLE", "the replica has other data now");
+
+/** The replica executes the reads a and b of one connection. */
+function executing() {
+  const parts = setUp();
+  const ordering = new ConnectionOrdering(1, 1);
+  const both = [parts.get(ordering, "a"), parts.get(ordering, "b")];
+  for (const read of both) parts.reads.take(read);
+  parts.reads.pump();
+  parts.learn(0, 10);
+  parts.reads.pump();
+  return { ...parts, ordering, both };
+}
+
+test("reads that the replica gives up go to the leader in their order, before later ones", () => {
+  const { replica, said, forwarded, resumed, reads, get, write, ordering, both } = executing();
+  const [later, behind] = [get(ordering, "c"), write(ordering)];
+  for (const operation of [later, behind]) reads.take(operation);
+  for (const say of replica.open.toReversed()) say(REPLACED);
+  expect([said, resumed, reads.busy]).toEqual([[], [], true]);
+  reads.pump();
+  expect([said, forwarded.slice(1), resumed, reads.count]).toEqual([[], [...both, later], [behind], 0]);
+});
+
+test("such a read fails if a later one has been answered, because it would see a newer state", () => {
+  const { replica, said } = executing();
+  replica.open[1]();
+  replica.open[0](REPLACED);
+  expect(said).toEqual(["2:nil", "1:UNAVAILABLE"]);
 });
 
 test("a read behind a write of its own goes the write's way", () => {
