@@ -10,9 +10,9 @@
  * is stopped. Main thread only.
  */
 import type { Clock } from "../env/clock.ts";
-import type { ForwardServers } from "./routing/forward-servers.ts";
 import type { ShardGroup } from "./group/shard-group.ts";
-import type { PeerHealth } from "./group/succession.ts";
+import type { LeaderKeeper } from "./health/leader-keeper.ts";
+import type { ForwardServers } from "./routing/forward-servers.ts";
 
 /** The time for the transfer, a second attempt and the answers is limited in election timeouts and in milliseconds. */
 const ELECTIONS_MAX = 5;
@@ -32,7 +32,7 @@ interface LeavingNode {
   readonly settings: { readonly heartbeatMs: number; readonly electionMs: number };
   readonly lanes: readonly LeavingLane[];
   readonly servers: Pick<ForwardServers, "awaitsTurn" | "frameCount">;
-  readonly health: PeerHealth;
+  readonly groups: { readonly leaders: Pick<LeaderKeeper, "standings"> };
 }
 
 export class Departure {
@@ -55,7 +55,7 @@ export class Departure {
     this.#quietSinceMs = clock.monotonicMs();
     this.#deadlineMs = this.#quietSinceMs + Math.min(ELECTIONS_MAX * node.settings.electionMs, DEPARTURE_MS_MAX);
     this.#frameCount = node.servers.frameCount;
-    for (const { group } of node.lanes) group.leave(node.health);
+    for (const { group } of node.lanes) group.leave(node.groups.leaders.standings);
   }
 
   /** Whether the node may stop. Called at every tick and after every turn. `hasPeers`: a peer is connected. */
@@ -87,7 +87,7 @@ export class Departure {
     let owes = this.#node.servers.awaitsTurn || this.#isBusy();
     for (const { group, isWaiting } of this.#node.lanes) {
       // The successor may not have taken over in time; try again.
-      if (group.accepting) group.leave(this.#node.health);
+      if (group.accepting) group.leave(this.#node.groups.leaders.standings);
       if (group.isHandingOver || group.pendingCount > 0 || isWaiting) owes = true;
     }
     return owes;

@@ -2,40 +2,39 @@
 import { ByteReader } from "../core/bytes/byte-reader.ts";
 import { caught, EnvelopeError, type ErrorCode } from "../core/errors.ts";
 import { CATALOG_SHARD, LOCAL_SHARD, NO_NODE, type NodeId } from "../core/ids.ts";
+import type { Environment, Logger } from "../env/environment.ts";
 import { FrameType } from "../wire/peer-frame-format.ts";
 import { beginAnswers, endAnswers } from "./api/answer-times.ts";
+import type { ClusterSettings, GroupLimits, RaftTimes, ShardRoom } from "./api/cluster-settings.ts";
 import { REPAIR_CALL } from "./catch-up/repair-frame-format.ts";
 import { SNAPSHOT_CALL } from "./catch-up/snapshot-frame-format.ts";
+import { serveLockCalls } from "./commit/lock-calls.ts";
 import { absentNodes, recoverCommits } from "./commit/recovery.ts";
 import { FAREWELL } from "./group/farewell-format.ts";
 import type { GroupEvents, GroupOptions } from "./group/group-events.ts";
 import type { Neighbours } from "./group/group-members.ts";
+import { LeaderCalls } from "./group/leader-calls.ts";
+import { ShardGroup } from "./group/shard-group.ts";
+import { LeaderKeeper } from "./health/leader-keeper.ts";
+import type { NodeHealth } from "./health/node-health.ts";
+import type { OpenShard } from "./link/shard-port.ts";
+import type { FeatureAgreement } from "./members/feature-agreement.ts";
+import type { Identity } from "./members/identity.ts";
+import { LogLimits } from "./members/log-limits.ts";
+import type { Members } from "./members/members.ts";
+import type { GroupAims } from "./members/placement.ts";
+import type { NodeRecords } from "./node-records.ts";
+import { Distances } from "./peers/distances.ts";
+import { Heartbeats } from "./peers/heartbeats.ts";
+import { LinkWatch } from "./peers/link-watch.ts";
+import type { NodeQuestions } from "./peers/node-questions.ts";
+import type { PeerCalls } from "./peers/peer-calls.ts";
+import type { PeerTransport } from "./peers/peer-transport.ts";
 import { decodeRaftMessage, encodeRaftMessage } from "./peers/raft-message-format.ts";
 import type { Dispatcher, RoutingParts } from "./routing/dispatcher.ts";
 import { Lane } from "./routing/lane.ts";
 import type { Frames, Subsystem, Subsystems, Tick } from "./subsystem.ts";
-import type { Environment, Logger } from "../env/environment.ts";
-import type { ClusterSettings, GroupLimits, RaftTimes, ShardRoom } from "./api/cluster-settings.ts";
-import { serveLockCalls } from "./commit/lock-calls.ts";
-import { LeaderCalls } from "./group/leader-calls.ts";
-import { ShardGroup } from "./group/shard-group.ts";
-import type { OpenShard } from "./link/shard-port.ts";
-import { LogLimits } from "./members/log-limits.ts";
-import type { NodeQuestions } from "./peers/node-questions.ts";
-import { Distances } from "./peers/distances.ts";
-import { Heartbeats } from "./peers/heartbeats.ts";
-import type { Identity } from "./members/identity.ts";
-import type { FeatureAgreement } from "./members/feature-agreement.ts";
-import type { Members } from "./members/members.ts";
-import type { GroupAims } from "./members/placement.ts";
-import type { NodeRecords } from "./node-records.ts";
 import type { Turns } from "./turns.ts";
-import type { PeerTransport } from "./peers/peer-transport.ts";
-import type { PeerCalls } from "./peers/peer-calls.ts";
-import type { NodeHealth } from "./health/node-health.ts";
-
-/** After so many request timeouts behind one frame, a leader serves no client, and another may have a better link. */
-const EXCUSED_TIMEOUTS_MAX = 2;
 
 /** The code that runs a node's shards. */
 export interface ShardHost {
@@ -81,6 +80,8 @@ export class NodeGroups implements Subsystem {
   local: ShardGroup | null = null;
   readonly calls = new LeaderCalls();
   readonly heartbeats: Heartbeats;
+  readonly links: LinkWatch;
+  readonly leaders: LeaderKeeper;
   readonly distances: Distances;
   readonly logLimits: LogLimits;
   /** A node ignores Raft's messages until its cluster is founded. */
@@ -120,7 +121,9 @@ export class NodeGroups implements Subsystem {
     this.#limits = node.settings;
     this.logLimits = new LogLimits(node.features.unloggedValueBytesMax);
     this.heartbeats = new Heartbeats(identity.nodeId, transport, (shard, message) => lanes[shard]?.group.step(message));
-    this.distances = new Distances(node);
+    this.links = new LinkWatch(node);
+    this.leaders = new LeaderKeeper(node, this.links);
+    this.distances = new Distances(node, this.links);
     serveLockCalls(this.calls);
     peerCalls.serve(SNAPSHOT_CALL, (ask, from, answer) =>
       lanes[from.shard]?.group.catchUp?.snapshotAsked(from.node, ask, answer),
@@ -202,16 +205,14 @@ export class NodeGroups implements Subsystem {
     const absent = absentNodes(members.catalogList.nextId, present);
     // All groups beat at the same ticks, so that their heartbeats share frames.
     const isHeartbeat = number % times.heartbeatTicks === 0;
-    const excusedTicksMax = (EXCUSED_TIMEOUTS_MAX * settings.requestTimeoutMs) / times.tickMs;
     transport.tick(isHeartbeat, (peer, excusedTicks) => {
-      for (const { group } of this.lanes) group.noteSignOfLife(peer, Math.min(excusedTicks, excusedTicksMax));
+      for (const { group } of this.lanes) group.noteSignOfLife(peer, excusedTicks);
     });
     for (const lane of this.lanes) {
       const { group } = lane;
       if (this.#isFounded) {
         group.tick(settings.requestTimeoutMs, this.hasOwnCaller());
         group.reconcile(membership.aims.of(group.shard), neighbours);
-        group.succession?.relieve(health);
         if (isHeartbeat) group.beat();
       }
       if (group.accepting) group.roundTripMs = this.distances.majorityMs(group.configuration.voters);
@@ -220,7 +221,7 @@ export class NodeGroups implements Subsystem {
       if (lane.isWaiting || !lane.forwarder.isIdle) lane.expire(nowMs);
     }
     endAnswers();
-    health.tickDisks();
+    health.tickFitness();
   }
 
   figures(): Readonly<Record<string, number>> {

@@ -1,8 +1,7 @@
-/** The periodic work that keeps the catalog, the members and the leaders in line with each other. Main thread only. */
+/** The periodic work that keeps the catalog and the members in line with each other. Main thread only. */
 import type { MemberRecord } from "../record/system/member-format.ts";
 import type { CatalogRelay } from "./catalog-relay.ts";
 import { GOSSIP_MS } from "./health/gossip.ts";
-import { BALANCE_MS } from "./members/leader-balance.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
 import type { Subsystem, Tick } from "./subsystem.ts";
@@ -25,10 +24,8 @@ export class Upkeep implements Subsystem {
   }
 
   tick({ isDue, nowMs, number }: Tick): void {
-    const { health, lanes, members, times } = this.#node;
+    const { lanes, members, times } = this.#node;
     if (isDue(GOSSIP_MS)) this.#copyBuckets();
-    if (isDue(BALANCE_MS))
-      for (const { shard, to } of health.nextHandOvers) lanes[shard]?.group.succession?.handOverTo(to);
     const intervalMs = Math.min(RESUME_TICKS * times.tickMs, RESUME_MS_MAX);
     // No node can join until the first members are in the catalog.
     if (isDue(intervalMs) || members.version === 0) this.#resumeCatalog(nowMs);

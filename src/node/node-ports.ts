@@ -2,29 +2,30 @@
  * The ports for clients of a node: Redis's protocol, the binary one and HTTP, with access control. Part of the
  * composition root; main thread.
  */
+
+import { hostname } from "node:os";
 import packageJson from "../../package.json" with { type: "json" };
 import type { ClusterNode } from "../cluster/cluster-node.ts";
-import { RealClock } from "../env/real-clock.ts";
 import { isLoopback, isWildcard, joinAddress, splitAddress } from "../core/address.ts";
-import type { NodeSettings } from "./config.ts";
 import { EnvelopeError } from "../core/errors.ts";
-import type { PortState } from "./own-figures.ts";
+import { itemsOf } from "../core/settings/setting-types.ts";
+import { DIRECT_FILES_MAX } from "../engine/sstable/direct-files.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Logger } from "../env/environment.ts";
 import type { Listener } from "../env/network.ts";
-import { NodeAccess } from "./node-access.ts";
-import { NodeMonitor } from "./node-monitor.ts";
-import type { NodeCore } from "./node-core.ts";
-import type { NodeNetworks } from "./node-tls.ts";
+import { RealClock } from "../env/real-clock.ts";
 import { ClientPort } from "../server/client-port.ts";
 import type { HttpNode, HttpSettings, NodeStatus } from "../server/http/http-node.ts";
 import type { HttpPort } from "../server/http-port.ts";
 import type { ToldAddress } from "../server/messages/sentinel-places.ts";
 import { Drain } from "../server/port/drain.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
-import { DIRECT_FILES_MAX } from "../engine/sstable/direct-files.ts";
-import { hostname } from "node:os";
-import { itemsOf } from "../core/settings/setting-types.ts";
+import type { NodeSettings } from "./config.ts";
+import { NodeAccess } from "./node-access.ts";
+import type { NodeCore } from "./node-core.ts";
+import { NodeMonitor } from "./node-monitor.ts";
+import type { NodeNetworks } from "./node-tls.ts";
+import type { PortState } from "./own-figures.ts";
 import { PORT_MODULES } from "./port-modules.ts";
 
 /**
@@ -167,7 +168,7 @@ const HUNG_DISK =
 
 function statusOf(node: ClusterNode, settings: NodeSettings, ports: PortState): NodeStatus {
   const { addresses, certificate, encryption = null } = ports;
-  const obstacle = node.health.isStuck ? HUNG_DISK : node.membership.founding.obstacle;
+  const obstacle = node.groups.leaders.isStuck ? HUNG_DISK : node.membership.founding.obstacle;
   return {
     certificate,
     encryption,

@@ -25,7 +25,7 @@ function start(hasSuccessor = true) {
   };
   const servers = { awaitsTurn: false, frameCount: 0 };
   const lane = { group, isWaiting: false };
-  const node = { environment: { clock }, settings: TIMES, lanes: [lane], servers };
+  const node = { environment: { clock }, settings: TIMES, lanes: [lane], servers, groups: { leaders: {} } };
   const departure = new Departure(node, () => false);
   const isOverAfter = (ms: number, hasPeers = true): boolean => {
     clock.nowMs += ms;

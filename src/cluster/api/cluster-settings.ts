@@ -14,7 +14,7 @@ export interface ClusterSettings {
   readonly peers: readonly PeerAddress[];
   /** Nodes with the same rack may fail together; empty: none. */
   readonly rack: string;
-  /** See members/leader-balance.ts. Absent: the default. */
+  /** See members/leader-choice.ts. Absent: the default. */
   readonly leaderPriority?: number | undefined;
   /** Replicas of each shard; must be equal on all nodes. */
   readonly replicationFactor: number;

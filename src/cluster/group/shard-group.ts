@@ -20,22 +20,23 @@ import { UNCHARGED } from "../../core/memory-pool.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import type { RaftMessage } from "../../raft/messages.ts";
-import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { type Done, errorResult } from "../../record/result.ts";
-import { Admission } from "./admission.ts";
+import { settingsIn } from "../../record/system/bucket-settings-format.ts";
 import { beginAnswers, endAnswers } from "../api/answer-times.ts";
 import type { Waiter } from "../api/request.ts";
+import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
+import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
+import { fromObstacle, type Led, type Standing } from "../members/leader-choice.ts";
+import type { Aim } from "../members/reconciler.ts";
+import { raftEntry } from "../peers/raft-message-format.ts";
+import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
+import { Admission } from "./admission.ts";
 import { GroupCatchUp } from "./group-catch-up.ts";
 import { type GroupCore, openGroupCore, raftBoot } from "./group-core.ts";
 import type { GroupContext, GroupEvents } from "./group-events.ts";
 import { GroupMembers, type Neighbours } from "./group-members.ts";
 import { GroupState } from "./group-state.ts";
-import { raftEntry } from "../peers/raft-message-format.ts";
-import type { KeyRead, ReplicaReadOptions } from "../reads/read-batch.ts";
-import type { Aim } from "../members/reconciler.ts";
-import type { OpenShard, ShardPort, ShardSteps } from "../link/shard-port.ts";
-import { type Answer, type Question, ShardQuestions } from "../link/shard-questions.ts";
-import { type PeerHealth, Succession } from "./succession.ts";
+import { Succession } from "./succession.ts";
 
 /** A follower repeats the error about its full disk at this interval. */
 const FULL_LINE_MS = 60_000;
@@ -143,14 +144,15 @@ export class ShardGroup extends GroupState {
   }
 
   step(message: RaftMessage): void {
-    if (this.core === null || this.hasFailed) return;
+    if (this.core === null || this.hasFailed || message.from === this.succession?.ignored) return;
     this.core.raft.step(message, this.port.state.isTight);
     this.#events.wake();
   }
 
   /** See `Raft.noteSignOfLife`. */
   noteSignOfLife(from: NodeId, excusedTicks: number): void {
-    if (!this.hasFailed && this.core?.raft.noteSignOfLife(from, excusedTicks) === true) this.#events.wake();
+    if (this.hasFailed || from === this.succession?.ignored) return;
+    if (this.core?.raft.noteSignOfLife(from, excusedTicks) === true) this.#events.wake();
   }
 
   /** With `isPatient`, reads and writes that the shard has accepted do not time out. */
@@ -199,12 +201,23 @@ export class ShardGroup extends GroupState {
     return this.hasFailed ? null : this.port.steps;
   }
 
-  /** This node is about to stop: it does not campaign any more, and hands over to a well voter, or else to any. */
-  leave(peers: PeerHealth): void {
+  /** The shard as the choice of its leader sees it, while this node leads. */
+  get led(): Led {
+    const obstacle = this.isLeaving ? "stopping" : (this.succession?.obstacle ?? null);
+    return {
+      shard: this.shard,
+      voters: this.configuration.voters,
+      readyVoters: this.members?.lastingVoters ?? [],
+      obstacle,
+    };
+  }
+
+  /** This node is about to stop: it does not campaign any more, and hands over. */
+  leave(others: readonly Standing[]): void {
     this.isLeaving = true;
     this.succession?.restrain();
-    if (this.succession?.handOver((voter) => peers.isWell(voter)) === false)
-      this.succession.handOver((voter) => peers.canVote(voter));
+    const handOver = fromObstacle(this.led, others);
+    if (handOver !== null) this.succession?.carryOut(handOver);
   }
 
   /** Moves the shard's replicas towards their placement. Called at every tick. */

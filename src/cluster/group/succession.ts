@@ -1,6 +1,6 @@
 /**
- * Decides whether this member should lead its group: when it may campaign, and when it hands the leadership to another
- * voter.
+ * This member's part in the changes of its group's leader: it hands over, ignores a leader that is to be replaced, and
+ * decides when it may campaign. members/leader-choice.ts decides which voter should lead.
  *
  * A member with damaged files, or one that is about to stop, lets others lead. It still votes, because the end of its
  * log was verified at its start. A damaged member does campaign if it is the only voter, or if no other has been
@@ -9,7 +9,7 @@
  */
 import type { LostEnd } from "../../bridge/shard-protocol.ts";
 import { NO_NODE, type NodeId } from "../../core/ids.ts";
-import { majorityOf } from "../../raft/quorum.ts";
+import type { HandOver, Obstacle } from "../members/leader-choice.ts";
 import type { GroupCore } from "./group-core.ts";
 import type { GroupContext } from "./group-events.ts";
 import type { GroupState } from "./group-state.ts";
@@ -19,20 +19,25 @@ import type { GroupState } from "./group-state.ts";
  * than once.
  */
 const WAIT_ELECTIONS_MAX = 5;
+/**
+ * A leader is ignored for at most so many election timeouts in each cycle. If no other voter can be elected, a slow
+ * leader is better than none.
+ */
+const IGNORED_ELECTIONS = 10;
+const IGNORED_CYCLE_ELECTIONS = 60;
 
 type VoterFilter = (voter: NodeId) => boolean;
-
-/** What this node knows of the other nodes. */
-export interface PeerHealth {
-  /** Whether the node is fit to lead. */
-  isWell(node: NodeId): boolean;
-  /** Whether it is connected, and its disk does not hang. */
-  canVote(node: NodeId): boolean;
-}
 
 export class Succession {
   /** Set if this member's log has lost entries that the member may have acknowledged. */
   lostEnd: LostEnd | null = null;
+  /** The reason to hand over that the last tick has found in this node's disk. */
+  obstacle: Obstacle | null = null;
+  /** The leader that this member wants to replace, or NO_NODE. */
+  deposed: NodeId = NO_NODE;
+  /** The member whose messages this one ignores now, or NO_NODE. */
+  ignored: NodeId = NO_NODE;
+  #deposingTicks = 0;
   readonly #group: GroupState;
   readonly #core: GroupCore;
   readonly #context: GroupContext;
@@ -49,28 +54,36 @@ export class Succession {
   tick(): void {
     this.#leaderlessTicks = this.#core.raft.leader === NO_NODE ? this.#leaderlessTicks + 1 : 0;
     this.restrain();
+    const { accepting, hasRoom, ownDisk } = this.#group;
+    const { commitIndex, persistedIndex } = this.#core.raft;
+    if (!accepting) ownDisk.forget();
+    this.obstacle = accepting ? ownDisk.obstacle(hasRoom, commitIndex, persistedIndex) : null;
   }
 
-  /** Hands over to a healthy voter if this node's disk has been full, slow or hung for long. Called at every tick. */
-  relieve(peers: PeerHealth): void {
-    const { accepting, hasRoom, ownDisk, shard } = this.#group;
-    if (!accepting) return ownDisk.forget();
-    const { commitIndex, persistedIndex } = this.#core.raft;
-    const disk = ownDisk.obstacle(hasRoom, commitIndex, persistedIndex);
-    if (disk === null || (disk === "hung" && !this.isReplaceable(peers))) return;
-    if (!this.handOver((voter) => peers.isWell(voter))) return;
-    if (disk !== "full") ownDisk.handedOver();
-    this.#context.log.warn("handing the shard over because of this node's disk", { shard, disk });
+  get hasObstacle(): boolean {
+    return this.obstacle !== null;
+  }
+
+  carryOut({ shard, to, reason }: HandOver): void {
+    if (!this.handOver((voter) => to.includes(voter)) || reason === "balance" || reason === "stopping") return;
+    const { log } = this.#context;
+    if (reason === "links") return log.warn("handing the shard over because of this node's links", { shard });
+    if (reason !== "full") this.#group.ownDisk.handedOver();
+    log.warn("handing the shard over because of this node's disk", { shard, disk: reason });
   }
 
   /**
-   * Whether the others can elect a healthy leader without this node. A hung disk cannot store a vote, so otherwise a
-   * hand-over would only end the reads from memory too.
+   * Called at every tick, with NO_NODE unless the leader is to be replaced. Its messages are then ignored, so that the
+   * election timeout ends. Raft tolerates the loss of any message.
    */
-  isReplaceable(peers: PeerHealth): boolean {
-    const { voters } = this.#group.configuration;
-    const others = voters.filter((voter) => voter !== this.#group.self && peers.canVote(voter));
-    return others.length >= majorityOf(voters.length) && others.some((voter) => peers.isWell(voter));
+  depose(leader: NodeId): void {
+    const { options, log } = this.#context;
+    this.#deposingTicks = leader === this.deposed ? this.#deposingTicks + 1 : 0;
+    this.deposed = leader;
+    const elections = (this.#deposingTicks / options.electionTicks) % IGNORED_CYCLE_ELECTIONS;
+    this.ignored = elections < IGNORED_ELECTIONS ? leader : NO_NODE;
+    if (leader !== NO_NODE && elections === 0)
+      log.warn("replacing a leader whose links are too slow", { shard: options.shard, leader });
   }
 
   /** Hands over to the eligible voter that has most of the log. False if there is none. */

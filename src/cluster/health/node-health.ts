@@ -6,25 +6,25 @@ import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
-import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { MasterRecord } from "../../record/system/master-format.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
-import type { MemberStatus, ShardStatus } from "./status.ts";
-import type { ClusterTime } from "../peers/cluster-time.ts";
-import { Gossip, GOSSIP_MS, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
-import type { NodeReport } from "./node-report-format.ts";
-import { type HandOver, nextHandOvers, type Standing } from "../members/leader-balance.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
 import type { Members } from "../members/members.ts";
+import type { ShardView } from "../members/removal.ts";
+import type { ClusterTime } from "../peers/cluster-time.ts";
 import type { Distances } from "../peers/distances.ts";
+import type { LinkWatch } from "../peers/link-watch.ts";
 import { PeerContact } from "../peers/peer-contact.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
-import type { ShardView } from "../members/removal.ts";
-import type { ShardGroup } from "../group/shard-group.ts";
 import type { Frames, Subsystem, Tick } from "../subsystem.ts";
+import { GOSSIP_MS, Gossip, type Lead, type OwnReport, SUSPECT_PHI } from "./gossip.ts";
 import { type LoadParts, NodeLoad } from "./node-load.ts";
+import type { NodeReport } from "./node-report-format.ts";
+import type { MemberStatus, ShardStatus } from "./status.ts";
 
 /** A shard's members and leader, and whether clients of this node can read and write it. */
 export type GroupView = Pick<ShardStatus, "leader" | "readable" | "writable" | "voters" | "learners" | "differing">;
@@ -36,14 +36,15 @@ interface Comparisons {
   heardRoots(from: NodeId, roots: Uint8Array): void;
 }
 
-type DiskReport = Pick<OwnReport, "isWritable" | "isHung" | "isOnProbation">;
+/** The others learn at once when this part of a report changes. */
+type Fitness = Pick<OwnReport, "isWritable" | "isHung" | "isOnProbation" | "clogged">;
 
 interface HealthParts extends LoadParts {
   readonly identity: { readonly nodeId: NodeId };
   readonly settings: Pick<ClusterSettings, "electionMs" | "leaderPriority">;
   readonly members: Members;
   readonly transport: PeerTransport;
-  readonly groups: { readonly distances: Distances };
+  readonly groups: { readonly distances: Distances; readonly links: LinkWatch };
   readonly random: Random;
   readonly records: {
     readonly access: { expect(version: number): void };
@@ -71,8 +72,7 @@ export class NodeHealth implements Subsystem {
   readonly #nodesAhead = new Set<NodeId>();
   readonly #time: ClusterTime;
   readonly #contact: PeerContact;
-  /** The state of this node's disk at the last tick. */
-  #lastDisk: DiskReport = { isWritable: true, isHung: false, isOnProbation: false };
+  #lastFitness: Fitness = { isWritable: true, isHung: false, isOnProbation: false };
   #catalog = { usersVersion: 0, settingsRevision: 0 };
   /** This node's address for clients, which others pass on to theirs. */
   clientAddress = "";
@@ -130,32 +130,27 @@ export class NodeHealth implements Subsystem {
 
   /**
    * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The
-   * others learn at once when the state of this node's disk changes.
+   * others learn at once when the state of this node's disk changes, or a link is clogged.
    */
-  tickDisks(): void {
+  tickFitness(): void {
     for (const { group } of this.#node.lanes)
       group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
     const isFull = (node: NodeId): boolean => this.#gossip.reportOf(node)?.isWritable === false;
     for (const { group } of this.#node.lanes) group.catchUp?.noteFull(isFull);
-    const disk = this.#disk;
-    if (!Bun.deepEquals(disk, this.#lastDisk)) this.hasNews = true;
-    this.#lastDisk = disk;
+    const fitness = this.#fitness;
+    if (!Bun.deepEquals(fitness, this.#lastFitness)) this.hasNews = true;
+    this.#lastFitness = fitness;
   }
 
-  get #disk(): DiskReport {
-    const { lanes } = this.#node;
+  get #fitness(): Fitness {
+    const { lanes, groups } = this.#node;
+    const { cloggedPeers } = groups.links;
     return {
       isWritable: lanes.every(({ group }) => group.hasRoom || !group.opened),
       isHung: lanes.some(({ group }) => group.ownDisk.isHung),
       isOnProbation: lanes.some(({ group }) => group.ownDisk.isOnProbation),
+      ...(cloggedPeers.length === 0 ? {} : { clogged: [...cloggedPeers] }),
     };
-  }
-
-  /** Whether this node leads a shard on a hung disk, and no other node can take it over. */
-  get isStuck(): boolean {
-    return this.#node.lanes.some(
-      ({ group }) => group.ownDisk.isHung && group.role === "leader" && group.succession?.isReplaceable(this) === false,
-    );
   }
 
   #isHung(node: NodeId, group: ShardGroup): boolean {
@@ -203,10 +198,10 @@ export class NodeHealth implements Subsystem {
    */
   #presentLeader(group: ShardGroup): NodeId {
     const { leader } = group;
-    if (leader === this.#self || (leader !== NO_NODE && this.#isThere(leader))) return leader;
+    if (leader === this.#self || (leader !== NO_NODE && this.isThere(leader))) return leader;
     const lead = this.leadOf(group.shard);
     const isNews = lead !== null && (lead.term > group.term || !group.isMember);
-    return isNews && this.#isThere(lead.node) ? lead.node : NO_NODE;
+    return isNews && this.isThere(lead.node) ? lead.node : NO_NODE;
   }
 
   /** Whether the leader answers reads. It does not if its first entry finds no majority. */
@@ -215,7 +210,8 @@ export class NodeHealth implements Subsystem {
     return group.hasCommittedInTerm || (lead?.node === leader && lead.term >= group.term);
   }
 
-  #isThere(node: NodeId): boolean {
+  /** Whether another node is connected, and its reports arrive. */
+  isThere(node: NodeId): boolean {
     return this.#node.transport.connected(node) && this.#gossip.suspicionOf(node) < SUSPECT_PHI;
   }
 
@@ -318,7 +314,8 @@ export class NodeHealth implements Subsystem {
       pending: this.load.pendingCount + this.load.forwardedCount,
       debtBytes: this.load.debtBytes,
       quarantined: this.load.sum(({ group }) => group.quarantinedCount),
-      ...this.#disk,
+      ...this.#fitness,
+      doubted: [...this.#node.groups.links.doubtedPeers],
       leaderPriority: leaderPriorityOf(this.#node.settings),
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,
@@ -386,32 +383,6 @@ export class NodeHealth implements Subsystem {
       const { usersVersion = 0, settingsRevision = 0 } = this.#gossip.reportOf(node) ?? {};
       return usersVersion > this.#catalog.usersVersion || settingsRevision > this.#catalog.settingsRevision;
     });
-  }
-
-  /** The shards that this node should hand over, with their new leaders. Nodes with problems are left out. */
-  get nextHandOvers(): readonly HandOver[] {
-    const standings: Standing[] = [];
-    for (const { id: node } of this.#node.members.list()) {
-      const report = this.isWell(node) ? this.#gossip.reportOf(node) : null;
-      if (report !== null) standings.push({ node, priority: leaderPriorityOf(report), leading: report.leads.length });
-    }
-    const led = this.#node.lanes.filter(({ group }) => group.accepting);
-    return nextHandOvers(
-      leaderPriorityOf(this.#node.settings),
-      led.map(({ group: { shard, members } }) => ({ shard, voters: members?.lastingVoters ?? [] })),
-      standings,
-    );
-  }
-
-  /** Whether another node is connected, has a prompt disk with room, has no known damage, and does not stop. */
-  isWell(node: NodeId): boolean {
-    const report = this.#gossip.reportOf(node);
-    if (report === null || !this.canVote(node)) return false;
-    return report.isWritable && !report.isOnProbation && report.quarantined === 0 && !report.isStopping;
-  }
-
-  canVote(node: NodeId): boolean {
-    return this.#isThere(node) && this.#gossip.reportOf(node)?.isHung !== true;
   }
 
   /** Whether this node, or a member that has sent a report, has a port for Redis Cluster. */

@@ -1,7 +1,8 @@
 /**
  * Measures the round trip to each peer. The probe is a question (node-questions.ts), so it needs no leader and no disk,
  * and older builds answer it too. A shorter round trip shows at once, and a longer one after about 2.5 seconds. A rise
- * is ignored while the link may be full, because it is then our own queue. Main thread only.
+ * is ignored while the link may be full, because it is then our own queue. The same probes show whether the link is
+ * clogged (link-watch.ts). Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { RecentLeast } from "../../core/recent-least.ts";
@@ -9,7 +10,8 @@ import type { Clock } from "../../env/clock.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { Members } from "../members/members.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
-import type { NodeQuestions } from "./node-questions.ts";
+import type { LinkWatch } from "./link-watch.ts";
+import type { NodeQuestions, Outcome } from "./node-questions.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
 /** No node serves this topic, so the answer is nil. */
@@ -51,9 +53,11 @@ interface DistanceHost {
 
 export class Distances implements Subsystem {
   readonly #node: DistanceHost;
+  readonly #links: LinkWatch;
   readonly #roundTrips = new Map<NodeId, Distance>();
 
-  constructor(node: DistanceHost) {
+  constructor(node: DistanceHost, links: LinkWatch) {
+    this.#links = links;
     this.#node = node;
   }
 
@@ -83,12 +87,15 @@ export class Distances implements Subsystem {
     const distance = this.#roundTrips.getOrInsertComputed(peer, () => new Distance());
     const { passed } = distance;
     const sent = { byteCount: transport.trafficBytes(peer), ms: environment.clock.monotonicMs() };
-    questions.ask(peer, PROBE_TOPIC, null, ({ roundTripMs }) => {
-      if (roundTripMs === 0) return;
+    const noteAnswer = this.#links.beginProbe(peer);
+    const done = ({ roundTripMs, problem }: Outcome): void => {
+      if (problem !== "timeout") noteAnswer();
+      if (roundTripMs === 0 || roundTripMs > questions.answerMsMax) return;
       const trafficMs = sent.ms + roundTripMs - passed.ms;
       distance.bytesPerMs = Math.max((sent.byteCount - passed.byteCount) / trafficMs, distance.bytesPerMs * RATE_KEPT);
       distance.passed = sent;
       distance.add(roundTripMs, transport.trafficBytes(peer) - passed.byteCount, trafficMs);
-    });
+    };
+    questions.ask(peer, PROBE_TOPIC, null, done, this.#links.clogMs);
   }
 }

@@ -53,7 +53,7 @@ interface QuestionHost {
 }
 
 type Handler = (argument: unknown, answer: (value: unknown) => void) => void;
-type Outcome = Omit<MemberReport<unknown>, "name" | "rack" | "state">;
+export type Outcome = Omit<MemberReport<unknown>, "name" | "rack" | "state">;
 
 export class NodeQuestions {
   readonly #node: QuestionHost;
@@ -67,6 +67,10 @@ export class NodeQuestions {
     node.peerCalls.serve(TOPIC_CALL, ([id, topic, argument], _, answer) =>
       this.#answerTo(topic, argument, (value) => answer([id, node.environment.clock.wallMs(), value])),
     );
+  }
+
+  get answerMsMax(): number {
+    return ANSWER_MS_MAX * this.#node.times.timeoutFactor;
   }
 
   /** `answer` must check its argument, and return a plain value other than null. */
@@ -99,15 +103,21 @@ export class NodeQuestions {
     return (yield* this.askAll<Report>(topic, argument)).nodes;
   }
 
-  /** Asks one other member. Calls `done` once, within a second at the default times. */
-  ask(node: NodeId, topic: string, argument: unknown, done: (outcome: Outcome) => void): void {
-    const { transport, features, environment, peerCalls, times } = this.#node;
+  /** Asks one other member. Calls `done` once, by default within a second at the default times. */
+  ask(
+    node: NodeId,
+    topic: string,
+    argument: unknown,
+    done: (outcome: Outcome) => void,
+    waitMsMax = this.answerMsMax,
+  ): void {
+    const { transport, features, environment, peerCalls } = this.#node;
     const { clock } = environment;
     if (!transport.connected(node)) return done(failure("unreachable"));
     if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
     const sentMs = clock.monotonicMs();
     const question = [++this.#lastId, topic, argument] as const;
-    const isOver = (waitedMs: number): boolean => waitedMs > ANSWER_MS_MAX * times.timeoutFactor;
+    const isOver = (waitedMs: number): boolean => waitedMs > waitMsMax;
     peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
       if (answer === null) return done(failure("timeout"));
       const roundTripMs = clock.monotonicMs() - sentMs;

@@ -1,11 +1,12 @@
 /** A group that stops hands its leadership over first, and takes nothing more meanwhile. */
 import { expect, test } from "bun:test";
+import { OwnDisk } from "../../../src/cluster/link/own-disk.ts";
+import { fromObstacle } from "../../../src/cluster/members/leader-choice.ts";
 import { EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { logIndex, nodeId, term } from "../../../src/core/ids.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { NIL, type Result } from "../../../src/record/result.ts";
-import { OwnDisk } from "../../../src/cluster/link/own-disk.ts";
-import { LeadingGroup, keyRead, put } from "../leading-group.ts";
+import { keyRead, LeadingGroup, put } from "../leading-group.ts";
 
 const everybody = () => true;
 const NOTHING = { bytes: EMPTY_BYTES, start: 0, end: 0 };
@@ -102,13 +103,13 @@ test("a leader whose disk is full for long hands over to one that is well, and t
   for (let ticks = 0; ticks < 12; ticks++) {
     tick();
     leading.confirm();
-    group.succession.relieve({ isWell: () => false });
+    relieve(group, []);
   }
   expect([told(), group.accepting]).toEqual([[], true]);
   for (let ticks = 0; ticks < 6 && told().length === 0; ticks++) {
     tick();
     leading.confirm();
-    group.succession.relieve({ isWell: (peer) => peer === 2 });
+    relieve(group, [2]);
     leading.turn();
   }
   expect(told()).toEqual([2]);
@@ -128,7 +129,7 @@ test("a leader whose disk is much slower than those of a majority hands over to 
   for (let ticks = 0; ticks < 12 && told().length === 0; ticks++) {
     leading.tick();
     leading.confirm(leading.round);
-    group.succession.relieve({ isWell: (peer) => peer === 3 });
+    relieve(group, [3]);
     leading.turn();
   }
   expect(told()).toEqual([3]);
@@ -157,6 +158,12 @@ test("a node that has handed over for slowness is more patient, until it has bee
   for (let tick = 0; tick < 600; tick++) disk.tick(false);
   expect([...seen, timeoutFactor()]).toEqual([3, 6, 12, 24, 24, 3]);
 });
+
+function relieve(group, wellNodes) {
+  const others = [2, 3].map((node) => ({ node, canVote: true, isWell: wellNodes.includes(node), doubtedCount: 0 }));
+  const handOver = fromObstacle(group.led, others);
+  if (handOver !== null) group.succession.carryOut(handOver);
+}
 
 function start() {
   const leading = new LeadingGroup();

@@ -42,15 +42,15 @@ class Cluster extends SimulatedCluster {
 
 test("a single node reports a hung disk, and recovers by itself", () => {
   const cluster = new Cluster(1);
-  const { health } = cluster.nodes.n1.running;
+  const { leaders } = cluster.nodes.n1.running.groups;
   const resume = cluster.hang("n1");
   cluster.settle(1_500);
-  expect([cluster.shardsAt("n1")[0], health.isStuck]).toMatchObject([{ disk: "well", writable: true }, false]);
+  expect([cluster.shardsAt("n1")[0], leaders.isStuck]).toMatchObject([{ disk: "well", writable: true }, false]);
   cluster.settle(1_000);
-  expect([cluster.shardsAt("n1")[0], health.isStuck]).toMatchObject([{ disk: "hung", writable: false }, true]);
+  expect([cluster.shardsAt("n1")[0], leaders.isStuck]).toMatchObject([{ disk: "hung", writable: false }, true]);
   resume();
   cluster.settle(100);
-  expect([cluster.shardsAt("n1")[0], health.isStuck]).toMatchObject([{ disk: "well", writable: true }, false]);
+  expect([cluster.shardsAt("n1")[0], leaders.isStuck]).toMatchObject([{ disk: "well", writable: true }, false]);
   expect([cluster.countLines("the disk hangs"), cluster.countLines("the disk answers again")]).toEqual([1, 1]);
 });
 
@@ -70,7 +70,7 @@ test("a preferred node that hangs without writes hands over, and leads again onl
   cluster.until(() => ["n1", "n3"].includes(cluster.leaders[0]), 3_000);
   cluster.settle(6_000);
   expect(cluster.shardsAt("n2")[0]).toMatchObject({ disk: "hung", readable: true, writable: true });
-  expect(cluster.nodes.n2.running.health.isStuck).toBe(false);
+  expect(cluster.nodes.n2.running.groups.leaders.isStuck).toBe(false);
   const { term } = cluster.shardsAt("n1")[0];
   resume();
   // The disk now answers once a second.
@@ -90,7 +90,7 @@ test("if all disks stall, the leader stays", () => {
   const resumes = cluster.running.map(({ name }) => cluster.hang(name, name === leader));
   cluster.settle(15_000);
   expect(cluster.shardsAt(leader)[0]).toMatchObject({ leader, term, writable: false });
-  expect(cluster.nodes[leader].running.health.isStuck).toBe(true);
+  expect(cluster.nodes[leader].running.groups.leaders.isStuck).toBe(true);
   for (const resume of resumes) resume();
   cluster.until(() => cluster.running.every(({ name }) => cluster.shardsAt(name)[0].writable), 3_000);
 });

@@ -1,19 +1,30 @@
 import { expect, test } from "bun:test";
-import { type Led, nextHandOvers } from "../../../src/cluster/members/leader-balance.ts";
+import { mayDepose, nextHandOvers } from "../../../src/cluster/members/leader-choice.ts";
 import { nodeId } from "../../../src/core/ids.ts";
 import { Random } from "../../../src/core/random.ts";
 
 const everybody = [nodeId(1), nodeId(2), nodeId(3)];
 
+const SOUND = { canVote: true, isWell: true, doubtedCount: 0, priority: 1, leading: 0, cloggedPeers: [] };
+
+/** The hand-overs of node 1. Standings are sound, and voters ready, unless they say otherwise. */
+function handOversOf(own, led, others) {
+  return nextHandOvers(
+    { ...SOUND, cutCount: 0, ...own },
+    led.map((one) => ({ readyVoters: one.voters, obstacle: null, ...one })),
+    others.map((other) => ({ ...SOUND, ...other })),
+    true,
+  ).map(({ shard, to }) => ({ shard, to: to[0] }));
+}
+
 /** Among nodes of one priority, at most one shard moves at a time. */
 function nextHandOver(led, others) {
-  const equals = others.map((other) => ({ ...other, priority: 1 }));
-  const handOvers = nextHandOvers(1, led, equals);
+  const handOvers = handOversOf({}, led, others);
   expect(handOvers.length).toBeLessThan(2);
   return handOvers[0] ?? null;
 }
 
-function ledBy(count: number, voters = everybody): Led[] {
+function ledBy(count: number, voters = everybody) {
   return Array.from({ length: count }, (_, shard) => ({ shard, voters }));
 }
 
@@ -45,8 +56,36 @@ test("all shards go to the voters with the highest priority, evenly, and none go
     { node: 4, priority: 2, leading: 0 },
   ];
   const led = [...ledBy(4, [1, 2, 3, 4]), { shard: 4, voters: [1, 4] }, { shard: 5, voters: [1] }];
-  expect(nextHandOvers(1, led, others).map(({ to }) => to)).toEqual([3, 3, 2, 3, 4]);
-  expect(nextHandOvers(6, led, others)).toEqual([]);
+  expect(handOversOf({}, led, others).map(({ to }) => to)).toEqual([3, 3, 2, 3, 4]);
+  expect(handOversOf({ priority: 6 }, led, others)).toEqual([]);
+});
+
+test("a doubt withholds a shard whatever the priority, but only a cut link takes one away", () => {
+  const successors = (own, ...others) => handOversOf(own, ledBy(2), others).map(({ to }) => to);
+  expect(successors({ doubtedCount: 1 }, { node: 2, doubtedCount: 2, priority: 9 })).toEqual([]);
+  expect(successors({ doubtedCount: 2 }, { node: 2, doubtedCount: 2 })).toEqual([2]);
+  expect(successors({ doubtedCount: 2 }, { node: 2, priority: 0 })).toEqual([]);
+  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, priority: 0 })).toEqual([2, 2]);
+  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, priority: 0, doubtedCount: 1 })).toEqual([]);
+  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, isWell: false })).toEqual([]);
+});
+
+test("a bad disk counts before bad links, which choose among the successors", () => {
+  const led = [{ shard: 0, voters: everybody, obstacle: "full" }];
+  const others = [
+    { node: 2, doubtedCount: 2 },
+    { node: 3, doubtedCount: 1 },
+  ];
+  expect(handOversOf({}, led, others)).toEqual([{ shard: 0, to: 3 }]);
+});
+
+test("a leader is deposed only by a majority that suffers from it, and has better links", () => {
+  const may = (other, voters = everybody) => mayDepose(2, voters, [{ ...SOUND, node: 3, cloggedPeers: [2], ...other }]);
+  expect(may({})).toBe(true);
+  expect([{ cloggedPeers: [] }, { canVote: false }, { wasClogged: true }].map((other) => may(other))).not.toContain(
+    true,
+  );
+  expect([may({}, [1, 2, 4]), may({}, [1, 2, 3, 4, 5])]).toEqual([false, false]);
 });
 
 test("from any distribution leaders come to rest, evenly spread, in no more moves than needed", () => {

@@ -1,0 +1,131 @@
+/**
+ * Keeps the lead of each shard on a node that can serve it. It gathers the standings from reports and links, and
+ * carries out what members/leader-choice.ts decides. Main thread only.
+ */
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
+import type { ClusterSettings } from "../api/cluster-settings.ts";
+import type { ShardGroup } from "../group/shard-group.ts";
+import { ableSuccessors, mayDepose, nextHandOvers, type OwnStanding, type Standing } from "../members/leader-choice.ts";
+import type { Members } from "../members/members.ts";
+import type { LinkWatch } from "../peers/link-watch.ts";
+import type { Subsystem, Tick } from "../subsystem.ts";
+import { GOSSIP_MS } from "./gossip.ts";
+import type { NodeReport } from "./node-report-format.ts";
+
+/** Reports of others are one or two seconds old, so they would not show the last hand-over after a shorter time. */
+const BALANCE_MS = 5_000;
+
+interface KeeperHost {
+  readonly identity: { readonly nodeId: NodeId };
+  readonly settings: Pick<ClusterSettings, "leaderPriority">;
+  readonly members: Pick<Members, "list">;
+  readonly lanes: readonly { readonly group: ShardGroup }[];
+  readonly health: { reportOf(node: NodeId): NodeReport | null; isThere(node: NodeId): boolean };
+}
+
+export class LeaderKeeper implements Subsystem {
+  readonly #node: KeeperHost;
+  readonly #links: LinkWatch;
+
+  constructor(node: KeeperHost, links: LinkWatch) {
+    this.#links = links;
+    this.#node = node;
+  }
+
+  tick({ isDue }: Tick): void {
+    const { lanes } = this.#node;
+    const isBalancing = isDue(BALANCE_MS);
+    const isCut = this.#links.cutCount > 0 && isDue(GOSSIP_MS);
+    if (isBalancing || isCut || lanes.some(({ group }) => group.succession?.hasObstacle === true))
+      this.#handOver(isBalancing);
+    this.#depose();
+  }
+
+  /** Whether this node leads a shard on a hung disk, and no other node can take it over. */
+  get isStuck(): boolean {
+    return this.#node.lanes.some(
+      ({ group }) =>
+        group.ownDisk.isHung &&
+        group.role === "leader" &&
+        ableSuccessors("hung", group.configuration.voters, this.standings).length === 0,
+    );
+  }
+
+  /** The standings of the other members that have sent a report. */
+  get standings(): readonly Standing[] {
+    const { members, health } = this.#node;
+    const doubts = this.#doubts;
+    return members.list().flatMap(({ id: node }) => {
+      const report = health.reportOf(node);
+      if (report === null) return [];
+      const canVote = health.isThere(node) && report.isHung !== true;
+      const isSound = report.isWritable && !report.isOnProbation && report.quarantined === 0;
+      return {
+        node,
+        canVote,
+        isWell: canVote && isSound && !report.isStopping,
+        doubtedCount: doubtedCountOf(node, doubts),
+        priority: leaderPriorityOf(report),
+        leading: report.leads.length,
+        cloggedPeers: report.clogged ?? [],
+        wasClogged: this.#links.wasClogged(node),
+      };
+    });
+  }
+
+  get #ownStanding(): OwnStanding {
+    const { identity, settings } = this.#node;
+    return {
+      cutCount: this.#links.cutCount,
+      doubtedCount: doubtedCountOf(identity.nodeId, this.#doubts),
+      priority: leaderPriorityOf(settings),
+    };
+  }
+
+  /**
+   * The peers that each member doubts. A node of an older release reports none, and is taken to share this node's
+   * doubts. So it gets no shard for its links, which it would hand back. The last report of a member that is gone says
+   * nothing about its links now.
+   */
+  get #doubts(): Doubts {
+    const { members, health, identity } = this.#node;
+    const own = this.#links.doubtedPeers;
+    const doubtsOf = (id: NodeId): readonly number[] => {
+      if (id === identity.nodeId) return own;
+      return health.isThere(id) ? (health.reportOf(id)?.doubted ?? own) : [];
+    };
+    return new Map(members.list().map(({ id }) => [id, doubtsOf(id)]));
+  }
+
+  #handOver(isBalancing: boolean): void {
+    const { lanes } = this.#node;
+    const led = lanes.flatMap(({ group }) => (group.accepting ? group.led : []));
+    if (led.length === 0) return;
+    for (const handOver of nextHandOvers(this.#ownStanding, led, this.standings, isBalancing))
+      lanes[handOver.shard]!.group.succession!.carryOut(handOver);
+  }
+
+  #depose(): void {
+    const { lanes, identity } = this.#node;
+    const { cloggedPeers } = this.#links;
+    let standings: readonly Standing[] | undefined;
+    for (const { group } of lanes) {
+      const { succession } = group;
+      if (succession === null) continue;
+      const leader = group.leader === NO_NODE ? succession.deposed : group.leader;
+      const { voters } = group.configuration;
+      const suffers = cloggedPeers.includes(leader) && voters.includes(identity.nodeId);
+      if (suffers) standings ??= this.standings;
+      succession.depose(suffers && mayDepose(leader, voters, standings!) ? leader : NO_NODE);
+    }
+  }
+}
+
+type Doubts = ReadonlyMap<NodeId, readonly number[]>;
+
+function doubtedCountOf(node: NodeId, doubts: Doubts): number {
+  const own = doubts.get(node) ?? [];
+  return [...doubts].filter(([other, theirs]) => other !== node && (own.includes(other) || theirs.includes(node)))
+    .length;
+}

@@ -1,0 +1,161 @@
+/** Simulated clusters move their leaders away from links that stay bad, and nowhere else. */
+import { expect, test } from "bun:test";
+import { longTest } from "../../scale.ts";
+import { DistantCluster, setting } from "../distant-cluster.ts";
+
+/** A link of 32 KB/s needs longer than a request timeout for these bytes. */
+const LARGE_BYTES = 200_000;
+const TRICKLE_BYTES_PER_MS = 32;
+
+class Cluster extends DistantCluster {
+  constructor(shape = {}, nodeCount = 3) {
+    super({ hasModules: false, ...shape }, nodeCount);
+  }
+
+  /** The leader of each shard. */
+  get leaders() {
+    return this.running[0].lanes.map(
+      (_, shard) => this.running.find(({ lanes }) => lanes[shard].group.accepting)?.name,
+    );
+  }
+
+  get termCount() {
+    return Math.max(...this.terms.map((terms) => terms.reduce((sum, term) => sum + term)));
+  }
+
+  lead(...names) {
+    for (const [shard, name] of names.entries()) this.must("n1", ({ members }) => members.transferShard(shard, name));
+    this.until(() => this.leaders.join() === names.join());
+    return this;
+  }
+
+  awaitSpread(waitMsMax) {
+    this.until(() => this.leaders.toSorted().join() === "n1,n2,n3", waitMsMax);
+  }
+
+  /** Applies a fault to both directions between one node and some others. */
+  between(name, others, fault) {
+    for (const other of others) {
+      fault(name, other);
+      fault(other, name);
+    }
+  }
+
+  cut(name, ...others) {
+    this.between(name, others, (from, to) => this.wire.block(from, to));
+  }
+
+  narrow(name, ...others) {
+    this.between(name, others, (from, to) => this.wire.narrow(from, to, TRICKLE_BYTES_PER_MS));
+  }
+
+  /** Cuts these links for three of every seven seconds. */
+  flap(count, name, ...others) {
+    for (let flap = 0; flap < count; flap++) {
+      this.cut(name, ...others);
+      this.settle(3_000);
+      this.wire.healAll();
+      this.settle(4_000);
+    }
+  }
+
+  /** Sends one request after the other until this many in a row have succeeded. Returns the time that it took. */
+  msUntilServed(name, count = 3) {
+    const beganMs = this.scheduler.nowMs;
+    for (let left = count, i = 0; left > 0 && this.scheduler.nowMs < beganMs + 30_000; i++) {
+      const result = this.call(name, (node, _, waiter) =>
+        setting(`k${i}`)(node, waiter, 0, node.clients.newOrdering()),
+      );
+      left = result.kind === "error" ? count : left - 1;
+    }
+    return this.scheduler.nowMs - beganMs;
+  }
+}
+
+test.each([
+  ["long frames", 1, LARGE_BYTES],
+  ["many short frames", 60, 5_000],
+])("the others replace a leader whose links are clogged by %s", (_, callerCount, byteCount) => {
+  const cluster = new Cluster({ sizeFactor: 64 }).lead("n1");
+  const { termCount } = cluster;
+  cluster.narrow("n1", "n2", "n3");
+  cluster.repeat(cluster.nodes.n1, callerCount, 0, (i) => setting(`large${i}`, byteCount));
+  cluster.settle(100);
+  expect(cluster.msUntilServed("n2")).toBeLessThan(8_000);
+  cluster.settle(1_000);
+  expect(cluster.leaders).not.toEqual(["n1"]);
+  expect(cluster.termCount).toBe(termCount + 1);
+});
+
+longTest("the lead does not circle if all links are clogged", () => {
+  const cluster = new Cluster().lead("n1");
+  const { termCount } = cluster;
+  cluster.narrow("n1", "n2", "n3");
+  cluster.narrow("n2", "n3");
+  const write = () => {
+    if (cluster.leader !== undefined) cluster.send(cluster.leader, setting("large", LARGE_BYTES));
+    cluster.scheduler.schedule(5_000, null, write);
+  };
+  write();
+  cluster.settle(200_000);
+  expect(cluster.termCount).toBeLessThanOrEqual(termCount + 1);
+});
+
+test("a follower whose own link is clogged keeps its leader", () => {
+  const cluster = new Cluster().lead("n1");
+  const { termCount } = cluster;
+  cluster.narrow("n1", "n3");
+  for (const key of ["a", "b"]) cluster.send(cluster.nodes.n1, setting(key, LARGE_BYTES));
+  cluster.settle(14_000);
+  const [own, behind] = ["n1", "n3"].map((name) => cluster.nodes[name].lanes[0].group.commitIndex);
+  expect([cluster.termCount, behind]).toEqual([termCount, own]);
+});
+
+test("a member whose links keep failing is handed no shard, until they are steady", () => {
+  const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
+  const { termCount } = cluster;
+  cluster.flap(5, "n3", "n1", "n2");
+  expect(cluster.termCount).toBe(termCount + 1);
+  cluster.awaitSpread(80_000);
+});
+
+test("if one link is cut, the node that reaches both ends leads for them", () => {
+  const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
+  const { termCount } = cluster;
+  cluster.cut("n1", "n3");
+  cluster.until(() => cluster.leaders.join() === "n2,n2,n2", 10_000);
+  cluster.settle(11_000);
+  const isServed = ({ coordinator }) => coordinator.status.shards().every(({ writable }) => writable);
+  expect([cluster.running.map(isServed), cluster.termCount]).toEqual([[true, true, true], termCount + 2]);
+  cluster.wire.healAll();
+  cluster.awaitSpread(20_000);
+});
+
+longTest("a link that keeps failing counts as cut, whatever the priorities say", () => {
+  const cluster = new Cluster({ leaderPriorities: { n1: 5, n2: 0 } }).lead("n1");
+  const { termCount } = cluster;
+  cluster.flap(12, "n1", "n3");
+  expect([cluster.leaders, cluster.termCount]).toEqual([["n2"], termCount + 1]);
+});
+
+test("a member that is down moves no other leader, and leads again soon after its restart", () => {
+  const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
+  const { termCount } = cluster;
+  cluster.nodes.n3.kill();
+  cluster.settle(12_000);
+  expect(cluster.termCount).toBe(termCount + 1);
+  cluster.start("n3");
+  cluster.awaitSpread(11_000);
+});
+
+longTest("leaders are spread although all nodes keep pausing", () => {
+  const cluster = new Cluster({ shardCount: 3, electionMs: 1_000 }).lead("n1", "n1", "n1");
+  let count = 0;
+  const pause = () => {
+    cluster.running[count++ % 3].pause(2_500);
+    cluster.scheduler.schedule(9_000, null, pause);
+  };
+  pause();
+  cluster.settle(120_000);
+  cluster.lead("n1", "n1", "n1").awaitSpread(60_000);
+});
