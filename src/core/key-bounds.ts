@@ -7,12 +7,14 @@ export interface KeyBound {
   readonly isInclusive: boolean;
 }
 
+/** The keys from `low` on, and below `high` unless that is null. */
+export interface KeyRange {
+  readonly low: Uint8Array;
+  readonly high: Uint8Array | null;
+}
+
 /** Null: no bound. */
-export function keyBounds(
-  prefix: Uint8Array,
-  lower: KeyBound | null,
-  upper: KeyBound | null,
-): { readonly low: Uint8Array; readonly high: Uint8Array | null } {
+export function keyBounds(prefix: Uint8Array, lower: KeyBound | null, upper: KeyBound | null): KeyRange {
   let low = prefix;
   if (lower !== null) {
     const from = lower.isInclusive ? lower.key : successorOf(lower.key);
@@ -24,6 +26,23 @@ export function keyBounds(
     if (high === null || compareBytes(to, high) < 0) high = to;
   }
   return { low, high };
+}
+
+export function isInRange(key: Uint8Array, { low, high }: KeyRange): boolean {
+  return compareBytes(key, low) >= 0 && (high === null || compareBytes(key, high) < 0);
+}
+
+/** The longest prefix that all keys of a range have. The range is not empty. */
+export function prefixOfRange({ low, high }: KeyRange): Uint8Array {
+  let length = 0;
+  if (high !== null) {
+    while (length < low.length && low[length] === high[length]) length++;
+    const isEndOfPrefix = high.length === length + 1 && high[length]! - 1 === low[length];
+    if (!isEndOfPrefix) return low.subarray(0, length);
+    length++;
+  }
+  while (low[length] === 0xff) length++;
+  return low.subarray(0, length);
 }
 
 /** The smallest key after this one. */

@@ -133,6 +133,8 @@ export const Feature = {
   joinedCommands: 100,
   /** A node tells a leader that a connection has ended, and the leader drops its waiting operations. */
   withdrawals: 130,
+  /** The name of a lock of an interactive transaction may stand for a range of keys. */
+  rangeLocks: 131,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

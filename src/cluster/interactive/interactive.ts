@@ -28,7 +28,7 @@ export interface TransactionOptions {
   readonly owner: string;
   /**
    * Whether the user may lock and write this key now. A repeated attempt locks only such keys, and a commit writes only
-   * such keys.
+   * such keys. A right on a key also holds for all keys that begin with it.
    */
   mayLock(bucket: string, key: Uint8Array): boolean;
   /** An error describes a value only if this permits its key. */
@@ -65,18 +65,18 @@ export interface InteractiveTransaction {
   rightsChanged(): void;
   /** As `rollBack`, after its earlier calls. */
   fail(why: string): void;
-  /** Rolls it back. The next attempt has the same age, and after a conflict it first locks the keys of this one. */
+  /** Rolls it back. The next attempt has the same age. After a conflict it first locks this one's keys and ranges. */
   repeated(options: TransactionOptions): InteractiveTransaction;
 }
 
-/** A key that is locked or awaited. */
+/** A key or range that is locked or awaited. */
 export interface ListedLock {
-  readonly kind: "interactive" | "commit";
+  readonly kind: "interactive" | "range" | "commit";
   /** Empty for a single command that waits. */
   readonly transaction: string;
   readonly shard: number;
   readonly bucket: number;
-  /** The key, or only its beginning if it is long. */
+  /** The key or the lower bound of the range; only its beginning if it is long. */
   readonly key: Uint8Array;
   readonly isExclusive: boolean;
   /** The transactions that it waits for; null if it holds the lock. */

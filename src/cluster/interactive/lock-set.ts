@@ -6,6 +6,8 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { KeyRange } from "../../core/key-bounds.ts";
+import { shardsOf } from "../../core/token-table.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type BucketKey, nameOf } from "../../keys/overlay.ts";
@@ -14,7 +16,7 @@ import { TRANSACTION_LOCKS_MAX } from "../../wire/binary-format.ts";
 import { CallType } from "../api/operation.ts";
 import { askShards } from "../commit/steps.ts";
 import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
-import { LEASE_MS, LOCK_CALL, lockName } from "./lock-call-format.ts";
+import { LEASE_MS, LOCK_CALL, lockName, rangeLockName } from "./lock-call-format.ts";
 import type { LockOwner } from "./wait-die-table.ts";
 
 const KEYS_OF_CALL_MAX = 1024;
@@ -23,6 +25,8 @@ const CALLS_PER_TURN = 8;
 
 export interface WantedLock extends BucketKey {
   readonly isExclusive: boolean;
+  /** Set for the lock on a range. Then `key` is the prefix that all its keys have, which decides the right to lock. */
+  readonly range?: KeyRange;
 }
 
 interface ShardKeys {
@@ -115,16 +119,19 @@ export class LockSet {
     yield* runAll(unknown.map((name) => coordinator.buckets.lookUp(name)));
     const calls: ShardKeys[] = [];
     const open = new Map<number, ShardKeys>();
-    for (const { bucket, key, isExclusive } of locks) {
+    for (const { bucket, key, isExclusive, range } of locks) {
       const ref = raftBucket(this.#host, bucket);
-      const shard = node.tokens.shardOf(ref, key, 0, key.length);
-      let call = open.get(shard);
-      if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {
-        call = { shard, keys: [] };
-        open.set(shard, call);
-        calls.push(call);
+      const name = range === undefined ? lockName(ref.id, key) : rangeLockName(ref.id, range);
+      // Keys are placed by their hashes, so a range lies in every shard of its bucket.
+      for (const shard of range === undefined ? [node.tokens.shardOf(ref, key, 0, key.length)] : shardsOf(ref)) {
+        let call = open.get(shard);
+        if (call === undefined || call.keys.length === KEYS_OF_CALL_MAX) {
+          call = { shard, keys: [] };
+          open.set(shard, call);
+          calls.push(call);
+        }
+        call.keys.push({ name, isExclusive });
       }
-      call.keys.push({ name: lockName(ref.id, key), isExclusive });
     }
     return calls.sort((a, b) => a.shard - b.shard);
   }

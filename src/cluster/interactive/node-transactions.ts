@@ -14,7 +14,7 @@ import type { ArrivedCall, LeaderCalls } from "../group/leader-calls.ts";
 import { NO_BYTES, Write } from "../api/write.ts";
 import type { Host } from "./host.ts";
 import type { Interactive, InteractiveTransaction, KeyHold, ListedLock, TransactionOptions } from "./interactive.ts";
-import { decodeBody, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
+import { decodeBody, isRangeName, keyIn, LOCK_ROWS } from "./lock-call-format.ts";
 import { OpenTransaction } from "./open-transaction.ts";
 import { ShardLocks } from "./shard-locks.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
@@ -53,6 +53,7 @@ export class NodeTransactions implements Interactive {
       owner: this.#newOwner(),
       conflictCount: 0,
       locks: [],
+      rangeLocks: [],
       needsMoment: false,
     });
   }
@@ -154,7 +155,8 @@ function interactiveLocks(answers: readonly Result[], nowMs: number): readonly L
     const rows = answer.kind === "bytes" ? decodeBody(LOCK_ROWS, answer.bytes) : [];
     return rows.map(({ name, owner, isExclusive, waitsFor }): ListedLock => {
       const ageMs = Math.max(0, nowMs - owner.beganMs);
-      return { kind: "interactive", transaction: owner.id, shard, ...keyIn(name), isExclusive, waitsFor, ageMs };
+      const kind = isRangeName(name) ? "range" : "interactive";
+      return { kind, transaction: owner.id, shard, ...keyIn(name), isExclusive, waitsFor, ageMs };
     });
   });
 }

@@ -5,6 +5,7 @@
  * true. Main thread only.
  */
 import { EnvelopeError } from "../../core/errors.ts";
+import { isInRange, prefixOfRange } from "../../core/key-bounds.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Once } from "../../record/command-format.ts";
@@ -33,6 +34,8 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024;
 const HELD_VALUES_MAX = 8;
 /** Keys that are read at once. Their values may all be of the largest size. */
 const PORTION_KEYS = 32;
+/** The ranges that a repeated attempt locks. */
+const RANGE_LOCKS_MAX = 32;
 const NOTHING_DONE = "nothing was done";
 
 const NOT_AGREED = errorResult("CONFIG", "interactive transactions need all members to run a build that has them");
@@ -43,6 +46,7 @@ export interface Lineage {
   readonly owner: LockOwner;
   readonly conflictCount: number;
   readonly locks: readonly WantedLock[];
+  readonly rangeLocks: readonly WantedLock[];
   /** Its reads have met conflicts repeatedly, so it begins with a moment. */
   readonly needsMoment: boolean;
 }
@@ -161,10 +165,10 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#start(): Waiting<Result> {
     if (!this.#host.node.features.isAgreed(Feature.interactiveTransactions)) orThrow(NOT_AGREED);
-    const { locks, conflictCount, needsMoment } = this.#lineage;
+    const { locks, rangeLocks, conflictCount, needsMoment } = this.#lineage;
     if (conflictCount === 0) return OK;
     this.#locks.delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** conflictCount);
-    this.#inherited = locks.filter(({ bucket, key }) => this.#options.mayLock(bucket, key));
+    this.#inherited = [...rangeLocks, ...locks].filter(({ bucket, key }) => this.#options.mayLock(bucket, key));
     yield* this.#locks.take(this.#inherited, false);
     if (needsMoment) yield* this.#reads.view();
     return OK;
@@ -314,6 +318,7 @@ export class OpenTransaction implements InteractiveTransaction {
   #noteConflict(code: "CONFLICT" | "DEADLOCK"): void {
     const locks = this.#locks;
     const isExclusive = !this.#isCommitting;
+    const rangeLocks = this.#nextRangeLocks();
     for (const [name, { bucket, key }] of this.#reads.keys) {
       if (!locks.wanted.has(name) && locks.wanted.size < TRANSACTION_LOCKS_MAX)
         locks.want({ bucket, key, isExclusive });
@@ -321,7 +326,31 @@ export class OpenTransaction implements InteractiveTransaction {
     for (const lock of this.#lineage.locks) if (locks.wanted.size < TRANSACTION_LOCKS_MAX) locks.want(lock);
     const { owner, conflictCount } = this.#lineage;
     const needsMoment = conflictCount > 0 && code === "CONFLICT" && !this.#isCommitting;
-    this.#lineage = { owner, conflictCount: conflictCount + 1, locks: [...locks.wanted.values()], needsMoment };
+    this.#lineage = {
+      owner,
+      conflictCount: conflictCount + 1,
+      locks: [...locks.wanted.values()],
+      rangeLocks,
+      needsMoment,
+    };
+  }
+
+  /**
+   * The locks on the ranges that this attempt has scanned, and then those that it has inherited. A range into which it
+   * writes is locked exclusively, because the holders of a shared lock would all fail again except one.
+   */
+  #nextRangeLocks(): readonly WantedLock[] {
+    if (!this.#host.node.features.isAgreed(Feature.rangeLocks)) return [];
+    const written = [...this.#locks.wanted.values()].filter(({ isExclusive }) => isExclusive);
+    const scanned = this.#reads.ranges
+      .map((range) => ({ bucket: range.bucket!, key: prefixOfRange(range), range }))
+      .filter(({ bucket, key }) => this.#options.mayLock(bucket, key))
+      .slice(-RANGE_LOCKS_MAX)
+      .map((lock) => {
+        const isWritten = written.some(({ bucket, key }) => bucket === lock.bucket && isInRange(key, lock.range));
+        return { ...lock, isExclusive: isWritten || !this.#isCommitting };
+      });
+    return [...scanned, ...this.#lineage.rangeLocks].slice(0, RANGE_LOCKS_MAX);
   }
 
   #expire(): void {

@@ -3,7 +3,7 @@
  * leadership or with their lease. They give progress under contention; safety comes from the conditions of the commit.
  *
  * Other writes of a locked key are outside of wait-die, so they are delayed for a bounded time only
- * (cluster/locks/lock-gate.ts). Main thread only.
+ * (cluster/locks/lock-gate.ts). A locked range delays none of them. Main thread only.
  */
 
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -70,7 +70,9 @@ export class ShardLocks {
       else if (this.#group.locks.waitingCount > 0) this.#clock.after(1, () => this.#answerAfterWrites(answer));
       else this.#answerAfterWrites(answer);
     };
-    const wanted = new Map(keys.map(({ name, isExclusive }) => [name, isExclusive]));
+    const wanted = new Map<string, boolean>();
+    for (const { name, isExclusive } of keys)
+      if (this.#table.hasRoomFor(name)) wanted.set(name, isExclusive || wanted.get(name) === true);
     this.#table.acquire({ owner, isHolding, wanted, answer: decided });
     replaced?.answer(NIL);
     if (!beginsCommit || lease.call !== call) return;

@@ -1,6 +1,6 @@
 /**
  * The shared and exclusive locks that interactive transactions hold in one shard. A request gets all its keys at once,
- * or none.
+ * or none. A lock on a range conflicts with the locks that it overlaps, as two locks on one key do.
  *
  * Deadlocks are prevented by wait-die (Rosenkrantz, Stearns and Lewis, 1978). A transaction that holds locks, in any
  * shard, waits only for younger holders; if an older transaction is in its way, it dies. One that holds no lock may
@@ -9,6 +9,10 @@
  * I/O and no clock. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
+import { isRangeName, type Span, spanOf } from "./lock-call-format.ts";
+
+/** Each lock on a key is compared with all ranges of its shard. */
+const RANGES_MAX = 1024;
 
 export interface LockOwner {
   /** Unique in the cluster. */
@@ -44,6 +48,9 @@ interface Party {
 }
 
 interface Lock {
+  readonly name: string;
+  /** Null until it is compared with a range. */
+  span: Span | null;
   readonly holders: Set<Party>;
   isExclusive: boolean;
   /** The oldest first. */
@@ -56,14 +63,22 @@ export class WaitDieTable {
   /** Held and requested locks. */
   size = 0;
   readonly #locks = new Map<string, Lock>();
+  /** Those of the locks that are ranges. */
+  readonly #ranges = new Set<Lock>();
   readonly #parties = new Map<string, Party>();
-  /** Names of the locks that have waiters. */
-  readonly #awaited = new Set<string>();
+  /** The locks that have waiters. */
+  readonly #awaited = new Map<string, Lock>();
   /** Locks whose waiters must be examined again. */
   readonly #changed = new Set<Lock>();
   readonly #answers: (() => void)[] = [];
   #isAnswering = false;
 
+  /** Whether a lock may be requested. This is false only for a new range in a table that has too many. */
+  hasRoomFor(name: string): boolean {
+    return this.#ranges.size < RANGES_MAX || !isRangeName(name) || this.#locks.has(name);
+  }
+
+  /** The holders of this very lock, without those of the ranges around it. */
   holdersOf(name: string): readonly LockOwner[] {
     return Array.from(this.#locks.get(name)?.holders ?? [], ({ owner }) => owner);
   }
@@ -77,11 +92,18 @@ export class WaitDieTable {
     party.request = request;
     this.size += request.wanted.size;
     for (const name of request.wanted.keys()) {
-      const lock: Lock = this.#locks.get(name) ?? { holders: new Set(), isExclusive: false, waiters: [] };
+      const lock: Lock = this.#locks.get(name) ?? {
+        name,
+        span: null,
+        holders: new Set(),
+        isExclusive: false,
+        waiters: [],
+      };
       this.#locks.set(name, lock);
+      if (isRangeName(name)) this.#ranges.add(lock);
       lock.waiters.splice(lock.waiters.findLastIndex((other) => isOlder(other, party)) + 1, 0, party);
-      this.#awaited.add(name);
-      this.#changed.add(lock);
+      this.#awaited.set(name, lock);
+      this.#noteChange(lock);
     }
     this.#examine(party);
     this.#advance();
@@ -98,7 +120,7 @@ export class WaitDieTable {
       const lock = this.#locks.get(name)!;
       lock.holders.delete(party);
       lock.isExclusive = false;
-      this.#noteChange(name, lock);
+      this.#noteChange(lock);
     }
     this.#advance();
   }
@@ -109,9 +131,10 @@ export class WaitDieTable {
       if (party.request === null) continue;
       const blocked = this.#blockedBy(party);
       for (const [name, isExclusive] of party.request.wanted) {
-        const holders = this.#holdersAgainst(party, name, isExclusive);
-        const waiter = holders.length > 0 ? undefined : this.#waiterAgainst(party, name, blocked);
-        const waitsFor = (waiter === undefined ? holders : [waiter]).map(({ owner }) => owner.id);
+        const locks = [...this.#overlapping(name, this.#locks)];
+        const holders = new Set(locks.flatMap((lock) => holdersAgainst(party, lock, isExclusive)));
+        const waiters = locks.flatMap((lock) => waiterAgainst(party, lock, isExclusive, blocked) ?? []);
+        const waitsFor = (holders.size > 0 ? [...holders] : waiters.slice(0, 1)).map(({ owner }) => owner.id);
         yield { name, owner: party.owner, isExclusive, waitsFor };
       }
     }
@@ -141,38 +164,37 @@ export class WaitDieTable {
     const blocked = party.held.size === 0 ? NO_PARTIES : this.#blockedBy(party);
     let mustWait = false;
     for (const [name, isExclusive] of request.wanted) {
-      const holders = this.#holdersAgainst(party, name, isExclusive);
-      const meetsOlder =
-        holders.some((holder) => isOlder(holder, party)) || this.#waiterAgainst(party, name, blocked) !== undefined;
-      if (meetsOlder && isHolding) return this.#endRequest(party, "died");
-      mustWait ||= meetsOlder || holders.length > 0;
-      if (mustWait && !isHolding) return;
+      for (const lock of this.#overlapping(name, this.#locks)) {
+        const holders = holdersAgainst(party, lock, isExclusive);
+        const meetsOlder =
+          holders.some((holder) => isOlder(holder, party)) ||
+          waiterAgainst(party, lock, isExclusive, blocked) !== undefined;
+        if (meetsOlder && isHolding) return this.#endRequest(party, "died");
+        mustWait ||= meetsOlder || holders.length > 0;
+        if (mustWait && !isHolding) return;
+      }
     }
     if (!mustWait) this.#grant(party, request);
   }
 
-  #holdersAgainst(party: Party, name: string, isExclusive: boolean): readonly Party[] {
-    const lock = this.#locks.get(name)!;
-    return isExclusive || lock.isExclusive ? [...lock.holders].filter((holder) => holder !== party) : [];
-  }
-
-  /** Finds an older request that comes first, unless that request waits for this transaction anyway. */
-  #waiterAgainst(party: Party, name: string, blocked: ReadonlySet<Party>): Party | undefined {
-    for (const other of this.#locks.get(name)!.waiters) {
-      if (other === party) break;
-      if ((wantsExclusive(party, name) || wantsExclusive(other, name)) && !blocked.has(other)) return other;
-    }
-    return undefined;
+  /** The lock of this name, and the others that share a key with it. A range finds locks on keys only in `keys`. */
+  *#overlapping(name: string, keys: ReadonlyMap<string, Lock>): Generator<Lock> {
+    const own = this.#locks.get(name)!;
+    yield own;
+    for (const range of this.#ranges) if (range !== own && overlap(own, range)) yield range;
+    if (!this.#ranges.has(own)) return;
+    for (const lock of keys.values()) if (overlap(own, lock) && !this.#ranges.has(lock)) yield lock;
   }
 
   /** The transactions that wait for a lock of this one. */
   #blockedBy({ held }: Party): ReadonlySet<Party> {
     const blocked = new Set<Party>();
     // Usually far fewer locks have waiters than a large transaction holds.
-    for (const name of held.size < this.#awaited.size ? held : this.#awaited) {
+    for (const name of held.size < this.#awaited.size || this.#ranges.size > 0 ? held : this.#awaited.keys()) {
       if (!held.has(name)) continue;
-      const { waiters, isExclusive } = this.#locks.get(name)!;
-      for (const other of waiters) if (isExclusive || wantsExclusive(other, name)) blocked.add(other);
+      const { isExclusive } = this.#locks.get(name)!;
+      for (const lock of this.#overlapping(name, this.#awaited))
+        for (const other of lock.waiters) if (isExclusive || wantsExclusive(other, lock.name)) blocked.add(other);
     }
     return blocked;
   }
@@ -198,15 +220,37 @@ export class WaitDieTable {
       const lock = this.#locks.get(name)!;
       lock.waiters.splice(lock.waiters.indexOf(party), 1);
       if (lock.waiters.length === 0) this.#awaited.delete(name);
-      this.#noteChange(name, lock);
+      this.#noteChange(lock);
     }
     this.#answers.push(() => request.answer(outcome));
   }
 
-  #noteChange(name: string, lock: Lock): void {
-    if (lock.waiters.length > 0) this.#changed.add(lock);
-    else if (lock.holders.size === 0) this.#locks.delete(name);
+  #noteChange(lock: Lock): void {
+    for (const other of this.#overlapping(lock.name, this.#awaited))
+      if (other.waiters.length > 0) this.#changed.add(other);
+    if (lock.waiters.length > 0 || lock.holders.size > 0) return;
+    this.#locks.delete(lock.name);
+    this.#ranges.delete(lock);
   }
+}
+
+function overlap(a: Lock, b: Lock): boolean {
+  a.span ??= spanOf(a.name);
+  b.span ??= spanOf(b.name);
+  return a.span.low < b.span.high && b.span.low < a.span.high;
+}
+
+function holdersAgainst(party: Party, lock: Lock, isExclusive: boolean): readonly Party[] {
+  return isExclusive || lock.isExclusive ? [...lock.holders].filter((holder) => holder !== party) : [];
+}
+
+/** Finds an older request that comes first, unless that request waits for this transaction anyway. */
+function waiterAgainst(party: Party, lock: Lock, isExclusive: boolean, blocked: ReadonlySet<Party>): Party | undefined {
+  for (const other of lock.waiters) {
+    if (!isOlder(other, party)) break;
+    if ((isExclusive || wantsExclusive(other, lock.name)) && !blocked.has(other)) return other;
+  }
+  return undefined;
 }
 
 function isOlder({ owner: a }: Party, { owner: b }: Party): boolean {

@@ -4,10 +4,11 @@
  * wait. Main thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { compareBytes, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { HashTable } from "../../core/hash-table.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
+import { isInRange } from "../../core/key-bounds.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { encodedKeys } from "../../keys/command-keys.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../record/command-format.ts";
@@ -170,9 +171,5 @@ function writesInto(writer: Claim, reader: Claim): boolean {
 }
 
 function isInside({ bucket, key }: KeyClaim, range: LockedRange): boolean {
-  return (
-    bucket === range.bucket &&
-    compareBytes(key, range.low) >= 0 &&
-    (range.high === null || compareBytes(key, range.high) < 0)
-  );
+  return bucket === range.bucket && isInRange(key, range);
 }

@@ -1,6 +1,9 @@
 /** Random transactions over the lock tables of three shards: locks exclude each other, nothing deadlocks and nothing starves. */
 import { expect, test } from "bun:test";
+import { lockName, rangeLockName } from "../../../src/cluster/interactive/lock-call-format.ts";
 import { type LockOwner, WaitDieTable } from "../../../src/cluster/interactive/wait-die-table.ts";
+import { utf8 } from "../../../src/core/bytes/bytes.ts";
+import { keyBounds, prefixOfRange } from "../../../src/core/key-bounds.ts";
 import { Random } from "../../../src/core/random.ts";
 import { newSeed } from "../../seed.ts";
 import { scaled } from "../../scale.ts";
@@ -10,6 +13,24 @@ interface Runner {
   readonly plan: readonly { readonly table: WaitDieTable; readonly wanted: Map<string, boolean> }[];
   granted: number;
   state: "running" | "waiting" | "dead" | "done";
+}
+
+/** The last two keys are cut in their names. */
+const KEYS = ["", "a", "a:b", `b${"x".repeat(130)}`, `c${"x".repeat(130)}`].map(utf8);
+/** The keys that each name locks. The bucket is the number of the shard. */
+const COVERED = new Map<string, readonly string[]>();
+
+function anyName(random: Random, bucket: number): string {
+  const first = random.below(KEYS.length);
+  const isRange = random.chance(0.3);
+  const end = isRange ? random.between(first + 1, KEYS.length) : first + 1;
+  const low = KEYS[first]!;
+  const name = isRange ? rangeLockName(bucket, { low, high: KEYS[end] ?? null }) : lockName(bucket, low);
+  COVERED.set(
+    name,
+    Array.from({ length: end - first }, (_, at) => `${bucket}/${first + at}`),
+  );
+  return name;
 }
 
 function hasCycle(tables: readonly WaitDieTable[]): boolean {
@@ -27,7 +48,11 @@ function hasCycle(tables: readonly WaitDieTable[]): boolean {
 /** Judged by the answers, not by the tables. */
 function hasClash(runners: readonly Runner[]): boolean {
   const held = runners.flatMap(({ owner, plan, granted }) =>
-    plan.slice(0, granted).flatMap(({ wanted }) => [...wanted].map(([name, alone]) => ({ owner, name, alone }))),
+    plan
+      .slice(0, granted)
+      .flatMap(({ wanted }) =>
+        [...wanted].flatMap(([lock, alone]) => COVERED.get(lock)!.map((name) => ({ owner, name, alone }))),
+      ),
   );
   return held.some((a) => a.alone && held.some((b) => a.name === b.name && a.owner !== b.owner));
 }
@@ -38,7 +63,7 @@ function run(seed: number): number {
   const runners = Array.from({ length: 8 }, (_, i): Runner => {
     const plan = Array.from({ length: random.between(1, 4) }, () => {
       const shard = random.below(tables.length);
-      const wanted = new Map([0, 1].map(() => [`${shard}/${random.below(3)}`, random.chance(0.5)]));
+      const wanted = new Map([0, 1].map(() => [anyName(random, shard), random.chance(0.5)]));
       return { table: tables[shard]!, wanted };
     });
     return { owner: { id: `t${i}`, beganMs: random.below(5) }, plan, granted: 0, state: "running" };
@@ -85,4 +110,40 @@ test("later readers do not overtake a waiting writer", () => {
   }
   table.release("reader");
   expect(granted).toEqual(["reader", "writer"]);
+});
+
+test("a range excludes only its own keys, in its own bucket", () => {
+  const table = new WaitDieTable();
+  const granted: string[] = [];
+  const range = (bucket: number, low: string, high: string | null) =>
+    rangeLockName(bucket, { low: utf8(low), high: high === null ? null : utf8(high) });
+  const names = [
+    range(1, "b", "d"),
+    range(2, "", null),
+    range(1, "d", "e"),
+    range(1, "a", "b"),
+    lockName(20, utf8("c")),
+  ];
+  for (const [beganMs, id] of [...names, lockName(1, utf8("c")), lockName(2, utf8("z"))].entries()) {
+    const wanted = new Map([[id, true]]);
+    table.acquire({ owner: { id, beganMs }, isHolding: false, wanted, answer: () => granted.push(id) });
+  }
+  expect(granted).toEqual(names);
+});
+
+test("the prefix of a range is the longest that all its keys have", () => {
+  const random = new Random(newSeed());
+  const bytes = [0, 1, 2, 0xfe, 0xff];
+  const longer = (keys: number[][]) => [[], ...keys.flatMap((key) => bytes.map((byte) => [byte, ...key]))];
+  const bounds = longer(longer([[]])).map((key) => Uint8Array.from(key));
+  for (let count = 0; count < 200; count++) {
+    const [low, high] = [random.pick(bounds), random.pick([null, ...bounds])];
+    if (high !== null && Buffer.compare(low, high) >= 0) continue;
+    const covers = (length: number): boolean => {
+      const end = keyBounds(low.subarray(0, length), null, null).high;
+      return end === null || (high !== null && Buffer.compare(high, end) <= 0);
+    };
+    const longest = [2, 1, 0].find((length) => length <= low.length && covers(length));
+    expect(prefixOfRange({ low, high })).toEqual(low.subarray(0, longest));
+  }
 });
