@@ -68,7 +68,22 @@ export interface DiskEncryption {
   hasDamagedCopy(path: string): boolean;
 }
 
+/** Lets a thread sync several files at once. */
+export interface SyncOverlap {
+  /** Whether a sync has not been reported yet. */
+  readonly isRunning: boolean;
+  /**
+   * Runs `work`, starts the syncs that it has begun with `beginSync`, and reports those that have ended. A later call
+   * reports the others. Until then, their files must not be synced or closed.
+   */
+  run(work: () => void): void;
+  /** Sleeps for a part of a sync's duration. True if `run` has a sync to report. */
+  wait(): boolean;
+}
+
 export interface Disk {
+  /** Present if syncs can overlap. */
+  readonly syncs?: SyncOverlap | undefined;
   /** Present if files are encrypted. */
   readonly encryption?: DiskEncryption;
   /** Present if `map` copies the whole file, so that a node reads instead. */

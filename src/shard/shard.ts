@@ -66,6 +66,8 @@ export class Shard {
   #owesSteps = false;
   /** A turn was asked for while another call was at work. */
   #isTurnAsked = false;
+  /** The caller of `takeAndWrite` has promised to call `applyCommitted`. */
+  #defersApply = false;
   #isStopping = false;
   #tidyUntilMs = 0;
   #isStopped = false;
@@ -133,6 +135,11 @@ export class Shard {
     return this.#isWorking;
   }
 
+  /** Whether a sync of the log has begun and not ended. */
+  get isSyncing(): boolean {
+    return this.#data.parts.log.unsyncedGroups > 0;
+  }
+
   /** See direct-reads.ts. */
   get currentParts(): Recovered | null {
     const { machine, commit, parts } = this.#data;
@@ -177,14 +184,19 @@ export class Shard {
     });
   }
 
-  /** The first half of a turn: takes the requests, and writes and syncs their entries. */
-  takeAndWrite(): void {
+  /**
+   * The first half of a turn: takes the requests, and writes and syncs their entries. With `defersApply`, a sync that
+   * ends before the second half applies nothing, so that the thread can send `persisted` first.
+   */
+  takeAndWrite(defersApply = false): void {
+    this.#defersApply = defersApply;
     this.#isTurnAsked = this.#isWorking;
     this.#guarded(this.#takeAllAndWrite);
   }
 
   /** The second half of a turn: applies durable, committed entries. */
   applyCommitted(): void {
+    this.#defersApply = false;
     this.#guarded(this.#applyAndStop);
     if (this.#isTurnAsked && !this.#isWorking) this.turn();
   }
@@ -329,7 +341,7 @@ export class Shard {
     if (hasEntries) this.#reply({ type: "persisted", lastIndex, lastTerm });
     this.#data.notePersisted(lastTerm);
     // A sync that ends outside of a turn has to begin step 3 itself.
-    if (!this.#isWorking) this.applyCommitted();
+    if (!this.#isWorking && !this.#defersApply) this.applyCommitted();
   }
 
   #applyAndStop(): void {

@@ -2,6 +2,9 @@
  * The loop of a shard worker: takes main's requests, lets every shard process them, sends the replies, uses the
  * remaining time for background steps, and sleeps when there is nothing to do. It blocks the thread, so nothing else
  * can run there. It returns when all shards have stopped or failed.
+ *
+ * The syncs of several shards overlap. During its sync a shard only queues its requests, as it would on a thread of its
+ * own, and the other shards continue.
  */
 import { collectAtRest, noteWork } from "../core/bytes/allocation.ts";
 import { WorkerRingPort } from "../bridge/ring-port.ts";
@@ -12,6 +15,7 @@ import { ByteReader } from "../core/bytes/byte-reader.ts";
 import type { ShardId } from "../core/ids.ts";
 import { noteProgress } from "../core/progress.ts";
 import type { Clock } from "../env/clock.ts";
+import type { SyncOverlap } from "../env/disk.ts";
 import type { ShardOptions } from "./shard-options.ts";
 import { EnvelopeError } from "../core/errors.ts";
 import type { ShardMemory } from "../bridge/shard-memory.ts";
@@ -55,6 +59,15 @@ export function runWorker(
   for (const shard of data.shards) host(shard);
   const reader = new ByteReader("PROTOCOL", "the main thread");
   const gathering = new ReadGathering(env.clock, (timeoutMs) => port.wait(timeoutMs));
+  /** The shards that were syncing at the start of this turn. */
+  const skipped: HostedShard[] = [];
+  const takeAndWriteAll = (): void => {
+    skipped.length = 0;
+    for (const shard of all) {
+      if (shard.isSyncing) skipped.push(shard);
+      else shard.takeAndWrite(true);
+    }
+  };
   while (all.some((shard) => !shard.stopped)) {
     noteProgress();
     port.drain((bytes, start, end) => {
@@ -70,13 +83,18 @@ export function runWorker(
     });
     if (beginAllReads(all) && gathering.gather()) continue;
     sideThread?.drain();
-    for (const shard of all) shard.takeAndWrite();
+    const syncs = all.length > 1 ? env.disk.syncs : undefined;
+    if (syncs === undefined) takeAndWriteAll();
+    else syncs.run(takeAndWriteAll);
     port.flush();
-    for (const shard of all) shard.applyCommitted();
+    for (const shard of all) if (!shard.isSyncing) shard.applyCommitted();
     for (const report of reports) report.sendIfDue();
     port.flush();
     gathering.endTurn();
-    if (!stepAll(all)) sleep(port, all, reports, env.clock, sideThread);
+    // A shard whose sync has just ended may have queued requests.
+    if (stepAll(all) || skipped.some((shard) => !shard.isSyncing)) continue;
+    if (syncs?.isRunning === true) awaitSync(port, syncs);
+    else sleep(port, all, reports, env.clock, sideThread);
   }
   sideThread?.stop();
   sendRest(port);
@@ -92,8 +110,14 @@ function beginAllReads(shards: readonly HostedShard[]): boolean {
 /** One background step of each shard. True if any has more to do. */
 function stepAll(shards: readonly HostedShard[]): boolean {
   let isMore = false;
-  for (const shard of shards) if (shard.backgroundStep()) isMore = true;
+  for (const shard of shards) if (!shard.isSyncing && shard.backgroundStep()) isMore = true;
   return isMore;
+}
+
+/** Sleeps until a sync has ended or a message has arrived. */
+function awaitSync(port: WorkerRingPort, syncs: SyncOverlap): void {
+  port.flush();
+  while (!port.hasWork) if (syncs.wait()) return;
 }
 
 function sleep(
@@ -122,7 +146,7 @@ function sendRest(port: WorkerRingPort): void {
 // Opens a shard for callers that use only messages. An error at the opening becomes its `failed` reply, like later
 // errors, and an inert shard takes its place.
 
-type HostedShard = DirectShard & Pick<Shard, "stopped" | "beginReads">;
+type HostedShard = DirectShard & Pick<Shard, "stopped" | "isSyncing" | "beginReads" | "takeAndWrite">;
 
 function openShard(
   env: ModularEnvironment,
@@ -142,6 +166,7 @@ function openShard(
 
 const UNOPENED: HostedShard = {
   stopped: true,
+  isSyncing: false,
   idleMs: Number.POSITIVE_INFINITY,
   handle: () => undefined,
   beginReads: () => false,

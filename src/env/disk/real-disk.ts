@@ -28,12 +28,14 @@ import {
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { assert } from "../../core/assert.ts";
-import { caught, EnvelopeError, isDiskFull } from "../../core/errors.ts";
+import { EnvelopeError, isDiskFull } from "../../core/errors.ts";
+import { type BackgroundSync, startBackgroundSync } from "./background-sync.ts";
 import { DirectIoReader } from "./direct-io-reader.ts";
 import { DirectIoWriter } from "./direct-io-writer.ts";
 import type { DirectoryLock, Disk, DiskFile, MapAccess, OpenMode } from "../disk.ts";
 import { lockDirectory, lockForReading } from "./directory-lock.ts";
 import { adviseNeeded, adviseScattered } from "../memory-advice.ts";
+import { OverlappedSyncs, type SyncedFile } from "./overlapped-syncs.ts";
 import { allocate, deviceReads, startReading, startWriteback } from "./page-cache.ts";
 import { modeOfNewDirectory, modeOfNewFile } from "./private-files.ts";
 import { nullOn, reasonOf } from "../system-error.ts";
@@ -48,6 +50,7 @@ const ADVICE_BYTES = 128 * 1024;
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 
 export class RealDisk implements Disk {
+  readonly syncs = new OverlappedSyncs(() => performance.now());
   #direct: DirectIoWriter | null = null;
   #directReader: DirectIoReader | null = null;
 
@@ -57,7 +60,7 @@ export class RealDisk implements Disk {
     const fd = guarded(path, "open", () =>
       openSync(path, FLAGS[mode], mode === "create" ? modeOfNewFile(dirname(path)) : undefined),
     );
-    return new RealFile(path, fd);
+    return new RealFile(path, fd, this.syncs);
   }
 
   readWhole(path: string): Uint8Array {
@@ -162,13 +165,13 @@ export class RealDisk implements Disk {
     const direct = this.#direct;
     assert(direct !== null, "direct writes were probed before a file is opened for them");
     const fd = guarded(path, "open", () => direct.open(path));
-    return new DirectFile(path, fd, direct);
+    return new DirectFile(path, fd, this.syncs, direct);
   }
 
   #openDirectReads(path: string): DiskFile {
     const reader = this.#reader();
     const fd = guarded(path, "open", () => reader.open(path));
-    return new DirectlyReadFile(path, fd, reader);
+    return new DirectlyReadFile(path, fd, this.syncs, reader);
   }
 
   /** Created on first use, because its buffer is large. */
@@ -186,15 +189,18 @@ export class RealDisk implements Disk {
   }
 }
 
-class RealFile implements DiskFile {
+class RealFile implements DiskFile, SyncedFile {
   readonly path: string;
   protected fd: number;
   protected syncFailure: EnvelopeError | null = null;
+  readonly #syncs: OverlappedSyncs;
+  #hasBackgroundSync = false;
   #writebackEnd = 0;
 
-  constructor(path: string, fd: number) {
+  constructor(path: string, fd: number, syncs: OverlappedSyncs) {
     this.path = path;
     this.fd = fd;
+    this.#syncs = syncs;
   }
 
   size(): number {
@@ -230,17 +236,23 @@ class RealFile implements DiskFile {
   }
 
   sync(): void {
-    if (this.syncFailure !== null) throw this.syncFailure;
-    try {
-      fdatasyncSync(this.fd);
-    } catch (cause) {
-      this.syncFailure = translate(this.path, "sync", cause);
-      throw this.syncFailure;
-    }
+    this.#syncBy(() => fdatasyncSync(this.fd));
   }
 
   beginSync(done: (failure: EnvelopeError | null) => void): void {
-    done(caught(() => this.sync()) ?? null);
+    this.#syncs.begin(this, done);
+  }
+
+  startSync(): BackgroundSync | null {
+    this.#assertNoBackgroundSync();
+    const background = this.syncFailure === null ? startBackgroundSync(this.fd) : null;
+    if (background === null) return null;
+    this.#hasBackgroundSync = true;
+    const finish = (): void => {
+      this.#hasBackgroundSync = false;
+      this.#syncBy(background.finish);
+    };
+    return { ...background, finish };
   }
 
   startWriteback(end: number): void {
@@ -260,9 +272,25 @@ class RealFile implements DiskFile {
 
   close(): void {
     if (this.fd < 0) return;
+    this.#assertNoBackgroundSync();
     const fd = this.fd;
     this.fd = -1;
     guarded(this.path, "close", () => closeSync(fd));
+  }
+
+  #syncBy(systemCall: () => void): void {
+    this.#assertNoBackgroundSync();
+    if (this.syncFailure !== null) throw this.syncFailure;
+    try {
+      systemCall();
+    } catch (cause) {
+      this.syncFailure = translate(this.path, "sync", cause);
+      throw this.syncFailure;
+    }
+  }
+
+  #assertNoBackgroundSync(): void {
+    assert(!this.#hasBackgroundSync, "a file is neither synced nor closed during its background sync");
   }
 }
 
@@ -270,8 +298,8 @@ class RealFile implements DiskFile {
 class DirectFile extends RealFile {
   readonly #writer: DirectIoWriter;
 
-  constructor(path: string, fd: number, writer: DirectIoWriter) {
-    super(path, fd);
+  constructor(path: string, fd: number, syncs: OverlappedSyncs, writer: DirectIoWriter) {
+    super(path, fd, syncs);
     this.#writer = writer;
   }
 
@@ -290,13 +318,17 @@ class DirectFile extends RealFile {
   override sync(): void {
     if (this.syncFailure !== null) throw this.syncFailure;
   }
+
+  override startSync(): null {
+    return null;
+  }
 }
 
 class DirectlyReadFile extends RealFile {
   readonly #reader: DirectIoReader;
 
-  constructor(path: string, fd: number, reader: DirectIoReader) {
-    super(path, fd);
+  constructor(path: string, fd: number, syncs: OverlappedSyncs, reader: DirectIoReader) {
+    super(path, fd, syncs);
     this.#reader = reader;
   }
 

@@ -125,6 +125,10 @@ class EncryptedDisk implements Disk {
     return null;
   }
 
+  get syncs(): Disk["syncs"] {
+    return this.#disk.syncs;
+  }
+
   readonly deviceReads = (): number => this.#disk.deviceReads?.() ?? 0;
   readonly exists = (path: string): boolean => this.#disk.exists(path);
   readonly list = (directory: string): string[] => this.#disk.list(directory);

@@ -110,7 +110,8 @@ export class EngineSim {
     if (random.chance(this.#mainPace)) host.noteReaderTurn();
     if (random.chance(0.7)) host.run((shard) => shard.turn());
     else {
-      host.run((shard) => shard.takeAndWrite());
+      // As in a worker, syncs may end between the two halves of the turn.
+      host.run((shard) => shard.takeAndWrite(true));
       if (random.chance(0.5)) host.pass(random.below(5));
       host.run((shard) => shard.applyCommitted());
     }
