@@ -6,9 +6,16 @@ import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
-import { ableSuccessors, mayDepose, nextHandOvers, type OwnStanding, type Standing } from "../members/leader-choice.ts";
+import {
+  ableSuccessors,
+  type LinkCounts,
+  mayDepose,
+  nextHandOvers,
+  type OwnStanding,
+  type Standing,
+} from "../members/leader-choice.ts";
 import type { Members } from "../members/members.ts";
-import type { LinkWatch } from "../peers/link-watch.ts";
+import type { LinkReport, LinkWatch } from "../peers/link-watch.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import type { NodeReport } from "./node-report-format.ts";
@@ -55,7 +62,7 @@ export class LeaderKeeper implements Subsystem {
   /** The standings of the other members that have sent a report. */
   get standings(): readonly Standing[] {
     const { members, health } = this.#node;
-    const doubts = this.#doubts;
+    const reports = this.#linkReports;
     return members.list().flatMap(({ id: node }) => {
       const report = health.reportOf(node);
       if (report === null) return [];
@@ -65,7 +72,7 @@ export class LeaderKeeper implements Subsystem {
         node,
         canVote,
         isWell: canVote && isSound && !report.isStopping,
-        doubtedCount: doubtedCountOf(node, doubts),
+        ...linkCountsOf(node, reports),
         priority: leaderPriorityOf(report),
         leading: report.leads.length,
         cloggedPeers: report.clogged ?? [],
@@ -78,24 +85,25 @@ export class LeaderKeeper implements Subsystem {
     const { identity, settings } = this.#node;
     return {
       cutCount: this.#links.cutCount,
-      doubtedCount: doubtedCountOf(identity.nodeId, this.#doubts),
+      ...linkCountsOf(identity.nodeId, this.#linkReports),
       priority: leaderPriorityOf(settings),
     };
   }
 
   /**
-   * The peers that each member doubts. A node of an older release reports none, and is taken to share this node's
-   * doubts. So it gets no shard for its links, which it would hand back. The last report of a member that is gone says
-   * nothing about its links now.
+   * A node of an older release reports no links, and is taken to agree with this node. So it gets no shard for its
+   * links, which it would hand back. The last report of a member that is gone says nothing about its links now.
    */
-  get #doubts(): Doubts {
+  get #linkReports(): LinkReports {
     const { members, health, identity } = this.#node;
-    const own = this.#links.doubtedPeers;
-    const doubtsOf = (id: NodeId): readonly number[] => {
+    const own = this.#links.report;
+    const reportOf = (id: NodeId): LinkReport => {
       if (id === identity.nodeId) return own;
-      return health.isThere(id) ? (health.reportOf(id)?.doubted ?? own) : [];
+      if (!health.isThere(id)) return { doubted: [], impaired: [] };
+      const { doubted = own.doubted, impaired = own.impaired } = health.reportOf(id) ?? {};
+      return { doubted, impaired };
     };
-    return new Map(members.list().map(({ id }) => [id, doubtsOf(id)]));
+    return new Map(members.list().map(({ id }) => [id, reportOf(id)]));
   }
 
   #handOver(isBalancing: boolean): void {
@@ -122,10 +130,13 @@ export class LeaderKeeper implements Subsystem {
   }
 }
 
-type Doubts = ReadonlyMap<NodeId, readonly number[]>;
+type LinkReports = ReadonlyMap<NodeId, LinkReport>;
 
-function doubtedCountOf(node: NodeId, doubts: Doubts): number {
-  const own = doubts.get(node) ?? [];
-  return [...doubts].filter(([other, theirs]) => other !== node && (own.includes(other) || theirs.includes(node)))
-    .length;
+function linkCountsOf(node: NodeId, reports: LinkReports): LinkCounts {
+  const own = reports.get(node);
+  const count = (state: keyof LinkReport): number =>
+    [...reports].filter(
+      ([other, theirs]) => other !== node && (own?.[state].includes(other) || theirs[state].includes(node)),
+    ).length;
+  return { doubtedCount: count("doubted"), impairedCount: count("impaired") };
 }

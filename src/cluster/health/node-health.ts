@@ -315,7 +315,7 @@ export class NodeHealth implements Subsystem {
       debtBytes: this.load.debtBytes,
       quarantined: this.load.sum(({ group }) => group.quarantinedCount),
       ...this.#fitness,
-      doubted: [...this.#node.groups.links.doubtedPeers],
+      ...this.#node.groups.links.report,
       leaderPriority: leaderPriorityOf(this.#node.settings),
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,

@@ -64,8 +64,9 @@ const REPORT = mapOf(
     /** Its disk hangs, or has not been prompt since a hand-over (link/own-disk.ts). */
     isHung: anyBoolean,
     isOnProbation: anyBoolean,
-    /** The members whose links it doubts, and those whose links are clogged, if any (peers/link-watch.ts). */
+    /** The members whose links are in these states (peers/link-watch.ts). `clogged` is absent if it is empty. */
     doubted: nodeIds,
+    impaired: nodeIds,
     clogged: nodeIds,
     leaderPriority: count,
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */

@@ -2,7 +2,7 @@
  * Decides which voter should lead a shard. Each node has one *standing*, and these parts of it count in this order:
  *
  *   1. its disk      It has room, is prompt and has no damage (link/own-disk.ts). A node that stops has no standing.
- *   2. its links     It has fewer links that are doubted (peers/link-watch.ts).
+ *   2. its links     It has fewer links that are impaired, and then fewer that are doubted (peers/link-watch.ts).
  *   3. its priority  It has the higher `leaderPriority`.
  *   4. its work      It leads fewer shards, because a leader does more work than a follower and fails with its node.
  *
@@ -18,15 +18,19 @@ import type { NodeId } from "../../core/ids.ts";
 import type { DiskCondition } from "../../core/reports/node-figures.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 
+/** The links of a node that either end reports in each state. */
+export interface LinkCounts {
+  readonly impairedCount: number;
+  readonly doubtedCount: number;
+}
+
 /** The standing of another node, by its report. */
-export interface Standing {
+export interface Standing extends LinkCounts {
   readonly node: NodeId;
   /** It is connected, and its disk does not hang. */
   readonly canVote: boolean;
   /** It can vote, has a prompt disk with room, has no known damage, and does not stop. */
   readonly isWell: boolean;
-  /** Its links that either end doubts. */
-  readonly doubtedCount: number;
   readonly priority: number;
   /** The number of shards that it leads. */
   readonly leading: number;
@@ -36,8 +40,9 @@ export interface Standing {
   readonly wasClogged: boolean;
 }
 
-export interface OwnStanding extends Pick<Standing, "doubtedCount" | "priority"> {
-  /** Its links that are cut. They are doubted too. */
+export interface OwnStanding extends LinkCounts {
+  readonly priority: number;
+  /** Its links that are cut. They are impaired too. */
   readonly cutCount: number;
 }
 
@@ -71,7 +76,7 @@ export function nextHandOvers(
   if (urgent.length > 0 || !isBalancing) return urgent;
   const choices = led.map(({ shard, readyVoters }) => ({
     shard,
-    candidates: steadiest(wellAmong(readyVoters, others)).filter((other) => other.doubtedCount <= own.doubtedCount),
+    candidates: steadiest(wellAmong(readyVoters, others)).filter((other) => steadiestFirst(other, own) <= 0),
   }));
   const preferred = toPreferred(own, choices);
   return preferred.length > 0 ? preferred : toEqual(own, choices);
@@ -108,9 +113,9 @@ export function ableSuccessors(
   }
 }
 
-/** The successor must be better even if all doubts about its links come true, so the shard does not come back. */
+/** The successor must be better even if all its impaired links turn out to be cut, so the shard does not come back. */
 function fromCutLinks(own: OwnStanding, { shard, readyVoters }: Led, others: readonly Standing[]): HandOver | null {
-  const better = wellAmong(readyVoters, others).filter(({ doubtedCount }) => doubtedCount < own.cutCount);
+  const better = wellAmong(readyVoters, others).filter(({ impairedCount }) => impairedCount < own.cutCount);
   const [best] = steadiest(better).sort(bestFirst);
   return best === undefined ? null : { shard, to: [best.node], reason: "links" };
 }
@@ -167,8 +172,12 @@ function wellAmong(voters: readonly NodeId[], others: readonly Standing[]): Stan
 }
 
 function steadiest(standings: readonly Standing[]): Standing[] {
-  const least = Math.min(...standings.map(({ doubtedCount }) => doubtedCount));
-  return standings.filter(({ doubtedCount }) => doubtedCount === least);
+  const [best] = standings.toSorted(steadiestFirst);
+  return standings.filter((standing) => steadiestFirst(standing, best!) === 0);
+}
+
+function steadiestFirst(a: LinkCounts, b: LinkCounts): number {
+  return a.impairedCount - b.impairedCount || a.doubtedCount - b.doubtedCount;
 }
 
 function bestFirst(a: Standing, b: Standing): number {

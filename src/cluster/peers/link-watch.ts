@@ -4,7 +4,8 @@
  *
  *   doubted   It has failed or been clogged lately. Each further lapse doubles the time, so a restart is soon forgotten
  *             and a link that keeps failing is not.
- *   cut       It has failed for some time, at once or in frequent lapses.
+ *   impaired  It is doubted, and has not worked long enough to make up for its failures.
+ *   cut       It has failed for some time, at once or in frequent lapses. It is impaired long before.
  *   clogged   Bytes arrive, but they have waited so long behind others that no request can be answered in time.
  *
  * All times are ticks, so a node does not blame its peers for a pause of its own process. Main thread only.
@@ -26,6 +27,9 @@ const DOUBT_PERIODS_MAX = 64;
 /** Lapses within this time double the doubt. */
 const LAPSE_PERIODS = 120;
 const CLOG_PERIODS_MIN = 2;
+
+/** The peers whose links are in each state. */
+export type LinkReport = Record<"doubted" | "impaired", number[]>;
 
 interface Limits {
   readonly periodTicks: number;
@@ -56,6 +60,10 @@ class WatchedLink {
 
   get isDoubted(): boolean {
     return this.#isFailing || this.#doubtTicks > 0 || this.wasClogged;
+  }
+
+  get isImpaired(): boolean {
+    return this.#isFailing || (this.#failedTicks > 0 && this.#doubtTicks > 0);
   }
 
   get isCut(): boolean {
@@ -138,10 +146,13 @@ export class LinkWatch implements Subsystem {
     });
   }
 
-  get doubtedPeers(): readonly NodeId[] {
+  get report(): LinkReport {
     const { members, identity } = this.#node;
-    const ids = members.list().map(({ id }) => id);
-    return ids.filter((id) => id !== identity.nodeId && this.#links.get(id)?.isDoubted !== false);
+    const peers = members.list().flatMap(({ id }) => (id === identity.nodeId ? [] : id));
+    return {
+      doubted: peers.filter((id) => this.#linkTo(id).isDoubted),
+      impaired: peers.filter((id) => this.#linkTo(id).isImpaired),
+    };
   }
 
   wasClogged(peer: NodeId): boolean {

@@ -160,7 +160,13 @@ test("a node that has handed over for slowness is more patient, until it has bee
 });
 
 function relieve(group, wellNodes) {
-  const others = [2, 3].map((node) => ({ node, canVote: true, isWell: wellNodes.includes(node), doubtedCount: 0 }));
+  const others = [2, 3].map((node) => ({
+    node,
+    canVote: true,
+    isWell: wellNodes.includes(node),
+    doubtedCount: 0,
+    impairedCount: 0,
+  }));
   const handOver = fromObstacle(group.led, others);
   if (handOver !== null) group.succession.carryOut(handOver);
 }

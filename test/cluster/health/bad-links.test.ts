@@ -59,6 +59,12 @@ class Cluster extends DistantCluster {
     }
   }
 
+  /** Pauses the nodes in turn, a little longer than the longest election timeout. */
+  keepPausing(count = 0) {
+    this.running[count % 3].pause(2.5 * this.world.shape.electionMs);
+    this.scheduler.schedule(9_000, null, () => this.keepPausing(count + 1));
+  }
+
   /** Sends one request after the other until this many in a row have succeeded. Returns the time that it took. */
   msUntilServed(name, count = 3) {
     const beganMs = this.scheduler.nowMs;
@@ -150,12 +156,15 @@ test("a member that is down moves no other leader, and leads again soon after it
 
 longTest("leaders are spread although all nodes keep pausing", () => {
   const cluster = new Cluster({ shardCount: 3, electionMs: 1_000 }).lead("n1", "n1", "n1");
-  let count = 0;
-  const pause = () => {
-    cluster.running[count++ % 3].pause(2_500);
-    cluster.scheduler.schedule(9_000, null, pause);
-  };
-  pause();
+  cluster.keepPausing();
   cluster.settle(120_000);
   cluster.lead("n1", "n1", "n1").awaitSpread(60_000);
+});
+
+longTest("short pauses of all nodes do not keep a leader behind a cut link", () => {
+  const cluster = new Cluster({ shardCount: 3, electionMs: 1_000 });
+  cluster.keepPausing();
+  cluster.settle(60_000);
+  cluster.lead("n1", "n1", "n3").cut("n1", "n3");
+  cluster.until(() => cluster.leaders.join() === "n2,n2,n2", 25_000);
 });

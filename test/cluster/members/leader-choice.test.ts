@@ -5,7 +5,15 @@ import { Random } from "../../../src/core/random.ts";
 
 const everybody = [nodeId(1), nodeId(2), nodeId(3)];
 
-const SOUND = { canVote: true, isWell: true, doubtedCount: 0, priority: 1, leading: 0, cloggedPeers: [] };
+const SOUND = {
+  canVote: true,
+  isWell: true,
+  doubtedCount: 0,
+  impairedCount: 0,
+  priority: 1,
+  leading: 0,
+  cloggedPeers: [],
+};
 
 /** The hand-overs of node 1. Standings are sound, and voters ready, unless they say otherwise. */
 function handOversOf(own, led, others) {
@@ -65,9 +73,9 @@ test("a doubt withholds a shard whatever the priority, but only a cut link takes
   expect(successors({ doubtedCount: 1 }, { node: 2, doubtedCount: 2, priority: 9 })).toEqual([]);
   expect(successors({ doubtedCount: 2 }, { node: 2, doubtedCount: 2 })).toEqual([2]);
   expect(successors({ doubtedCount: 2 }, { node: 2, priority: 0 })).toEqual([]);
-  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, priority: 0 })).toEqual([2, 2]);
-  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, priority: 0, doubtedCount: 1 })).toEqual([]);
-  expect(successors({ doubtedCount: 1, cutCount: 1 }, { node: 2, isWell: false })).toEqual([]);
+  expect(successors({ impairedCount: 1, cutCount: 1 }, { node: 2, priority: 0, doubtedCount: 2 })).toEqual([2, 2]);
+  expect(successors({ impairedCount: 1, cutCount: 1 }, { node: 2, priority: 0, impairedCount: 1 })).toEqual([]);
+  expect(successors({ impairedCount: 1, cutCount: 1 }, { node: 2, isWell: false })).toEqual([]);
 });
 
 test("a bad disk counts before bad links, which choose among the successors", () => {

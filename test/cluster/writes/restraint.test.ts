@@ -26,7 +26,7 @@ test("damaged member: with damage it votes", () => {
 
 test("a node that is about to stop does not campaign any more", () => {
   const leading = stepDown(new LeadingGroup());
-  leading.group.leave([2, 3].map((node) => ({ node, canVote: true, isWell: true, doubtedCount: 0 })));
+  leading.group.leave([2, 3].map((node) => ({ node, canVote: true, isWell: true, doubtedCount: 0, impairedCount: 0 })));
   expect(campaigns(leading)).toBe(false);
 });
 
