@@ -7,7 +7,6 @@ import { Auditor } from "./clients/auditor.ts";
 import { CacheClients } from "./clients/cache-clients.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
-import { runMoveWorkloads } from "./move-workload.ts";
 import { IndexClients } from "./clients/index-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
@@ -17,7 +16,8 @@ import { QuorumClients } from "./clients/quorum-clients.ts";
 import { StateClients } from "./clients/state-clients.ts";
 import { CollectionClients } from "./collections/collection-clients.ts";
 import type { Divergence } from "./faults/divergence.ts";
-import { type Scenario, SCENARIOS } from "./faults/scenario.ts";
+import { SCENARIOS, type Scenario } from "./faults/scenario.ts";
+import { runMoveWorkloads } from "./move-workload.ts";
 import type { SimNode } from "./sim-node.ts";
 import type { Tasks } from "./tasks.ts";
 import type { Weather } from "./weathers.ts";
@@ -70,7 +70,7 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
   if (weather === "everything") return EVERYTHING;
   if (weather === "caches") return { ...NO_TASKS, hasCaches: true, hasMoves: seed % 3 === 0 };
   // Tasks have their own pace, so their cost would grow with the long times of these weathers.
-  if (weather === "times" || weather === "distances") return NO_TASKS;
+  if (weather === "times" || weather === "distances" || weather === "lasting") return NO_TASKS;
   if (weather === "failover") return failoverMixOf(seed);
   if (weather === "growth" && seed % 8 !== 0) return movingMixOf(seed, scenario);
   return {

@@ -20,68 +20,70 @@
  *   - neither term, commit index nor applied index of a node falls, and applied never passes commit (node-checker.ts)
  *   - an injected fault or the request explains every error (client-errors.ts), and no command has a defect
  *   - a client gets no error while its node can reach the leaders in time (failover-promise.ts)
+ *   - a healthy majority makes progress while the faults of the others stay (progress-watch.ts)
  *   - no operation is answered twice, only planned disk faults throw, and no event loop runs for ever
  *
- * Durations are not checked, except that the cluster must come to rest within a number of election timeouts.
+ * Durations are not checked, except that the cluster must adapt to lasting faults and come to rest in time.
  */
 
 import { hasCommitRecords } from "./bank/bank.ts";
-import { type ClientMix, clientMixOf, type Players, startClientMix } from "./client-mix.ts";
-import type { ClusterRun } from "./cluster-run.ts";
-import { WatchClients } from "./clients/watch-clients.ts";
-import { Divergence } from "./faults/divergence.ts";
-import { drawTimes, slowed, stretchedWire } from "./faults/drawn-times.ts";
-import { wrongEntry } from "./checks/replica-entries.ts";
-import { Witness } from "./checks/witness.ts";
 import { CalmWatch } from "./checks/calm-watch.ts";
 import { FailoverPromise } from "./checks/failover-promise.ts";
-import { FullDisks } from "./faults/full-disks.ts";
 import { History } from "./checks/history.ts";
-import { LeaderFaults } from "./faults/leader-faults.ts";
 import { judgeLifetimes } from "./checks/lifetimes.ts";
 import { MasterWatch } from "./checks/master-watch.ts";
+import { NodeChecker } from "./checks/node-checker.ts";
+import { RaftRules } from "./checks/raft-rules.ts";
+import { wrongEntry } from "./checks/replica-entries.ts";
+import { StateWatch } from "./checks/state-watch.ts";
+import { judge } from "./checks/verdict.ts";
+import { Witness } from "./checks/witness.ts";
+import { type ClientMix, clientMixOf, type Players, startClientMix } from "./client-mix.ts";
+import type { QuorumClients } from "./clients/quorum-clients.ts";
+import { SimClient } from "./clients/sim-client.ts";
+import { WatchClients } from "./clients/watch-clients.ts";
+import { finalRead, KeySpace, Workload } from "./clients/workload.ts";
+import type { ClusterRun } from "./cluster-run.ts";
+import { Divergence } from "./faults/divergence.ts";
+import { drawTimes, slowed, stretchedWire } from "./faults/drawn-times.ts";
 import { FaultSequence, type Stage } from "./faults/fault-kinds.ts";
+import { FullDisks } from "./faults/full-disks.ts";
+import { LastingFaults, lastingShapeOf } from "./faults/lasting-faults.ts";
+import { LeaderFaults } from "./faults/leader-faults.ts";
+import { MemberSplit } from "./faults/member-split.ts";
 import { MoveFaults } from "./faults/move-faults.ts";
 import { Nemesis } from "./faults/nemesis.ts";
-import type { QuorumClients } from "./clients/quorum-clients.ts";
-import { QuorumEnd } from "./quorum-end.ts";
-import { RaftRules } from "./checks/raft-rules.ts";
 import { holds, isAtRest, isBuilding, isMoving, movedCountOf } from "./faults/rest.ts";
-import { Scheduler } from "./world/scheduler.ts";
-import { MemberSplit } from "./faults/member-split.ts";
 import {
   areClocksSet,
   clientCountOf,
   clientOf,
   hasTurnover,
-  targetsLeaders,
   isCalm,
   isPlaced,
+  optionsOf,
+  optionsOfMoveWorkload,
   type Scenario,
+  type ScenarioOptions,
   scenarioOf,
   shapeInWeather,
   shapeOf,
   spreadOut,
   syncDelayOf,
-  type ScenarioOptions,
-  optionsOf,
-  optionsOfMoveWorkload,
+  targetsLeaders,
   wireOf,
   workloadOf,
 } from "./faults/scenario.ts";
 import { type Shortening, WHOLE } from "./faults/shortening.ts";
-import { SimClient } from "./clients/sim-client.ts";
-import { Wire } from "./world/sim-network.ts";
+import { GrowthClients } from "./growth-clients.ts";
+import { QuorumEnd } from "./quorum-end.ts";
 import { SimNode } from "./sim-node.ts";
 import { smallPoolOf } from "./sim-settings.ts";
-import { StateWatch } from "./checks/state-watch.ts";
 import { Tasks } from "./tasks.ts";
-import { Trace, type TraceListener } from "./world/trace.ts";
-import { judge } from "./checks/verdict.ts";
-import { NodeChecker } from "./checks/node-checker.ts";
 import { finalShardCountOf, type SimClusterShape, type Weather } from "./weathers.ts";
-import { finalRead, KeySpace, Workload } from "./clients/workload.ts";
-import { GrowthClients } from "./growth-clients.ts";
+import { Scheduler } from "./world/scheduler.ts";
+import { Wire } from "./world/sim-network.ts";
+import { Trace, type TraceListener } from "./world/trace.ts";
 
 /** Limit of election timeouts until the cluster is at rest after the last fault. */
 const REST_ELECTIONS_MAX = 400;
@@ -126,6 +128,7 @@ class ClusterSim {
   readonly #players: Players;
   readonly #growth: GrowthClients | null = null;
   readonly #moveFaults: MoveFaults | null;
+  #lasting: LastingFaults | null = null;
   readonly #scenario: Scenario;
   readonly #options: ScenarioOptions;
   readonly #shape: SimClusterShape;
@@ -156,6 +159,7 @@ class ClusterSim {
       stretch,
       ...shapeInWeather(shape, weather, scenario, seed),
       ...smallPoolOf(seed),
+      ...(scenario === "lasting" && lastingShapeOf(seed)),
     };
     const wire = new Wire(this.#scheduler, stretchedWire(wireOf(random, scenario), stretch));
     if (scenario === "distances") spreadOut(wire, shape.memberNames);
@@ -218,6 +222,10 @@ class ClusterSim {
     });
     if (scenario === "members") this.#watch.targetedFaults = new MemberSplit(stage, nemesis);
     if (scenario === "full") this.#observers.push(new FullDisks(stage, nemesis));
+    if (scenario === "lasting") {
+      this.#lasting = new LastingFaults(this.#seed, stage, nemesis);
+      this.#observers.push(this.#lasting.progress);
+    }
     if (targetsLeaders(scenario)) this.#watch.targetedFaults = new LeaderFaults(stage, nemesis, scenario === "ballots");
     return nemesis;
   }
@@ -241,13 +249,7 @@ class ClusterSim {
 
   run(): ClusterRun {
     const { books, quorum, collections } = this.#players;
-    this.#scheduler.schedule(this.#troubledMs, null, () => {
-      this.#tasks.isClosing = true;
-      this.#nemesis.end();
-      this.#watchClients.isClosing = true;
-      for (const client of this.#clients) client.stop();
-    });
-    this.#advance(this.#troubledMs, () => false);
+    this.#passFaults();
     const restMs = this.#comeToRest();
     const { wrong, undecidedCount } = judge(this.#history.keys());
     this.#gatherViolations();
@@ -274,9 +276,33 @@ class ClusterSim {
       restMs,
       stateCount: this.#states.comparedCount,
       mergedCount: books.mergedCount,
-      work: { ...this.#tasks.work, "watched events": this.#watchClients.eventCount },
+      work: {
+        ...this.#tasks.work,
+        "watched events": this.#watchClients.eventCount,
+        "writes under lasting faults": this.#lasting?.progress.servedCount ?? 0,
+      },
       tail: this.#trace.tail(100),
     };
+  }
+
+  /** Lasting faults end as soon as they are judged. */
+  #passFaults(): void {
+    const endFaults = (): void => {
+      this.#tasks.isClosing = true;
+      this.#lasting?.end();
+      this.#nemesis.end();
+      this.#watchClients.isClosing = true;
+      for (const client of this.#clients) client.stop();
+    };
+    const progress = this.#lasting?.progress;
+    if (progress === undefined) this.#scheduler.schedule(this.#troubledMs, null, endFaults);
+    this.#advance(this.#troubledMs, () => progress?.isJudged === true);
+    if (progress === undefined || this.#violations.length > 0) return;
+    const isShortened = this.#troubledMs < this.#options.troubledMs;
+    if (!progress.isJudged && !isShortened)
+      this.#violations.push("the healed cluster was not ready for lasting faults");
+    this.#scheduler.schedule(0, null, endFaults);
+    this.#advance(LOOK_MS, () => false);
   }
 
   #judgeQuorum(clients: QuorumClients): void {

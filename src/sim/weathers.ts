@@ -31,6 +31,7 @@
  *   times      heartbeats and elections take any permitted time, mostly while members change (faults/drawn-times.ts)
  *   distances  one or all of three nodes are far away, behind links on which a value takes as long as an election;
  *              even seeds have no faults, and must see no election and no error (calm-watch.ts)
+ *   lasting    a minority keeps its faults, and the others must make progress meanwhile (faults/lasting-faults.ts)
  */
 import type { QuorumLimits } from "../core/levels.ts";
 
@@ -59,6 +60,7 @@ export const WEATHERS = [
   "everything",
   "times",
   "distances",
+  "lasting",
 ] as const;
 export type Weather = (typeof WEATHERS)[number];
 

@@ -53,8 +53,9 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
   for (let seed = 8; seed < 14 && idle.length > 0; seed++) {
     const { violations, work } = await runClusterSim(seed, "everything");
     expect({ seed, violations }).toEqual({ seed, violations: [] });
-    // Buckets move only in the weather `growth`, and evict keys only in `caches`.
-    idle = Object.keys(work).filter((kind) => work[kind] === 0 && kind !== "moves" && kind !== "evictions");
+    // Buckets move only in the weather `growth`, and evict keys only in `caches`. Faults stay only in `lasting`.
+    const elsewhere = ["moves", "evictions", "writes under lasting faults"];
+    idle = Object.keys(work).filter((kind) => work[kind] === 0 && !elsewhere.includes(kind));
   }
   expect(idle).toEqual([]);
 });
@@ -62,6 +63,7 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
 test.each([
   ["shards are added under faults, and new buckets use them", "growth", 13],
   ["long frames on narrow links cause no election and no error", "distances", 2],
+  ["the others serve while the links of a leader stay clogged", "lasting", 11],
   ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
   ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
   ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],

@@ -29,7 +29,7 @@ const LAPSE_PERIODS = 120;
 const CLOG_PERIODS_MIN = 2;
 
 /** The peers whose links are in each state. */
-export type LinkReport = Record<"doubted" | "impaired", number[]>;
+export type LinkReport = Record<"doubted" | "impaired", readonly number[]>;
 
 interface Limits {
   readonly periodTicks: number;

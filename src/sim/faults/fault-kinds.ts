@@ -4,9 +4,9 @@
  * matter. Their consequences (which nodes run or lead) may still differ.
  */
 import { Random } from "../../core/random.ts";
+import type { NodeWorld, SimNode } from "../sim-node.ts";
 import type { Scenario } from "./scenario.ts";
 import type { Shortening } from "./shortening.ts";
-import type { NodeWorld, SimNode } from "../sim-node.ts";
 
 /** The parts of a simulated run that every source of faults works with. */
 export interface Stage extends NodeWorld {
@@ -124,6 +124,8 @@ const RATES = {
     powerCut: 3,
     kill: 2,
   },
+  // These only choose the state in which the lasting faults begin.
+  lasting: { kill: 3, powerCut: 2, isolateLeader: 3, partition: 2, cutStreams: 2, handOver: 4 },
   expiries: { ...ORDINARY_RATES, clockJump: 0, clockLeap: 0 },
   quorum: { ...ORDINARY_RATES, ...CALENDAR_RATES, diskFull: 5, slowDisk: 4, localRot: 20 },
   moves: { ...ORDINARY_RATES, ...CALENDAR_RATES, wipe: 0, join: 25, leave: 25, replace: 12 },

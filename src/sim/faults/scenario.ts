@@ -5,12 +5,12 @@
 import { QUORUM_LIMITS } from "../../core/levels.ts";
 import type { Random } from "../../core/random.ts";
 import { FrameReader, FrameType } from "../../wire/peer-frame-format.ts";
-import type { Range } from "../world/scheduler.ts";
 import type { ClientOptions } from "../clients/sim-client.ts";
+import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
+import type { SimClusterShape, Weather } from "../weathers.ts";
+import type { Range } from "../world/scheduler.ts";
 import { isEncryptedSeed } from "../world/sim-encryption.ts";
 import type { Wire, WireOptions } from "../world/sim-network.ts";
-import type { SimClusterShape, Weather } from "../weathers.ts";
-import { SINGLE_BUCKET, type WorkloadOptions } from "../clients/workload.ts";
 
 type Borrowing =
   | "mixed"
@@ -201,6 +201,18 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
     betweenMs: { min: 1000, max: 5000 },
     timings: { heartbeatMs: 150, electionMs: 300, requestTimeoutMs: 20_000 },
   },
+  // The default times of Raft, because nodes judge their links in seconds. The lasting faults end the run earlier.
+  lasting: {
+    ...ORDINARY,
+    nodeCounts: [3, 3, 3, 3, 3, 3, 3, 5],
+    thinkMsMax: 1000,
+    giveUpMs: 5000,
+    paddingBytes: 1000,
+    troubledMs: 60_000,
+    calmMs: 800,
+    betweenMs: { min: 200, max: 1200 },
+    timings: { heartbeatMs: 150, electionMs: 300, requestTimeoutMs: 2000 },
+  },
 };
 
 /** Draws a number in every weather, so that a run of `mixed` equals the run of its scenario with the same seed. */
@@ -294,7 +306,7 @@ export function shapeOf(
       ? 1
       : scenario === "transfers" || scenario === "expiries"
         ? 3
-        : random.between(1, scenario === "distances" ? 3 : 2),
+        : random.between(1, scenario === "distances" || scenario === "lasting" ? 3 : 2),
     replicationFactor: isPlaced(scenario) ? PLACED_REPLICAS : nodeCount,
     hasExactClocks: scenario === "expiries",
     ...options.timings,
@@ -322,7 +334,7 @@ export function shapeInWeather(
     ...(weather === "failover" && seed % 5 === 0 && { receiptBytesMax: FEW_RECEIPTS_BYTES }),
     ...(isPlaced(scenario) && seed % 3 === 0 && { replaceAfterMs: REPLACE_AFTER_MS }),
     ...(weather === "growth" && { finalShardCount: shape.shardCount + 2 }),
-    ...(weather === "distances" && { stretch: DISTANCES_STRETCH }),
+    ...((weather === "distances" || weather === "lasting") && { stretch: DISTANCES_STRETCH }),
     // Leaders are balanced only if one node leads two shards more than another.
     ...(weather === "times" && { shardCount: 2 * shape.shardCount }),
     ...(hasCollections && isRepaired && { logRetainBytes: 1 << 24 }),
@@ -352,7 +364,7 @@ const FAILOVER_WIRE: WireOptions = { ...EXPIRIES_WIRE, slowChance: 0.001, notice
 
 export function wireOf(random: Random, scenario: Scenario): WireOptions {
   if (scenario === "expiries") return EXPIRIES_WIRE;
-  if (scenario === "distances") return { ...EXPIRIES_WIRE, slowChance: 0 };
+  if (scenario === "distances" || scenario === "lasting") return { ...EXPIRIES_WIRE, slowChance: 0 };
   if (scenario === "ballots") return BALLOTS_WIRE;
   if (scenario === "failover") return { ...FAILOVER_WIRE, delayMs: { min: 0.1, max: random.between(1, 6) } };
   const isHard = random.chance(0.3);
@@ -393,6 +405,7 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
   if (weather === "failover" || weather === "times") return 2;
+  if (weather === "lasting") return 1;
   return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "caches", "growth", "everything"].includes(
     weather,
   )

@@ -10,10 +10,11 @@
  * real streams. This is the harder network of the Raft papers. The first chunks of a stream, with the hello, are not
  * affected.
  */
+
+import { splitAddress } from "../../core/address.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Accept, Connection, ConnectionHandler, Listener, Network } from "../../env/network.ts";
 import type { Range, Scheduler, SimProcess } from "./scheduler.ts";
-import { splitAddress } from "../../core/address.ts";
 
 export interface WireOptions {
   readonly delayMs: Range;
@@ -69,6 +70,7 @@ export class Wire {
   readonly #links = new Map<string, Link>();
   readonly #narrowed = new Map<string, Link>();
   readonly #hosts = new Map<string, Host>();
+  readonly #sentBytes = new Map<string, number>();
 
   constructor(scheduler: Scheduler, options: WireOptions) {
     this.scheduler = scheduler;
@@ -108,6 +110,15 @@ export class Wire {
   linkOf(from: string, to: string): Link | undefined {
     if (this.#links.size + this.#narrowed.size === 0) return undefined;
     return this.#narrowed.get(`${from}>${to}`) ?? this.#links.get(`${from}>${to}`);
+  }
+
+  /** The bytes that all streams have accepted for a host, over all its lives. */
+  bytesSentTo(name: string): number {
+    return this.#sentBytes.get(name) ?? 0;
+  }
+
+  noteSent(to: string, byteCount: number): void {
+    this.#sentBytes.set(to, this.bytesSentTo(to) + byteCount);
   }
 
   /** Breaks every stream of a host with its data in flight. Peers may dial again at once. */
@@ -274,6 +285,7 @@ class Endpoint implements Connection {
       return 0;
     }
     this.#bytesOnTheWay += byteCount;
+    this.#wire.noteSent(this.#remoteHost, byteCount);
     const chunk = bytes.slice(start, start + byteCount);
     // A process that is paused before this point may not live to send it.
     if (scheduler.isAhead) scheduler.schedule(0, this.#host.process, () => this.#send(chunk));

@@ -1,0 +1,149 @@
+/**
+ * Checks that a cluster makes progress under faults that stay (faults/lasting-faults.ts). Clients keep writing through
+ * every node that should serve. The cluster gets some time to adapt, and is then observed for as long again:
+ *
+ *   - every write through those nodes succeeds
+ *   - elections have ended
+ *   - a member whose link and disk suffice has caught up
+ *   - no node is sent the same bytes again and again
+ */
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { CommandType } from "../../record/command-format.ts";
+import type { Done } from "../../record/result.ts";
+import { submit, write, writing } from "../requests.ts";
+import type { NodeWorld, SimNode } from "../sim-node.ts";
+
+/** No other client uses this bucket. */
+const BUCKET = "13";
+const ADAPTING_MS = 15_000;
+const OBSERVED_MS = 12_000;
+const WRITE_INTERVAL_MS = 300;
+const KEY_COUNT = 24;
+const VALUE_BYTES = 300;
+/** A late hand-over, and one that spreads the leaders after it. */
+const TERMS_MAX = 2;
+/** A member has caught up when it has applied what was committed so long ago. */
+const LAG_MS = 1_000;
+/** The healthy nodes together get every entry at least once, and so may any other node. */
+const BYTES_FACTOR_MAX = 2;
+
+export interface Roles {
+  /** The majority without faults. */
+  readonly healthy: readonly SimNode[];
+  /** The nodes whose clients must be served. */
+  readonly served: readonly SimNode[];
+  /** The nodes that must catch up. */
+  readonly current: readonly SimNode[];
+}
+
+type World = Pick<NodeWorld, "scheduler" | "wire" | "shape"> & { readonly nodes: readonly SimNode[] };
+
+export class ProgressWatch {
+  readonly violations: string[] = [];
+  /** The writes that have succeeded during the observation. */
+  servedCount = 0;
+  /** The observation has ended with its verdicts. */
+  isJudged = false;
+  readonly #world: World;
+  #writeCount = 0;
+  #isObserving = false;
+  #isOver = false;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The faults stay as they are from now on. */
+  begin(roles: Roles): void {
+    for (const node of roles.served) this.#probe(node, 0);
+    this.#later(ADAPTING_MS, () => this.#observe(roles));
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  /** Writes values one after the other. Each is repeated until it succeeds. */
+  write(node: SimNode, count: number, valueBytes: number): void {
+    if (count === 0) return;
+    this.#put(node, `value${count}`, valueBytes, ({ kind }) =>
+      this.#later(0, () => this.write(node, kind === "error" ? count : count - 1, valueBytes)),
+    );
+  }
+
+  /** Adds a load whose writes may fail. */
+  keepWriting(node: SimNode, valueBytes: number): void {
+    const key = `load${this.#world.scheduler.random.below(KEY_COUNT)}`;
+    this.#put(node, key, valueBytes, () => this.#later(WRITE_INTERVAL_MS, () => this.keepWriting(node, valueBytes)));
+  }
+
+  #later(ms: number, run: () => void): void {
+    this.#world.scheduler.schedule(ms, null, () => this.#isOver || run());
+  }
+
+  #put({ process, coordinator }: SimNode, key: string, valueBytes: number, done: Done): void {
+    // The checks of the logs know a write by its value.
+    const value = utf8(`lasting${this.#writeCount++}`.padEnd(valueBytes, "."));
+    const request = write(BUCKET, writing(CommandType.put, utf8(key), value));
+    if (coordinator !== null) this.#world.scheduler.schedule(0, process, () => submit(request, coordinator, done));
+  }
+
+  /** Writes at a steady rate, whatever is still unanswered. */
+  #probe(node: SimNode, number: number): void {
+    const { scheduler, shape } = this.#world;
+    const isObserved = this.#isObserving;
+    const what = `the write through ${node.name} at ${Math.round(scheduler.nowMs)} ms`;
+    let outcome = "no answer";
+    this.#put(node, `key${number % KEY_COUNT}`, VALUE_BYTES, (result) => {
+      outcome = result.kind === "error" ? `${result.code} (${result.message})` : "";
+    });
+    this.#later(1.5 * shape.requestTimeoutMs, () => {
+      if (isObserved && outcome === "") this.servedCount += 1;
+      else if (isObserved) this.violations.push(`under lasting faults, ${what} got ${outcome}`);
+    });
+    this.#later(WRITE_INTERVAL_MS, () => this.#probe(node, number + 1));
+  }
+
+  #observe({ healthy, current }: Roles): void {
+    const { nodes, wire } = this.#world;
+    const termSum = (): number => sum(this.#highest(healthy, "term"));
+    const firstTermSum = termSum();
+    const firstBytes = new Map(nodes.map((node) => [node, wire.bytesSentTo(node.name)]));
+    const bytesOf = (node: SimNode): number => wire.bytesSentTo(node.name) - firstBytes.get(node)!;
+    const behind = new Set(current);
+    this.#isObserving = true;
+    this.#awaitCatchUp(healthy, behind);
+    this.#later(OBSERVED_MS, () => {
+      const found = (text: string): unknown => this.violations.push(`under lasting faults, ${text}`);
+      const termCount = termSum() - firstTermSum;
+      if (termCount > TERMS_MAX) found(`elections do not end: ${termCount} new terms in ${OBSERVED_MS} ms`);
+      for (const { name } of behind) found(`${name} does not catch up`);
+      const healthyBytes = sum(healthy.map(bytesOf));
+      for (const node of nodes.filter((one) => bytesOf(one) > BYTES_FACTOR_MAX * healthyBytes))
+        found(`${node.name} was sent ${bytesOf(node)} bytes, and all healthy nodes together ${healthyBytes}`);
+      this.isJudged = true;
+    });
+  }
+
+  /** Removes the nodes that have caught up from the set. */
+  #awaitCatchUp(healthy: readonly SimNode[], behind: Set<SimNode>): void {
+    const committed = this.#highest(healthy, "commitIndex");
+    this.#later(LAG_MS, () => {
+      for (const node of behind)
+        if (committed.every((index, shard) => (node.lanes[shard]?.group.appliedIndex ?? 0) >= index))
+          behind.delete(node);
+      if (behind.size > 0) this.#awaitCatchUp(healthy, behind);
+    });
+  }
+
+  /** For each shard. */
+  #highest(nodes: readonly SimNode[], figure: "term" | "commitIndex"): number[] {
+    return Array.from({ length: this.#world.shape.shardCount }, (_, shard) =>
+      Math.max(...nodes.map(({ lanes }) => lanes[shard]?.group[figure] ?? 0)),
+    );
+  }
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}
