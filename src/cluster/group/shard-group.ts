@@ -201,6 +201,13 @@ export class ShardGroup extends GroupState {
     return this.hasFailed ? null : this.port.steps;
   }
 
+  /** Leader only: the other voters that have not stored this entry. */
+  votersWithout(index: number): readonly NodeId[] {
+    return this.configuration.voters.filter(
+      (voter) => (this.core?.raft.progressOf(voter)?.matchIndex ?? index) < index,
+    );
+  }
+
   /** The shard as the choice of its leader sees it, while this node leads. */
   get led(): Led {
     const obstacle = this.isLeaving ? "stopping" : (this.succession?.obstacle ?? null);

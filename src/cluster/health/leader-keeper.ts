@@ -22,6 +22,8 @@ import type { NodeReport } from "./node-report-format.ts";
 
 /** Reports of others are one or two seconds old, so they would not show the last hand-over after a shorter time. */
 const BALANCE_MS = 5_000;
+/** A voter that lacks an entry one period (link-watch.ts) after its commit counts as late for so many periods. */
+const LATE_PERIODS = 4;
 
 interface KeeperHost {
   readonly identity: { readonly nodeId: NodeId };
@@ -34,6 +36,10 @@ interface KeeperHost {
 export class LeaderKeeper implements Subsystem {
   readonly #node: KeeperHost;
   readonly #links: LinkWatch;
+  /** The shards that this node led a period ago, as they were then. */
+  #marks: readonly { readonly group: ShardGroup; readonly term: number; readonly commitIndex: number }[] = [];
+  /** The periods for which each member still counts as late. */
+  readonly #latePeriods = new Map<NodeId, number>();
 
   constructor(node: KeeperHost, links: LinkWatch) {
     this.#links = links;
@@ -42,6 +48,7 @@ export class LeaderKeeper implements Subsystem {
 
   tick({ isDue }: Tick): void {
     const { lanes } = this.#node;
+    if (isDue(this.#links.periodMs)) this.#findLateVoters();
     const isBalancing = isDue(BALANCE_MS);
     const isCut = this.#links.cutCount > 0 && isDue(GOSSIP_MS);
     if (isBalancing || isCut || lanes.some(({ group }) => group.succession?.hasObstacle === true))
@@ -73,6 +80,7 @@ export class LeaderKeeper implements Subsystem {
         canVote,
         isWell: canVote && isSound && !report.isStopping,
         ...linkCountsOf(node, reports),
+        isLate: this.#latePeriods.has(node),
         priority: leaderPriorityOf(report),
         leading: report.leads.length,
         cloggedPeers: report.clogged ?? [],
@@ -104,6 +112,19 @@ export class LeaderKeeper implements Subsystem {
       return { doubted, impaired };
     };
     return new Map(members.list().map(({ id }) => [id, reportOf(id)]));
+  }
+
+  #findLateVoters(): void {
+    const late = this.#latePeriods;
+    for (const [node, periods] of late) {
+      if (periods > 1) late.set(node, periods - 1);
+      else late.delete(node);
+    }
+    for (const { group, term, commitIndex } of this.#marks)
+      if (group.term === term) for (const voter of group.votersWithout(commitIndex)) late.set(voter, LATE_PERIODS);
+    this.#marks = this.#node.lanes.flatMap(({ group }) =>
+      group.accepting ? { group, term: group.term, commitIndex: group.commitIndex } : [],
+    );
   }
 
   #handOver(isBalancing: boolean): void {

@@ -31,6 +31,8 @@ export interface Standing extends LinkCounts {
   readonly canVote: boolean;
   /** It can vote, has a prompt disk with room, has no known damage, and does not stop. */
   readonly isWell: boolean;
+  /** It has lately been slow to store entries of this node. A disk that has never led shows itself only so. */
+  readonly isLate: boolean;
   readonly priority: number;
   /** The number of shards that it leads. */
   readonly leading: number;
@@ -76,7 +78,7 @@ export function nextHandOvers(
   if (urgent.length > 0 || !isBalancing) return urgent;
   const choices = led.map(({ shard, readyVoters }) => ({
     shard,
-    candidates: steadiest(wellAmong(readyVoters, others)).filter((other) => steadiestFirst(other, own) <= 0),
+    candidates: steadiest(readyAmong(readyVoters, others)).filter((other) => steadiestFirst(other, own) <= 0),
   }));
   const preferred = toPreferred(own, choices);
   return preferred.length > 0 ? preferred : toEqual(own, choices);
@@ -87,7 +89,7 @@ export function fromObstacle(led: Led, others: readonly Standing[]): HandOver | 
   const { shard, readyVoters, obstacle } = led;
   if (obstacle === null) return null;
   const able = ableSuccessors(obstacle, led.voters, others);
-  const ready = able.filter(({ node }) => readyVoters.includes(node));
+  const ready = able.filter(({ node, isLate }) => readyVoters.includes(node) && !isLate);
   const to = steadiest(ready.length > 0 ? ready : able).map(({ node }) => node);
   return to.length > 0 ? { shard, to, reason: obstacle } : null;
 }
@@ -98,7 +100,7 @@ export function ableSuccessors(
   voters: readonly NodeId[],
   others: readonly Standing[],
 ): readonly Standing[] {
-  const well = wellAmong(voters, others);
+  const well = others.filter(({ node, isWell }) => isWell && voters.includes(node));
   const voting = others.filter(({ node, canVote }) => canVote && voters.includes(node));
   switch (obstacle) {
     case "full":
@@ -115,7 +117,7 @@ export function ableSuccessors(
 
 /** The successor must be better even if all its impaired links turn out to be cut, so the shard does not come back. */
 function fromCutLinks(own: OwnStanding, { shard, readyVoters }: Led, others: readonly Standing[]): HandOver | null {
-  const better = wellAmong(readyVoters, others).filter(({ impairedCount }) => impairedCount < own.cutCount);
+  const better = readyAmong(readyVoters, others).filter(({ impairedCount }) => impairedCount < own.cutCount);
   const [best] = steadiest(better).sort(bestFirst);
   return best === undefined ? null : { shard, to: [best.node], reason: "links" };
 }
@@ -167,8 +169,8 @@ function toEqual({ priority }: OwnStanding, choices: readonly Choice[]): readonl
   return [{ shard, to: [best.node], reason: "balance" }];
 }
 
-function wellAmong(voters: readonly NodeId[], others: readonly Standing[]): Standing[] {
-  return others.filter(({ node, isWell }) => isWell && voters.includes(node));
+function readyAmong(readyVoters: readonly NodeId[], others: readonly Standing[]): Standing[] {
+  return others.filter(({ node, isWell, isLate }) => isWell && !isLate && readyVoters.includes(node));
 }
 
 function steadiest(standings: readonly Standing[]): Standing[] {

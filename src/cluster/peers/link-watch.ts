@@ -124,6 +124,7 @@ interface LinkHost {
 }
 
 export class LinkWatch implements Subsystem {
+  readonly periodMs: number;
   /** A link is clogged if its probes take this long. */
   readonly clogMs: number;
   readonly #node: LinkHost;
@@ -140,6 +141,7 @@ export class LinkWatch implements Subsystem {
     const clogTicks = Math.max(CLOG_PERIODS_MIN * periodTicks, Math.ceil(node.settings.requestTimeoutMs / tickMs));
     this.#node = node;
     this.#limits = { periodTicks, silentTicks, clogTicks };
+    this.periodMs = periodTicks * tickMs;
     this.clogMs = clogTicks * tickMs;
     node.members.onChange(() => {
       for (const id of this.#links.keys()) if (node.members.get(id) === null) this.#links.delete(id);

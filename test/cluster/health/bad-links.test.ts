@@ -117,12 +117,32 @@ test("a follower whose own link is clogged keeps its leader", () => {
   expect([cluster.termCount, behind]).toEqual([termCount, own]);
 });
 
-test("a member whose links keep failing is handed no shard, until they are steady", () => {
+test("a member whose links keep failing is handed no shard", () => {
+  const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
+  const { termCount } = cluster;
+  cluster.flap(2, "n3", "n1", "n2");
+  expect(cluster.termCount).toBe(termCount + 1);
+});
+
+longTest("such a member leads again when its links have been steady for about a minute", () => {
   const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
   const { termCount } = cluster;
   cluster.flap(5, "n3", "n1", "n2");
   expect(cluster.termCount).toBe(termCount + 1);
   cluster.awaitSpread(80_000);
+});
+
+test("a follower that stores its entries late is handed no shard, until it is prompt", () => {
+  const cluster = new Cluster({ leaderPriorities: { n3: 2 }, sizeFactor: 1 });
+  cluster.until(() => cluster.leaders.join() === "n3");
+  cluster.lead("n1");
+  cluster.nodes.n3.disk.slowSyncs({ min: 1_200, max: 1_200 });
+  const durations = cluster.repeat(cluster.nodes.n1, 1, 300, () => setting("key"));
+  cluster.settle(6_000);
+  // An attempt to hand over would hold up the writes.
+  expect(Math.max(...durations)).toBeLessThan(50);
+  cluster.nodes.n3.disk.endSlowSyncs();
+  cluster.until(() => cluster.leaders.join() === "n3", 15_000);
 });
 
 test("if one link is cut, the node that reaches both ends leads for them", () => {
@@ -144,7 +164,7 @@ longTest("a link that keeps failing counts as cut, whatever the priorities say",
   expect([cluster.leaders, cluster.termCount]).toEqual([["n2"], termCount + 1]);
 });
 
-test("a member that is down moves no other leader, and leads again soon after its restart", () => {
+longTest("a member that is down moves no other leader, and leads again soon after its restart", () => {
   const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
   const { termCount } = cluster;
   cluster.nodes.n3.kill();

@@ -1,0 +1,22 @@
+/** Mistakes that keep a cluster degraded while a fault lasts, which the weather `lasting` must find. */
+const CHOICE = "src/cluster/members/leader-choice.ts";
+
+/** Each kind of fault comes once in eleven seeds. */
+function bug(file: string, text: string, replacement: string) {
+  return { changes: [{ file, text, replacement }], seedCount: 44, weather: "lasting" } as const;
+}
+
+export const PLANTED_LASTING_BUGS = {
+  "followers keep a leader whose links are clogged": bug(CHOICE, "allies.length + 1 >=", "0 >="),
+  "a leader stays behind a cut link": bug(CHOICE, "impairedCount < own.cutCount", "false"),
+  "a member whose links keep failing is handed shards": bug(
+    CHOICE,
+    "a.impairedCount - b.impairedCount || a.doubtedCount - b.doubtedCount",
+    "0",
+  ),
+  "a follower with a full disk is sent its entries again and again": bug(
+    "src/raft/leadership.ts",
+    "peer.isFull = isFull(peer.id)",
+    "peer.isFull = false",
+  ),
+};
