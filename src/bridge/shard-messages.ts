@@ -158,6 +158,11 @@ export const RARE_REQUESTS = variants(
      * tables, only this many bytes of log are kept.
      */
     release: [11, { index: indexField, retainedBytes: u64 }],
+    /**
+     * A member that catches up needs the entries from this index on; 0: none does. They are kept beyond `retainedBytes`
+     * while there is room. So many shards of the node share that room.
+     */
+    keepLog: [140, { index: indexField, keeperCount: u32 }],
     /** Flushes the memtable; `done` afterwards. */
     flush: [12, { requestId: u64 }],
     /** Compacts everything into the last level; `done` afterwards. */
@@ -283,10 +288,19 @@ export const RARE_REPLIES = variants(
     /**
      * `index` and `term` are those of the last entry in the snapshot, `configuration` is the body of the one in force
      * there (empty: the initial one). `description` lists the files, for `installBegin` of the receiver's shard.
+     * `byteCount` is their length.
      */
     snapshotMade: [
       20,
-      { requestId: u64, id: u32, index: indexField, term: termField, configuration: blob, description: blob },
+      {
+        requestId: u64,
+        id: u32,
+        index: indexField,
+        term: termField,
+        configuration: blob,
+        description: blob,
+        byteCount: u64,
+      },
     ],
     snapshotPiece: [21, { requestId: u64, bytes: blob }],
 

@@ -267,6 +267,7 @@ export class NodeGroups implements Subsystem {
       },
       frame: transport.frame.bind(transport),
       peerCalls,
+      isConnected: (peer) => transport.connected(peer),
       accountOf: (peer) => this.#node.servers.accountOf(peer),
       ...turns.eventsOf(shard),
       wakeLane,

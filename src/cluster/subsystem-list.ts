@@ -3,6 +3,7 @@
  * flush in the order of the list, so a change of that order changes the run of every simulator seed. Main thread only.
  */
 import { CatalogRelay } from "./catalog-relay.ts";
+import { LagWatch } from "./health/lag-watch.ts";
 import { StallWatch } from "./health/stall-watch.ts";
 import type { NodeCoordinator } from "./node-coordinator.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -21,6 +22,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     node.groups.links,
     node.groups,
     node.groups.leaders,
+    new LagWatch(node),
     node.servers,
     changes,
     waits,

@@ -48,6 +48,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
   const openFilesMax = descriptorsMax();
   const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
   const stalls = coordinator.members.list().flatMap(({ name, stall }) => (stall === undefined ? [] : { name, stall }));
+  const lagging = coordinator.members.list().flatMap(({ name, lag }) => (lag === undefined ? [] : { name, ...lag }));
   return {
     version: port.settings.version,
     bunVersion: Bun.version,
@@ -72,6 +73,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
       ...(roundTripMs !== undefined && { roundTripMs }),
     })),
     ...(stalls.length > 0 && { stalls }),
+    ...(lagging.length > 0 && { lagging }),
     ...series.read(),
     errors: Object.fromEntries(port.traffic.errors),
     slowCount: slow.slowCount,

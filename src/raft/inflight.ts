@@ -36,12 +36,15 @@ export class Inflight {
     this.#bytes += bytes;
   }
 
-  acknowledge(index: number): void {
+  /** Returns the bytes of the appends that are acknowledged now. */
+  acknowledge(index: number): number {
+    const before = this.#bytes;
     while (this.#count > 0 && this.#lastIndexes[this.#head]! <= index) {
       this.#bytes -= this.#sizes[this.#head]!;
       this.#head = (this.#head + 1) % this.#sizes.length;
       this.#count -= 1;
     }
+    return before - this.#bytes;
   }
 
   clear(): void {

@@ -25,6 +25,8 @@ const NO_ENTRIES: readonly RaftEntry[] = [];
 export class Leadership {
   /** Index of this leader's first entry. All later entries have its term. */
   readonly startIndex: LogIndex;
+  /** The bytes of all its entries. */
+  appendedBytes = 0;
   readonly #options: RaftOptions;
   readonly #term: Term;
   readonly #log: RaftLog;
@@ -134,6 +136,10 @@ export class Leadership {
     return this.#roster.find(id) ?? null;
   }
 
+  get progresses(): readonly MemberProgress[] {
+    return this.#roster.peers;
+  }
+
   get isTransferring(): boolean {
     return this.#transfer.to !== NO_NODE;
   }
@@ -218,6 +224,7 @@ export class Leadership {
     const peer = this.#heardFrom(message.from, message.readRound);
     peer.isStarved = false;
     if (message.lastIndex > this.#log.lastIndex) return;
+    peer.receivedIndex = message.lastIndex;
     const isLater = message.readRound > peer.awaitedRound;
     if (peer.state === "probe") {
       if (!peer.found(message.lastIndex) && isLater && !this.#wouldDrop(peer, peer.nextIndex - 1)) peer.paused = false;
@@ -245,10 +252,11 @@ export class Leadership {
     return peer.isFull && canWait;
   }
 
-  /** The log now begins later. A member whose next entry is gone needs a snapshot. */
+  /** The log now begins later. A member whose next entry is gone needs a snapshot, and one that the log follows. */
   logReleased(): void {
     for (const peer of this.#roster.peers) {
       if (peer.state !== "snapshot" && peer.nextIndex < this.#log.firstIndex) this.#needSnapshot(peer);
+      else if (peer.snapshot !== null && peer.snapshot.index + 1 < this.#log.firstIndex) peer.withdrawOffer();
     }
   }
 
@@ -261,10 +269,7 @@ export class Leadership {
   }
 
   snapshotFailed(to: NodeId): void {
-    const peer = this.#inNeedOfSnapshot(to);
-    if (peer === undefined) return;
-    peer.needSnapshot();
-    peer.hasSnapshotFailed = true;
+    this.#inNeedOfSnapshot(to)?.withdrawOffer();
   }
 
   /** Old entries from disk. Entries that have been superseded since are ignored. */
@@ -464,6 +469,7 @@ export class Leadership {
     const index = (this.#log.lastIndex + 1) as LogIndex;
     this.#log.append({ index, term: this.#term, bytes, configuration });
     this.#uncommittedBytes += bytes.length;
+    this.appendedBytes += bytes.length;
   }
 
   #isOwn(entry: RaftEntry, index: number): boolean {

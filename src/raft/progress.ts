@@ -17,13 +17,30 @@ import type { Inflight } from "./inflight.ts";
 import type { Snapshot } from "./messages.ts";
 
 /** The part of the state that others may read. */
-export type MemberProgress = Readonly<Pick<Progress, "matchIndex" | "silentTicks">>;
+export type MemberProgress = Readonly<
+  Pick<
+    Progress,
+    | "id"
+    | "state"
+    | "matchIndex"
+    | "receivedIndex"
+    | "nextIndex"
+    | "storedBytes"
+    | "silentTicks"
+    | "snapshot"
+    | "hasSnapshotFailed"
+  >
+>;
 
 export class Progress {
   readonly id: NodeId;
   readonly inflight: Inflight;
   /** Entries up to this one are on the follower's disk and equal the leader's. */
   matchIndex = 0;
+  /** The last entry that it has reported to be in its memory. */
+  receivedIndex = 0;
+  /** The bytes of the pipelined entries that it has acknowledged. */
+  storedBytes = 0;
   nextIndex: number;
   state: "probe" | "replicate" | "snapshot" = "probe";
   /** Probing: the append has been sent. */
@@ -84,8 +101,9 @@ export class Progress {
     const rose = match > this.matchIndex;
     if (rose) {
       this.matchIndex = match;
-      this.inflight.acknowledge(match);
+      this.storedBytes += this.inflight.acknowledge(match);
     }
+    this.receivedIndex = received;
     if (this.state === "probe") this.found(received);
     this.nextIndex = Math.max(this.nextIndex, this.matchIndex + 1);
     return rose;
@@ -134,6 +152,11 @@ export class Progress {
     this.snapshot = null;
     this.isOfferDue = false;
     this.hasSnapshotFailed = false;
+  }
+
+  withdrawOffer(): void {
+    this.needSnapshot();
+    this.hasSnapshotFailed = true;
   }
 
   offer(snapshot: Snapshot): void {

@@ -39,6 +39,7 @@ import type {
 } from "./ready.ts";
 
 const NO_ENTRIES: readonly RaftEntry[] = [];
+const NO_PROGRESSES: readonly MemberProgress[] = [];
 
 export class Raft {
   readonly #options: RaftOptions;
@@ -247,6 +248,16 @@ export class Raft {
   /** Leader only: state of another member; null if it is none. */
   progressOf(id: NodeId): MemberProgress | null {
     return this.#leadership?.progressOf(id) ?? null;
+  }
+
+  /** Leader only: the states of all other members. Each leadership has its own objects. */
+  get progresses(): readonly MemberProgress[] {
+    return this.#leadership?.progresses ?? NO_PROGRESSES;
+  }
+
+  /** Leader only: the bytes of the entries of its term. */
+  get appendedBytes(): number {
+    return this.#leadership?.appendedBytes ?? 0;
   }
 
   /** Leader only: entries that a member with a full disk has dropped are not sent again until it has room. */

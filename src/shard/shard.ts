@@ -289,6 +289,8 @@ export class Shard {
       case "readEntries":
         this.#entryReads.push(request);
         return;
+      case "keepLog":
+        return this.#data.parts.log.keep(request.index, request.keeperCount);
       case "release":
         return this.#data.release(request.index, request.retainedBytes);
       case "flush":

@@ -143,6 +143,7 @@ const requests: { readonly [K in ShardRequest["type"]]: fc.Arbitrary<Extract<Sha
   }),
   readEntries: fc.record({ type: fc.constant("readEntries" as const), from: index, bytesMax: u32 }),
   release: fc.record({ type: fc.constant("release" as const), index, retainedBytes: safe }),
+  keepLog: fc.record({ type: fc.constant("keepLog" as const), index, keeperCount: u32 }),
   flush: fc.record({ type: fc.constant("flush" as const), requestId: safe }),
   probeDisk: fc.record({ type: fc.constant("probeDisk" as const), requestId: safe }),
   compact: fc.record({ type: fc.constant("compact" as const), requestId: safe }),
@@ -290,6 +291,7 @@ const replies: { readonly [K in ShardReply["type"]]: fc.Arbitrary<Extract<ShardR
     term: aTerm,
     configuration: bytes,
     description: bytes,
+    byteCount: safe,
   }),
   values: fc.record({
     type: fc.constant("values" as const),

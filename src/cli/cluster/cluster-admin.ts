@@ -41,7 +41,10 @@ type MemberField =
   | "leading"
   | "round_trip_ms"
   | "replaced"
-  | "stall";
+  | "stall"
+  | "lag"
+  | "lag_cause"
+  | "lag_advice";
 type Field = MemberField | "shard" | "leader" | "term" | "voters" | "learners" | "differing";
 type Row = Readonly<Partial<Record<Field, string>>>;
 
@@ -66,7 +69,7 @@ export async function clusterStatus(targets: readonly Target[], isJson: boolean)
     growth: shards[0]?.leader ? await askGrowth(client) : null,
   };
   process.stdout.write(`${isJson ? visibleJson(JSON.stringify(asObject(view))) : asTables(view)}\n`);
-  const isWell = view.members.every((member) => member.connected === "1");
+  const isWell = view.members.every((member) => member.connected === "1" && !member.lag_cause);
   return isWell && view.shards.every((shard) => shard.leader && !shard.differing) ? 0 : 1;
 }
 
@@ -128,10 +131,12 @@ function asTables({ members, shards, ring, growth }: ClusterView): string {
   const work = growth === null ? [] : [visibleLines(growthLines(growth).join("\n"))];
   const replaced = members.filter((member) => member.replaced).map(({ name = "" }) => replacementText(name, shards));
   const stalls = members.flatMap(({ stall }) => stall ?? []);
+  const lags = members.flatMap(({ lag, lag_advice: advice }) => (lag ? [advice ? `${lag}\n${advice}` : lag] : []));
   return [
     memberTable,
     shardTable,
     ...replaced,
+    ...lags.map((lag) => visibleLines(lag)),
     ...(stalls.length === 0 ? [] : [visibleLines([...stalls, MEMBERS_ADVICE].join("\n"))]),
     ...work,
     ...(ring === null ? [] : ringParagraphs(ring)),
@@ -162,6 +167,7 @@ function asObject({ members, shards, ring, growth }: ClusterView): object {
       ...(member.round_trip_ms ? { roundTripMs: Number(member.round_trip_ms) } : {}),
       ...(member.replaced ? { replaced: true } : {}),
       ...(member.stall ? { stall: member.stall } : {}),
+      ...(member.lag ? { lag: { message: member.lag, cause: member.lag_cause, advice: member.lag_advice } } : {}),
     })),
     shards: shards.map((shard) => ({
       shard: Number(shard.shard),

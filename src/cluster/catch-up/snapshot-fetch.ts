@@ -8,7 +8,7 @@
  *                 └──────────────┴───────────┴─────► abandoned: the next offer begins again
  */
 import type { InstallFile, ShardBoot } from "../../bridge/shard-protocol.ts";
-import type { NodeId } from "../../core/ids.ts";
+import { NO_NODE, type NodeId } from "../../core/ids.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import { RepeatedLine } from "../../core/text/repeated-line.ts";
 import { TransferWindow } from "../../core/transfer-window.ts";
@@ -21,7 +21,8 @@ import type { PeerCalls } from "../peers/peer-calls.ts";
 /** Bytes of a piece: one frame, small enough not to delay heartbeats. */
 const PIECE_BYTES = 128 * 1024;
 /** One piece travels while another is written. */
-const WINDOW_BYTES_MIN = 2 * PIECE_BYTES;
+export const WINDOW_PIECES_MIN = 2;
+const WINDOW_BYTES_MIN = WINDOW_PIECES_MIN * PIECE_BYTES;
 /** An answer that comes this much later than the one before it was lost; the piece is requested again. */
 const ASK_AGAIN_MS = 2_000;
 /** Longest silence of the leader. If it still leads, it will make another offer. */
@@ -49,6 +50,7 @@ export interface SnapshotFetchPorts {
   readonly account?: Pick<MemoryAccount, "keepWindow"> | undefined;
   /** The leader; NO_NODE while this node hears from none. */
   leader(): NodeId;
+  isConnected(node: NodeId): boolean;
   /** Asks whether the complete snapshot may still replace the log. */
   startInstall(): boolean;
   installed(boot: ShardBoot): void;
@@ -106,10 +108,8 @@ export class SnapshotFetch {
     const { timeoutFactor } = this.#ports;
     const answerMs = ASK_AGAIN_MS * timeoutFactor;
     const repeatMs = answerMs * Math.max(1, fetching.asked.length);
-    // A silent source is waited for only while it leads: a removed replica cannot delete its data during a fetch.
     const isOver = (waitedMs: number): boolean =>
-      this.#fetching !== fetching ||
-      waitedMs > (this.#ports.leader() === offer.from ? GIVE_UP_MS * timeoutFactor : answerMs);
+      this.#fetching !== fetching || waitedMs > (this.#mayLead(offer.from) ? GIVE_UP_MS * timeoutFactor : answerMs);
     const asking = { node: offer.from, shard: this.#shard, question, repeatMs, isOver };
     this.#ports.peerCalls.ask(SNAPSHOT_CALL, asking, (given) => {
       if (this.#fetching !== fetching) return;
@@ -117,6 +117,15 @@ export class SnapshotFetch {
       else if (given.kind === "gone") this.#abandon(fetching, "the leader no longer has it");
       else take((given.kind === "description" ? given.description : given.bytes).slice());
     });
+  }
+
+  /**
+   * A silent source is waited for only if it may still lead, because a removed replica cannot delete its data during a
+   * fetch. On a narrow link, the heartbeats of a leader wait behind the pieces.
+   */
+  #mayLead(source: NodeId): boolean {
+    const leader = this.#ports.leader();
+    return leader === source || (leader === NO_NODE && this.#ports.isConnected(source));
   }
 
   #describe(fetching: Fetching, description: Uint8Array): void {

@@ -2,7 +2,7 @@
  * Connects the transfers of data between the members of one group with Raft, the shard and the peers. Main thread only.
  *
  *   snapshots   the leader provides them (snapshot-source.ts), and a member that is too far behind fetches one
- *               (snapshot-fetch.ts)
+ *               (snapshot-fetch.ts). The leader follows the progress of such members (shard-lags.ts)
  *   repairs     a member fetches the ranges that it has lost (range-fetch.ts) from the shard of another member
  */
 import type { ShardBoot } from "../../bridge/shard-protocol.ts";
@@ -12,10 +12,12 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import { RangeFetch } from "../catch-up/range-fetch.ts";
 import type { RepairAsk, RepairGiven } from "../catch-up/repair-frame-format.ts";
+import { type PeerState, ShardLags } from "../catch-up/shard-lags.ts";
 import { SnapshotFetch } from "../catch-up/snapshot-fetch.ts";
 import type { SnapshotAsk, SnapshotGiven } from "../catch-up/snapshot-frame-format.ts";
 import { SnapshotSource } from "../catch-up/snapshot-source.ts";
 import { type Answer, type Question, type ShardQuestions, whyNot } from "../link/shard-questions.ts";
+import type { Answering } from "../peers/peer-calls.ts";
 import { configurationIn } from "../peers/raft-message-format.ts";
 import type { GroupContext } from "./group-events.ts";
 
@@ -27,6 +29,7 @@ export interface CatchUpEvents {
 }
 
 export class GroupCatchUp {
+  readonly lags: ShardLags;
   readonly #raft: Raft;
   readonly #context: GroupContext;
   readonly #questions: ShardQuestions;
@@ -54,6 +57,8 @@ export class GroupCatchUp {
       },
       failed: (to) => raft.snapshotFailed(to),
     });
+    const { shard, logRetainBytes: retainedBytes } = options;
+    this.lags = new ShardLags({ shard, raft, source: this.#source, retainedBytes, log });
     this.#snapshot = new SnapshotFetch(options.shard, clock, log, {
       ask,
       peerCalls,
@@ -61,6 +66,7 @@ export class GroupCatchUp {
       windowBytesMax: options.inflightBytesMax,
       account: options.memory?.open("request"),
       leader: () => (raft.isLed ? raft.leader : NO_NODE),
+      isConnected: events.isConnected,
       startInstall: () => raft.startInstall(),
       installed,
       abandoned: () => raft.installAbandoned(),
@@ -85,17 +91,23 @@ export class GroupCatchUp {
     if (install !== null) this.#snapshot.begin(install);
   }
 
-  /** See `Raft.noteFull`. */
-  noteFull(isFull: (member: NodeId) => boolean): void {
-    this.#raft.noteFull(isFull);
+  /** Called at every tick. See `ShardLags.tick`. */
+  watchMembers(nowMs: number, stateOf: PeerState): boolean {
+    this.#raft.noteFull((member) => stateOf(member).disk === "full");
+    return this.lags.tick(nowMs, stateOf);
+  }
+
+  lost(peer: NodeId): void {
+    this.#source.lost(peer);
   }
 
   tick(isDamaged: boolean): void {
+    this.#source.logReleased(this.#raft.firstIndex);
     this.#source.tick();
     this.#repair.tick(isDamaged);
   }
 
-  snapshotAsked(from: NodeId, ask: SnapshotAsk, give: (given: SnapshotGiven) => void): void {
+  snapshotAsked(from: NodeId, ask: SnapshotAsk, give: Answering<SnapshotGiven>): void {
     this.#source.asked(from, ask, give);
   }
 

@@ -42,6 +42,7 @@ export interface GroupEvents {
   /** Sends another frame to a peer; lost if it cannot be sent now. */
   readonly frame: (to: NodeId, type: FrameType, shard: number, write: (writer: ByteWriter) => void) => void;
   readonly peerCalls: PeerCalls;
+  readonly isConnected: (peer: NodeId) => boolean;
   /** The account of the bytes on their way to a peer. */
   readonly accountOf: (peer: NodeId) => ReadAccount;
   /** The group has work for the next turn, whenever that is. */

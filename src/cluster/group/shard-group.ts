@@ -191,6 +191,12 @@ export class ShardGroup extends GroupState {
     if (ownDisk.beginProbe()) this.#questions.ask({ type: "probeDisk" }, () => ownDisk.endProbe());
   }
 
+  /** Lets the shard keep its log for members that catch up. `keeperCount` shards of this node do so. */
+  keepLog(keeperCount: number): void {
+    if (this.core === null || this.hasFailed) return;
+    if (this.core.disk.keep(this.catchUp?.lags.keptIndex ?? 0, keeperCount)) this.#events.wake();
+  }
+
   /** Sends the group's heartbeats. All groups of a node do so at the same tick. */
   beat(): void {
     if (this.core?.raft.beat() === true) this.#events.wake();

@@ -5,6 +5,7 @@
 import { at } from "../../core/assert.ts";
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import type { Random } from "../../core/random.ts";
+import { lagReportOf, type ShardLag } from "../../core/reports/lag-report.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { type Configuration, NO_MEMBERS } from "../../raft/configuration.ts";
 import { majorityOf } from "../../raft/quorum.ts";
@@ -87,6 +88,8 @@ export class NodeHealth implements Subsystem {
   comparisons: Comparisons | null = null;
   /** For each member whose change makes no progress, the sentence that says so (stall-watch.ts). */
   stalls: ReadonlyMap<NodeId, string> = new Map();
+  /** The members that are behind in the shards that this node leads (lag-watch.ts). */
+  lags: readonly ShardLag[] = [];
   /** Whether the others need a report before the next round. */
   hasNews = false;
 
@@ -135,8 +138,6 @@ export class NodeHealth implements Subsystem {
   tickFitness(): void {
     for (const { group } of this.#node.lanes)
       group.hasQuorumRoom = !group.accepting || this.#hasQuorumRoom(group.shard);
-    const isFull = (node: NodeId): boolean => this.#gossip.reportOf(node)?.isWritable === false;
-    for (const { group } of this.#node.lanes) group.catchUp?.noteFull(isFull);
     const fitness = this.#fitness;
     if (!Bun.deepEquals(fitness, this.#lastFitness)) this.hasNews = true;
     this.#lastFitness = fitness;
@@ -228,6 +229,14 @@ export class NodeHealth implements Subsystem {
   /** The pieces of snapshots that a node has fetched, by its last report. */
   snapshotPiecesOf(node: NodeId): number {
     return (node === this.#self ? this.#gossip.ownReport : this.#gossip.reportOf(node))?.snapshotPieces ?? 0;
+  }
+
+  /** The shards in which a member is behind, according to their present leaders. */
+  lagsOf(member: NodeId): readonly ShardLag[] {
+    const reported = this.#connected.flatMap((node) =>
+      (this.#gossip.reportOf(node)?.lags ?? []).filter(({ shard }) => this.#node.lanes[shard]?.leader === node),
+    );
+    return [...this.lags, ...reported].filter(({ node }) => node === member);
   }
 
   /** The shards with their leaders and voters, as far as this node knows. */
@@ -331,6 +340,7 @@ export class NodeHealth implements Subsystem {
       ...(roots === undefined ? {} : { roots }),
       ...(differing.length === 0 ? {} : { differing }),
       ...(snapshotPieces === 0 ? {} : { snapshotPieces }),
+      ...(this.lags.length === 0 ? {} : { lags: this.lags }),
     };
   }
 
@@ -396,6 +406,7 @@ export class NodeHealth implements Subsystem {
       const isSelf = id === this.#self;
       const report = isSelf ? this.#gossip.ownReport : this.#gossip.reportOf(id);
       const roundTripMs = isSelf ? null : this.#node.groups.distances.roundTripMs(id);
+      const lags = this.lagsOf(id);
       return {
         id,
         name,
@@ -407,6 +418,7 @@ export class NodeHealth implements Subsystem {
         ...(roundTripMs !== null && { roundTripMs: Math.round(roundTripMs * 100) / 100 }),
         ...(this.#node.members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
         ...(this.stalls.has(id) && { stall: this.stalls.get(id)! }),
+        ...(lags.length > 0 && { lag: lagReportOf(name, lags) }),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
         // Roots are only for those who may read their buckets.
         report: report?.roots === undefined ? report : ({ ...report, roots: undefined } as MemberStatus["report"]),

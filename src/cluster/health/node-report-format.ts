@@ -22,12 +22,19 @@ import { NODE_ID_MAX } from "../../record/system/member-format.ts";
 /** More members than any configuration may have. */
 const REPORTS_MAX = 1000;
 const ADDRESS_LENGTH_MAX = 300;
+const CAUSE_LENGTH_MAX = 32;
 const ROOTS_BYTES_MAX = 16 * 1024;
 const count = whole();
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
 
 /** A shard that a node leads, and the members of its group. Older builds do not report the commit index. */
 const LED_SHARD = mapOf({ shard: count, term: count, voters: nodeIds, learners: nodeIds }, { commitIndex: count });
+
+/** See `ShardLag`. */
+const SHARD_LAG = mapOf(
+  { shard: count, node: count, entries: count },
+  { fetchedBytes: count, snapshotBytes: count, cause: textOf(1, CAUSE_LENGTH_MAX) },
+);
 
 const REPORT = mapOf(
   {
@@ -85,6 +92,8 @@ const REPORT = mapOf(
     differing: arrayOf(mapOf({ shard: count, nodes: nodeIds })),
     /** The pieces of snapshots that it has fetched (health/stall-watch.ts). */
     snapshotPieces: count,
+    /** The members that are behind in the shards that it leads. */
+    lags: arrayOf(SHARD_LAG),
   },
 );
 const REPORTS = arrayOf(verbatim(ignoringNil(REPORT)), REPORTS_MAX);

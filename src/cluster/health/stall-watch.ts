@@ -1,9 +1,10 @@
 /**
  * Notices a change of members that makes no progress, for `cluster status` and `doctor`. Progress is a change of the
- * list or of any group, or a piece of a snapshot that a learner has fetched. Every node watches, so a change of leader
- * does not hide a stall. Main thread only.
+ * list or of any group, a piece of a snapshot that a learner has fetched, or a learner that gains on the writes. Every
+ * node watches, so a change of leader does not hide a stall. Main thread only.
  */
 import type { NodeId } from "../../core/ids.ts";
+import { showShards } from "../../core/reports/lag-report.ts";
 import { showMs } from "../../core/text/quantities.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { MemberRecord } from "../../record/system/member-format.ts";
@@ -11,9 +12,6 @@ import { stallMsOf } from "../api/cluster-settings.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
 import type { NodeParts } from "../node-parts.ts";
-
-/** A sentence names at most so many shards. */
-const NAMED_SHARDS_MAX = 8;
 
 interface Group extends Configuration {
   readonly shard: number;
@@ -44,7 +42,9 @@ export class StallWatch implements Subsystem {
     const groups = this.#unfinishedGroups();
     const pieces = groups.flatMap(({ learners }) => learners.map((id) => health.snapshotPiecesOf(id)));
     const state = JSON.stringify([members.version, groups, pieces]);
-    if (state !== this.#state) this.#sinceMs = nowMs;
+    const isGaining = ({ shard, learners }: Group): boolean =>
+      learners.some((id) => health.lagsOf(id).some((lag) => lag.shard === shard && lag.cause === undefined));
+    if (state !== this.#state || groups.some(isGaining)) this.#sinceMs = nowMs;
     this.#state = state;
     const stalls = new Map<NodeId, string>();
     if (nowMs - this.#sinceMs < stallMsOf(settings)) return stalls;
@@ -84,6 +84,5 @@ export class StallWatch implements Subsystem {
 }
 
 function shardsText(groups: readonly Group[]): string {
-  const named = groups.slice(0, NAMED_SHARDS_MAX).map(({ shard }) => shard);
-  return `shard ${named.join(", ")}${groups.length > named.length ? ` and ${groups.length - named.length} more` : ""}`;
+  return showShards(groups.map(({ shard }) => shard));
 }

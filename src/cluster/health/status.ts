@@ -1,5 +1,6 @@
 /** The state of shards and members as one node sees it. */
 import type { NodeReport } from "./node-report-format.ts";
+import type { LagReport } from "../../core/reports/lag-report.ts";
 import type { ShardCondition } from "../../core/reports/node-figures.ts";
 
 export interface ShardStatus extends ShardCondition {
@@ -23,6 +24,8 @@ export interface MemberStatus {
   readonly isReplaced?: true;
   /** A sentence, set while the member's removal or the move of its replicas makes no progress. */
   readonly stall?: string;
+  /** Set while it is behind in a shard. */
+  readonly lag?: LagReport;
   /** The suspicion φ that the member has failed (failure-detector.ts). From 8 on it counts as failed. */
   readonly suspicion: number;
   /** Its latest report; null if none has arrived. */

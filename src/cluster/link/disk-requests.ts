@@ -3,7 +3,7 @@
  * (commit-delay.ts), reads of old entries, and the part of the log that is not needed any more. Main thread only.
  */
 import type { ShardLink } from "../../bridge/shard-protocol.ts";
-import type { LogIndex } from "../../core/ids.ts";
+import { type LogIndex, logIndex } from "../../core/ids.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { CommitDelay } from "./commit-delay.ts";
 
@@ -13,6 +13,8 @@ export class DiskRequests {
   readonly #retainedBytes: number;
   /** Below any index, so that the first release is sent. */
   #sentRelease = -1;
+  #keptIndex = 0;
+  #keeperCount = 0;
 
   /** `retainedBytes`: log that is kept for members that are behind. */
   constructor(link: ShardLink, commits: CommitDelay, retainedBytes: number) {
@@ -33,6 +35,16 @@ export class DiskRequests {
   restart(knownCommit: LogIndex): void {
     this.#commits.restart(knownCommit);
     this.#sentRelease = -1;
+    this.#keptIndex = 0;
+  }
+
+  /** Sends `keepLog` and returns true, unless the shard knows these numbers. */
+  keep(index: number, keeperCount: number): boolean {
+    if (index === this.#keptIndex && (index === 0 || keeperCount === this.#keeperCount)) return false;
+    this.#keptIndex = index;
+    this.#keeperCount = keeperCount;
+    this.#link.send({ type: "keepLog", index: logIndex(index), keeperCount });
+    return true;
   }
 
   /** Lets the shard release the log below this index. Returns true if the index is new to the shard. */

@@ -36,7 +36,9 @@ export interface Asking<Question> extends Peer {
 }
 
 /** The question's byte strings are valid during the call. The handler may answer later, or never. */
-type Handler<Question, Answer> = (question: Question, from: Peer, answer: (answer: Answer) => void) => void;
+type Handler<Question, Answer> = (question: Question, from: Peer, answer: Answering<Answer>) => void;
+/** Returns false if the answer could not be sent. */
+export type Answering<Answer> = (answer: Answer) => boolean;
 type AnyCall = PeerCall<unknown, unknown>;
 
 interface OpenQuestion {
@@ -92,7 +94,10 @@ export class PeerCalls {
     // requester.
     const to = { node, shard };
     if (to.node !== this.#node.identity.nodeId) return this.#send(to, call.frames[0], call.question, question);
-    this.#handlers.get(call)?.(question as never, to, (answer) => this.#answered(call, to, answer));
+    this.#handlers.get(call)?.(question as never, to, (answer) => {
+      this.#answered(call, to, answer);
+      return true;
+    });
     return true;
   }
 

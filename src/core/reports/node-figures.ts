@@ -3,6 +3,7 @@
  * to other nodes, to the console and to the command line, so a field is never renamed or removed. Counts begin at the
  * start of the node.
  */
+import type { LagReport } from "./lag-report.ts";
 import type { QuorumStatus, UnconfirmedDrop } from "./quorum-report.ts";
 
 /** Upper bounds of the buckets of every histogram. */
@@ -92,6 +93,8 @@ export interface NodeFigures {
   readonly peers: readonly { readonly name: string; readonly connected: boolean; readonly roundTripMs?: number }[];
   /** The members whose removal or whose new replicas make no progress, each with a sentence. Absent without any. */
   readonly stalls?: readonly { readonly name: string; readonly stall: string }[];
+  /** The members that are behind. Absent without any. */
+  readonly lagging?: readonly (LagReport & { readonly name: string })[];
   /** Sums over all commands and buckets. */
   readonly totals: Readonly<Record<OperationKind, Latencies>>;
   readonly operations: readonly OperationFigures[];

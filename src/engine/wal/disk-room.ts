@@ -62,6 +62,14 @@ export class DiskRoom {
     return this.#freeBytes >= (hasNext ? reserveBytes : reserveBytes + this.#segmentBytes);
   }
 
+  /**
+   * The bytes that each of so many logs may keep for members that catch up, as of the last system call. Together they
+   * keep no more than stays free beyond the reserve, which is at most half of what would be free without them.
+   */
+  keepableBytes(keeperCount: number): number {
+    return Math.max(0, this.#freeBytes - (RESERVE_SEGMENTS + 1) * this.#segmentBytes) / keeperCount;
+  }
+
   /** Whether a follower must refuse entries that can wait, as of the last system call. */
   get isTight(): boolean {
     return this.#freeBytes < leadershipReserveBytes(this.#segmentBytes);

@@ -34,6 +34,9 @@ const BYTES_PER_SYNC_MANY = 64 * 1024;
 /** Limit of sealed segments without a hint while the shard is busy. The next start would have to read them whole. */
 const UNHINTED_SEGMENTS_MAX = 12;
 
+/** The entries that the logs of a node keep for members that catch up. Each takes 12 bytes of memory. */
+const KEPT_ENTRIES_MAX = 2 ** 24;
+
 interface LogParts {
   readonly disk: Disk;
   readonly directory: string;
@@ -61,6 +64,10 @@ export class LogUpkeep {
   /** Entries below this one are kept only for other members, and only up to a limit of log bytes. */
   #dispensableBelow = 0;
   #retainedBytes = Number.POSITIVE_INFINITY;
+  /** A member that catches up needs the entries from this one on; 0 if there is none. */
+  #keptIndex = 0;
+  /** The logs of this node that keep such entries. */
+  #keeperCount = 1;
   #appliedIndex = 0;
   /** The log is about to be closed, so the next segment is as short as a log's first. */
   #isEnding = false;
@@ -98,6 +105,11 @@ export class LogUpkeep {
     this.#retainedBytes = retainedBytes;
   }
 
+  keep(index: number, keeperCount: number): void {
+    this.#keptIndex = index;
+    this.#keeperCount = keeperCount;
+  }
+
   noteApplied(index: number): void {
     if (index > this.#appliedIndex) this.#appliedIndex = index;
   }
@@ -107,7 +119,9 @@ export class LogUpkeep {
    * shard is busy, hints wait: they only shorten the next start, and a segment may be released before it needs one.
    */
   step(active: Segment, syncedPosition: number, isBusy: boolean): boolean {
-    this.#room.lookSeldom(this.#hasNext);
+    // Entries that are kept for a member must give way before anything else lacks room.
+    if (this.#keptIndex > 0) this.#room.look();
+    else this.#room.lookSeldom(this.#hasNext);
     if (!this.#room.suffices(this.#hasNext) && this.dropSpare()) return true;
     const released = this.#releasable(syncedPosition);
     if (released !== null) {
@@ -215,7 +229,16 @@ export class LogUpkeep {
     }
     let byteCount = 0;
     for (const { header } of this.#log.segments) byteCount += header.segmentBytes;
-    return byteCount > this.#retainedBytes ? this.#dispensableBelow : this.#releaseBelow;
+    if (byteCount <= this.#retainedBytes) return this.#releaseBelow;
+    if (!this.#mayKeep(byteCount - this.#retainedBytes)) return this.#dispensableBelow;
+    return Math.max(this.#releaseBelow, Math.min(this.#keptIndex, this.#dispensableBelow));
+  }
+
+  /** Whether a member that catches up may have so many bytes of log beyond the usual limit. */
+  #mayKeep(byteCount: number): boolean {
+    if (this.#keptIndex === 0 || byteCount > this.#room.keepableBytes(this.#keeperCount)) return false;
+    const { firstIndex, lastIndex } = this.#log.entries;
+    return lastIndex - Math.max(firstIndex, this.#keptIndex) <= KEPT_ENTRIES_MAX / this.#keeperCount;
   }
 
   /** Deletes one segment at a time, each durably, so that a crash never leaves a gap in the ids. */

@@ -344,6 +344,11 @@ export class Log {
     this.#upkeep.release(unneeded, dispensable, retainedBytes);
   }
 
+  /** Keeps the entries from `index` on beyond `retainedBytes`, within a share of the free space. 0 keeps none. */
+  keep(index: LogIndex, keeperCount: number): void {
+    this.#upkeep.keep(index, keeperCount);
+  }
+
   hasSegment(segmentId: number): boolean {
     return this.#segments.some(({ id }) => id === segmentId);
   }

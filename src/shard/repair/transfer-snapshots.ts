@@ -202,7 +202,9 @@ export class TransferSnapshots {
   #finished({ requestId, id, position, files }: Making, description: Uint8Array): void {
     const { index, term, configuration } = position;
     this.#made.set(id, files);
-    this.#reply({ type: "snapshotMade", requestId, id, index, term, configuration: configuration.body, description });
+    const byteCount = files.reduce((sum, file) => sum + file.byteCount, 0);
+    const made = { id, index, term, configuration: configuration.body, description, byteCount };
+    this.#reply({ type: "snapshotMade", requestId, ...made });
   }
 
   #refused(requestId: number, id: number, cause: unknown): void {

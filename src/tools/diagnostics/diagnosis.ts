@@ -11,7 +11,7 @@ import { intervalOf, isSilent } from "./overview.ts";
 import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
 import { IF_REFUSED, recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
 import { type RingView, ringOf } from "./ring-view.ts";
-import { type Figures, type ShardRow, shardRows } from "./shard-rows.ts";
+import { type Figures, laggingIn, type ShardRow, shardRows } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare, wasStarved } from "./starvation.ts";
 
 const SKEW_MS_MAX = 250;
@@ -97,10 +97,15 @@ function orphansOf(shards: Evidence["shards"], nodes: Evidence["nodes"]): readon
   return shards.filter(isOrphan).map(({ shard }) => shard);
 }
 
+const CONNECTED_BUT_SILENT =
+  "It is connected, so it may be paused or overloaded, or its link drops large packets (MTU). Run doctor again.";
+
 function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding> {
   for (const { name, state } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
     const silent = (advice: string): Finding => error(name, `${name} does not answer.`, advice);
+    const links = nodes.flatMap(({ peers }) => peers.filter((peer) => peer.name === name));
     if (orphans.length > 0) yield silent(START_OR_RECOVER);
+    else if (links.length > 0 && links.every(({ connected }) => connected)) yield silent(CONNECTED_BUT_SILENT);
     else if (ring?.holders.some((holder) => holder.name === name)) yield silent(startOrRemove(name));
     else if (state === "leaving")
       yield warning(
@@ -146,8 +151,16 @@ function* replication({ figures, shards, nodes, ring, orphans }: Evidence): Iter
       "Run at least three nodes, then: envelopedb cluster replicas 3",
     );
   }
+  yield* lags(figures, shards);
+}
+
+/** Leaders judge members by their progress. The number of entries decides only if a leader has not judged. */
+function* lags(figures: Figures, shards: Evidence["shards"]): Iterable<Finding> {
+  const lagging = laggingIn(figures);
+  for (const { name, message, advice } of lagging) if (advice !== undefined) yield error(name, message, advice);
   for (const { shard, node, role, lagEntries } of shards.flatMap(({ replicas }) => replicas)) {
-    if (role === "unknown" || (lagEntries ?? 0) <= LAG_ENTRIES_MAX) continue;
+    const isJudged = lagging.some((lag) => lag.name === node && lag.shards.includes(shard));
+    if (isJudged || role === "unknown" || (lagEntries ?? 0) <= LAG_ENTRIES_MAX) continue;
     yield warning(
       node,
       `${node} is ${showCount(lagEntries, "entry", "entries")} behind in shard ${shard}.`,

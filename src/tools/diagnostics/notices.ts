@@ -12,7 +12,7 @@ import { distanceFindings } from "./distance-findings.ts";
 import { stallText } from "./growth-text.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf } from "./overview.ts";
-import { type Figures, figuresOf } from "./shard-rows.ts";
+import { type Figures, figuresOf, laggingIn } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
 
 /** A rolling restart of three nodes, with the balancing after it, causes fewer changes in a shard. */
@@ -59,6 +59,7 @@ export function noticesIn(earlier: Figures | null, figures: Figures): readonly N
     ...starved,
     ...shortMemory(figures),
     ...stalledMembers(figures),
+    ...advancingMembers(figures),
     ...heldSpace(figures),
   ];
 }
@@ -81,6 +82,13 @@ function* heldSpace({ nodes }: Figures): Iterable<Notice> {
 function stalledMembers(figures: Figures): readonly Notice[] {
   const { stalls = [] } = figuresOf(figures, figures.node) ?? {};
   return stalls.map(({ name, stall }) => ({ topic: "progress", node: name, message: stall, advice: MEMBERS_ADVICE }));
+}
+
+function advancingMembers(figures: Figures): readonly Notice[] {
+  const advice = "Restart no other node until it has caught up.";
+  return laggingIn(figures)
+    .filter(({ cause }) => cause === undefined)
+    .map(({ name, message }) => ({ topic: "progress", node: name, message, advice }));
 }
 
 export function stalledGrowth(progress: GrowthProgress | null): readonly Notice[] {

@@ -36,6 +36,15 @@ export function figuresOf(figures: Figures | null, node: string): NodeFigures | 
   return figures?.nodes.find(({ name }) => name === node)?.report ?? null;
 }
 
+/** The members that are behind. The node that was asked may be cut off from a leader, so every view counts. */
+export function laggingIn({ nodes }: Figures): NonNullable<NodeFigures["lagging"]> {
+  const views = Map.groupBy(
+    nodes.flatMap(({ report }) => report?.lagging ?? []),
+    ({ name }) => name,
+  );
+  return Array.from(views.values(), (all) => all.find(({ cause }) => cause !== undefined) ?? all[0]!);
+}
+
 /** The largest of the known values. */
 export function largest(values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null);

@@ -26,7 +26,40 @@ export class LaggingCluster extends DistantCluster {
     return this.first.lanes[0].group.commitIndex - this.late.lanes[0].group.appliedIndex;
   }
 
+  get fetchCount() {
+    return this.linesOf(this.late, "fetching a snapshot").length;
+  }
+
+  /** The length of the leader's log on disk. */
+  get logBytes() {
+    return this.call(this.first.name, (_, done) => this.first.lanes[0].group.stats(done)).segmentBytes;
+  }
+
+  /** The lag of the late member, as the leader and the third node show it. */
+  get lags() {
+    return this.running
+      .filter((node) => node !== this.late)
+      .map(({ coordinator }) => coordinator.members.list().find(({ name }) => name === this.late.name).lag);
+  }
+
+  get causes() {
+    return this.lags.map((lag) => lag?.cause);
+  }
+
   linesOf(node, words) {
     return this.lines.filter((line) => line.includes(` ${node.name} `) && line.includes(words));
   }
+}
+
+/** The late member returns over a link of 100 KB/s, and needs a snapshot of 400 KB. */
+export function returning(shape = {}) {
+  const cluster = new LaggingCluster({ sizeFactor: 2, logRetainBytes: 64 * KIB, ...shape });
+  const { first, late, wire } = cluster;
+  late.kill();
+  cluster.write(50, 8 * KIB, 5);
+  cluster.settle(2_000);
+  wire.narrow(first.name, late.name, 100);
+  cluster.start(late.name);
+  cluster.until(() => cluster.fetchCount > 0);
+  return cluster;
 }

@@ -29,6 +29,7 @@ class Follower {
       timeoutFactor: 1,
       windowBytesMax: 1 << 20,
       leader: () => this.leader,
+      isConnected: () => false,
       startInstall: () => true,
       installed: () => this.events.push("installed"),
       abandoned: () => this.events.push("abandoned"),

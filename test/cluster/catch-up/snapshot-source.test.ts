@@ -64,6 +64,39 @@ test("one snapshot serves all whom it brings to where the log begins; a later on
   expect(leader.take()).toEqual(["offer 2 2 at 20", "give 2 piece of 2"]);
 });
 
+test("one that the log no longer follows is dropped, and a repeated piece is no progress", () => {
+  const leader = new Leader();
+  const { source } = leader;
+  const fetch = (...offsets) => {
+    leader.ask(A, { snapshot: 1, piece: null });
+    for (const offset of offsets) leader.ask(A, { snapshot: 1, piece: { file: 0, offset, byteCount: 1 } });
+    return source.fetchedBytesOf(A, 1);
+  };
+  source.wanted(A, logIndex(1));
+  expect([fetch(0, 1, 0, 1), fetch(0, 1), fetch(0, 1, 2)]).toEqual([2, 2, 3]);
+  leader.take();
+  source.logReleased(logIndex(11));
+  expect(leader.take()).toEqual([]);
+  source.logReleased(logIndex(12));
+  leader.ask(A, { snapshot: 1, piece: null });
+  expect(leader.take()).toEqual(["drop 1", "give 2 gone of 1", "failed 2"]);
+});
+
+test("a piece is sent again only if it may have been lost", () => {
+  const leader = new Leader();
+  const question = { snapshot: 1, piece: { file: 0, offset: 0, byteCount: 1 } };
+  leader.source.wanted(A, logIndex(1));
+  leader.take();
+  const answerCount = () => {
+    leader.ask(A, question);
+    return leader.take().length;
+  };
+  leader.source.asked(A, question, () => false);
+  expect([answerCount(), answerCount()]).toEqual([1, 0]);
+  leader.source.lost(A);
+  expect([answerCount(), answerCount()]).toEqual([1, 0]);
+});
+
 test("one that cannot be read is dropped, and one that nobody asks for after a while", () => {
   const leader = new Leader();
   const { source } = leader;

@@ -7,6 +7,7 @@ import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../../src/core/reports/no
 import { diagnose } from "../../../src/tools/diagnostics/diagnosis.ts";
 import { growthText } from "../../../src/tools/diagnostics/growth-text.ts";
 import { noticesIn } from "../../../src/tools/diagnostics/notices.ts";
+import { lagReportOf } from "../../../src/core/reports/lag-report.ts";
 import { overviewOf } from "../../../src/tools/diagnostics/overview.ts";
 
 const NAMES = ["n1", "n2", "n3"];
@@ -97,6 +98,28 @@ test.each([
   const shard = member.report.shards[1];
   Object.assign({ member, report: member.report, shard, storage: shard.storage }[part], fault);
   expect(findingsOf(now)).toEqual([expect.stringMatching(finding)]);
+});
+
+test("a member that is far behind is an error only if it does not catch up, whichever node knows that", () => {
+  const now = figuresAt(1000);
+  now.nodes[1].report.shards[1].lags = [{ name: "n3", entries: 20_000 }];
+  const lagging = (cause) => [{ name: "n3", ...lagReportOf("n3", [{ shard: 1, node: 3, entries: 20_000, cause }]) }];
+  now.nodes[0].report.lagging = lagging(undefined);
+  expect([findingsOf(now), noticesIn(null, now).map(({ message }) => message)]).toEqual([
+    [],
+    ["n3 is catching up in shard 1: it is 20,000 entries behind."],
+  ]);
+  now.nodes[1].report.lagging = lagging("mtu");
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^replication: n3 does not catch up in shard 1: .*MTU/)]);
+  now.nodes[1].report.lagging = lagging("constructor");
+  expect(findingsOf(now)).toEqual([expect.stringContaining('names the cause "constructor"')]);
+});
+
+test("a member that is connected but sends no figures may lose large packets", () => {
+  const now = figuresAt(1000);
+  now.nodes[0].report.peers = [{ name: "n2", connected: true }];
+  Object.assign(now.nodes[1], { report: null, problem: "timeout" });
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^members: n2 does not answer.*MTU/)]);
 });
 
 test("leaders are compared only among equal priorities, and an older node has the default one", () => {

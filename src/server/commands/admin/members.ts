@@ -55,6 +55,8 @@ function memberReply(member: MemberStatus): ReplyValue {
     ...(member.roundTripMs !== undefined && { round_trip_ms: String(member.roundTripMs) }),
     ...(member.isReplaced && { replaced: 1 }),
     ...(member.stall !== undefined && { stall: member.stall }),
+    ...(member.lag !== undefined && { lag: member.lag.message }),
+    ...(member.lag?.cause !== undefined && { lag_cause: member.lag.cause, lag_advice: member.lag.advice ?? "" }),
   };
 }
 

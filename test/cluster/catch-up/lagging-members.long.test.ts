@@ -1,0 +1,103 @@
+/** Leaders keep their logs within limits, and all nodes show why a member does not catch up. All is simulated. */
+import { expect, test } from "bun:test";
+import { KIB, LaggingCluster, returning } from "./lagging-cluster.ts";
+
+const SEGMENT_BYTES = 128 * KIB;
+
+test("a member that advances is shown with its progress, until it has caught up", () => {
+  const cluster = returning();
+  cluster.wire.narrow(cluster.first.name, cluster.late.name, 10);
+  for (let second = 0; second < 35; second++) {
+    cluster.write(2, 10, 500);
+    expect(cluster.causes).toEqual([undefined, undefined]);
+  }
+  const message = expect.stringMatching(
+    /catching up in shard 0: it is \d+ entries behind, and has fetched \d+.* of \d+/,
+  );
+  expect(cluster.lags).toEqual([
+    { shards: [0], message },
+    { shards: [0], message },
+  ]);
+  cluster.until(() => cluster.lagEntries === 0);
+  cluster.settle(2_000);
+  expect([cluster.fetchCount, cluster.lags]).toEqual([1, [undefined, undefined]]);
+  // A piece takes much longer than the member waits before it asks again.
+  expect(cluster.sentBytes).toBeLessThan(2 * cluster.writtenBytes);
+});
+
+test("the log is not kept for a member whose link is too narrow for the writes", () => {
+  const cluster = returning();
+  cluster.wire.narrow(cluster.first.name, cluster.late.name, 20);
+  let mostBytes = 0;
+  for (let second = 0; second < 45; second++) {
+    cluster.write(5, 8 * KIB, 200);
+    mostBytes = Math.max(mostBytes, cluster.logBytes);
+  }
+  expect([cluster.causes, mostBytes < cluster.writtenBytes / 2]).toEqual([["bandwidth", "bandwidth"], true]);
+  cluster.wire.healAll();
+  cluster.until(() => cluster.lagEntries === 0 && cluster.lags.every((lag) => lag === undefined), 5_000);
+});
+
+test("the kept log takes at most half of the free space, and the leader is named if that is too little", () => {
+  const cluster = returning();
+  const { disk } = cluster.first;
+  const roomBytes = 10 * SEGMENT_BYTES;
+  disk.leaveRoom(roomBytes);
+  let leastBytes = roomBytes;
+  for (let i = 0; i < 60 && cluster.causes.includes(undefined); i++) {
+    cluster.write(20, 10, 12);
+    leastBytes = Math.min(leastBytes, disk.freeBytes(""));
+  }
+  expect([cluster.causes, cluster.errors, cluster.leader]).toEqual([["leader", "leader"], [], cluster.first]);
+  expect(leastBytes).toBeGreaterThanOrEqual(roomBytes / 2);
+});
+
+test("the kept log gives way when other files fill the disk", () => {
+  const cluster = returning();
+  cluster.wire.narrow(cluster.first.name, cluster.late.name, 10);
+  cluster.write(400, 10, 12);
+  const keptBytes = cluster.logBytes;
+  cluster.first.disk.leaveRoom(3 * SEGMENT_BYTES);
+  cluster.write(40, 10, 12);
+  expect([cluster.logBytes < keptBytes / 2, cluster.errors, cluster.leader]).toEqual([true, [], cluster.first]);
+});
+
+test("a full disk is named, and so is one that has no room for the snapshot", () => {
+  const full = new LaggingCluster();
+  full.late.disk.leaveRoom(0);
+  full.write(12, 10, 500);
+  expect(full.causes).toEqual(["room", "room"]);
+
+  const tight = new LaggingCluster({ sizeFactor: 2, logRetainBytes: 0 });
+  tight.late.kill();
+  tight.write(200, 8 * KIB, 5);
+  tight.late.disk.leaveRoom(8 * SEGMENT_BYTES);
+  tight.start(tight.late.name);
+  tight.settle(35_000);
+  expect([tight.late.lanes[0].group.hasRoom, tight.causes]).toEqual([true, ["room", "room"]]);
+});
+
+test("the MTU is suspected if a member keeps reconnecting and stores nothing", () => {
+  const cluster = new LaggingCluster();
+  const { first, late, wire } = cluster;
+  // No entry arrives before the next cut.
+  wire.narrow(first.name, late.name, 2);
+  for (let i = 0; i < 6; i++) {
+    cluster.write(1, 16 * KIB, 3_000);
+    wire.cutStreams(late.name);
+  }
+  cluster.settle(1_000);
+  expect(cluster.causes).toEqual(["mtu", "mtu"]);
+  expect(cluster.lags[1].message).toContain("MTU");
+});
+
+test("a member that was down for long is not blamed for that time", () => {
+  const cluster = new LaggingCluster({ logRetainBytes: 1 << 30 });
+  cluster.late.kill();
+  cluster.write(40, 8 * KIB, 1_000);
+  expect(cluster.lags).toEqual([undefined, undefined]);
+  cluster.wire.narrow(cluster.first.name, cluster.late.name, 50);
+  cluster.start(cluster.late.name);
+  cluster.settle(2_000);
+  expect(cluster.lags.map(({ message }) => message.includes("is catching up"))).toEqual([true, true]);
+});
