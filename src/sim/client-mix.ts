@@ -1,6 +1,6 @@
 /** Chooses the clients of a run and starts them. The weather `everything` has all of them in one cluster. */
 import { openBank, openDoubter } from "./bank/bank.ts";
-import { openBranch } from "./bank/branch.ts";
+import { type BranchBucket, openBranch } from "./bank/branch.ts";
 import { BUCKETS } from "./bank/teller.ts";
 import type { Witness } from "./checks/witness.ts";
 import { Auditor } from "./clients/auditor.ts";
@@ -27,7 +27,7 @@ const EVERYTHING = {
   pipelinerCount: 1,
   tellerCount: 4,
   branchTellerCount: 2,
-  hasBranchHistory: false,
+  branchBucket: "plain" as BranchBucket,
   hasLongStalls: false,
   quorumClientCount: 3,
   hasDoubter: true,
@@ -49,7 +49,7 @@ const NO_TASKS: ClientMix = {
   pipelinerCount: 0,
   tellerCount: 0,
   branchTellerCount: 0,
-  hasBranchHistory: false,
+  branchBucket: "plain",
   hasLongStalls: false,
   quorumClientCount: 0,
   hasDoubter: false,
@@ -78,7 +78,7 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
     pipelinerCount: seed % 7 === 5 ? 2 : 0,
     tellerCount: scenario === "transfers" ? 8 : seed % 3 === 0 ? 4 : 0,
     branchTellerCount: weather === "scripts" ? 8 : 0,
-    hasBranchHistory: weather === "scripts" && seed % 4 === 0,
+    branchBucket: branchBucketOf(seed),
     quorumClientCount: scenario === "quorum" || scenario === "moves" ? 6 : seed % 29 === 0 ? 2 : 0,
     hasDoubter: weather === "transfers" && seed % 5 === 3,
     // It reads a little ahead of the present, which moves the time of its shards and so lets keys expire early.
@@ -91,6 +91,10 @@ export function clientMixOf(seed: number, weather: Weather, scenario: Scenario):
   };
 }
 
+function branchBucketOf(seed: number): BranchBucket {
+  return (["history", "plain", "changes", "plain", "spreadWithPast", "plain", "spread"] as const)[seed % 7]!;
+}
+
 /** Every run has pipelines. The other clients take turns, which keeps a run cheap. */
 function failoverMixOf(seed: number): ClientMix {
   const turn = seed % 8;
@@ -99,6 +103,7 @@ function failoverMixOf(seed: number): ClientMix {
     pipelinerCount: 4,
     tellerCount: turn === 1 || turn === 6 ? 8 : 0,
     branchTellerCount: turn === 2 || turn === 4 ? 6 : 0,
+    branchBucket: turn === 4 ? branchBucketOf(seed >> 3) : "plain",
     hasLongStalls: turn === 2,
     hasLoader: turn === 5,
     hasWatches: turn === 5,
@@ -178,8 +183,8 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
   if (mix.hasLoader) tasks.start("loader", [load(tasks)]);
   const quorum = mix.quorumClientCount === 0 ? null : new QuorumClients(tasks, nodes, mix.quorumClientCount);
   if (mix.hasIndexes) tasks.start("indexes", [new IndexClients(new Auditor(tasks, witness)).setUp()]);
-  openBranch(tasks, scheduler, mix);
-  const collections = mix.hasCollections ? new CollectionClients(tasks, scheduler, nodes) : null;
+  openBranch(tasks, mix);
+  const collections = mix.hasCollections ? new CollectionClients(tasks, nodes) : null;
   if (mix.hasIndexes) collections?.indexHashes();
   if (mix.hasProofs) {
     const auditor = new Auditor(tasks, witness);

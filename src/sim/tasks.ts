@@ -2,6 +2,7 @@
 import { ownedResult } from "../cluster/commit/read-results.ts";
 import type { Moment, Moments } from "../cluster/moments/moments.ts";
 import type { BucketSettings } from "../core/bucket-settings.ts";
+import type { ErrorCode } from "../core/errors.ts";
 import type { Random } from "../core/random.ts";
 import { decodePage, decodeRows, type Row, type RowPlace } from "../core/reports/backup-row-format.ts";
 import type { Stamp } from "../core/stamp.ts";
@@ -65,6 +66,11 @@ export class Tasks {
   /** Whether this node, or without a name any node, is gone for good. It may still be a member. */
   isRetired(name?: string): boolean {
     return this.#nodes.some((node) => node.isRetired && (name === undefined || node.name === name));
+  }
+
+  /** Whether a fault of some node's disk or data can give a client this error. */
+  isExplained(code: ErrorCode): boolean {
+    return this.#nodes.some((node) => node.explains(code));
   }
 
   judge(kind: ClientKind, result: Result, wasFounding = false): void {

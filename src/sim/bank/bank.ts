@@ -9,7 +9,7 @@ import type { SimNode } from "../sim-node.ts";
 import { Books } from "./books.ts";
 import { BURST_TASKS } from "./bursts.ts";
 import { audit, backUp, type Teller, TELLER_TASKS, transferAndDoubt } from "./teller.ts";
-import { startScripts } from "./script-requests.ts";
+import { openPort } from "./sim-port.ts";
 
 const GIVE_UP_MS = 700;
 const DOUBT_MS = 150;
@@ -32,7 +32,7 @@ export function openBank(tasks: Tasks, scheduler: Scheduler, tellerCount: number
     giveUpMs: GIVE_UP_MS,
     delayMs: (node) => {
       if (node === undefined) return 0;
-      startScripts(node.coordinator!, scheduler, node.process);
+      openPort(node, tasks);
       return random.fraction() * thinkMsMax;
     },
     isDeferred: true,

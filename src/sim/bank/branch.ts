@@ -1,19 +1,20 @@
 /**
- * A branch of the bank whose accounts lie in one shard, so that its scripts run at the leader.
+ * A branch of the bank with a bucket of its own. That usually lies in one shard, so that its scripts run at the leader.
  * Its tellers use scripts beside plain commands. Most keys are undeclared, and some accounts are used so rarely that
  * they leave the memtables. Some scripts publish a message, so the leader returns them to the node of their client.
- * If the bucket has a history, each posting must have a version of its own.
+ * If the bucket has a history, each posting and each entry of a journal must have a version of its own.
  */
+import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { text, utf8 } from "../../core/bytes/bytes.ts";
 import type { Random } from "../../core/random.ts";
 import { CommandType } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { readAtOnce, write, writing } from "../requests.ts";
 import { createBucket, type Task, type Tasks } from "../tasks.ts";
-import type { Scheduler } from "../world/scheduler.ts";
 import { Books } from "./books.ts";
-import { mixedPipeline } from "./mixed-pipelines.ts";
-import { pipeline, type ScriptCall, startScripts } from "./script-requests.ts";
+import { mixedPipeline, STRING_KEY } from "./mixed-pipelines.ts";
+import { evalOf } from "./script-requests.ts";
+import { openPort, type PipelinedCommand, pipeline } from "./sim-port.ts";
 import { noteOutcome } from "./teller.ts";
 
 const BUCKET = "branch";
@@ -21,6 +22,8 @@ const ACCOUNTS = Array.from({ length: 24 }, (_, i) => `branch/${i}`);
 const BUSY_COUNT = 3;
 /** With more postings, two busy accounts would exceed what one transaction may write. */
 const TRANSFERS_MAX = 600;
+/** The journals of mixed pipelines whose versions each teller counts. */
+const COUNTED_JOURNALS = 4;
 /** Longer than any jump of a clock. */
 const HISTORY_MS = 365 * 86_400_000;
 /**
@@ -41,30 +44,44 @@ const READ = `
   for i, key in ipairs(ARGV) do journals[i] = redis.call('get', key) or '' end
   return table.concat(journals, '|')`;
 
+const BUCKET_KINDS = {
+  plain: { placement: "single" },
+  history: { placement: "single", historyMs: HISTORY_MS },
+  changes: { placement: "single", changesMs: HISTORY_MS },
+  spread: { placement: "spread" },
+  spreadWithPast: { placement: "spread", historyMs: HISTORY_MS, changesMs: HISTORY_MS },
+} as const satisfies Record<string, Partial<BucketSettings>>;
+
+export type BranchBucket = keyof typeof BUCKET_KINDS;
+
 interface BranchOptions {
   readonly branchTellerCount: number;
-  readonly hasBranchHistory: boolean;
+  readonly branchBucket: BranchBucket;
   readonly hasLongStalls: boolean;
 }
 
-export function openBranch(tasks: Tasks, scheduler: Scheduler, options: BranchOptions): void {
-  const { branchTellerCount: tellerCount, hasBranchHistory: hasHistory } = options;
+export function openBranch(tasks: Tasks, options: BranchOptions): void {
+  const settings: Partial<BucketSettings> = BUCKET_KINDS[options.branchBucket];
   const stallMs = options.hasLongStalls ? STALL_MS.long : STALL_MS.short;
-  const { random } = scheduler;
+  const { random } = tasks;
   const books = new Books(tasks);
   let mixedCount = 0;
   const mix = (): Task => mixedPipeline(books, random, BUCKET, `mixed/${mixedCount++}`);
   function* work(): Task {
-    yield* createBucket(BUCKET, { placement: "single", ...(hasHistory && { historyMs: HISTORY_MS }) });
+    yield* createBucket(BUCKET, settings);
+    while ((yield write(BUCKET, writing(CommandType.append, utf8(STRING_KEY), utf8("text")))).kind === "error");
     while (!tasks.isClosing && books.transferCount < TRANSFERS_MAX)
       yield* random.pick([transfer, transfer, readByScript, readByScript, usePlainly, mix])(books, random);
     while (!(yield* transfer(books, random, true)));
-    if (hasHistory) yield* countVersions(books, random.below(BUSY_COUNT));
+    if (settings.historyMs === undefined) return;
+    yield* countVersions(books, ACCOUNTS[random.below(BUSY_COUNT)]!);
+    for (let left = COUNTED_JOURNALS; left > 0; left--)
+      yield* countVersions(books, `mixed/${random.below(mixedCount + 1)}/0`);
   }
-  tasks.start("branch", Array.from({ length: tellerCount }, work), {
+  tasks.start("branch", Array.from({ length: options.branchTellerCount }, work), {
     giveUpMs: 700,
     delayMs: (node) => {
-      if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process, stallMs);
+      if (node !== undefined) openPort(node, tasks, stallMs);
       return random.fraction() * 20;
     },
     isDeferred: true,
@@ -75,8 +92,8 @@ function someAccount(random: Random, busyChance = 0.97): number {
   return random.below(random.chance(busyChance) ? BUSY_COUNT : ACCOUNTS.length);
 }
 
-function call(source: string, args: readonly string[]): ScriptCall {
-  return { source, bucket: BUCKET, keys: [], args };
+function call(source: string, args: readonly string[]): PipelinedCommand {
+  return evalOf(source, [], args);
 }
 
 /** Null if the script has failed. */
@@ -96,7 +113,7 @@ function* transfer(books: Books, random: Random, isAudited = random.chance(0.3))
     return call(TRANSFER, random.chance(0.02) ? [...args, "news"] : args);
   });
   const askedAt = books.now();
-  const answer = yield pipeline(isAudited ? [...calls, call(READ, ACCOUNTS)] : calls);
+  const answer = yield pipeline(BUCKET, isAudited ? [...calls, call(READ, ACCOUNTS)] : calls);
   if (answer.kind !== "results") return false;
   for (const [i, id] of ids.entries()) noteOutcome({ books }, id, answer.results[i]!);
   const journals = journalsIn(answer.results[ids.length]);
@@ -112,19 +129,19 @@ function* transfer(books: Books, random: Random, isAudited = random.chance(0.3))
 function* readByScript(books: Books, random: Random): Task {
   const account = someAccount(random, 0.6);
   const askedAt = books.now();
-  const answer = yield pipeline([call(READ, [ACCOUNTS[account]!])]);
+  const answer = yield pipeline(BUCKET, [call(READ, [ACCOUNTS[account]!])]);
   const journals = journalsIn(answer.kind === "results" ? answer.results[0] : undefined);
   if (journals === null) return;
   books.checkAccount(account, journals[0]!, askedAt);
   books.work.scripts += 1;
 }
 
-function* countVersions(books: Books, account: number): Task {
+function* countVersions(books: Books, key: string): Task {
   const result = yield (node, waiter) =>
-    node.moments.versions({ name: BUCKET }, utf8(ACCOUNTS[account]!), { before: null, entriesMax: 1000 }, waiter, 0);
+    node.moments.versions({ name: BUCKET }, utf8(key), { before: null, entriesMax: 1000 }, waiter, 0);
   const counts = result.kind === "entries" ? result.entries.map(({ value }) => text(value).split(";").length - 1) : [];
   if (counts.some((count, i) => i > 0 && count + 1 !== counts[i - 1]))
-    books.violations.push(`account ${account} lacks versions: the others have ${counts} postings`);
+    books.violations.push(`${key} lacks versions: the others have ${counts} postings`);
 }
 
 function* usePlainly(books: Books, random: Random): Task {

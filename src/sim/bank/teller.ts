@@ -11,7 +11,8 @@ import { CommandType, type Once } from "../../record/command-format.ts";
 import { errorAmong, OK, type Result } from "../../record/result.ts";
 import type { Condition, TransactionOperation } from "../../record/transaction-format.ts";
 import type { Books } from "./books.ts";
-import { AUDIT_SCRIPT, pipeline, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
+import { AUDIT_SCRIPT, evalOf, ROUND_SCRIPT, TRANSFER_SCRIPT } from "./script-requests.ts";
+import { pipeline } from "./sim-port.ts";
 import {
   atNode,
   ONCE_TRIES,
@@ -161,11 +162,11 @@ function* transferInteractively(teller: Teller): Task {
 /** Pipelines up to two transfers and an audit, which must show them. */
 function* transferByScripts(teller: Teller): Task {
   const transfers = Array.from({ length: teller.random.below(3) }, () => newTransfer(teller));
-  const call = (source: string, args: string[]) => ({ source, bucket: BUCKETS[0], keys: ["account/0"], args });
+  const call = (source: string, args: string[]) => evalOf(source, ["account/0"], args);
   const askedAt = teller.books.now();
   const postings = transfers.map(({ operations }) => operations.flatMap((one) => [...namesOf(one), text(one.value)]));
   const calls = postings.map((args) => call(TRANSFER_SCRIPT, args));
-  const answer = yield pipeline([...calls, call(AUDIT_SCRIPT, ACCOUNTS.flatMap(namesOf))]);
+  const answer = yield pipeline(BUCKETS[0], [...calls, call(AUDIT_SCRIPT, ACCOUNTS.flatMap(namesOf))]);
   if (answer.kind !== "results") return;
   for (const [i, { id }] of transfers.entries()) noteOutcome(teller, id, answer.results[i]!);
   const audited = answer.results.at(-1)!;
@@ -182,9 +183,7 @@ function* takeRoundByScript(teller: Teller): Task {
   const { books, random } = teller;
   const round = roundOf(teller);
   const keys = [`round/${round}/${random.chance(0.5) ? "a" : "b"}`];
-  const answer = yield pipeline([
-    { source: ROUND_SCRIPT, bucket: BUCKETS[0], keys, args: [`round/${round}/*`, String(books.now())] },
-  ]);
+  const answer = yield pipeline(BUCKETS[0], [evalOf(ROUND_SCRIPT, keys, [`round/${round}/*`, String(books.now())])]);
   const [reply] = answer.kind === "results" ? answer.results : [];
   if (reply?.kind === "bytes" && text(reply.bytes) === "+OK\r\n") books.tookRound(round);
 }

@@ -13,7 +13,8 @@ import { CommandType, type Once, rangeOf } from "../../record/command-format.ts"
 import type { Result } from "../../record/result.ts";
 import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { waiterOf } from "../../cluster/api/request.ts";
-import { pipeline, scriptError } from "../bank/script-requests.ts";
+import { evalOf } from "../bank/script-requests.ts";
+import { errorIn, pipeline } from "../bank/sim-port.ts";
 import { isUnknown } from "../checks/client-errors.ts";
 import { ONCE_TRIES, promised, type Request, transact, write, writing } from "../requests.ts";
 import { nextOnce, type Task, type Tasks } from "../tasks.ts";
@@ -43,8 +44,6 @@ const SCRIPT = `
     at = at + ARGV[at] + 1
   end
   return table.concat(replies, '|')`;
-/** TOO_LARGE has no word of its own in a script. If a text is missing here, the model rejects the refusal. */
-const LIMIT_ERROR = /longest value|too large|too long/;
 /** The codes with which a command itself answers. The model judges them like any other reply. */
 const REPLY_CODES: readonly ErrorCode[] = ["INVALID_ARGUMENT", "NO_KEY", "WRONGTYPE", "TOO_LARGE"];
 
@@ -68,7 +67,7 @@ export class CommandSender {
     this.#wasFounding = this.#tasks.isFounding;
     const way = random.fraction();
     let answer: Result;
-    if (isScript || way < 0.3) answer = yield script(bucket, padded);
+    if (isScript || way < 0.3) answer = yield script(bucket, padded, this.#tasks);
     else if (way < 0.38) answer = yield interactive(bucket, padded);
     else if (way < 0.6 && !commands.every(isRead)) return yield* this.#sendOnce(bucket, padded, padding);
     else answer = yield direct(bucket, padded, undefined, random.chance(0.3));
@@ -178,24 +177,21 @@ function interactive(bucket: string, commands: readonly Command[]): Request {
   };
 }
 
-function script(bucket: string, commands: readonly Command[]): Request {
+function script(bucket: string, commands: readonly Command[], tasks: Tasks): Request {
   const args = commands.flatMap(([name, ...rest]) => [String(1 + rest.length), name!.split("|")[0]!, ...rest]);
-  const request = pipeline([{ source: SCRIPT, bucket, keys: [], args }]);
+  const request = pipeline(bucket, [evalOf(SCRIPT, [], args)]);
   return (node, waiter, tag, ordering) => {
-    const converting = waiterOf((answer) => waiter.resolve(tag, scriptResults(answer)));
+    const converting = waiterOf((answer) => waiter.resolve(tag, scriptResults(answer, tasks)));
     request(node, converting, tag, ordering);
   };
 }
 
 /** Gives the answer of a script the form of a transaction's. */
-function scriptResults(answer: Result): Result {
+function scriptResults(answer: Result, tasks: Tasks): Result {
   const result = answer.kind === "results" ? answer.results[0]! : answer;
   if (result.kind !== "bytes") return result;
-  const [header, body] = byteString(result.bytes).split("\r\n");
-  if (body === "" && header![0] === "-") return scriptError(header!.slice(1));
-  const resultOf = (reply: string): Result => {
-    if (reply[0] !== REFUSED) return { kind: "reply", reply };
-    return LIMIT_ERROR.test(reply) ? { kind: "error", code: "TOO_LARGE", message: reply } : scriptError(reply.slice(1));
-  };
+  const [, body] = byteString(result.bytes).split("\r\n");
+  const resultOf = (reply: string): Result =>
+    reply[0] === REFUSED ? errorIn(reply.slice(1), tasks) : { kind: "reply", reply };
   return { kind: "results", results: body!.split("|").map(resultOf) };
 }

@@ -7,11 +7,10 @@
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
-import { startScripts } from "../bank/script-requests.ts";
+import { openPort } from "../bank/sim-port.ts";
 import { atNode, IDLE, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import { createBucket, type Pace, type Task, type Tasks } from "../tasks.ts";
-import type { Scheduler } from "../world/scheduler.ts";
 import { CommandSender } from "./calls.ts";
 import { changeHashes, verifyHashes } from "./indexed-hashes.ts";
 import { Queues } from "./queues.ts";
@@ -35,7 +34,7 @@ export class CollectionClients {
   readonly #nodes: readonly SimNode[];
   readonly #pace: Pace;
 
-  constructor(tasks: Tasks, scheduler: Scheduler, nodes: readonly SimNode[]) {
+  constructor(tasks: Tasks, nodes: readonly SimNode[]) {
     this.#tasks = tasks;
     this.#nodes = nodes;
     this.rounds = new SharedCollections(tasks, BUCKETS);
@@ -43,7 +42,7 @@ export class CollectionClients {
     this.#pace = {
       giveUpMs: 700,
       delayMs: (node, previous) => {
-        if (node !== undefined) startScripts(node.coordinator!, scheduler, node.process);
+        if (node !== undefined) openPort(node, tasks);
         return tasks.random.fraction() * (previous.kind === "error" ? 60 : this.#queues.isOver ? 2 : 20);
       },
       isDeferred: true,
