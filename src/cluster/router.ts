@@ -16,6 +16,7 @@ import { KEY_OVERHEAD_BYTES } from "../keys/transaction-context.ts";
 import { type ByteRange, bytesIn, CommandType, copyOf, rangeOf } from "../record/command-format.ts";
 import { onlyCall } from "../record/collections/call-format.ts";
 import { errorResult, NO_ENTRIES, type Result } from "../record/result.ts";
+import { isSeries } from "../record/series-format.ts";
 import { SYNC } from "../core/durability.ts";
 import {
   encodePuts,
@@ -105,8 +106,8 @@ export class Router implements Keys {
     this.dispatcher = new Dispatcher(node, {
       toRing,
       acrossShards: ({ ordering, bucket }, write, done) => {
-        if (ordering === null || write.notes !== undefined || !node.features.isAgreed(Feature.twoPhaseCommit))
-          return false;
+        const isOneCommand = write.notes !== undefined || isSeries(write.value);
+        if (ordering === null || isOneCommand || !node.features.isAgreed(Feature.twoPhaseCommit)) return false;
         runReplanned(this.commits, { ordering, bucket: bucket!, write, aheadMs: node.time.aheadMs }, done);
         return true;
       },
@@ -226,7 +227,8 @@ export class Router implements Keys {
     options?: WriteOptions,
   ): void {
     const origin = { ordering, bucket, waiter, tag };
-    if (this.commits.runPuts(origin, transaction, options))
+    const isOneCommand = options?.notes !== undefined || transaction.series !== undefined;
+    if (!isOneCommand && this.commits.runPuts(origin, transaction, options))
       return this.keyUse.countTransaction(bucket.name, transaction);
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);
@@ -237,7 +239,7 @@ export class Router implements Keys {
       keyOrder !== null && !isUnlogged(transaction, options) && areTogether(this.#node.tokens, bucket, keys);
     const isFree = keyOrder === null || !(followsAll || keys.some((key) => keyOrder.holds(rangeOf(key))));
     if (isFree && this.#transactAtOnce(origin, transaction, keys, options)) return;
-    if (options?.notes !== undefined) return waiter.resolve(tag, NOT_ONE_COMMAND);
+    if (isOneCommand) return waiter.resolve(tag, NOT_ONE_COMMAND);
     const owned = ownedTransaction(transaction);
     const ownedKeys = transactionKeys(owned);
     const quorumOptions = quorumOptionsOf(ordering);

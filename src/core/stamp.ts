@@ -59,6 +59,14 @@ export class HybridClock {
     }
     this.low += 1;
   }
+
+  /** Advances over `count` consecutive stamps of one millisecond, to the last of them. */
+  nextSeveral(wallMilliseconds: number, count: number): void {
+    assert(count >= 1 && count <= 0x10000, "a millisecond has enough stamps");
+    this.next(wallMilliseconds);
+    if ((this.low & 0xffff) + count > 0x10000) this.next(stampMilliseconds(this.high, this.low) + 1);
+    this.low += count - 1;
+  }
 }
 
 // Comparisons and conversions of whole stamps, for code that is not on a hot path.

@@ -40,10 +40,14 @@ export interface Note {
   readonly answer: Uint8Array;
   /** Set if the answer holds only if the write succeeds. The write is refused once this returns false. */
   readonly isAwaited: (() => boolean) | null;
+  /** The write is a series, and `answer` is a SERIES_NOTE. */
+  readonly isOfSeries?: boolean;
 }
 
 /** The modifier of a `noteAnswer` that holds only if the write before it has succeeded. */
 export const MODIFIER_IF_WRITTEN = 1;
+/** The modifier of such a note behind a series. Its value is SERIES_NOTE (series-format.ts). */
+export const MODIFIER_OF_SERIES = 2;
 
 /**
  * Stands for some results of a transaction that has not been applied yet, as the integer `first · 2¹⁶ + count`. In a

@@ -18,6 +18,9 @@
  *
  * A blob is a u32 length and its bytes; little-endian. Numbers are persisted: never reuse one. A write may itself be a
  * transaction, whose conditions apply only to its own operations. An inner transaction cannot contain another.
+ *
+ * The value may also be a series of transactions (series-format.ts). It is decoded as one transaction with all their
+ * conditions and operations, for the code that only asks what a command may touch.
  */
 import { unreachable } from "../core/assert.ts";
 import { ByteReader } from "../core/bytes/byte-reader.ts";
@@ -26,6 +29,7 @@ import { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { slabCopy } from "../core/bytes/slab-bytes.ts";
 import { decodeCombinedBits } from "./strings/bit-combination-format.ts";
+import { isSeries, SERIES_MARK, SeriesKind, seriesIn } from "./series-format.ts";
 import { type ByteRange, CommandReader, CommandType, rangeOf, writeCommandBlob } from "./command-format.ts";
 
 /** The most conditions, and the most operations, of one encoded transaction. */
@@ -35,7 +39,8 @@ export const TRANSACTION_KEYS_MAX = 131_072;
 
 /**
  * The modifier of a transaction with commands that their clients have sent singly. Its reads pass the locks that plain
- * reads pass, and it fails with TOO_LARGE if its results have more than JOINED_RESULT_BYTES_MAX.
+ * reads pass, and it fails with TOO_LARGE if its results have more than JOINED_RESULT_BYTES_MAX. The transactions of a
+ * series get equal parts of that limit.
  */
 export const MODIFIER_JOINED = 1;
 export const JOINED_RESULT_BYTES_MAX = 8 * 1024 * 1024;
@@ -86,6 +91,14 @@ export interface RangeCondition {
   readonly count: number;
 }
 
+/** The numbers of conditions and of operations up to the end of one transaction of a series. */
+export interface SeriesEnd {
+  readonly conditionCount: number;
+  readonly operationCount: number;
+  /** See `SeriesKind`. */
+  readonly isIndependent?: boolean;
+}
+
 export interface Transaction {
   readonly conditions: readonly Condition[];
   readonly operations: readonly TransactionOperation[];
@@ -94,6 +107,8 @@ export interface Transaction {
   readonly isBulk?: boolean | undefined;
   /** See MODIFIER_JOINED. */
   readonly isJoined?: boolean | undefined;
+  /** Set for a series. It must be one command of the log, and has the result of a series. */
+  readonly series?: readonly SeriesEnd[] | undefined;
   /** Whether the keys between which its patches pass pages still share a shard. It is not encoded. */
   readonly keepsPagesTogether?: (() => boolean) | undefined;
 }
@@ -119,6 +134,7 @@ const OPERATION_WRITE = 3;
 const OPERATION_QUERY = 4;
 /** A kind and an empty blob. */
 const ITEM_BYTES_MIN = 5;
+const START: SeriesEnd = { conditionCount: 0, operationCount: 0 };
 const KEPT_BYTES = 64 * 1024;
 
 /** The thread reuses these objects for every transaction. */
@@ -126,16 +142,32 @@ const WRITER = new ByteWriter();
 const READER = new ByteReader("INVALID_ARGUMENT", "a transaction");
 const COMMAND = new CommandReader();
 
-export function encodeTransaction({ conditions, operations }: Transaction): Uint8Array {
+export function encodeTransaction(transaction: Transaction): Uint8Array {
+  const { conditions, operations, series } = transaction;
   try {
-    WRITER.u32(conditions.length);
-    for (const condition of conditions) encodeCondition(condition, WRITER);
-    WRITER.u32(operations.length);
-    for (const operation of operations) encodeOperation(operation, WRITER);
+    if (series !== undefined) encodeSeries(transaction, series);
+    else encodeBetween(transaction, START, { conditionCount: conditions.length, operationCount: operations.length });
     return slabCopy(WRITER.written());
   } finally {
     WRITER.reset(KEPT_BYTES);
   }
+}
+
+function encodeSeries(transaction: Transaction, ends: readonly SeriesEnd[]): void {
+  WRITER.u32(SERIES_MARK);
+  for (let i = 0; i < ends.length; i++) {
+    WRITER.u8(ends[i]!.isIndependent === true ? SeriesKind.independent : SeriesKind.stopping);
+    const lengthAt = WRITER.reserve(4);
+    encodeBetween(transaction, ends[i - 1] ?? START, ends[i]!);
+    WRITER.patchU32(lengthAt, WRITER.length - lengthAt - 4);
+  }
+}
+
+function encodeBetween({ conditions, operations }: Transaction, start: SeriesEnd, end: SeriesEnd): void {
+  WRITER.u32(end.conditionCount - start.conditionCount);
+  for (let i = start.conditionCount; i < end.conditionCount; i++) encodeCondition(conditions[i]!, WRITER);
+  WRITER.u32(end.operationCount - start.operationCount);
+  for (let i = start.operationCount; i < end.operationCount; i++) encodeOperation(operations[i]!, WRITER);
 }
 
 /** The key of the first condition of an encoded transaction, if that is `absent`. The bytes may be invalid. */
@@ -184,17 +216,21 @@ export function encodePuts({ bytes, count, starts, ends }: Words): ByteRange {
 
 /** The result holds views of `bytes`. Throws INVALID_ARGUMENT if they are invalid or have too many operations. */
 export function decodeTransaction(bytes: Uint8Array): EncodedTransaction {
-  const reader = READER.over(bytes);
   const conditions: Condition[] = [];
-  for (let left = countOf(reader); left > 0; left--) conditions.push(decodeCondition(reader));
   const operations: EncodedOperation[] = [];
-  for (let left = countOf(reader); left > 0; left--) operations.push(decodeOperation(reader));
-  reader.finish();
+  const whole = rangeOf(bytes);
+  for (const { start, end } of seriesIn(whole) ?? [whole]) {
+    const reader = READER.over(bytes, start, end);
+    for (let left = countOf(reader); left > 0; left--) conditions.push(decodeCondition(reader));
+    for (let left = countOf(reader); left > 0; left--) operations.push(decodeOperation(reader));
+    reader.finish();
+  }
   return { conditions, operations };
 }
 
-/** Whether a condition is `untouched`. False if the conditions are invalid. */
+/** Whether a condition is `untouched`. False if the conditions are invalid. A series has no such conditions. */
 export function hasMarks(bytes: Uint8Array): boolean {
+  if (isSeries(rangeOf(bytes))) return false;
   const reader = READER.over(bytes);
   try {
     for (let left = countOf(reader); left > 0; left--) if (decodeCondition(reader).kind === "untouched") return true;

@@ -74,6 +74,8 @@ export class CommandContext implements KeyContext {
   /** The room that the present command has reserved for its result in a session, beyond the usual. */
   longResultBytes = 0;
   waiting: WaitingOutcome | null = null;
+  /** The number of transactions in the present command, which share its limit on results. */
+  transactionCount = 1;
   readonly damage: DamageRecords;
   /** Whether this shard keeps the catalog. */
   readonly hasCatalog: boolean;

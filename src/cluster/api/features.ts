@@ -131,6 +131,8 @@ export const Feature = {
   unusedPast: 92,
   /** Commands share the calls and commits of scripts: MODIFIER_JOINED, and notes with placeholders. */
   joinedCommands: 100,
+  /** One command may hold a series of transactions, and a note may depend on how many of them were applied. */
+  series: 125,
   /** A node tells a leader that a connection has ended, and the leader drops its waiting operations. */
   withdrawals: 130,
   /** The name of a lock of an interactive transaction may stand for a range of keys. */

@@ -74,10 +74,10 @@ export interface Bulk {
 const GROWTH = new WriteGrowth();
 
 export function isUnlogged(
-  { conditions, operations, ranges = [] }: Transaction,
+  { conditions, operations, ranges = [], series }: Transaction,
   options: WriteOptions | undefined,
 ): boolean {
-  if (ranges.length > 0 || options?.isVersioned === true) return false;
+  if (ranges.length > 0 || series !== undefined || options?.isVersioned === true) return false;
   return operations.every(({ kind }) => kind === "read") && conditions.every(({ kind }) => kind !== "untouched");
 }
 

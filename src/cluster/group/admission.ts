@@ -29,6 +29,7 @@ import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit
 import { markIn } from "../../record/system/mark-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
 import { type Done, errorResult, integerResult, type Result } from "../../record/result.ts";
+import { seriesIn } from "../../record/series-format.ts";
 import { ApplyLoad, indexingBytes, mayBeHeavy } from "../writes/apply-load.ts";
 import { type Amount, BucketUsage, type UsageGroup } from "../writes/bucket-usage.ts";
 import { StepAdmission } from "./step-admission.ts";
@@ -153,7 +154,8 @@ export class Admission implements UsageGroup, CollectingLeader {
 
   /** Adds a write to the open entry. Returns the index that later reads of its connection must see, or an error. */
   write(write: Write, waiter: Waiter, tag: number, receipt: Receipt | null = null): number | Result {
-    const refusal = this.#refusal(write.bucket, write);
+    const series = write.type === CommandType.transaction ? seriesIn(write.value) : null;
+    const refusal = series === null ? this.#refusal(write.bucket, write) : this.#cutSeries(write, series);
     if (refusal !== null) return refusal;
     const { proposer } = this.#core;
     this.#events.gathered();
@@ -386,6 +388,21 @@ export class Admission implements UsageGroup, CollectingLeader {
     let breach = ledgers.admit(write, port.memtables) ?? schemas.admit(write);
     for (const gate of this.#group.gates) if (concerns(gate, write)) breach ??= gate.admit(write);
     return breach ?? this.#usage.refusal(write);
+  }
+
+  /** Ends a series before its first transaction that is refused. Returns that refusal if nothing is left. */
+  #cutSeries(write: Write, transactions: readonly ByteRange[]): Result | null {
+    const { bytes, start } = write.value;
+    let refusal: Result | null = null;
+    let end: number | null = null;
+    for (const transaction of transactions) {
+      write.value = transaction;
+      refusal = this.#refusal(write.bucket, write);
+      if (refusal !== null) break;
+      end = transaction.end;
+    }
+    write.value = { bytes, start, end: end ?? transactions.at(-1)!.end };
+    return end === null ? refusal : null;
   }
 
   /** A read that waits for the open entry closes it, so that later writes do not come before the read. */

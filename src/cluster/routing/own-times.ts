@@ -23,7 +23,7 @@ export function expiryBy(expiryMs: number, aheadMs: number): number {
 export function transactionBy(transaction: Transaction, aheadMs: number): Transaction {
   if (aheadMs === 0) return transaction;
   const operations = transaction.operations.map((operation) => operationBy(operation, aheadMs));
-  return { conditions: transaction.conditions, operations };
+  return { conditions: transaction.conditions, operations, series: transaction.series };
 }
 
 /** Passes the result on with all expiry times converted. */

@@ -72,7 +72,7 @@ export function hasLateChecks(bucket: BucketRef, { operations }: Transaction): b
 }
 
 /** Tells the admission what it would otherwise have to decode the transaction for. */
-export function describe(write: Write, { conditions, operations, isJoined }: Transaction): Write {
+export function describe(write: Write, { conditions, operations, isJoined, series }: Transaction): Write {
   if (isJoined === true) write.modifiers |= MODIFIER_JOINED;
   let putCount = 0;
   for (const one of operations) {
@@ -81,7 +81,8 @@ export function describe(write: Write, { conditions, operations, isJoined }: Tra
     else if (one.type !== CommandType.delete) return write;
   }
   write.isLight = !conditions.some(({ kind }) => kind === "untouched");
-  write.putCount = conditions.length === 0 && putCount === operations.length ? putCount : 0;
+  const isPlain = conditions.length === 0 && series === undefined;
+  write.putCount = isPlain && putCount === operations.length ? putCount : 0;
   return write;
 }
 

@@ -21,6 +21,7 @@ import {
   sealCommand,
 } from "../../record/command-format.ts";
 import type { Receipt } from "../../record/receipt-format.ts";
+import { seriesIn } from "../../record/series-format.ts";
 import { OS_DECIDES } from "../../core/durability.ts";
 import { ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../record/entry-format.ts";
 
@@ -68,7 +69,8 @@ export class ProposalBatch {
     this.byteCount += byteCount;
     if (durability < this.durability) this.durability = durability;
     const clock = this.#clock;
-    clock.next(wallMs);
+    if (command.type !== CommandType.transaction) clock.next(wallMs);
+    else clock.nextSeveral(wallMs, seriesIn(command.value)?.length ?? 1);
     sealCommand(this.#slab, this.#view, offset, this.#end, this.#origin, clock.high, clock.low);
     return this.commandCount++;
   }

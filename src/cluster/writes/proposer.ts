@@ -7,7 +7,7 @@ import type { Latencies } from "../../core/reports/node-figures.ts";
 import { HybridClock, stampMilliseconds } from "../../core/stamp.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { type ByteRange, CommandType, rangeOf } from "../../record/command-format.ts";
-import { MODIFIER_IF_WRITTEN, type Note, type Receipt } from "../../record/receipt-format.ts";
+import { MODIFIER_IF_WRITTEN, MODIFIER_OF_SERIES, type Note, type Receipt } from "../../record/receipt-format.ts";
 import { SYNC } from "../../core/durability.ts";
 import { errorResult, okAt, type Result } from "../../record/result.ts";
 import type { Waiter } from "../api/request.ts";
@@ -170,8 +170,8 @@ export class Proposer {
     return this.#batch.lastWrite;
   }
 
-  #addNote({ receipt, answer, isAwaited }: Note, wallMs: number): void {
-    const modifiers = isAwaited === null ? 0 : MODIFIER_IF_WRITTEN;
+  #addNote({ receipt, answer, isAwaited, isOfSeries }: Note, wallMs: number): void {
+    const modifiers = (isAwaited === null ? 0 : MODIFIER_IF_WRITTEN) | (isOfSeries === true ? MODIFIER_OF_SERIES : 0);
     this.#batch.add(
       new Write().set(CommandType.noteAnswer, NO_BYTES, rangeOf(answer), modifiers),
       SYNC,

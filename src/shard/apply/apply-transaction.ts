@@ -55,7 +55,8 @@ export function applyTransaction(context: CommandContext): Result | null {
 
 function applyOperations(context: CommandContext, transaction: EncodedTransaction): Result | null {
   const isJoined = (context.command.modifiers & MODIFIER_JOINED) !== 0;
-  const run = new Evaluation(context, undefined, isJoined ? JOINED_RESULT_BYTES_MAX : undefined);
+  const resultBytesMax = isJoined ? JOINED_RESULT_BYTES_MAX / context.transactionCount : undefined;
+  const run = new Evaluation(context, undefined, resultBytesMax);
   return writeChanges(context, run.changes, run.outer(transaction));
 }
 

@@ -1,6 +1,7 @@
 /**
  * Applies entries, command by command. It may stop in the middle of an entry when the arena is full and no other is
- * free, and continues later with the command that found no room: a command writes everything or nothing.
+ * free, and continues later with the command that found no room: a command writes everything or nothing. Each
+ * transaction of a series counts as a command in this.
  *
  * Because stamps increase strictly along the log, "up to this stamp" names a place inside an entry. That is how a
  * memtable frozen half-way through an entry is flushed: the flushed position holds the last whole entry and the last
@@ -35,6 +36,7 @@ import {
 } from "../../record/entry-format.ts";
 import { type LoggedConfiguration, loggedConfiguration, NO_CONFIGURATION } from "../../record/logged-configuration.ts";
 import { errorResult, OK, type Result } from "../../record/result.ts";
+import { seriesIn } from "../../record/series-format.ts";
 import { applyArrive } from "./apply-arrival.ts";
 import { applyChangeMoves } from "./apply-moves.ts";
 import { applyNameMaster } from "./apply-master.ts";
@@ -85,6 +87,7 @@ import { type ApplyModule, type ModuleCommand, ModuleParts } from "../module-par
 import { ComparedPages } from "../repair/compared-pages.ts";
 import { CommandAnnouncer } from "../announce/announce-commands.ts";
 import type { PendingEntries } from "./pending-entries.ts";
+import { SeriesRun } from "./series-run.ts";
 
 /** A replica cannot refuse its log, so it looks for garbage after so many commands. */
 const COMMANDS_PER_LOOK = 64;
@@ -124,6 +127,8 @@ export class Applier {
   #entryBytes = 0;
   /** The result of the last command that was no note. */
   #result: Result = OK;
+  /** The series that is being applied. */
+  #series: SeriesRun | null = null;
   readonly #ahead = new CommandReader();
   /** The keys of the next commands, by their ordinal modulo the most there can be. */
   readonly #keysAhead = new KeysAhead();
@@ -215,7 +220,8 @@ export class Applier {
     const isPut = type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (flags & FLAG_SESSION) === 0;
     const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX]!;
     let isDone: boolean;
-    if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
+    if (type === CommandType.transaction && this.#beginsSeries()) isDone = this.#applySeries(this.#series!, hash);
+    else if (this.#companions.followsCommand) isDone = this.#companions.apply(this.#applyStaged);
     else if (isPut) {
       store.writeDeferred();
       isDone = fences.has(command.bucket) || context.putCommand(hash);
@@ -227,6 +233,39 @@ export class Applier {
     const isComputed = type !== CommandType.lockPart || context.wantsResults;
     store.receipts.keep(command, isPut ? OK : isComputed ? this.#result : NOT_COMPUTED);
     return true;
+  }
+
+  /** Whether the present transaction is a series. One that has found no room is continued. */
+  #beginsSeries(): boolean {
+    if (this.#series !== null) return true;
+    const { command } = this.#context;
+    const transactions = seriesIn({ bytes: command.bytes, start: command.valueStart, end: command.valueEnd });
+    if (transactions !== null) this.#series = new SeriesRun(command, transactions);
+    return transactions !== null;
+  }
+
+  /** False if a transaction found no room. */
+  #applySeries(series: SeriesRun, keyHash: number): boolean {
+    const context = this.#context;
+    const { command } = context;
+    context.transactionCount = series.length;
+    while (series.pointAtNext(command)) {
+      if (this.#isSplit && !this.#isAheadOfTables()) {
+        context.store.receipts.loseEntry();
+        series.add(OK);
+        continue;
+      }
+      const isDone = this.#companions.followsCommand
+        ? this.#companions.apply(this.#applyStaged)
+        : this.#applyOne(this.#collections.apply(keyHash));
+      if (!isDone) return false;
+      this.stampHigh = command.stampHigh;
+      this.stampLow = command.stampLow;
+      series.add(this.#result);
+    }
+    context.transactionCount = 1;
+    this.#series = null;
+    return this.#applyOne(series.takeResult());
   }
 
   /** Hashes the keys of the next commands and brings what they will touch into the cache. */
@@ -255,7 +294,7 @@ export class Applier {
 
   readonly #applyStaged = (): boolean => this.#applyOne();
 
-  /** `known`: the result, if the command has been applied to an open collection. */
+  /** `known`: the result, if the command has been applied as a series or to an open collection. */
   #applyOne(known: Result | null = null): boolean {
     const context = this.#context;
     const { type, bucket, flags } = context.command;
@@ -264,7 +303,7 @@ export class Applier {
     const result = known ?? (isOnce ? this.#decideOnce(bucket) : this.#decide(bucket));
     if (result === null) return false;
     this.#result = result;
-    if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
+    if (context.wantsResults && this.#series === null && (isOnce || type !== CommandType.put)) {
       this.results.push({ index: this.index, ordinal: this.#ordinal, result });
     }
     return true;
@@ -314,6 +353,7 @@ export class Applier {
       if (!(cause instanceof EnvelopeError) || !mayRefuse || !damage.onDamage(cause) || !mayForget()) throw cause;
       const { command, store } = this.#context;
       store.receipts.loseEntry();
+      this.#series?.noteDamage(command);
       if (command.type === CommandType.transaction && !damage.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
       if (command.type !== CommandType.transaction && !damage.onRefused(cause, bucket, command.key())) throw cause;

@@ -14,9 +14,16 @@ import { encodeWhole } from "../../core/bytes/message-fields.ts";
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import { isAbove, laterStamp, type Stamp, stampBefore, stampOf, ZERO_STAMP } from "../../core/stamp.ts";
 import { type CommandReader, FLAG_AFTER_READ, FLAG_RUN, FLAG_VERSIONED } from "../../record/command-format.ts";
-import { filledNote, type FoundReceipts, MODIFIER_IF_WRITTEN, type Outcome } from "../../record/receipt-format.ts";
+import {
+  filledNote,
+  type FoundReceipts,
+  MODIFIER_IF_WRITTEN,
+  MODIFIER_OF_SERIES,
+  type Outcome,
+} from "../../record/receipt-format.ts";
 import { OK, type Result, writtenResult } from "../../record/result.ts";
 import { encodeResult, RESULT } from "../../record/result-format.ts";
+import { answerOfSeries } from "../../record/series-format.ts";
 
 export const RECEIPT_BYTES_MAX = 32 * 1024 * 1024;
 const AGE_MS_MAX = 60_000;
@@ -137,7 +144,8 @@ export class Receipts {
     this.#beginRun(command);
     this.#open!.count = 1;
     this.#results.u32(command.requestNumber);
-    this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
+    if ((command.modifiers & MODIFIER_OF_SERIES) !== 0) this.#results.blob(answerOfSeries(command.value(), written));
+    else this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
   }
 
   /** From the present command to the end of its entry, this replica's results may differ from those of the others. */
