@@ -57,6 +57,8 @@ export class LoadedKeys implements KeyState {
   readonly versions = new Map<string, StampedResult | null>();
   /** By their keys. Null: the shard does not have the page. */
   readonly pages = new Map<string, Uint8Array | null>();
+  /** The pages of sealed writes (`Workspace.seal`), which the shard does not have yet. By their keys. */
+  readonly sealedPages = new Map<string, Uint8Array | null>();
   readonly nowMs: number;
   readonly valueBytesMax: number;
   readonly store: KeyState["store"] = this;
@@ -119,6 +121,8 @@ export class LoadedKeys implements KeyState {
   }
 
   page(key: string, id: string, number: number): Uint8Array | null {
+    const sealed = this.sealedPages.size === 0 ? undefined : this.sealedPages.get(id + u40Text(number));
+    if (sealed !== undefined) return sealed;
     const page =
       this.#options.surroundings.peekPage?.(this.#bucket, key, id, number) ?? this.pages.get(id + u40Text(number));
     if (page === undefined) throw new MissingPage(this.#bucket, key, id, number);

@@ -12,7 +12,7 @@ import type { Condition, TransactionOperation } from "../record/transaction-form
 import { keyTypeOf } from "../record/version.ts";
 import { transactionKeys } from "./command-keys.ts";
 import { writeRow } from "./command-table.ts";
-import { Workspace } from "./workspace.ts";
+import { type UnstampedVersion, Workspace, writtenVersionOf } from "./workspace.ts";
 
 export interface BucketKey {
   readonly bucket: string;
@@ -47,15 +47,14 @@ export class Overlay extends Workspace {
   }
 
   /** The version that the commit gives a key, without its stamp. Null: it removes the key, or does not write it. */
-  writtenVersion(bucket: string, key: Uint8Array): Omit<StampedResult, "stampHigh" | "stampLow"> | null {
-    const { value: string, collection, expiryMs = 0 } = this.changesIn(bucket).get(byteString(key)) ?? {};
-    const value = collection?.head ?? string?.toBytes();
-    return value ? { kind: "stamped", type: collection?.kind, valueBytes: value.length, expiryMs, value } : null;
+  writtenVersion(bucket: string, key: Uint8Array): UnstampedVersion | null {
+    const version = this.changesIn(bucket).get(byteString(key));
+    return version === undefined ? null : writtenVersionOf(version);
   }
 
-  /** The operations of the commit. */
-  plainWrites(): (TransactionOperation & BucketKey)[] {
-    return Array.from(this.writes(), ({ bucket, key, value, expiryMs, cause }) => {
+  /** The operations of the commit. See `writes` for `keepsCauses`. */
+  plainWrites(keepsCauses = false): (TransactionOperation & BucketKey)[] {
+    return Array.from(this.writes(keepsCauses), ({ bucket, key, value, expiryMs, cause }) => {
       const type = value === null ? CommandType.delete : isPatch(cause) ? CommandType.patch : CommandType.put;
       let modifiers = type === CommandType.patch && !this.#grows(bucket, key, value!) ? MODIFIER_XX : 0;
       if (type === CommandType.put && expiryMs === 0 && this.hasDefaultExpiry(bucket)) modifiers = MODIFIER_PERSIST;

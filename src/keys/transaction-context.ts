@@ -55,7 +55,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
 }
 
 /** The events of one key in one transaction. Further ones are not reported. */
-export const EVENTS_MAX = 4096;
+const EVENTS_MAX = 4096;
 
 export interface PendingVersion {
   readonly key: Uint8Array;
@@ -353,11 +353,11 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   }
 }
 
-/** Null if a plain put or delete expresses the version. */
-export function patchOf({ value, collection, events, cause }: PendingVersion): Patch | null {
+/** Null if a plain put or delete expresses the version, unless its cause must be kept. */
+export function patchOf({ value, collection, events, cause }: PendingVersion, keepsCause = false): Patch | null {
   if (collection !== null)
     return { kind: collection.kind, cause, events, value: collection.head, pages: collection.pages };
-  if (events === "") return null;
+  if (events === "" && !keepsCause) return null;
   const kind = value === null ? VersionKind.tombstone : VersionKind.value;
   return { kind, cause, events, value: value?.peek() ?? EMPTY_BYTES, pages: null };
 }

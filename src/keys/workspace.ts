@@ -52,6 +52,8 @@ interface PlainWrite {
   readonly cause: number;
 }
 
+export type UnstampedVersion = Omit<StampedResult, "stampHigh" | "stampLow">;
+
 type Writing = Extract<TransactionOperation, { kind: "write" }>;
 
 /** The keys of one bucket. */
@@ -211,21 +213,32 @@ export class Workspace {
       for (const { key } of evaluation.changes.versions.values()) yield { bucket, key };
   }
 
-  *writes(): Generator<PlainWrite> {
+  /** With `keepsCauses`, each write that a put or delete would report as another event is a patch. */
+  *writes(keepsCauses = false): Generator<PlainWrite> {
     for (const { bucket, evaluation } of this.#spaces) {
       for (const version of evaluation.changes.versions.values()) {
         const { key, value, expiryMs, cause } = version;
-        const patch = patchOf(version);
+        const patch = patchOf(version, keepsCauses && cause !== CommandType.put && cause !== CommandType.delete);
         if (patch === null) yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
         else yield { bucket, key, value: encodePatch(patch), expiryMs, cause: CommandType.patch };
       }
     }
   }
 
-  get hasChangedCollection(): boolean {
-    return this.#spaces.some(({ evaluation }) =>
-      evaluation.changes.versions.values().some(({ collection }) => collection !== null),
-    );
+  /** Turns the writes so far into loaded versions without stamps. Later writes are relative to those. */
+  seal(): void {
+    for (const { loaded, evaluation } of this.#spaces) {
+      const { changes } = evaluation;
+      if (changes.versions.size === 0) continue;
+      for (const [name, version] of changes.versions) {
+        const written = writtenVersionOf(version);
+        loaded.versions.set(name, written && { ...written, stampHigh: 0, stampLow: 0 });
+        const { head, pages = null } = version.collection ?? {};
+        for (const [number, page] of pages ?? []) loaded.sealedPages.set(idOf(head!) + u40Text(number), page);
+      }
+      changes.versions.clear();
+      changes.byteCount = 0;
+    }
   }
 
   /** The changed pages of all collections, by their ids. */
@@ -273,6 +286,12 @@ export class Workspace {
     this.#last = found;
     return found;
   }
+}
+
+/** The version that a write gives its key, without a stamp. Null if it removes the key. */
+export function writtenVersionOf({ value: string, collection, expiryMs }: PendingVersion): UnstampedVersion | null {
+  const value = collection?.head ?? string?.toBytes();
+  return value ? { kind: "stamped", type: collection?.kind, valueBytes: value.length, expiryMs, value } : null;
 }
 
 /** The encoded command on collections in an operation, which may be the only one of an inner transaction. */

@@ -168,6 +168,10 @@ export class LockGate {
     return this.#conflicts(work, claim, source, Number.POSITIVE_INFINITY) || this.#delayOf(work, claim) !== null;
   }
 
+  hasParked(source: number): boolean {
+    return this.#parked.owners.values().some(({ blocked }) => blocked.source === source);
+  }
+
   blocksRead(bucket: number, key: ByteRange, source: number): boolean {
     return this.#bySource.has(source) || this.current().held.conflict(readClaim(bucket, key), ANY) !== undefined;
   }

@@ -9,7 +9,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Result } from "../../record/result.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import { type ConnectionOrdering, isAbandoned, type Operation } from "../api/operation.ts";
-import { waiterOf } from "../api/request.ts";
+import { type Ordering, waiterOf } from "../api/request.ts";
 import type { Write } from "../api/write.ts";
 import type { Admission } from "../group/admission.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -177,6 +177,11 @@ export class Lane {
     return (
       this.forwarder.busy || this.followerReads.busy || this.heavyWrites.count > 0 || this.group.locks.waitingCount > 0
     );
+  }
+
+  /** Whether an operation of this connection waits here for a lock, or because it is heavy. */
+  holdsBack(ordering: Ordering): boolean {
+    return this.group.locks.hasParked(ordering.id) || this.heavyWrites.has(ordering as unknown as ConnectionOrdering);
   }
 
   /** Operations that wait here or are under way to another node. */

@@ -8,6 +8,7 @@ import { slabBytes } from "../../core/bytes/slab-bytes.ts";
 import { copyBytes } from "../../core/bytes/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
+import { shardsOf } from "../../core/token-table.ts";
 import type { MissingPage } from "../../keys/loaded-keys.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { type Done, NIL, OK, type Result, type StampedResult } from "../../record/result.ts";
@@ -16,7 +17,7 @@ import type { Transaction } from "../../record/transaction-format.ts";
 import { isCollection, VersionKind } from "../../record/version.ts";
 import { Feature } from "../../cluster/api/features.ts";
 import { CallType } from "../../cluster/api/operation.ts";
-import { type BucketRef, waiterOf } from "../../cluster/api/request.ts";
+import { type BucketRef, type Ordering, waiterOf } from "../../cluster/api/request.ts";
 import { type EarlySurroundings, earlySurroundingsOf, pagesWork } from "../../cluster/commit/page-steps.ts";
 import { peekPage } from "../../cluster/reads/head-reads.ts";
 import type { Admission } from "../../cluster/group/admission.ts";
@@ -46,7 +47,7 @@ export interface ScriptCall {
 export const SCRIPTS: NodeModule = { start: (host) => new ScriptRoutes(host) };
 
 export class ScriptRoutes implements Subsystem {
-  /** Scripts of this node's clients that a leader has executed, and queues of whole buckets that have scattered. */
+  /** Scripts of this node's clients that a leader has executed, and clients that have had to leave a shared queue. */
   readonly counts = { scripts_run_by_leader: 0, script_lanes_scattered: 0 };
   /** Runs a script that a peer has forwarded. ports/scripts.ts sets it when the client port opens. */
   onCall = (call: ScriptCall): void => call.answer(NIL);
@@ -103,24 +104,39 @@ export class ScriptRoutes implements Subsystem {
     return isInOneShard && isEncodable(bucket.name, transaction) && !hasLateChecks(bucket, transaction);
   }
 
-  /**
-   * Whether the shard may execute joined commands within one commit (ports/passed-jobs.ts). A follower may not know yet
-   * that the bucket records each write. A read that meets damage would fail the whole commit.
-   */
-  takesPassedJobs(bucket: BucketRef): boolean {
-    const { historyMs, changesMs } = bucket.settings;
-    return historyMs === 0 && changesMs === 0 && this.#onlyLane(bucket)?.group.quarantinedCount === 0;
+  shardOf(bucket: BucketRef, key: Uint8Array): number {
+    return this.#node.tokens.shardOf(bucket, key, 0, key.length);
   }
 
-  /** Whether the bucket lies in one shard, of which no other node has a replica. */
+  /** Whether this node knows of a damaged file in a shard of the bucket. */
+  isDamaged(bucket: BucketRef): boolean {
+    return this.#lanesOf(bucket).some(({ group }) => group.quarantinedCount > 0);
+  }
+
+  /** Whether no other node has a replica of a shard of the bucket. */
   hasOnlyReplica(bucket: BucketRef): boolean {
-    const group = this.#onlyLane(bucket)?.group;
-    return group?.isAlone === true && group.configuration.learners.length === 0;
+    return this.#lanesOf(bucket).every(({ group }) => group.isAlone && group.configuration.learners.length === 0);
   }
 
-  /** Whether a lock in the bucket's only shard may delay a write of one of the keys for longer than `ms`. */
-  isDelayed(bucket: BucketRef, keys: () => Iterable<Uint8Array>, ms: number): boolean {
-    return this.#host.interactive.locksIn(bucket.shard ?? 0)?.delays(bucket.id, keys, ms) === true;
+  /** Whether a shard of the bucket has any lock. */
+  hasLocks(bucket: BucketRef): boolean {
+    return this.#lanesOf(bucket).some(({ group }) => group.locks.any);
+  }
+
+  /**
+   * Whether this node leads the key's shard, and has a lock for which an operation on the key would wait: that of a
+   * commit, or for a write, that of an interactive transaction which may delay it for longer than `ms`.
+   */
+  isLocked(bucket: BucketRef, key: Uint8Array, isWrite: boolean, ms: number): boolean {
+    const { group } = this.#node.lanes[this.shardOf(bucket, key)]!;
+    if (!group.accepting) return false;
+    if (group.isLocked(bucket.id, rangeOf(key))) return true;
+    return isWrite && this.#host.interactive.locksIn(group.shard)?.delays(bucket.id, () => [key], ms) === true;
+  }
+
+  /** Whether an operation with this ordering waits for something that other clients need not wait for. */
+  isHeldBack(bucket: BucketRef, ordering: Ordering): boolean {
+    return ordering.account.isWaiting || this.#lanesOf(bucket).some((lane) => lane.holdsBack(ordering));
   }
 
   newSurroundings(): EarlySurroundings {
@@ -141,6 +157,10 @@ export class ScriptRoutes implements Subsystem {
 
   newPeeks(): Peeks {
     return new Peeks(this.#host);
+  }
+
+  #lanesOf(bucket: BucketRef): NodeParts["lanes"] {
+    return shardsOf(bucket).flatMap((shard) => this.#node.lanes[shard] ?? []);
   }
 
   #onlyLane({ id, shard }: BucketRef): NodeParts["lanes"][number] | undefined {

@@ -43,7 +43,15 @@ export interface Caller {
   /**
    * Set if the client is connected to another node. A dismissed forwarded script is gone, and that node runs its jobs.
    */
-  readonly forwarded?: { readonly isGone: boolean; readonly replyBytesMax: number; dismiss(): void };
+  readonly forwarded?: Forwarded;
+}
+
+export interface Forwarded {
+  readonly isGone: boolean;
+  readonly replyBytesMax: number;
+  dismiss(): void;
+  /** Dismisses it for a reason that is not its own, so its node sends the jobs again. */
+  postpone(): void;
 }
 
 export type Step = Invocation | TransactionOperation;
@@ -53,8 +61,8 @@ export interface BatchNote extends Note {
   committed(): void;
 }
 
-/** Returns the note for the commit of a batch, from the results that its jobs will get. */
-export type NoteOf = (results: ReadonlyMap<Job, Result>) => BatchNote;
+/** Returns the note for the commit of a batch, from the results that its jobs will get, in their order. */
+export type NoteOf = (results: ReadonlyMap<Job, Result>, isSeries: boolean) => BatchNote;
 
 /** The most operations of a joined command that shares a commit. */
 export const JOINED_STEPS_MAX = 256;
@@ -72,6 +80,11 @@ export interface Job {
   /** The size of the job's arguments. */
   readonly byteCount: number;
   /**
+   * Set by the queue. A `suspect` job was in a merged commit that has failed, so it is not merged again. A `culprit`
+   * has stopped a batch, and runs alone.
+   */
+  blame?: "suspect" | "culprit";
+  /**
    * Gets an error, or `results` with one result for each step. The result of a script is `bytes`, its encoded reply.
    */
   finish(result: Result): void;
@@ -82,6 +95,8 @@ export interface JoinedJob extends Job {
   readonly isJoined: true;
   readonly steps: readonly TransactionOperation[];
   readonly isReadOnly: boolean;
+  /** Whether it is no transaction, so that its refusal is the result of its only step. */
+  readonly isPlain: boolean;
   /** Whether it must run directly. */
   readonly isAlone: boolean;
   /** Executes and answers it outside of a batch. `finish` then ignores its result. A forwarded job lacks this. */

@@ -12,7 +12,6 @@ import { asReadResult } from "../../cluster/routing/settlement.ts";
 import { isEncodable } from "../../cluster/routing/transaction-command.ts";
 import { ownedTransaction } from "../../cluster/commit/job.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
-import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { onlyCall } from "../../record/collections/call-format.ts";
 import { type ByteRange, CommandType, copyOf, rangeOf } from "../../record/command-format.ts";
 import { NIL, type Result } from "../../record/result.ts";
@@ -30,7 +29,7 @@ import {
   NO_SCRIPTING,
   type Scripting,
 } from "../command-api/scripting.ts";
-import { notifiesOfWrites } from "../messages/keyspace-notifications.ts";
+import type { Tracker } from "../messages/tracker.ts";
 
 /** The memory of an operation besides its bytes. */
 const STEP_BYTES = 128;
@@ -42,22 +41,14 @@ const NO_CONDITIONS: readonly Condition[] = [];
 
 export interface JoiningClient extends Caller {
   readonly coordinator: Coordinator;
-  readonly port: { readonly scripts: Scripting; readonly settings: { readonly notifyKeyspaceEvents: string } };
+  readonly port: { readonly scripts: Scripting };
+  readonly tracker: Tracker | null;
 }
 
-/** Whether one log orders all writes of the bucket, and no notification reports them. */
-export function isQuietLog({ port }: JoiningClient, { id, shard, settings }: BucketRef): boolean {
-  return id !== 0 && shard !== null && !isQuorum(settings) && !notifiesOfWrites(port.settings.notifyKeyspaceEvents);
-}
-
-/** A commit stores only the last value of each key, so nothing may record or judge the single writes. */
-export function mayJoin(client: JoiningClient, bucket: BucketRef): boolean {
-  const { settings, schema, indexes } = bucket;
-  if (!isQuietLog(client, bucket) || client.port.scripts === NO_SCRIPTING) return false;
-  if (settings.historyMs > 0 || settings.changesMs > 0 || settings.integrity !== "none") return false;
-  if (hasSizeQuota(settings) || (schema?.text ?? null) !== null || indexes.some(({ isUnique }) => isUnique))
-    return false;
-  return client.coordinator.status.features.isAgreed(Feature.joinedCommands);
+/** Only the kind of a bucket keeps its commands out: ledgers, state buckets and quorum buckets. */
+export function mayJoin({ port, coordinator }: JoiningClient, { id, settings }: BucketRef): boolean {
+  if (id === 0 || isQuorum(settings) || settings.integrity !== "none" || port.scripts === NO_SCRIPTING) return false;
+  return coordinator.status.features.isAgreed(Feature.series);
 }
 
 export class JoinedKeys implements CommandKeyRequests {
@@ -84,6 +75,7 @@ export class JoinedKeys implements CommandKeyRequests {
       bucket,
       waiter,
       tag,
+      isPlain: true,
       resultOf: isCall ? replyUnlessAbsent : firstResult,
       send: (keys, told) => keys.read(ordering, bucket, rangeOf(key), metadataOnly, told, 0, query),
     });
@@ -96,7 +88,9 @@ export class JoinedKeys implements CommandKeyRequests {
     const send: Request["send"] = (keys, told) =>
       keys.write(ordering, bucket, new Write().set(type, rangeOf(key), rangeOf(value), modifiers, expiryMs), told, 0);
     const step = { kind: "write", type, modifiers, key, value, expiryMs } as const;
-    this.#submit([step], { ordering, bucket, waiter, tag, resultOf: firstResult, send });
+    // NOLOOP leaves out one notice for each own write, so that notice must not also stand for the write of another.
+    const awaitsNotice = (this.#client.tracker?.ownWrites.size ?? 0) > 0;
+    this.#submit([step], { ordering, bucket, waiter, tag, isPlain: true, resultOf: firstResult, send }, awaitsNotice);
   }
 
   transact(ordering: Ordering, bucket: BucketRef, lent: Transaction, waiter: Waiter, tag: number): void {
@@ -105,12 +99,16 @@ export class JoinedKeys implements CommandKeyRequests {
     const send: Request["send"] = (keys, told) => keys.transact(ordering, bucket, transaction, told, 0);
     const isAlone = operations.length > JOINED_STEPS_MAX || !isEncodable(bucket.name, transaction);
     if (isAlone || conditions.length === 0)
-      return this.#submit(operations, { ordering, bucket, waiter, tag, resultOf: allResults, send }, isAlone);
+      return this.#submit(
+        operations,
+        { ordering, bucket, waiter, tag, isPlain: false, resultOf: allResults, send },
+        isAlone,
+      );
     // The conditions of an inner transaction fail no other job.
     const value = encodeTransaction(transaction);
     const { key } = conditions[0]!;
     const step = { kind: "write", type: CommandType.transaction, modifiers: 0, key, value, expiryMs: 0 } as const;
-    this.#submit([step], { ordering, bucket, waiter, tag, resultOf: firstResult, send });
+    this.#submit([step], { ordering, bucket, waiter, tag, isPlain: false, resultOf: firstResult, send });
   }
 
   #submit(steps: readonly TransactionOperation[], request: Request, isAlone = false): void {
@@ -124,6 +122,7 @@ interface Request {
   readonly bucket: BucketRef;
   readonly waiter: Waiter;
   readonly tag: number;
+  readonly isPlain: boolean;
   /** Converts the results of the steps to the result that the coordinator would give. */
   readonly resultOf: (results: readonly Result[]) => Result;
   /** Gives the request to the coordinator. */
@@ -138,6 +137,7 @@ class JoinedCommand implements JoinedJob {
   readonly conditions = NO_CONDITIONS;
   readonly byteCount: number = 0;
   readonly isReadOnly: boolean = true;
+  readonly isPlain: boolean;
   readonly #request: Request;
   readonly #isAlone: boolean;
   #isSent = false;
@@ -146,6 +146,7 @@ class JoinedCommand implements JoinedJob {
     this.caller = caller;
     this.bucket = request.bucket.name;
     this.steps = steps;
+    this.isPlain = request.isPlain;
     this.#request = request;
     for (const step of steps) {
       this.byteCount += STEP_BYTES + step.key.length + ((step.kind === "read" ? step.query : step.value)?.length ?? 0);
@@ -154,7 +155,7 @@ class JoinedCommand implements JoinedJob {
     this.#isAlone = isAlone || this.byteCount > JOINED_BYTES_MAX;
   }
 
-  /** The bucket's settings and the size of recent replies may have changed since the command joined. */
+  /** The bucket's kind and the size of recent replies may have changed since the command joined. */
   get isAlone(): boolean {
     const { ordering, bucket } = this.#request;
     const readsMuch = this.isReadOnly && ordering.account.recentBytes > REPLY_BYTES_MAX;

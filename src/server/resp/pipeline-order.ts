@@ -11,13 +11,14 @@
  */
 import { BLOCKING_FORMS } from "../../cluster/waits/blocking-forms.ts";
 import { unreachable } from "../../core/assert.ts";
+import { isQuorum } from "../../core/bucket-kinds.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import type { ConnectedClient } from "../command-api/command-client.ts";
 import { type CommandInfo, keysIn, runsAsScript } from "../command-api/command-info.ts";
 import { selectsSameBucket } from "../commands/admin/buckets.ts";
 import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
 import type { ClientTransactions } from "./client-transactions.ts";
-import { isQuietLog, mayJoin } from "./joined-keys.ts";
+import { mayJoin } from "./joined-keys.ts";
 import type { ClientOutbox } from "./client-outbox.ts";
 
 /** After so many commands that do not need the queue, a pipeline returns to the direct path. */
@@ -121,14 +122,15 @@ export class PipelineOrder {
   }
 
   get #mayJoin(): boolean {
-    const { tracker, transactions, session } = this.#client;
-    const isPlain = tracker === null && transactions.open === null && session.levels.writeLevel !== "all";
+    const { transactions, session } = this.#client;
+    const isPlain = transactions.open === null && session.levels.writeLevel !== "all";
     return isPlain && mayJoin(this.#client, session.bucket);
   }
 
-  /** In several shards, a write behind a message could take effect before one in front of it. */
+  /** In a quorum bucket, a write that succeeds proves nothing about those before it (client-outbox.ts). */
   get #mayHoldMessages(): boolean {
-    return !this.#client.outbox.isFull && isQuietLog(this.#client, this.#client.session.bucket);
+    const { outbox, session } = this.#client;
+    return !outbox.isFull && session.bucket.id !== 0 && !isQuorum(session.bucket.settings);
   }
 }
 

@@ -3,10 +3,12 @@
  * Each pipeline has a connection of its own.
  */
 import { FENCED } from "../../cluster/catalog/fence-set.ts";
+import type { ClusterNode } from "../../cluster/cluster-node.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { assert } from "../../core/assert.ts";
 import { bytesOfString, byteString } from "../../core/bytes/bytes.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { Accept, Connection, Network } from "../../env/network.ts";
 import { settingsFrom } from "../../node/config.ts";
 import { PORT_MODULES } from "../../node/port-modules.ts";
@@ -14,6 +16,7 @@ import { type ErrorResult, errorResult, type Result } from "../../record/result.
 import { Access } from "../../server/access/access.ts";
 import { ClientPort } from "../../server/client-port.ts";
 import type { NodeControl } from "../../server/port/node-control.ts";
+import type { ClientPortSettings } from "../../server/port/settings.ts";
 import { promiseOf, type Request } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Tasks } from "../tasks.ts";
@@ -36,7 +39,13 @@ const CONTROL: NodeControl = {
   hasBucket: () => false,
   databaseId: () => "",
 };
-const SOCKET = { remoteAddress: "127.0.0.1:1", certificateName: null, certificateHosts: [], pause() {}, resume() {} };
+export const SOCKET = {
+  remoteAddress: "127.0.0.1:1",
+  certificateName: null,
+  certificateHosts: [],
+  pause() {},
+  resume() {},
+};
 /** TOO_LARGE has no word of its own in RESP. If a text is missing here, the run fails with an unexplained error. */
 const LIMIT_ERROR = /longest value|too large|too long/;
 
@@ -55,24 +64,30 @@ interface OpenPort {
 const PORTS = new WeakMap<Coordinator, OpenPort>();
 
 /** Opens the port of a running node, once in each life. */
-export function openPort(node: SimNode, tasks: Tasks, scriptStallMs = 50): void {
-  const running = node.running!;
-  const { coordinator, environment } = running;
-  if (PORTS.has(coordinator)) return;
+export function openPort({ running }: SimNode, tasks: Tasks, scriptStallMs = 50): void {
+  if (PORTS.has(running!.coordinator)) return;
+  PORTS.set(running!.coordinator, { accept: newPort(running!, { scriptStallMs }), tasks });
+}
+
+/** Returns the function that gives the port a connection. */
+export function newPort(node: ClusterNode, settings: Partial<ClientPortSettings>, clock?: Clock): Accept {
+  const { coordinator, environment } = node;
+  let accept: Accept = unused;
   const network: Network = {
-    listen(_, accept) {
-      PORTS.set(coordinator, { accept, tasks });
+    listen(_, given) {
+      accept = given;
       return { port: 1, close() {} };
     },
     dial: unused,
   };
   const passwords = { hash: unused, verify: unused };
   const access = new Access(coordinator.access, passwords, null, environment, { mayBeOpen: true, checksMax: 1 });
-  const host = { ...environment, network, coordinator, access, control: CONTROL };
-  const port = new ClientPort(host, { ...SETTINGS, scriptStallMs }, PORT_MODULES);
-  running.onTurnEnd(() => port.turnEnded());
-  port.scripts.attach(running.questions);
+  const host = { ...environment, clock: clock ?? environment.clock, network, coordinator, access, control: CONTROL };
+  const port = new ClientPort(host, { ...SETTINGS, ...settings }, PORT_MODULES);
+  node.onTurnEnd(() => port.turnEnded());
+  port.scripts.attach(node.questions);
   port.listen(SOCKET.remoteAddress);
+  return accept;
 }
 
 /**

@@ -46,7 +46,7 @@ export class RespPeer {
   }
 }
 
-function wordsOf(reply): string {
+export function wordsOf(reply): string {
   if (reply.kind === "error") return `${reply.code} ${reply.message}`;
   if (reply.items !== undefined) return (reply.kind === "push" ? "> " : "") + reply.items.map(wordsOf).join(" ");
   return reply.bytes === undefined ? String(reply.text ?? reply.value ?? "nil") : text(reply.bytes);

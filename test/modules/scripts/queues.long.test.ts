@@ -22,7 +22,6 @@ let db: Awaited<ReturnType<typeof open>>;
 let address: string;
 const clients: Redis[] = [];
 
-/** Each test has its own bucket, because a queue that has scattered stays so for a while. */
 async function connect(bucket: number): Promise<Redis> {
   const client = new Redis(address, { db: bucket });
   clients.push(client);
@@ -87,35 +86,6 @@ test("a script that fails does not fail the scripts of others in its batch", asy
   expect(await figure(one, "script_lanes_scattered")).toBeGreaterThan(0);
 });
 
-test("others pass an endless script and a locked key", async () => {
-  const [one, other, holder] = [await connect(3), await connect(3), await connect(4)];
-  await one.config("SET", "scriptStallMs", 50);
-  const endless = other.eval("while true do end", 0).catch(String);
-  expect(await one.eval(ADD, 1, "free", "a")).toBe(1);
-  while ((await one.script("KILL").catch(String)) !== "OK");
-  expect(await endless).toContain("killed by user");
-
-  await Promise.all([one.select(4), other.select(4), holder.call("BEGIN"), holder.call("LOCK", "EXCLUSIVE", "held")]);
-  const before = await figure(one, "script_lanes_scattered");
-  const waiting = other.eval(ADD, 1, "held", "b");
-  while ((await figure(one, "script_lanes_scattered")) === before);
-  expect(await one.eval(ADD, 1, "free", "a")).toBe(1);
-  await holder.call("ROLLBACK");
-  expect(await waiting).toBe(1);
-});
-
-test("the scripts of a bucket with collections stay together at a locked key", async () => {
-  const [one, other, holder] = [await connect(5), await connect(5), await connect(5)];
-  const push = "return redis.call('rpush', KEYS[1], 'job')";
-  await Promise.all([one.config("SET", "scriptStallMs", 200), other.eval(push, 1, "queue")]);
-  const before = await figure(one, "script_lanes_scattered");
-  await Promise.all([holder.call("BEGIN"), holder.call("LOCK", "EXCLUSIVE", "queue")]);
-  const waiting = other.eval(push, 1, "queue");
-  for (let turn = 0; turn < 5; turn++) await one.ping();
-  await holder.call("ROLLBACK");
-  expect([await waiting, await figure(one, "script_lanes_scattered")]).toEqual([2, before]);
-});
-
 test("a damaged call of a follower is answered once, or gives jobs with known scripts and users", () => {
   const seed = 31;
   const random = new Random(seed);
@@ -133,7 +103,7 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
       bucket: "b",
       scriptSettings: scriptSettingsOf(host),
       scripts: [{ sha: "", source: "return 1" }],
-      jobs: [job, job, { script: null, user: 0, isReadOnly: false, operations }],
+      jobs: [job, job, { script: null, user: 0, isPlain: true, isReadOnly: false, operations }],
     },
     users: [null, { name: "ann", grants, limits: grants }],
   });
@@ -142,9 +112,7 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
     const body = whole.slice(0, round % 10 === 9 ? random.below(whole.length) : whole.length);
     if (round > 0) body[random.below(whole.length)] = random.pick([0, 1, 2, 255]);
     let answerCount = 0;
-    const jobs = forwardedJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, cache, {
-      isSharing: () => false,
-    });
+    const jobs = forwardedJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, cache);
     if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
     if (round === 0) expect(jobs[2].steps).toEqual(operations);
     for (const { caller, steps, finish } of jobs) {
@@ -180,7 +148,7 @@ test.each([false, true])("guests that wait long are returned at once, unless the
     isCurrent: () => true,
     answer: (all) => answers.push(all.results[0].kind),
   };
-  const [job] = forwardedJobs(call, host, new ScriptCache(new Topics()), { isSharing: () => false });
+  const [job] = forwardedJobs(call, host, new ScriptCache(new Topics()));
   const result = { kind: "results", results: [{ kind: "ok" }] };
   if (commits) job.noteOf(new Map([[job, result]]));
   expire();
@@ -197,7 +165,7 @@ test("a long read whose batch wrote nothing is in the notes until one of them is
   const scriptSettings = scriptSettingsOf(host);
   const body = encodeWhole(SCRIPT_CALL, { bucket: "b", scriptSettings, scripts: [], jobs, users: [null] });
   const call = { body, shard: 0, receipt: {}, isCurrent: () => true };
-  const [read, write] = forwardedJobs(call, host, new ScriptCache(new Topics()), {});
+  const [read, write] = forwardedJobs(call, host, new ScriptCache(new Topics()));
   const long = { kind: "results", results: [{ kind: "bytes", bytes: new Uint8Array(1000) }] };
   read.finish(long);
   const note = () => write.noteOf(new Map([[write, { kind: "results", results: [OK] }]]));

@@ -16,7 +16,7 @@ export const PLANTED_COMMIT_BUGS = {
   ),
   "a script commits without checking what it has read": bug(
     "modules/scripts/ports/key-view",
-    "[...watched, ...this.#conditions, ...this.listings.conditions]",
+    "[...watched, ...(series?.conditions ?? this.#conditions), ...this.listings.conditions]",
     "[...watched]",
   ),
   "a script misses a key that was added to its listing": {

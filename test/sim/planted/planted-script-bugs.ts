@@ -31,9 +31,21 @@ export const PLANTED_SCRIPT_BUGS = {
   ),
   "scripts share a version in a bucket with a history": bug(
     50,
-    "modules/scripts/ports/batch",
-    "this.isClosed = !view.endJob();",
-    "view.endJob();",
+    "modules/scripts/ports/job-series",
+    "settings.historyMs > 0 || settings.changesMs > 0",
+    "false",
+  ),
+  "a series continues behind a transaction that has failed": bug(
+    50,
+    "shard/apply/series-run",
+    'result.kind === "error" && !this.#isOwnVerdict(result)',
+    'result.kind === "error" && this.#appliedCount === 0',
+  ),
+  "a note has the replies of jobs that its series has not applied": bug(
+    150,
+    "record/series-format",
+    "(noted.neededCounts[place] ?? 0) <= appliedCount",
+    "true",
   ),
   "a script overtakes a joined write": bug(20, "modules/scripts/ports/key-view", "this.passed.wrongGuesses()", "[]"),
   "a joined read overtakes a script": bug(

@@ -1,7 +1,7 @@
 /**
  * Runs jobs one after the other over one view, within their budgets. No effect is visible before the queue has
- * committed the view. A view cannot undo a job, so if a later job fails or is slow, the queue runs the earlier ones
- * again without it. Main thread only.
+ * committed the view. A view cannot undo a job, so if a job fails or is slow, the queue runs the others again without
+ * it. Main thread only.
  */
 import type { Ordering } from "../../../cluster/api/request.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
@@ -14,13 +14,15 @@ import { errorResult, type Result } from "../../../record/result.ts";
 import { resultBytes } from "../../../record/result-bytes.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
+import { type JobSeries, seesEachWrite } from "./job-series.ts";
 import { type Haste, KeyView } from "./key-view.ts";
 import { IN_PARTS } from "./listings.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
-import { isJoined, type Job } from "../../../server/command-api/scripting.ts";
+import { isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
 import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
 import { ScriptRoutes } from "../node.ts";
+import { hasLateChecks } from "../../../cluster/routing/transaction-command.ts";
 import { isLongRead } from "./forwarded-scripts.ts";
 
 /** A batch takes no further job after so many bytes of replies. */
@@ -29,8 +31,6 @@ const OUTPUT_BYTES = 1024 * 1024;
 const SLOW_SHARE = 1 / 4;
 /** The guesses of a running script are checked after so many slices without a new one. */
 const QUIET_SLICES_MAX = 4;
-/** So many light jobs fit into that time. */
-const LIGHT_JOBS_MIN = 50;
 /** Limit of the thread's work for all clients while a script is unfinished, beyond twice the script's own time. */
 const WAIT_MS_MAX = 20_000;
 /** A wait for a shard counts as this much work, so that a script that mostly waits also ends on an idle thread. */
@@ -48,8 +48,18 @@ function stopped(reason: string, advice?: string): Result {
 /** No client gets this. The job runs again when it may overdraw. */
 export const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together");
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
-const DELAYS_OTHERS = stopped("it delays the scripts before it");
+export const DELAYS_OTHERS = stopped("it delays the scripts before it");
 const NOT_AT_HOME = stopped("it must run on the node of its client");
+
+export interface BatchOptions {
+  readonly ordering: Ordering;
+  readonly haste: Haste;
+  readonly series: JobSeries | null;
+  /** Whether it runs in the queue of a whole bucket, in which no job may list keys or wait for memory. */
+  readonly isOfBucket: boolean;
+  /** The first job has become slow, and stays the only one. */
+  readonly onSlow: () => void;
+}
 
 export class Batch implements Stage {
   readonly scheduler: ScriptScheduler;
@@ -60,13 +70,12 @@ export class Batch implements Stage {
   /** For each of those jobs, the number of effects up to its end. */
   readonly effectEnds: number[] = [];
   outputBytes = 0;
-  /** Whether the last finished job needs a version of its own. */
-  isClosed = false;
   /** Whether it continues although the scripts together have too much memory. */
   mayOverdraw = false;
   readonly #account: MemoryAccount;
   /** A batch that holds locks does not wait for memory. */
   readonly #isLocked: boolean;
+  readonly #isOfBucket: boolean;
   readonly #onSlow: () => void;
   #slow: SlowJob | null = null;
   #spentMs = 0;
@@ -75,10 +84,10 @@ export class Batch implements Stage {
   #guessCount = 0;
   #quietSliceCount = 0;
 
-  /** `onSlow`: the first job has become slow, and stays the only one. */
-  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, onSlow: () => void) {
+  constructor(scheduler: ScriptScheduler, { ordering, haste, series, isOfBucket, onSlow }: BatchOptions) {
     this.scheduler = scheduler;
-    this.view = new KeyView(scheduler, ordering, haste);
+    this.view = new KeyView(scheduler, ordering, haste, series);
+    this.#isOfBucket = isOfBucket;
     this.#account = ordering.account;
     this.#isLocked = haste === "none";
     this.#onSlow = onSlow;
@@ -94,11 +103,6 @@ export class Batch implements Stage {
     return this.view.failure;
   }
 
-  /** Whether its jobs take so long that they should get their slices in turns. */
-  get isHeavy(): boolean {
-    return this.#spentMs > this.#slowMs && this.results.length < LIGHT_JOBS_MIN;
-  }
-
   /** The memory of its view and its replies. */
   get heldBytes(): number {
     return this.view.heldBytes + this.outputBytes;
@@ -106,13 +110,15 @@ export class Batch implements Stage {
 
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
+    const notifies = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents);
     for (const job of jobs) {
       const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
       if (replyBytes > 0 && !this.#account.tryKeep(replyBytes)) {
         if (this.results.length > 0) break;
-        yield* this.#account.keepInTurn(replyBytes);
+        if (this.#isOfBucket) view.failure ??= DELAYS_OTHERS;
+        else yield* this.#account.keepInTurn(replyBytes);
       }
-      const passed = isJoined(job) && this.#mayPass(job) ? view.passed.add(job) : null;
+      const passed = isJoined(job) && this.#mayPass(job) ? view.passed.add(job, view.series?.operations.length) : null;
       const results: Result[] = [];
       for (const step of passed === null ? job.steps : []) {
         if (view.failure !== null) return;
@@ -124,26 +130,43 @@ export class Batch implements Stage {
         );
       }
       if (job.caller.forwarded?.isGone === true) view.failure ??= NOT_AT_HOME;
+      if (view.listings.isUsed && this.#mayNotList) view.failure ??= DELAYS_OTHERS;
       if (view.failure !== null) return;
       const result = passed ?? { kind: "results", results };
       // In the next batch the read passes the view, so its reply is not logged.
       if (job.noteOf !== undefined && this.results.length > 0 && isLongRead(job, result)) break;
+      view.keepsCauses = notifies && isJoined(job);
+      if (view.series !== null && !view.endJob(view.series, isJoined(job) && job.isPlain)) break;
       if (isJoined(job)) this.outputBytes += resultBytes(result);
       this.results.push(result);
       this.effectEnds.push(this.effects.length);
-      this.isClosed = !view.endJob();
-      if (this.isClosed) break;
+      if (this.#isClosed) break;
       if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
   }
 
-  #mayPass({ bucket }: Job): boolean {
-    const { coordinator, settings } = this.scheduler.host;
+  /** A listing would not show the sealed writes of earlier jobs, and its commit locks a range. */
+  get #mayNotList(): boolean {
+    const { series, hasListed } = this.view;
+    return (this.#isOfBucket && hasListed) || (series !== null && this.results.length > 0);
+  }
+
+  /** Whether the commit can take no further job. A write that is seen by itself must not be merged with later ones. */
+  get #isClosed(): boolean {
+    const { series, listings, workspace } = this.view;
+    if (series !== null) return listings.isUsed || series.isFull;
+    return workspace.hasWrittenIn((bucket) => seesEachWrite(this.scheduler.host, bucket));
+  }
+
+  /** A read that meets damage would stop the commit. The shard cannot run a command that is checked late. */
+  #mayPass({ bucket, steps }: JoinedJob): boolean {
+    const { host } = this.scheduler;
+    const ref = host.coordinator.buckets.ref(bucket);
     this.#isPassable ??=
       !this.#isLocked &&
-      !notifiesOfWrites(settings.notifyKeyspaceEvents) &&
-      coordinator.partOf(ScriptRoutes).takesPassedJobs(coordinator.buckets.ref(bucket));
-    return this.#isPassable;
+      (this.view.series !== null || !seesEachWrite(host, bucket)) &&
+      !host.coordinator.partOf(ScriptRoutes).isDamaged(ref);
+    return this.#isPassable && !hasLateChecks(ref, { conditions: [], operations: steps });
   }
 
   /** The size of a reply is known only after the run, so a script waits for as much room as it took last time. */

@@ -1,7 +1,7 @@
 /**
  * The leader's side of remote-queue.ts. The *forwarded scripts* of a follower join the queue of their bucket.
- * When a forwarded script needs its own node, or would hold up the queue, all unfinished jobs of its user in that call
- * are returned without any effect.
+ * When a forwarded script needs its own node, or would hold up the queue, all unfinished jobs of its client in that
+ * call are returned without any effect.
  *
  * Each commit of forwarded scripts is logged with a note that has the answer to their call so far. If this node is
  * lost, the notes are the answer, and the jobs that they lack have had no effect. Main thread only.
@@ -14,10 +14,12 @@ import type { Receipt } from "../../../record/receipt-format.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../../record/result.ts";
 import { resultBytes } from "../../../record/result-bytes.ts";
 import { RESULT } from "../../../record/result-format.ts";
+import { SERIES_NOTE } from "../../../record/series-format.ts";
 import { ANYBODY, Principal } from "../../../server/access/principal.ts";
 import {
   type BatchNote,
   type Caller,
+  type Forwarded,
   type Invocation,
   isJoined,
   type Job,
@@ -25,7 +27,7 @@ import {
   type Script,
   type ScriptStore,
 } from "../../../server/command-api/scripting.ts";
-import { ABANDONED, type QueueOwner } from "./script-queue.ts";
+import { ABANDONED } from "./script-queue.ts";
 import { scriptSettingsOf } from "./remote-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-format.ts";
@@ -36,15 +38,11 @@ const REPLY_BYTES_MAX = 8 * 1024 * 1024;
 const WAIT_SHARE_MAX = 0.2;
 /** A longer reply of a joined read is logged only if no placeholder can stand for it. */
 const NOTED_READ_BYTES_MAX = 512;
+const JOINED = { isJoined: true, isAlone: false } as const;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
-export function forwardedJobs(
-  call: ScriptCall,
-  host: ScriptHost,
-  cache: ScriptStore,
-  queues: QueueOwner,
-): readonly Job[] {
+export function forwardedJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(
     ({ script, user }) => (script === null || script < sent.scripts.length) && user < sent.users.length,
@@ -63,7 +61,7 @@ export function forwardedJobs(
   });
   if (scripts.includes(null)) return refused(call, NIL);
   const { bucket } = sent;
-  const replies = new CallReplies(call, callers, host, () => queues.isSharing(bucket));
+  const replies = new CallReplies(call, callers, host);
   const byteCount = call.body.length / sent.jobs.length;
   for (const [place, one] of sent.jobs.entries()) {
     const finish = (result: Result): void => replies.finished(place, result);
@@ -71,9 +69,7 @@ export function forwardedJobs(
     const { noteOf } = replies;
     const steps = one.script === null ? one.operations : [invocationOf(one, scripts[one.script]!, bucket)];
     const job = { caller: callers[user]!, bucket, steps, conditions: [], noteOf, byteCount, finish };
-    replies.add(
-      one.script === null ? Object.assign(job, { isJoined: true as const, isReadOnly, isAlone: false }) : job,
-    );
+    replies.add(one.script === null ? Object.assign(job, { ...JOINED, isPlain: one.isPlain, isReadOnly }) : job);
   }
   return replies.jobs;
 }
@@ -94,7 +90,6 @@ class CallReplies {
   readonly noteOf: NoteOf | undefined;
   readonly #call: ScriptCall;
   readonly #callers: readonly ForwardedCaller[];
-  readonly #isSharing: () => boolean;
   readonly #timer: Timer;
   readonly #replies: Result[] = [];
   /** The unfinished jobs whose commit may be under way. */
@@ -105,14 +100,13 @@ class CallReplies {
   #openCount = 0;
   #byteCount = 0;
 
-  constructor(call: ScriptCall, callers: readonly ForwardedCaller[], host: ScriptHost, isSharing: () => boolean) {
+  constructor(call: ScriptCall, callers: readonly ForwardedCaller[], host: ScriptHost) {
     const { receipt = null } = call;
     this.#call = call;
     this.#callers = callers;
-    this.#isSharing = isSharing;
-    this.noteOf = receipt === null ? undefined : (batch) => this.#note(receipt, batch);
+    this.noteOf = receipt === null ? undefined : (batch, isSeries) => this.#note(receipt, batch, isSeries);
     this.#timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
-      for (const forwarded of callers) forwarded.dismiss();
+      for (const forwarded of callers) forwarded.postpone();
       // Their batch may wait for memory for a long time, and will commit nothing for them any more.
       if (receipt !== null && this.#noted.size === 0) this.#answer();
     });
@@ -129,12 +123,12 @@ class CallReplies {
     this.#replies[place] = replyIn(job, isJoined(job) ? ownedResult(result) : result);
     this.#noted.delete(job);
     this.#byteCount += resultBytes(result);
-    if (this.#byteCount > REPLY_BYTES_MAX) for (const forwarded of this.#callers) forwarded.dismiss();
+    if (this.#byteCount > REPLY_BYTES_MAX) for (const forwarded of this.#callers) forwarded.postpone();
     if (--this.#openCount === 0) this.#answer();
   }
 
   /** A batch that writes nothing has no note, so the next note has its replies too. A long read is not repeated. */
-  #note(receipt: Receipt, batch: ReadonlyMap<Job, Result>): BatchNote {
+  #note(receipt: Receipt, batch: ReadonlyMap<Job, Result>, isOfSeries: boolean): BatchNote {
     const results = this.jobs.map((job, place) => {
       const result = batch.get(job);
       if (result !== undefined) this.#noted.add(job);
@@ -144,8 +138,17 @@ class CallReplies {
     const committed = (): void => {
       for (const [place, job] of this.jobs.entries()) if (results[place] !== NIL) this.#logged.add(job);
     };
-    const answer = encodeWhole(RESULT, { kind: "results", results });
-    return { receipt, answer, isAwaited: this.#call.isCurrent, committed };
+    const replies: Result = { kind: "results", results };
+    const answer = isOfSeries
+      ? encodeWhole(SERIES_NOTE, { neededCounts: this.#neededCounts(batch), answer: replies })
+      : encodeWhole(RESULT, replies);
+    return { receipt, answer, isAwaited: this.#call.isCurrent, isOfSeries, committed };
+  }
+
+  /** Each job of the batch is one transaction of the series. */
+  #neededCounts(batch: ReadonlyMap<Job, Result>): number[] {
+    const counts = new Map(batch.keys().map((job, place) => [job, place + 1]));
+    return this.jobs.map((job) => counts.get(job) ?? 0);
   }
 
   #answer(): void {
@@ -156,7 +159,8 @@ class CallReplies {
     const unknown = this.#replies.find((one) => one.kind === "error" && one.code === "UNKNOWN_OUTCOME");
     if (unknown !== undefined && this.noteOf !== undefined && !call.isCurrent()) return call.answer(unknown);
     const charges = this.#callers.map(({ micros }) => integerResult(Math.round(micros)));
-    call.answer({ kind: "results", results: this.#replies.concat(charges, this.#isSharing() ? [OK] : []) });
+    const isPostponed = this.#callers.some((caller) => caller.isPostponed);
+    call.answer({ kind: "results", results: this.#replies.concat(charges, isPostponed ? [OK] : []) });
   }
 }
 
@@ -176,13 +180,14 @@ function principalOf(user: SentScripts["users"][number]): Principal {
   return new Principal(name, true, grants, limits === null ? null : new Principal(name, true, limits, null));
 }
 
-/** The caller of all jobs of one user in a call. */
-class ForwardedCaller implements Caller {
+/** The caller of all jobs of one client in a call. */
+class ForwardedCaller implements Caller, Forwarded {
   readonly forwarded = this;
   readonly share = this;
   readonly login: Caller["login"];
   readonly replyBytesMax: number;
   micros = 0;
+  isPostponed = false;
   readonly #mayRun: () => boolean;
   #isDismissed = false;
 
@@ -199,6 +204,11 @@ class ForwardedCaller implements Caller {
 
   dismiss(): void {
     this.#isDismissed = true;
+  }
+
+  postpone(): void {
+    this.isPostponed ||= !this.#isDismissed;
+    this.dismiss();
   }
 
   worked(micros: number): void {

@@ -1,5 +1,5 @@
 /**
- * After a commit with joined commands, the queue of a bucket waits briefly for the clients that it has answered, by the
+ * After a commit with joined commands, a queue waits briefly for the clients that it has answered, by the
  * rule of cluster/writes/gathering.ts. Otherwise the requests of a shared connection form two groups that take turns,
  * and each command waits for two commits. The jobs of a follower gather on their own node. Main thread only.
  */

@@ -5,7 +5,10 @@
  *
  * Where this node leads, the view *peeks* into the memtables, so a key costs no wait. An undeclared key that is in no
  * memtable is *guessed* to be absent. So is one that cannot be peeked, once the view has waited for many keys one by
- * one. The guesses are checked together after the run. Main thread only.
+ * one. The guesses are checked together after the run.
+ *
+ * The writes of the jobs are merged, so that the commit has only the last value of each key, unless the view has a
+ * series (job-series.ts). Main thread only.
  */
 import { ownedResult } from "../../../cluster/commit/read-results.ts";
 import { isLiveLedger, type Ordering } from "../../../cluster/api/request.ts";
@@ -18,7 +21,7 @@ import { CONFLICT } from "../../../keys/evaluation.ts";
 import { RESULT_VALUES_MAX } from "../../../keys/key-context.ts";
 import { MissingPage } from "../../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../../keys/overlay.ts";
-import { EVENTS_MAX, KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
+import { KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
 import { PAGE_COPIES, type Workspace } from "../../../keys/workspace.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../../record/result.ts";
@@ -28,8 +31,8 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../../record/transaction-format.ts";
-import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
 import { bytesOf } from "./conversions.ts";
+import type { JobSeries } from "./job-series.ts";
 import { KEYS_MAX, Listings, TOO_MUCH } from "./listings.ts";
 import { PassedJobs } from "./passed-jobs.ts";
 import type { Predecessor } from "./predecessor.ts";
@@ -43,16 +46,11 @@ const PEEKS_AT_ONCE = 2048;
 const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 /** After so many waits for undeclared keys, a second run with all keys at hand costs less than further waits. */
 const KEY_WAITS_MAX = 32;
-/** With notifications, a batch takes no further job after so many commands, because a key's events are limited. */
-const FULL_COMMANDS = EVENTS_MAX / 4;
 const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
 
 /** The failure of a view that has guessed wrongly. Its jobs run again. */
 export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
-
-/** The failure of a view whose commit would report the writes of two jobs as one. The earlier jobs run again alone. */
-export const OVERLAP = errorResult("CONFLICT", "an earlier script of the batch has written the key");
 
 /** The most that a view may do instead of reading. */
 export type Haste = "guesses" | "peeks" | "none";
@@ -74,6 +72,9 @@ export class KeyView {
   readonly coldKeys: BucketKey[] = [];
   readonly listings: Listings;
   readonly passed: PassedJobs;
+  readonly series: JobSeries | null;
+  /** Whether the unsealed writes must be reported as the events of their commands, and not as those of a script. */
+  keepsCauses = false;
   readonly #guessed: BucketKey[] = [];
   /** Set before the first use if the view begins while another is committed. */
   predecessor: Predecessor | null = null;
@@ -92,12 +93,9 @@ export class KeyView {
   #keepsPagesTogether: Transaction["keepsPagesTogether"];
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
-  /** The job that has written each key, except by commands on collections. Null without keyspace notifications. */
-  readonly #writers: Map<string, number> | null;
-  #jobCount = 0;
-  #commandCount = 0;
 
-  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, series: JobSeries | null) {
+    this.series = series;
     this.#host = scheduler.host;
     this.#micros = scheduler.micros;
     this.#ordering = ordering;
@@ -105,26 +103,25 @@ export class KeyView {
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.partOf(ScriptRoutes).newPeeks();
     this.#mayGuess = haste === "guesses";
     this.passed = new PassedJobs(this, this.#mayGuess);
-    this.#writers = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents) ? new Map() : null;
   }
 
-  /**
-   * Returns whether a further job may share the commit. A commit stores only the last value of a key, under one
-   * version, so it ends with the first job that writes to a bucket with a history or stored changes.
-   */
-  endJob(): boolean {
-    this.#jobCount += 1;
-    const { buckets } = this.#host.coordinator;
-    return !this.workspace.hasWrittenIn((name) => {
-      const { historyMs, changesMs } = buckets.ref(name).settings;
-      return historyMs > 0 || changesMs > 0;
-    });
+  /** Makes all that was done since the last call the next transaction of the series. False if that does not fit. */
+  endJob(series: JobSeries, isPlain: boolean): boolean {
+    const { workspace } = this;
+    const conditions = this.#conditions.slice(series.conditions.length);
+    const passed = this.passed.operations.slice(series.passedCount);
+    if (!series.add(conditions, passed, workspace.plainWrites(this.keepsCauses), isPlain)) return false;
+    workspace.seal();
+    return true;
   }
 
   /** The memory of all that it has fetched and written. */
   get heldBytes(): number {
     const workspace = this.#workspace;
-    return this.byteCount + (workspace === null ? 0 : PAGE_COPIES * (workspace.pageBytes + workspace.writtenBytes));
+    if (workspace === null) return this.byteCount;
+    return (
+      this.byteCount + PAGE_COPIES * (workspace.pageBytes + workspace.writtenBytes + (this.series?.byteCount ?? 0))
+    );
   }
 
   /** The first use fixes the time, at an instant at which no fetched version has expired. */
@@ -173,7 +170,6 @@ export class KeyView {
   /** Like `has`, for a key with one character for each byte. */
   hasNamed(bucket: string, name: string): boolean {
     const { workspace } = this;
-    if (this.#writers !== null) this.#checkOverlap(`${bucket}/${name}`);
     if (workspace.hasNamed(bucket, name)) return true;
     const fetched = this.#fetched.get(bucket)?.get(name);
     const key = fetched?.key ?? bytesOf(name);
@@ -198,24 +194,10 @@ export class KeyView {
 
   /** The same after `has` was asked about all keys. */
   attempt(bucket: string, work: TransactionOperation | Call): Result | null {
-    if (this.#writers !== null) this.#noteWriter(this.#writers, bucket, work);
     const outcome = this.isMissing ? null : this.workspace.attempt(bucket, work);
     if (!(outcome instanceof MissingPage)) return outcome;
     this.#missingPage = outcome;
     return null;
-  }
-
-  #noteWriter(writers: Map<string, number>, bucket: string, work: TransactionOperation | Call): void {
-    this.#commandCount += 1;
-    if (!("kind" in work) || work.kind !== "write") return;
-    for (const name of keysOf(bucket, work).map(nameOf)) {
-      this.#checkOverlap(name);
-      writers.set(name, this.#jobCount);
-    }
-  }
-
-  #checkOverlap(name: string): void {
-    if ((this.#writers?.get(name) ?? this.#jobCount) < this.#jobCount) this.failure ??= OVERLAP;
   }
 
   get isMissing(): boolean {
@@ -290,9 +272,10 @@ export class KeyView {
   /** Whether a further job might make the commit too long for one command, or find no value of TIME left. */
   get isFull(): boolean {
     if (this.#micros.isUsedUp(this.workspace.nowMs)) return true;
-    const operationCount = this.workspace.writtenCount + this.passed.operations.length;
+    const operationCount =
+      this.series?.operations.length ?? this.workspace.writtenCount + this.passed.operations.length;
     const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, operationCount);
-    return (keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX) || this.#commandCount >= FULL_COMMANDS;
+    return keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX;
   }
 
   /** Fails the view, before any value is copied, if the values of these keys do not fit. */
@@ -352,17 +335,20 @@ export class KeyView {
 
   /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
   transaction(watched: readonly Condition[]): Transaction | null {
-    const operations = this.passed.operations.concat(this.workspace.plainWrites());
+    const { series } = this;
+    const operations =
+      series?.operations ?? this.passed.operations.concat(this.workspace.plainWrites(this.keepsCauses));
     const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
     const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
     const needsCheck = !isOneMoment || this.predecessor?.isRead === true || this.workspace.isIncomplete;
     if (operations.length + watched.length + this.listings.ranges.length === 0 && !needsCheck) return null;
-    const conditions = [...watched, ...this.#conditions, ...this.listings.conditions];
+    const conditions = [...watched, ...(series?.conditions ?? this.#conditions), ...this.listings.conditions];
     return {
       conditions: this.predecessor?.stamped(conditions) ?? conditions,
       operations,
       isJoined: this.passed.operations.length > 0,
       ranges: this.listings.ranges,
+      series: series?.ends,
       keepsPagesTogether: this.#keepsPagesTogether,
     };
   }
@@ -373,7 +359,7 @@ export class KeyView {
     const note = ({ bucket, key }: BucketKey, isExclusive: boolean) =>
       used.set(nameOf({ bucket, key }), { bucket, key, isExclusive });
     for (const condition of this.#conditions) note(condition, false);
-    for (const write of this.workspace.writtenNames()) note(write, true);
+    for (const write of this.series?.writtenKeys ?? this.workspace.writtenNames()) note(write, true);
     return [...used.values()];
   }
 

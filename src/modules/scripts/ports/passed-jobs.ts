@@ -6,7 +6,8 @@
  *
  * So their keys are neither fetched nor conditions, and their results are not in the log. The commit has the effect of
  * the jobs in their own order if no passed read follows a write of its key in the view, and if the view never uses the
- * key of a passed write. The second is a guess, which is checked after the run. Main thread only.
+ * key of a passed write. The second is a guess, which is checked after the run. In a series, each job's operations have
+ * their own place. Main thread only.
  */
 import { type BucketKey, keysOf } from "../../../keys/overlay.ts";
 import { placeholder } from "../../../record/receipt-format.ts";
@@ -32,8 +33,11 @@ export class PassedJobs {
     this.#mayGuess = mayGuess;
   }
 
-  /** Returns the placeholder of the job's results, or null if the job must run over the view. */
-  add({ bucket, steps }: JoinedJob): Result | null {
+  /**
+   * Returns the placeholder of the job's results, or null if the job must run over the view. `place` is that of its
+   * first operation in the commit.
+   */
+  add({ bucket, steps }: JoinedJob, place: number = this.operations.length): Result | null {
     const written: BucketKey[] = [];
     for (const step of steps) {
       for (const key of keysOf(bucket, step)) {
@@ -43,7 +47,7 @@ export class PassedJobs {
     }
     for (const key of written) this.writtenKeys.push(key);
     for (const step of steps) this.operations.push(step);
-    return placeholder(this.operations.length - steps.length, steps.length);
+    return placeholder(place, steps.length);
   }
 
   /** The keys whose writes the view may have missed. */

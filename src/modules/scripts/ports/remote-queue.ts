@@ -10,8 +10,14 @@ import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { NIL, type Result } from "../../../record/result.ts";
 import { ANYBODY, type Principal } from "../../../server/access/principal.ts";
-import { type Invocation, isJoined, type Job, type Script } from "../../../server/command-api/scripting.ts";
-import { areDirect, BATCH_JOBS_MAX, nextJobs, ScriptQueue } from "./script-queue.ts";
+import {
+  type Caller,
+  type Invocation,
+  isJoined,
+  type Job,
+  type Script,
+} from "../../../server/command-api/scripting.ts";
+import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-format.ts";
 import { ScriptRoutes } from "../node.ts";
@@ -19,10 +25,10 @@ import { ScriptRoutes } from "../node.ts";
 /** The most bytes of arguments in a call, but for its last job, and in one job. */
 const CALL_BYTES = 256 * 1024;
 /**
- * A busy leader returns jobs too. If they share their keys, running them here would slow it further, so each is sent so
+ * A busy leader returns jobs too. Running them here would slow it further if they share their keys, so each is sent so
  * many times first.
  */
-const SHARING_RETURNS_MAX = 4;
+const POSTPONEMENTS_MAX = 4;
 
 /** The leaders that have got the source of a script. A leader that has lost it returns the job. */
 const informedOf = new WeakMap<Script, Set<unknown>>();
@@ -47,14 +53,12 @@ export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: Scri
 
 export class RemoteQueue extends ScriptQueue {
   protected *attempt(): Waiting {
-    const { coordinator } = this.scheduler.host;
-    const scripts = coordinator.partOf(ScriptRoutes);
-    const isLeader = scripts.leaderOf(coordinator.buckets.ref(this.jobs[0]!.bucket)) === "self";
-    const jobs = this.way === "away" && !isLeader ? nextJobs(this.jobs, BATCH_JOBS_MAX, CALL_BYTES) : [];
-    const end = jobs.findIndex((job) => !isPortable(job, scripts) || job.conditions.length > 0);
-    if (end >= 0) jobs.length = end;
-    if (jobs.length > 0) yield* this.watched(jobs, areDirect(jobs) ? this.runDirectly(jobs) : this.#send(jobs));
-    if (jobs.length === 0 || this.way !== "away") this.release([]);
+    const jobs = this.takeBatch(BATCH_JOBS_MAX, CALL_BYTES);
+    if (jobs.length > 0) yield* this.#send(jobs);
+  }
+
+  protected override belongsHere(job: Job): boolean {
+    return this.owner.wayOf(job) === "away";
   }
 
   *#send(jobs: readonly Job[]): Waiting {
@@ -62,10 +66,11 @@ export class RemoteQueue extends ScriptQueue {
     const bucket = host.coordinator.buckets.ref(jobs[0]!.bucket);
     const leader = host.coordinator.partOf(ScriptRoutes).leaderOf(bucket);
     const scripts = new Numbering<Script>();
-    const users = new Numbering<Principal>();
+    const users = new Numbering<Caller>();
     const sent = jobs.map((job): SentJob => {
-      const user = users.of(job.caller.login.principal);
-      if (isJoined(job)) return { script: null, user, isReadOnly: job.isReadOnly, operations: job.steps };
+      const user = users.of(job.caller);
+      if (isJoined(job))
+        return { script: null, user, isPlain: job.isPlain, isReadOnly: job.isReadOnly, operations: job.steps };
       const { script, isReadOnly, version, keys, args } = job.steps[0] as Invocation;
       return { script: scripts.of(script!), user, isReadOnly, isResp3: version === 3, keys, args };
     });
@@ -73,7 +78,7 @@ export class RemoteQueue extends ScriptQueue {
       bucket: bucket.name,
       scriptSettings: scriptSettingsOf(host),
       scripts: scripts.values.map((script) => introduced(script, leader)),
-      users: users.values.map(userOf),
+      users: users.values.map(({ login }) => userOf(login.principal)),
       jobs: sent,
     });
     const routes = host.coordinator.partOf(ScriptRoutes);
@@ -86,40 +91,30 @@ export class RemoteQueue extends ScriptQueue {
       });
   }
 
-  /** The jobs with the outcome nil stay first in the queue, and are returned. */
-  #finishSome(jobs: readonly Job[], outcomes: readonly Result[]): Job[] {
-    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
-    const ended = jobs.filter((_, place) => outcomes[place] !== NIL);
-    if (returned.length > 0) this.jobs = [...ended, ...returned, ...this.jobs.slice(jobs.length)];
-    for (const { steps } of returned) if (steps[0]!.kind === "script") informedOf.delete(steps[0]!.script!);
-    this.finish(outcomes.filter((outcome) => outcome !== NIL));
-    return returned;
-  }
-
   /** Jobs that a failover has returned say nothing about their fitness, so they are simply sent again. */
   #answered(jobs: readonly Job[], sent: SentScripts["jobs"], answer: Result, hadFailover: boolean): void {
     const results = answer.kind === "results" ? answer.results : [];
+    const callers = [...new Set(jobs.map(({ caller }) => caller))];
     const resultAt = (place: number): Result => {
       const result = results[place] ?? (answer.kind === "error" ? answer : NIL);
       if (result.kind === "bytes") return { kind: "results", results: [result] };
       return sent[place]!.isReadOnly ? asReadResult(result) : result;
     };
-    for (const [user, micros] of results.slice(jobs.length).entries()) {
-      const job = jobs[sent.findIndex((one) => one.user === user)];
-      if (micros.kind === "integer") job?.caller.share.worked(Number(micros.value));
-    }
-    const { bucket } = jobs[0]!;
-    if (results.length > jobs.length && results.at(-1)!.kind === "ok") this.owner.noteSharing(bucket);
+    for (const [user, micros] of results.slice(jobs.length).entries())
+      if (micros.kind === "integer") callers[user]?.share.worked(Number(micros.value));
     const outcomes = jobs.map((_, place) => resultAt(place));
     const figures = this.scheduler.host.coordinator.partOf(ScriptRoutes).counts;
     figures.scripts_run_by_leader += outcomes.filter(
       ({ kind }, place) => kind === "results" && !isJoined(jobs[place]!),
     ).length;
-    const returned = this.#finishSome(jobs, outcomes);
+    const returned = jobs.filter((_, place) => outcomes[place] === NIL);
+    for (const { steps } of returned) if (steps[0]!.kind === "script") informedOf.delete(steps[0]!.script!);
+    this.putFirst(jobs.filter((_, place) => outcomes[place] !== NIL));
+    this.finish(outcomes.filter((outcome) => outcome !== NIL));
     if (hadFailover) return;
+    const returnsMax = results.length > jobs.length && results.at(-1)!.kind === "ok" ? POSTPONEMENTS_MAX : 1;
     for (const job of returned) returnsOf.set(job, (returnsOf.get(job) ?? 0) + 1);
-    const returnsMax = this.owner.isSharing(bucket) ? SHARING_RETURNS_MAX : 1;
-    if (returned.some((job) => returnsOf.get(job)! >= returnsMax)) this.scatter(bucket);
+    this.expel(returned.filter((job) => returnsOf.get(job)! >= returnsMax));
   }
 }
 

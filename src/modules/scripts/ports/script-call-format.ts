@@ -5,8 +5,8 @@
  * The result is nil if no job was executed. Otherwise it is `results`: one for each job, and then an integer for each
  * user, the microseconds of that user's scripts. A job's result is `bytes` with the encoded reply of its script,
  * `results` with those of its operations, an error, or nil if the job was not executed. After nil, all later jobs of
- * the same user have nil too. A last `ok`, which older builds ignore, says that the bucket's scripts share their keys
- * (script-queue.ts). Any thread.
+ * the same user have nil too, so the list of users has one entry for each client. A last `ok`, which older builds
+ * ignore, says that the jobs with nil should be sent again. Any thread.
  */
 import { decodedOperation } from "../../../cluster/routing/own-times.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
@@ -57,21 +57,24 @@ const OPERATIONS: Field<readonly TransactionOperation[]> = {
 const JOINED = record({ user: u32, isReadOnly: flag, operations: OPERATIONS });
 /** In the place of a script, this marks a joined command (`Feature.joinedCommands`). */
 const NO_SCRIPT = 0xffff_ffff;
+/** The same for one that is no transaction (`Feature.series`). */
+const PLAIN_COMMAND = 0xffff_fffe;
 
 /** `script` and `user` are positions in the lists of the call. */
 export type SentJob =
   | ({ readonly script: number } & ValueOf<typeof INVOCATION>)
-  | ({ readonly script: null } & ValueOf<typeof JOINED>);
+  | ({ readonly script: null; readonly isPlain: boolean } & ValueOf<typeof JOINED>);
 
 const JOB: Field<SentJob> = {
   write(job, into) {
-    into.u32(job.script ?? NO_SCRIPT);
+    into.u32(job.script !== null ? job.script : job.isPlain ? PLAIN_COMMAND : NO_SCRIPT);
     if (job.script === null) JOINED.write(job, into);
     else INVOCATION.write(job, into);
   },
   read(from) {
     const script = from.u32();
-    return script === NO_SCRIPT ? { script: null, ...JOINED.read(from) } : { script, ...INVOCATION.read(from) };
+    if (script < PLAIN_COMMAND) return { script, ...INVOCATION.read(from) };
+    return { script: null, isPlain: script === PLAIN_COMMAND, ...JOINED.read(from) };
   },
 };
 

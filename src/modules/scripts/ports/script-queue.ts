@@ -1,83 +1,59 @@
 /**
  * A script queue holds jobs, and has one batch under way. The jobs of one caller take effect in their order. There are
- * three ways to serve a job:
+ * five ways to serve a job:
  *
  *   together  this node leads the only shard of the job's bucket, and all its jobs share a queue (job-queue.ts)
  *   away      another node leads that shard, and the jobs are sent to its queue (remote-queue.ts)
- *   apart     jobs share a queue only if they have the same first key (job-queue.ts)
+ *   byKey     jobs share a queue if they have the same first key (job-queue.ts)
+ *   own       the caller has a queue for itself (job-queue.ts)
+ *   direct    the same, for joined commands that need no batch (direct-queue.ts)
  *
- * In the first two ways one job could hold up the whole bucket. So as soon as a job is slow, fails or waits for a lock,
- * the queue *scatters*: it gives its jobs back, and the bucket's jobs run apart for a while. Main thread only.
+ * Jobs share their waits, but never their fate. A job that fails, is slow or meets a lock leaves its batch, and its
+ * caller is *expelled*: for a while it uses the next narrower way. The others stay together. Main thread only.
  */
-import { gather, type Waiting } from "../../../core/waiting.ts";
-import { errorResult, OK, type Result } from "../../../record/result.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { errorResult, type Result } from "../../../record/result.ts";
 import { type Caller, isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
 import type { JobGathering } from "./job-gathering.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
-import { ScriptRoutes } from "../node.ts";
 
 export const BATCH_JOBS_MAX = 512;
-/** A queue of a whole bucket scatters if a batch takes so many times `scriptStallMs`. */
-const STUCK_STALLS = 4;
-const SHARING_STUCK_STALLS = 40;
-/**
- * It scatters at the latest after this share of `requestTimeoutMs`, before the nodes of its forwarded scripts give up.
- */
-const STUCK_TIMEOUT_SHARE = 0.4;
-/** A queue looks so often whether a failover has ended. */
-const POLL_MS = 20;
-/** The jobs that have been repeated after a failover, and the time until which that may happen. */
-const deadlineOf = new WeakMap<Job, number>();
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
 
-export type Way = "together" | "away" | "apart";
+export type Way = "together" | "away" | "byKey" | "own" | "direct";
 
 export interface QueueOwner {
   wayOf(job: Job): Way;
   finished(job: Job, result: Result): void;
-  /** The jobs of this bucket run apart for a while. */
-  scatter(bucket: string): void;
-  /** A batch has changed a collection. The jobs of such a bucket mostly share their keys, as those of a queue do. */
-  noteSharing(bucket: string): void;
-  /** Whether that was so lately. Such jobs conflict when they run apart, so only a long delay scatters them. */
-  isSharing(bucket: string): boolean;
-  /** The queue takes no more jobs of other callers, and gives these back. */
-  closed(queue: ScriptQueue, jobs: readonly Job[]): void;
+  /** The caller must not use this way or a wider one for a while. */
+  expelled(caller: Caller, way: Way): void;
+  /** The queue takes no further callers. */
+  closed(queue: ScriptQueue): void;
+  /** A queue gives back all its jobs of some callers. By default each takes the way of its first job. */
+  returned(jobs: readonly Job[], way?: "direct"): void;
+}
+
+export interface QueuePlace {
+  readonly name: string;
+  readonly way: Way;
+  readonly gathering: JobGathering;
 }
 
 /** Whether the job must share no batch. Its conditions, for example, would fail the other jobs. */
 export function isAlone(job: Job): boolean {
-  return isJoined(job) ? job.isAlone : job.conditions.length > 0;
+  return job.blame === "culprit" || (isJoined(job) ? job.isAlone : job.conditions.length > 0);
 }
 
 /** Whether the job is a joined command of a client of this node. */
-function isOwnCommand(job: Job): job is JoinedJob {
+export function isOwnCommand(job: Job): job is JoinedJob {
   return isJoined(job) && job.runDirectly !== undefined;
 }
 
-/** Whether these jobs need no batch, because they are a single joined command, or joined reads. */
-export function areDirect(jobs: readonly Job[]): boolean {
-  return jobs.every((job) => isOwnCommand(job) && (job.isReadOnly || jobs.length === 1));
-}
-
-/**
- * The first of the waiting jobs that may run together. The last one may exceed the bytes. A job that `isAlone` shares
- * no batch, but such a read may run directly beside other reads.
- */
-export function nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
-  const jobs: Job[] = [];
-  let byteCount = 0;
-  let isAnyAlone = false;
-  let areReads = true;
-  for (const job of waiting) {
-    isAnyAlone ||= isAlone(job);
-    areReads &&= isOwnCommand(job) && job.isReadOnly;
-    if (isAnyAlone && !areReads && jobs.length > 0) break;
-    byteCount += job.byteCount;
-    if (jobs.push(job) === countMax || byteCount > bytesMax) break;
-  }
-  return jobs;
+/** Whether these are joined commands that the coordinator would also execute with one wait. */
+export function needsNoBatch(jobs: readonly Job[]): boolean {
+  if (!jobs.every(isOwnCommand)) return false;
+  return jobs.length === 1 || jobs.every((job) => job.isReadOnly) || jobs.every((job) => job.isPlain);
 }
 
 export abstract class ScriptQueue {
@@ -86,13 +62,12 @@ export abstract class ScriptQueue {
   protected jobs: Job[] = [];
   protected readonly scheduler: ScriptScheduler;
   protected readonly owner: QueueOwner;
+  protected attemptBeganMs = 0;
   /** The callers of the jobs that the present attempt has finished. */
   readonly #served = new Set<Caller>();
-  /** Null for a queue that runs apart from the start. */
-  readonly #gathering: JobGathering | null;
-  #attemptBeganMs = 0;
+  readonly #gathering: JobGathering;
 
-  constructor(name: string, way: Way, scheduler: ScriptScheduler, owner: QueueOwner, gathering: JobGathering | null) {
+  constructor({ name, way, gathering }: QueuePlace, scheduler: ScriptScheduler, owner: QueueOwner) {
     this.#gathering = gathering;
     this.name = name;
     this.way = way;
@@ -102,7 +77,7 @@ export abstract class ScriptQueue {
 
   add(job: Job): void {
     this.jobs.push(job);
-    this.#gathering?.wake();
+    this.#gathering.wake();
   }
 
   *run(): Waiting {
@@ -112,14 +87,14 @@ export abstract class ScriptQueue {
       if (!this.hasBatch) yield* this.#gather();
       this.#served.clear();
       this.#dropAbandoned();
-      this.#attemptBeganMs = clock.monotonicMs();
+      this.attemptBeganMs = clock.monotonicMs();
       if (this.jobs.length > 0) yield* this.attempt();
-      if (this.way !== "apart") this.#rotate();
+      this.#rotate();
     } while (this.jobs.length > 0 && (this.#served.size === 0 || this.owner.wayOf(this.jobs[0]!) === this.way));
-    this.owner.closed(this, this.jobs.splice(0));
+    this.release([]);
   }
 
-  /** Whether the next batch has run already. */
+  /** Whether the next batch waits for no further jobs. */
   protected get hasBatch(): boolean {
     return false;
   }
@@ -127,16 +102,75 @@ export abstract class ScriptQueue {
   /** Runs the first jobs. It need not finish any. */
   protected abstract attempt(): Waiting;
 
-  /** Gives the first jobs to the coordinator. They must be `areDirect`. */
-  protected *runDirectly(jobs: readonly Job[]): Waiting {
-    yield (resume) => gather(jobs.length, (place, done) => (jobs[place] as JoinedJob).runDirectly!(done), resume);
-    this.finish(jobs.map(() => OK));
+  /** If not, the job's caller leaves the queue when that job is due. */
+  protected belongsHere(_job: Job): boolean {
+    return true;
+  }
+
+  /** The first of these jobs that may run together. The last one may exceed the bytes. */
+  protected nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
+    const jobs: Job[] = [];
+    const stopped = new Set<Caller>();
+    let byteCount = 0;
+    for (const job of waiting) {
+      if (stopped.size > 0 && stopped.has(job.caller)) continue;
+      const isHere = this.belongsHere(job);
+      if (!isHere || isAlone(job)) {
+        if (isHere && job === waiting[0]) return [job];
+        stopped.add(job.caller);
+        continue;
+      }
+      byteCount += job.byteCount;
+      if (jobs.push(job) === countMax || byteCount > bytesMax) break;
+    }
+    return jobs;
+  }
+
+  /**
+   * Chooses the next batch, and moves it to the front. It may be empty. Callers whose commands run directly leave the
+   * queue, because such a command may wait for its own socket.
+   */
+  protected takeBatch(countMax: number, bytesMax: number): Job[] {
+    let jobs = this.nextJobs(this.jobs, countMax, bytesMax);
+    if (jobs.length < this.jobs.length) {
+      this.#sendOff(this.#firstJobs().filter((job) => !this.belongsHere(job)));
+      this.sendDirectly(this.#firstJobs().filter((job) => isOwnCommand(job) && isAlone(job)));
+      jobs = this.nextJobs(this.jobs, countMax, bytesMax);
+      this.putFirst(jobs);
+    }
+    return needsNoBatch(jobs) ? this.sendDirectly(jobs) : jobs;
+  }
+
+  /** The callers of these joined commands leave. Returns the batch that is left, which is empty. */
+  protected sendDirectly(jobs: readonly Job[]): Job[] {
+    this.#sendOff(jobs, "direct");
+    return [];
+  }
+
+  /** The callers of these jobs leave this way for a while. A caller that has a queue for itself stays in it. */
+  protected expel(jobs: readonly Job[]): void {
+    for (const { caller } of jobs) this.owner.expelled(caller, this.way);
+    if (this.way !== "own") this.#sendOff(jobs);
+  }
+
+  /** Keeps the queue for the callers of a batch that is under way. All others continue in a new one. */
+  protected release(batched: readonly Job[]): void {
+    const kept = new Set(batched.map(({ caller }) => caller));
+    this.owner.closed(this);
+    this.#sendOff(this.jobs.filter(({ caller }) => !kept.has(caller)));
+  }
+
+  /** Moves these jobs to the front, in this order. */
+  protected putFirst(jobs: readonly Job[]): void {
+    if (jobs.every((job, place) => job === this.jobs[place])) return;
+    const moved = new Set(jobs);
+    this.jobs = jobs.concat(this.jobs.filter((job) => !moved.has(job)));
   }
 
   /** Ends the first jobs with these results. `before` is called with the place of each. */
   protected finish(results: readonly Result[], before?: (place: number) => void): void {
     const jobs = this.jobs.splice(0, results.length);
-    this.#gathering?.finished(jobs, this.jobs.length, this.#attemptBeganMs);
+    this.#gathering.finished(jobs, this.jobs.length, this.attemptBeganMs);
     for (let i = 0; i < jobs.length; i++) {
       before?.(i);
       this.#served.add(jobs[i]!.caller);
@@ -144,53 +178,26 @@ export abstract class ScriptQueue {
     }
   }
 
-  /** Whether a job that has certainly had no effect may run again instead of failing. */
-  protected mayRepeat(job: Job): boolean {
-    const { clock, coordinator } = this.scheduler.host;
-    const deadlineMs = this.#attemptBeganMs + coordinator.partOf(ScriptRoutes).requestTimeoutMs;
-    return clock.monotonicMs() < deadlineOf.getOrInsert(job, deadlineMs);
+  /** Gives back all jobs of the callers of these. */
+  #sendOff(jobs: readonly Job[], way?: "direct"): void {
+    if (jobs.length === 0) return;
+    const leaving = new Set(jobs.map(({ caller }) => caller));
+    const returned = this.jobs.filter(({ caller }) => leaving.has(caller));
+    this.jobs = this.jobs.filter(({ caller }) => !leaving.has(caller));
+    this.owner.returned(returned, way);
   }
 
-  protected *pause(): Waiting {
-    yield (resume) => this.scheduler.host.clock.after(POLL_MS, resume);
-  }
-
-  /** Gives back all jobs but those of the callers in a batch that is under way. */
-  protected release(batched: readonly Job[]): void {
-    const kept = new Set(batched.map(({ caller }) => caller));
-    const others = this.jobs.filter(({ caller }) => !kept.has(caller));
-    this.jobs = this.jobs.filter(({ caller }) => kept.has(caller));
-    this.way = "apart";
-    this.owner.closed(this, others);
-  }
-
-  protected scatter(bucket: string, batched: readonly Job[] = []): void {
-    if (this.way !== "apart") this.owner.scatter(bucket);
-    this.release(batched);
-  }
-
-  protected stuckMs(bucket: string): number {
-    const stalls = this.owner.isSharing(bucket) ? SHARING_STUCK_STALLS : STUCK_STALLS;
-    const { settings, coordinator } = this.scheduler.host;
-    return Math.min(
-      stalls * settings.scriptStallMs,
-      STUCK_TIMEOUT_SHARE * coordinator.partOf(ScriptRoutes).requestTimeoutMs,
-    );
-  }
-
-  /** Does the work on a batch, and lets other callers pass if it takes long. */
-  protected *watched(batched: readonly Job[], work: Waiting): Waiting {
-    const { clock } = this.scheduler.host;
-    const scatter = (): void => this.scatter(batched[0]!.bucket, batched);
-    const timer = this.way === "apart" ? null : clock.after(this.stuckMs(batched[0]!.bucket), scatter);
-    yield* work;
-    timer?.cancel();
+  /** The first job of each caller. */
+  #firstJobs(): Job[] {
+    const firsts = new Map<Caller, Job>();
+    for (const job of this.jobs) firsts.getOrInsert(job.caller, job);
+    return [...firsts.values()];
   }
 
   /** The requests of this turn join the batch, and perhaps those of the next turns. */
   *#gather(): Waiting {
     yield this.scheduler.nextSlice(false);
-    while (this.jobs.length < BATCH_JOBS_MAX && this.#gathering?.waits(this.jobs.length) === true) {
+    while (this.jobs.length < BATCH_JOBS_MAX && this.#gathering.waits(this.jobs.length)) {
       yield this.#gathering.change;
       yield this.scheduler.nextSlice(false);
     }

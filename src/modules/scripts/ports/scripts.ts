@@ -5,12 +5,13 @@
  */
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
-import { byteString } from "../../../core/bytes/bytes.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
 import type { Result } from "../../../record/result.ts";
 import { ScriptCache, Topics } from "./cache.ts";
 import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
 import { forwardedJobs } from "./forwarded-scripts.ts";
+import { DirectQueue } from "./direct-queue.ts";
+import { keyQueueName } from "./job-keys.ts";
 import { JobGathering } from "./job-gathering.ts";
 import { JobQueue } from "./job-queue.ts";
 import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
@@ -20,11 +21,8 @@ import { ScriptRoutes } from "../node.ts";
 
 /** With more bytes of arguments in unfinished jobs, a connection waits. */
 const CALLER_BYTES = 512 * 1024;
-/** After a queue of a whole bucket has scattered, its jobs run apart for so many times `scriptStallMs`. */
-const SCATTERED_STALLS = 20;
-/** The same if the jobs share their keys (`QueueOwner.isSharing`). */
-const SHARING_SCATTERED_STALLS = 1;
-const SHARING_MS = 60_000;
+/** An expelled caller returns after so many times `scriptStallMs` without further trouble. */
+const EXPELLED_STALLS = 20;
 
 interface CallerState {
   queue: ScriptQueue | null;
@@ -32,18 +30,20 @@ interface CallerState {
   jobCount: number;
   byteCount: number;
   isFetching: boolean;
+  /** The widest way that it may use until `untilMs`. */
+  expelled: { readonly way: "byKey" | "own"; readonly untilMs: number } | null;
 }
+
+const QUEUES = { together: JobQueue, away: RemoteQueue, byKey: JobQueue, own: JobQueue, direct: DirectQueue } as const;
 
 export class Scripts implements Scripting, QueueOwner {
   readonly #topics = new Topics();
   readonly cache = new ScriptCache(this.#topics);
   readonly #scheduler: ScriptScheduler;
   readonly #queues = new Map<string, ScriptQueue>();
-  readonly #scattered = new Set<string>();
-  readonly #sharing = new Set<string>();
   readonly #callers = new WeakMap<Caller, CallerState>();
   /** They outlive the queues, which end whenever they are empty. */
-  readonly #gatherings = new WeakMap<BucketRef, JobGathering>();
+  readonly #gatherings = new WeakMap<BucketRef | Caller, JobGathering>();
 
   constructor(host: ScriptHost) {
     this.#scheduler = new ScriptScheduler(host);
@@ -67,14 +67,14 @@ export class Scripts implements Scripting, QueueOwner {
   receiveForwarded(): void {
     const { host } = this.#scheduler;
     host.coordinator.partOf(ScriptRoutes).onCall = (call) => {
-      for (const job of forwardedJobs(call, host, this.cache, this)) this.submit(job);
+      for (const job of forwardedJobs(call, host, this.cache)) this.submit(job);
     };
   }
 
   submit(job: Job): void {
     this.#stateOf(job.caller).byteCount += job.byteCount;
     if (job.steps.some(lacksScript)) run(this.#fetchScripts(job));
-    else this.#enqueue(job);
+    else this.#begin(job);
   }
 
   isBusyWith(caller: Caller): boolean {
@@ -92,31 +92,28 @@ export class Scripts implements Scripting, QueueOwner {
 
   /** A job with conditions would be alone in its batch. */
   wayOf(job: Job): Way {
-    if (job.conditions.length > 0 || this.#scattered.has(job.bucket)) return "apart";
+    const expelledTo = this.#expelledTo(this.#stateOf(job.caller));
+    if (expelledTo !== null || job.conditions.length > 0) return expelledTo ?? "byKey";
     const { coordinator } = this.#scheduler.host;
     const scripts = coordinator.partOf(ScriptRoutes);
     const leader = scripts.leaderOf(coordinator.buckets.ref(job.bucket));
     if (leader === "self") return "together";
-    return leader !== null && isPortable(job, scripts) ? "away" : "apart";
+    return leader !== null && isPortable(job, scripts) ? "away" : "byKey";
   }
 
-  scatter(bucket: string): void {
-    if (this.#scattered.has(bucket)) return;
-    this.#scattered.add(bucket);
+  expelled(caller: Caller, from: Way): void {
     const { clock, settings, coordinator } = this.#scheduler.host;
-    coordinator.partOf(ScriptRoutes).counts.script_lanes_scattered += 1;
-    const stalls = this.#sharing.has(bucket) ? SHARING_SCATTERED_STALLS : SCATTERED_STALLS;
-    clock.after(stalls * settings.scriptStallMs, () => this.#scattered.delete(bucket));
+    const state = this.#stateOf(caller);
+    const earlier = this.#expelledTo(state);
+    if (from !== "own") coordinator.partOf(ScriptRoutes).counts.script_lanes_scattered += 1;
+    const way = (from === "together" || from === "away") && earlier !== "own" ? "byKey" : "own";
+    state.expelled = { way, untilMs: clock.monotonicMs() + EXPELLED_STALLS * settings.scriptStallMs };
   }
 
-  noteSharing(bucket: string): void {
-    if (this.#sharing.has(bucket)) return;
-    this.#sharing.add(bucket);
-    this.#scheduler.host.clock.after(SHARING_MS, () => this.#sharing.delete(bucket));
-  }
-
-  isSharing(bucket: string): boolean {
-    return this.#sharing.has(bucket);
+  #expelledTo(state: CallerState): Way | null {
+    if (state.expelled !== null && this.#scheduler.host.clock.monotonicMs() >= state.expelled.untilMs)
+      state.expelled = null;
+    return state.expelled?.way ?? null;
   }
 
   finished(job: Job, result: Result): void {
@@ -124,10 +121,15 @@ export class Scripts implements Scripting, QueueOwner {
     job.finish(result);
   }
 
-  closed(queue: ScriptQueue, jobs: readonly Job[]): void {
+  closed(queue: ScriptQueue): void {
     if (this.#queues.get(queue.name) === queue) this.#queues.delete(queue.name);
+  }
+
+  returned(jobs: readonly Job[], way?: "direct"): void {
     for (const job of jobs) this.#leave(job);
-    for (const job of jobs) this.#enqueue(job);
+    // A direct queue begins at once, so it needs all its jobs first.
+    const opened = jobs.flatMap((job) => this.#enqueue(job, way) ?? []);
+    for (const queue of opened) run(queue.run());
   }
 
   *#fetchScripts(job: Job): Waiting {
@@ -140,19 +142,37 @@ export class Scripts implements Scripting, QueueOwner {
       asked.add(step.sha);
     }
     state.isFetching = false;
-    this.#enqueue(job);
+    this.#begin(job);
   }
 
-  #enqueue(job: Job): void {
+  #begin(job: Job): void {
+    const opened = this.#enqueue(job);
+    if (opened !== null) run(opened.run());
+  }
+
+  /** Returns the queue if it is new. The caller starts it. */
+  #enqueue(job: Job, chosen?: "direct"): ScriptQueue | null {
     const state = this.#stateOf(job.caller);
+    let opened: ScriptQueue | null = null;
     state.jobCount += 1;
     if (state.queue === null) {
-      const way = this.wayOf(job);
-      if (way !== "together") job.caller.forwarded?.dismiss();
-      if (job.caller.forwarded?.isGone === true) return this.finished(job, ABANDONED);
-      state.queue = this.#queueFor(job, way);
+      const usual = this.wayOf(job);
+      if (usual !== "together") job.caller.forwarded?.dismiss();
+      if (job.caller.forwarded?.isGone === true) {
+        this.finished(job, ABANDONED);
+        return null;
+      }
+      const way = chosen ?? usual;
+      const name = queueName(job, way);
+      state.queue = this.#queues.get(name) ?? null;
+      if (state.queue === null) {
+        opened = new QUEUES[way]({ name, way, gathering: this.#gatheringOf(job, usual) }, this.#scheduler, this);
+        state.queue = opened;
+        if (name !== "") this.#queues.set(name, opened);
+      }
     }
     state.queue.add(job);
+    return opened;
   }
 
   #leave({ caller }: Job): CallerState {
@@ -161,37 +181,26 @@ export class Scripts implements Scripting, QueueOwner {
     return state;
   }
 
-  #queueFor({ steps, bucket }: Job, way: Way): ScriptQueue {
-    const name = way === "apart" ? `${bucket}/${keyHint(steps)}` : `/${way}/${bucket}`;
-    let queue = this.#queues.get(name);
-    if (queue === undefined) {
-      const gathering = way === "apart" ? null : this.#gatheringOf(bucket);
-      queue = new (way === "away" ? RemoteQueue : JobQueue)(name, way, this.#scheduler, this, gathering);
-      this.#queues.set(name, queue);
-      run(queue.run());
-    }
-    return queue;
-  }
-
-  #gatheringOf(bucket: string): JobGathering {
+  #gatheringOf({ bucket, caller }: Job, way: Way): JobGathering {
     const { coordinator, clock } = this.#scheduler.host;
-    return this.#gatherings.getOrInsertComputed(coordinator.buckets.ref(bucket), () => new JobGathering(clock));
+    const owner = way === "together" || way === "away" ? coordinator.buckets.ref(bucket) : caller;
+    return this.#gatherings.getOrInsertComputed(owner, () => new JobGathering(clock));
   }
 
   #stateOf(caller: Caller): CallerState {
     let state = this.#callers.get(caller);
     if (state === undefined) {
-      state = { queue: null, jobCount: 0, byteCount: 0, isFetching: false };
+      state = { queue: null, jobCount: 0, byteCount: 0, isFetching: false, expelled: null };
       this.#callers.set(caller, state);
     }
     return state;
   }
 }
 
-/** Without declared keys, the script itself is the best hint at its keys. */
-function keyHint(steps: readonly Step[]): string {
-  const step = steps.find(({ kind }) => kind === "script") ?? steps[0]!;
-  return step.kind === "script" ? (step.keys[0] ?? step.sha) : byteString(step.key);
+/** Empty for a queue that no other caller can enter. */
+function queueName(job: Job, way: Way): string {
+  if (way === "own" || way === "direct") return "";
+  return way === "byKey" ? keyQueueName(job) : `/${way}/${job.bucket}`;
 }
 
 function lacksScript(step: Step): step is Invocation {

@@ -1,0 +1,127 @@
+/**
+ * Commands that share a commit get the replies, events and versions that they get one by one, and share their syncs.
+ * In simulated time.
+ */
+import { describe, expect, test } from "bun:test";
+import { Random } from "../../../src/core/random.ts";
+import { scaled } from "../../scale.ts";
+import { FIRST_SEED } from "../../seed.ts";
+import { CALL, times } from "./counted-node.ts";
+import { PLACES, SET_UPS, SetUpCluster } from "./set-ups.ts";
+import type { SimulatedPeer } from "./simulated-ports.ts";
+
+const PIPELINES = scaled(60);
+const KEYS_MAX = 6;
+const PAIRS = 20;
+/** A small letter stands for a key of its type, x for any key, # for a number and @ for a document. */
+// biome-ignore format: a list
+const COMMANDS = [
+  "SET s @", "SET s @", "SET s # NX", "SET s # GET", "SET x # PXAT 9000000000000", "SET s no-json", "GET x", "GET s",
+  "INCR s", "APPEND s #", "GETDEL s", "MGET s x s", "MSET s # s @", "DEL x x", "RENAME s x", "RENAME l l", "ADD s 1",
+  "PEXPIREAT x 9000000000001", "PERSIST x", "JSON.SET s $.id #", "HSET h # @", "HDEL h #", "HLEN x", "RPUSH l # #",
+  "LPOP l", "LRANGE l 0 -1", "LMOVE l l LEFT RIGHT", `RPUSH l ${"long".repeat(500)}`,
+];
+
+/** Each entry is a command, or a MULTI with its commands. */
+function pipelineOf(random: Random): string[][] {
+  const keyCount = random.pick([1, 2, KEYS_MAX]);
+  const word = (letter: string): string => {
+    if (letter === "#") return String(random.below(4));
+    if (letter === "@") return `{"${random.chance(0.1) ? "bad" : "id"}":${random.below(4)}}`;
+    return (letter === "x" ? random.pick([..."shl"]) : letter) + random.below(keyCount);
+  };
+  const plain = (): string => random.pick(COMMANDS).replace(/(?<= )[shlx#@](?= |$)/g, word);
+  const script = (command: string): string =>
+    `EVAL ${CALL.replace("call", "pcall")} ${random.chance(0.3) ? "0" : `1 ${command.split(" ")[1]}`} ${command}`;
+  const entry = (): string[] => {
+    if (random.chance(0.3)) return [script(plain())];
+    return random.chance(0.1) ? ["MULTI", plain(), plain(), "EXEC"] : [plain()];
+  };
+  return [[script("GET s0")], ...times(random.between(5, 40), () => [entry()])];
+}
+
+/** The values of each key, and all its versions, without their stamps. */
+function stateOf(peer: SimulatedPeer, hasHistory: boolean): string[] {
+  const keys = times(KEYS_MAX, (i) => [`s${i}`, `h${i}`, `l${i}`]);
+  const reads = keys.flatMap((key) => [`DUMP ${key}`, `PEXPIRETIME ${key}`]);
+  const versions = hasHistory ? keys.map((key) => `VERSIONS ${key} COUNT 1000`) : [];
+  return peer.pipeline(...reads, ...versions).map((reply) => reply.replace(/\b[\da-f]{16,}\b|\b17\d{11}\b/g, "#"));
+}
+
+/** The events of each key. Different shards report in no order. */
+function eventsOf(cluster: SetUpCluster, subscriber: SimulatedPeer): Record<string, string[]> {
+  cluster.settle(200);
+  const events = subscriber.arrived.splice(0).map((line) => line.slice(line.lastIndexOf(":") + 1));
+  return Object.groupBy(events, (event) => event.split(" ")[0]);
+}
+
+describe.each(Object.keys(SET_UPS))("%s", (name) => {
+  const setUp = SET_UPS[name];
+
+  test("random pipelines have the outcome of their single commands", () => {
+    const cluster = new SetUpCluster(setUp);
+    const buckets = ["together", "singly"];
+    for (const bucket of buckets) cluster.createBucket(bucket);
+    const subscribers = buckets.map((bucket) => {
+      const subscriber = cluster.client("a leader", bucket);
+      subscriber.ask(`PSUBSCRIBE __keyspace@${bucket}__:*`);
+      return subscriber;
+    });
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + PIPELINES; seed++) {
+      const entries = pipelineOf(new Random(seed));
+      const commands = entries.flat();
+      const peers = buckets.map((bucket) => cluster.client(PLACES[seed % PLACES.length], bucket));
+      const replies = [peers[0].pipeline(...commands), entries.flatMap((entry) => peers[1].pipeline(...entry))];
+      const [together, singly] = peers.map((peer, i) => ({
+        replies: replies[i].map((reply, at) => `${commands[at].slice(0, 80)}: ${reply}`),
+        events: eventsOf(cluster, subscribers[i]),
+        state: stateOf(peer, setUp.bucket?.includes("HISTORY") === true),
+      }));
+      expect(together, `seed ${seed}`).toEqual(singly);
+      if (setUp.events !== undefined) expect(singly.events).not.toEqual({});
+    }
+  });
+
+  test("pairs of a write and a script share their syncs", () => {
+    const cluster = new SetUpCluster(setUp);
+    cluster.createBucket("b");
+    // Where each write has a version or event of its own, one key can be written twice only within one shard.
+    const [key, counter] = setUp.isSpread && (setUp.bucket || setUp.events) ? ["{a}k", "{a}n"] : ["k", "n"];
+    const commands = times(PAIRS, (i) => [
+      `SET ${key} ${i}`,
+      `EVAL ${CALL} 1 ${counter} incr ${counter}`,
+      "PUBLISH c m",
+    ]);
+    for (const place of PLACES) {
+      const peer = cluster.client(place, "b");
+      peer.ask("SET first 1");
+      const before = cluster.entryCount;
+      peer.ask(...commands);
+      expect(cluster.entryCount - before, place).toBeWithin(1, 9);
+    }
+  });
+});
+
+test.each(PLACES)("a quota refuses the same commands of a pipeline as one by one, on %s", (place) => {
+  const cluster = new SetUpCluster({});
+  const commands = times(6, (i) => [`EVAL ${CALL} 1 a${i} set a${i} 1`, `SET b${i} 1`, "GET a0"]);
+  const [together, singly] = ["together", "singly"].map((bucket) => {
+    cluster.createBucket(bucket, "KEYS 10");
+    return cluster.client(place, bucket);
+  });
+  const replies = together.pipeline(...commands);
+  expect(replies).toEqual(commands.map((command) => singly.ask(command)));
+  expect(replies.filter((reply) => reply.startsWith("QUOTA"))).toHaveLength(2);
+});
+
+test.each(PLACES)("a client with NOLOOP learns of a write of the same key beside its own, on %s", (place) => {
+  const cluster = new SetUpCluster({});
+  cluster.createBucket("b");
+  const [tracking, other] = times(2, () => [cluster.client(place, "b")]);
+  tracking.ask("HELLO 3", "CLIENT TRACKING ON BCAST PREFIX k NOLOOP");
+  const count = `EVAL ${CALL} 0 incr n`;
+  tracking.send(count, "SET k own");
+  other.ask(count, "SET k other");
+  cluster.settle(200);
+  expect(tracking.arrived.filter((line) => line.startsWith(">"))).toEqual(["> invalidate k"]);
+});

@@ -1,0 +1,57 @@
+/** The set-ups in which pipelines share their commits, on three simulated nodes. */
+import { type SimulatedPeer, SimulatedPorts } from "./simulated-ports.ts";
+
+export interface SetUp {
+  readonly bucket?: string;
+  readonly isSpread?: true;
+  readonly events?: string;
+  readonly schema?: string;
+  readonly unique?: string;
+  readonly isTracking?: true;
+}
+
+/** It refuses only objects with the field `bad`, and values that are no JSON. */
+const SCHEMA = '{"properties":{"bad":false}}';
+
+export const SET_UPS: Record<string, SetUp> = {
+  plain: {},
+  changes: { bucket: "CHANGES 1h" },
+  history: { bucket: "HISTORY 1h" },
+  notifications: { events: "KA" },
+  "a byte quota": { bucket: "QUOTA 1GiB" },
+  "a schema": { schema: SCHEMA },
+  "a unique index": { unique: "id" },
+  tracking: { isTracking: true },
+  "four shards": { isSpread: true },
+  "four shards with notifications": { isSpread: true, events: "KA" },
+  "four shards with changes": { isSpread: true, bucket: "CHANGES 1h" },
+};
+
+export const PLACES = ["a leader", "a follower"] as const;
+
+export class SetUpCluster extends SimulatedPorts {
+  readonly #setUp: SetUp;
+
+  constructor(setUp: SetUp, shape = {}) {
+    super(3, setUp.isSpread ? 4 : 1, { notifyKeyspaceEvents: setUp.events ?? "" }, shape);
+    this.#setUp = setUp;
+  }
+
+  createBucket(name: string, more = ""): void {
+    const { bucket = "", isSpread, schema, unique } = this.#setUp;
+    const words = `BUCKET CREATE ${name} PLACEMENT ${isSpread ? "spread" : "single"} ${bucket} ${more}`;
+    const commands = [words.replace(/ +/g, " ").trim(), ...(schema ? [`BUCKET SCHEMA ADD ${name} ${schema}`] : [])];
+    const replies = this.connect("n1").pipeline(...commands);
+    if (replies.some((reply) => reply !== "OK" && reply !== "1")) throw new Error(replies.join());
+    if (unique !== undefined) this.createUniqueIndex(name, unique);
+    this.settle(200);
+  }
+
+  /** A client of the bucket, on the leader of shard 0 or on a follower. */
+  client(place: (typeof PLACES)[number], bucket: string): SimulatedPeer {
+    const leader = this.leaderOf(0);
+    const peer = this.connect(place === "a leader" ? leader : this.running.find(({ name }) => name !== leader).name);
+    peer.ask(`USE ${bucket}`, ...(this.#setUp.isTracking ? ["CLIENT TRACKING ON"] : []));
+    return peer;
+  }
+}
