@@ -2,7 +2,7 @@
  * Keeps the lead of each shard on a node that can serve it. It gathers the standings from reports and links, and
  * carries out what members/leader-choice.ts decides. Main thread only.
  */
-import { NO_NODE, type NodeId } from "../../core/ids.ts";
+import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
@@ -16,6 +16,7 @@ import {
 } from "../members/leader-choice.ts";
 import type { Members } from "../members/members.ts";
 import type { LinkReport, LinkWatch } from "../peers/link-watch.ts";
+import type { Lane } from "../routing/lane.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 import type { NodeReport } from "./node-report-format.ts";
@@ -29,7 +30,7 @@ interface KeeperHost {
   readonly identity: { readonly nodeId: NodeId };
   readonly settings: Pick<ClusterSettings, "leaderPriority">;
   readonly members: Pick<Members, "list">;
-  readonly lanes: readonly { readonly group: ShardGroup }[];
+  readonly lanes: readonly Lane[];
   readonly health: { reportOf(node: NodeId): NodeReport | null; isThere(node: NodeId): boolean };
 }
 
@@ -40,6 +41,8 @@ export class LeaderKeeper implements Subsystem {
   #marks: readonly { readonly group: ShardGroup; readonly term: number; readonly commitIndex: number }[] = [];
   /** The periods for which each member still counts as late. */
   readonly #latePeriods = new Map<NodeId, number>();
+  /** For each shard, the writes that had ended without an answer a period ago. */
+  #unknownCounts: readonly number[] = [];
 
   constructor(node: KeeperHost, links: LinkWatch) {
     this.#links = links;
@@ -48,7 +51,10 @@ export class LeaderKeeper implements Subsystem {
 
   tick({ isDue }: Tick): void {
     const { lanes } = this.#node;
-    if (isDue(this.#links.periodMs)) this.#findLateVoters();
+    if (isDue(this.#links.periodMs)) {
+      this.#findLateVoters();
+      this.#findSuspects();
+    }
     const isBalancing = isDue(BALANCE_MS);
     const isCut = this.#links.cutCount > 0 && isDue(GOSSIP_MS);
     if (isBalancing || isCut || lanes.some(({ group }) => group.succession?.hasObstacle === true))
@@ -125,6 +131,18 @@ export class LeaderKeeper implements Subsystem {
     this.#marks = this.#node.lanes.flatMap(({ group }) =>
       group.accepting ? { group, term: group.term, commitIndex: group.commitIndex } : [],
     );
+  }
+
+  #findSuspects(): void {
+    const { lanes, members, health } = this.#node;
+    const counts = lanes.map(({ forwarder }) => forwarder.figures.outcomes_unknown);
+    const failing = lanes.filter((_, shard) => counts[shard]! > (this.#unknownCounts[shard] ?? 0));
+    this.#unknownCounts = counts;
+    for (const leader of new Set(failing.map((lane) => lane.leader))) this.#links.noteTimeout(leader);
+    for (const { id } of members.list()) {
+      const clogged = health.reportOf(id)?.clogged;
+      if (clogged !== undefined && health.isThere(id)) for (const peer of clogged) this.#links.suspect(nodeId(peer));
+    }
   }
 
   #handOver(isBalancing: boolean): void {

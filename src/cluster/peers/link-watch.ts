@@ -6,7 +6,9 @@
  *             and a link that keeps failing is not.
  *   impaired  It is doubted, and has not worked long enough to make up for its failures.
  *   cut       It has failed for some time, at once or in frequent lapses. It is impaired long before.
- *   clogged   Bytes arrive, but they have waited so long behind others that no request can be answered in time.
+ *   clogged   Bytes arrive, but they have waited so long behind others that no request can be answered in time. A
+ *             forwarded write waits twice, with its entry and with its answer. So half the time is enough if the
+ *             member is *suspected*: requests to it keep timing out, here or at another node.
  *
  * All times are ticks, so a node does not blame its peers for a pause of its own process. Main thread only.
  */
@@ -27,6 +29,8 @@ const DOUBT_PERIODS_MAX = 64;
 /** Lapses within this time double the doubt. */
 const LAPSE_PERIODS = 120;
 const CLOG_PERIODS_MIN = 2;
+/** Requests keep timing out if two do so within this many request timeouts. */
+const REPEATED_TIMEOUTS = 4;
 
 /** The peers whose links are in each state. */
 export type LinkReport = Record<"doubted" | "impaired", readonly number[]>;
@@ -53,6 +57,9 @@ class WatchedLink {
   #doubtTicks = 0;
   #clogTicks = 0;
   #clogMemoryTicks = 0;
+  #suspicionTicks = 0;
+  /** `workedTicks` when a request last timed out. */
+  #timeoutTicks = Number.NEGATIVE_INFINITY;
 
   constructor(limits: Limits) {
     this.#limits = limits;
@@ -99,10 +106,21 @@ class WatchedLink {
    */
   tickClog(isAnyClogged: boolean): void {
     const { periodTicks, clogTicks } = this.#limits;
-    const isLagging = !this.#isFailing && this.workedTicks - this.answeredTicks >= clogTicks;
+    const lagTicksMax = this.#suspicionTicks > 0 ? clogTicks / 2 : clogTicks;
+    const isLagging = !this.#isFailing && this.workedTicks - this.answeredTicks >= lagTicksMax;
+    this.#suspicionTicks = Math.max(0, this.#suspicionTicks - 1);
     this.#clogTicks = isLagging ? clogTicks : Math.max(0, this.#clogTicks - 1);
     if (this.isClogged) this.#clogMemoryTicks = DOUBT_PERIODS_MAX * periodTicks;
     else if (this.wasClogged && !isAnyClogged) this.#clogMemoryTicks -= 1;
+  }
+
+  suspect(): void {
+    this.#suspicionTicks = this.#limits.clogTicks;
+  }
+
+  noteTimeout(): void {
+    if (this.workedTicks - this.#timeoutTicks < REPEATED_TIMEOUTS * this.#limits.clogTicks) this.suspect();
+    this.#timeoutTicks = this.workedTicks;
   }
 
   #endLapse(tick: number): void {
@@ -180,6 +198,16 @@ export class LinkWatch implements Subsystem {
   lost(peer: NodeId): void {
     const link = this.#links.get(peer);
     if (link !== undefined) link.answeredTicks = link.workedTicks;
+  }
+
+  /** Another node has a clogged link to this member. */
+  suspect(peer: NodeId): void {
+    this.#links.get(peer)?.suspect();
+  }
+
+  /** Requests to this member have timed out. Call this at most once in a period. */
+  noteTimeout(peer: NodeId): void {
+    this.#links.get(peer)?.noteTimeout();
   }
 
   /** A probe is sent to this peer now. Call the result when it is answered. */

@@ -93,6 +93,19 @@ test.each([
   expect(cluster.termCount).toBe(termCount + 1);
 });
 
+longTest.each([
+  ["is replaced if the writes of one follower keep timing out", 1],
+  ["stays if no request fails", 0],
+])("a leader whose own large writes succeed %s", (_, callerCount) => {
+  const cluster = new Cluster().lead("n1");
+  const { termCount } = cluster;
+  cluster.narrow("n1", "n2", "n3");
+  cluster.repeat(cluster.nodes.n1, 1, 0, (i) => setting(`large${i}`, 0.65 * LARGE_BYTES));
+  cluster.repeat(cluster.nodes.n2, callerCount, 100, () => setting("small"));
+  cluster.settle(30_000);
+  expect(cluster.termCount > termCount).toBe(callerCount > 0);
+});
+
 longTest("the lead does not circle if all links are clogged", () => {
   const cluster = new Cluster().lead("n1");
   const { termCount } = cluster;
