@@ -14,6 +14,11 @@ export const PLANTED_LASTING_BUGS = {
     "a.impairedCount - b.impairedCount || a.doubtedCount - b.doubtedCount",
     "0",
   ),
+  "a leader releases the log that a member needs after its snapshot": bug(
+    "src/cluster/catch-up/shard-lags.ts",
+    "if (lag.keptIndex > 0)",
+    "if (false)",
+  ),
   "a follower with a full disk is sent its entries again and again": bug(
     "src/raft/leadership.ts",
     "peer.isFull = isFull(peer.id)",
