@@ -129,7 +129,8 @@ interface PageFields {
 
 /**
  * Result: page, with the visible keys of a bucket after `after` (null: from the start). Visits at most `examineMax`
- * keys and returns at most `bytesMax` bytes of keys, but at least one. `pattern` is a Redis glob, or null for all.
+ * keys and returns at most `bytesMax` bytes of keys, but at least one. A page that waits for the disk may end earlier.
+ * `pattern` is a Redis glob, or null for all.
  */
 const PAGE: ReadKind<Read<"page", PageFields>> = {
   type: "page",

@@ -40,6 +40,8 @@ export interface HashFields {
 
 /** All methods throw CORRUPTION. */
 export interface Rows {
+  /** Whether the step has waited so long for the disk that it must end. It is asked after each visit. */
+  isStepOver?(): boolean;
   /** Null unless the version is a hash. Entries follow its stored fields, and queries see only the living ones. */
   hashOf(version: Version, fields?: "stored" | "living"): HashFields | null;
   /** Whether the version is a hash that still stores an expired field, so that its entries prove nothing. */
@@ -114,6 +116,7 @@ export function walkStep(
     }
     reached = byteString(keyBytes);
     if (version !== null) visit(reached, version, keyBytes);
+    if (rows.isStepOver?.() === true) budget.left = 0;
     return --budget.left > 0;
   };
   for (const whole of isReverse ? ranges.toReversed() : ranges) {

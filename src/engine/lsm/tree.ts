@@ -78,6 +78,7 @@ interface OpenedFiles {
 export class Tree {
   readonly filterCounts: Readonly<FilterCounts>;
   readonly cold: ColdReads;
+  readonly disk: Disk;
   readonly samples: TableSamples;
   readonly #home: JobHome;
   readonly #manifest: Manifest;
@@ -112,6 +113,7 @@ export class Tree {
     this.#reading = reading;
     this.filterCounts = reading.filterCounts;
     this.cold = reading.cold;
+    this.disk = home.disk;
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);

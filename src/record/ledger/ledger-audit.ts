@@ -83,9 +83,10 @@ export class LedgerAudit {
       yield checked + 3 * LOOK_UP_BYTES;
     }
     for (let keys = this.#keysAfter(null); keys.length > 0; keys = this.#keysAfter(keys.at(-1)!)) {
-      const key = keys.find((one) => !this.#hasRecord(one));
-      if (key !== undefined) return { what: "a key has no record", key };
-      yield keys.length * 2 * LOOK_UP_BYTES;
+      for (const key of keys) {
+        if (!this.#hasRecord(key)) return { what: "a key has no record", key };
+        yield 2 * LOOK_UP_BYTES;
+      }
     }
     return null;
   }

@@ -98,13 +98,14 @@ export class ExpirySchedule {
 
   /** False at the end. */
   #continueWalk(walk: Walk, nowMs: number): boolean {
+    const timer = this.#store.beginStep();
     using cursor = this.#store.cursor();
     cursor.seek(walk.bucket, walk.key);
     for (let count = 0; cursor.valid && isUserBucket(cursor.bucket); count++) {
       const { bucket, expiryMs, stampHigh, stampLow } = cursor;
       walk.bucket = bucket;
       walk.key = cursor.key.slice();
-      if (count === STEP_KEYS_MAX) return true;
+      if (count === STEP_KEYS_MAX || timer.isOver()) return true;
       const isWanted = expiryMs >= walk.fromMs && expiryMs < this.#horizonMs;
       if (isWanted && compareStamps(stampHigh, stampLow, walk.stamp.high, walk.stamp.low) <= 0) {
         const { kind } = cursor;

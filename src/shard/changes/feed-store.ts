@@ -59,7 +59,8 @@ export function readFeed(store: VersionStore, read: ReadOf<"feed">, nowMs: numbe
     return found?.raw(found.remaining).slice();
   };
   const changes: NumberedChange[] = [];
-  for (let byteCount = 0; through < last && byteCount < PAGE_BYTES; ) {
+  const timer = store.beginStep();
+  for (let byteCount = 0; through < last && byteCount < PAGE_BYTES && !timer.isOver(); ) {
     through += 1;
     const found = findInFeed(store, bucket, changeKey(through, ChangePart.record), nowMs);
     if (found === null) return GONE;

@@ -136,9 +136,10 @@ function scan(store: VersionStore, bucket: number, query: Query<"scan">): PastPa
   const visibleAt = since === null ? { stamp, nowMs: stampMs(stamp) } : null;
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse, visibleAt);
   const page = new FillingPage(query);
+  const timer = store.beginStep();
   let passed: Uint8Array | null = null;
   while (walk.nextKey()) {
-    if (passed !== null && walk.cost > STEP_COST) return page.end(passed);
+    if (passed !== null && (walk.cost > STEP_COST || timer.isOver())) return page.end(passed);
     let entry: PastEntry | null = null;
     if (walk.descendTo(stamp, isPinned)) {
       if (since !== null) entry = difference(walk, since, stamp, keysOnly);
@@ -179,10 +180,11 @@ function count(
   { prefix, lower, upper, stamp, isPinned }: Query<"count">,
 ): PastPage {
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false, { stamp, nowMs: stampMs(stamp) });
+  const timer = store.beginStep();
   let found = 0;
   while (walk.nextKey()) {
     if (walk.descendTo(stamp, isPinned) && isVisibleAt(walk.cursor, stamp)) found += 1;
-    if (walk.cost > STEP_COST) return { entries: [], count: found, next: walk.key };
+    if (walk.cost > STEP_COST || timer.isOver()) return { entries: [], count: found, next: walk.key };
   }
   return { entries: [], count: found, next: null };
 }

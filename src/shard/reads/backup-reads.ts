@@ -34,6 +34,7 @@ import { ledgerPage } from "./ledger-backup.ts";
 import { NEIGHBOURS_MAX } from "../store/key-range.ts";
 import type { VersionStore } from "../store/version-store.ts";
 import { successorOf } from "../../core/key-bounds.ts";
+import type { StepTimer } from "../store/step-timer.ts";
 
 /** Moves of the cursor after which a page takes no further key: about a millisecond. */
 const MOVES_MAX = 4096;
@@ -60,7 +61,7 @@ export function answerBackupRead(store: VersionStore, read: ReadOf<"backup">, no
   if (isLedger(store.settings.of(bucket)?.more))
     return { kind: "bytes", bytes: ledgerPage(new LedgerReader(store, bucket), read) };
   const page = beginPage();
-  const next = new PageWalk(cursor, read, page).run();
+  const next = new PageWalk(cursor, read, page).run(store.beginStep());
   return { kind: "bytes", bytes: endPage(page, next) };
 }
 
@@ -86,7 +87,7 @@ class PageWalk {
   }
 
   /** Returns the place of the next page. */
-  run(): RowPlace | null {
+  run(timer: StepTimer): RowPlace | null {
     const cursor = this.#cursor;
     const { bucket, place, since, stamp, bytesMax } = this.#read;
     const movesMax = Math.max(MOVES_MAX, bytesMax / BYTES_PER_MOVE);
@@ -103,7 +104,7 @@ class PageWalk {
           if (beforeMs !== 0) return { key, beforeMs };
         }
       }
-      if (this.#isFull || this.#moveCount >= movesMax) return { key, beforeMs: 0 };
+      if (this.#isFull || this.#moveCount >= movesMax || timer.isOver()) return { key, beforeMs: 0 };
       for (let passed = 0; this.#isOnKey && passed < NEIGHBOURS_MAX; passed++) this.#move();
       if (this.#isOnKey) cursor.seek(bucket, successorOf(key));
     }

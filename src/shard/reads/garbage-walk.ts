@@ -33,6 +33,7 @@ import type { CommandContext } from "../command-context.ts";
 import { storedPage } from "../collection-versions.ts";
 import { passKey } from "../store/key-range.ts";
 import { hashTimesIn } from "../../record/collections/field-expiry-format.ts";
+import type { StepTimer } from "../store/step-timer.ts";
 
 const PAGES_MAX = 512;
 /** The work of one step in moves of the cursor: about a millisecond. */
@@ -55,6 +56,7 @@ class GarbageWalk {
   readonly #hashes: GarbageStep["hashes"][number][] = [];
   /** A memtable has room for a transaction of `valueBytesMax`, and so for these deletions. */
   readonly #pagesMax: number;
+  readonly #timer: StepTimer;
   #cost = 0;
   #dueMs = 0;
   #bucketInUse = 0;
@@ -65,6 +67,7 @@ class GarbageWalk {
     this.#context = context;
     this.#cursor = cursor;
     this.#read = read;
+    this.#timer = context.store.beginStep();
     this.#pagesMax = Math.min(PAGES_MAX, Math.ceil(context.valueBytesMax / (2 * PAGE_OVERHEAD_BYTES)));
   }
 
@@ -148,6 +151,8 @@ class GarbageWalk {
     if (page === null) return true;
     if (height > 0 && !childrenIn(page).every((child) => this.#takeSubtree(child, height - 1))) return false;
     if (this.#pages.length >= this.#pagesMax) return false;
+    // The next step walks down the same subtree, so it advances only if this one has taken a page.
+    if (this.#pages.length > 0 && this.#timer.isOver()) return false;
     this.#pages.push({ space: this.#space, key: pageKey(this.#id, number) });
     return true;
   }
@@ -161,6 +166,6 @@ class GarbageWalk {
   }
 
   get #isFull(): boolean {
-    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST;
+    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST || this.#timer.isOver();
   }
 }

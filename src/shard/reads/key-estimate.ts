@@ -22,6 +22,7 @@ import { BlockPlace, BUCKET_BYTES, tableKeyBucket, writeTableKey } from "../../e
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import type { Table } from "../../engine/sstable/table.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import type { StepTimer } from "../store/step-timer.ts";
 
 /** Blocks that are read for one bucket. */
 const BLOCKS = 1024;
@@ -29,7 +30,7 @@ const BLOCKS = 1024;
 const TESTS = 1024;
 /** Where nearly all candidates are replaced, the tests still thin out as if this share were live. */
 const LIVE_SHARE_MIN = 1 / 16;
-/** Look-ups and blocks of one step: about a millisecond. */
+/** Look-ups and blocks of one step: about a millisecond if they are cached. */
 const STEP_READS = 256;
 
 type Version = Pick<VersionCursor, "kind" | "expiryMs" | "stampHigh" | "stampLow">;
@@ -77,9 +78,11 @@ class Sample {
   /** The seed is fixed, so that the estimate of unchanged data does not change. */
   readonly #random = new Random(1);
   #readCount = 0;
+  #timer: StepTimer;
 
   constructor(store: VersionStore, buckets: readonly number[], nowMs: number) {
     this.#store = store;
+    this.#timer = store.beginStep();
     this.#stamp = store.lastStamp;
     this.#nowMs = nowMs;
     this.#strata = new Map(buckets.map((bucket) => [bucket, [new Stratum(), new Stratum()]]));
@@ -107,9 +110,10 @@ class Sample {
         for (cursor.first(place); cursor.valid; cursor.next()) {
           if (cursor.bucket === bucket) this.#offer(bucket, cursor, cursor.entry, stride);
         }
-        if (++this.#readCount < STEP_READS) continue;
+        if (++this.#readCount < STEP_READS && !this.#timer.isOver()) continue;
         this.#readCount = 0;
         yield;
+        this.#timer = this.#store.beginStep();
         this.#store.readPoints.check(this.#stamp, this.#store.lastStamp);
       }
       skipped -= end - first;

@@ -21,8 +21,9 @@ export function ledgerPage(ledger: LedgerReader, { stamp, since, place, bytesMax
   const end = saved?.timeMs ?? ledger.sizeAt(MAX_STAMP);
   const first = saved?.number ?? (since === null ? 0 : firstAfter(ledger, since, end));
   const page = beginPage();
+  const timer = ledger.beginStep();
   let number = first;
-  for (; number < Math.min(end, first + RECORDS_PER_PAGE) && page.length < bytesMax; number++) {
+  for (; number < Math.min(end, first + RECORDS_PER_PAGE) && page.length < bytesMax && !timer.isOver(); number++) {
     const { key, timeMs } = ledger.record(number, false);
     const found = ledger.newest(ledger.bucket, key);
     if (found === null || isAbove(stampOf(found), stamp) || (since !== null && !isAbove(stampOf(found), since)))

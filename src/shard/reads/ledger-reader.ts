@@ -25,6 +25,7 @@ import { type LedgerSource, ledgerSize, valueIn } from "../../record/ledger/ledg
 import { LedgerTree } from "../../record/ledger/ledger-tree.ts";
 import type { TwoWayCursor } from "../../record/version.ts";
 import type { VersionStore } from "../store/version-store.ts";
+import type { StepTimer } from "../store/step-timer.ts";
 
 /** A page of records or blocks takes a few milliseconds at most. */
 const PAGE_COUNT_MAX = 1000;
@@ -61,6 +62,10 @@ export class LedgerReader implements LedgerSource {
     return this.#store.cursor();
   }
 
+  beginStep(): StepTimer {
+    return this.#store.beginStep();
+  }
+
   /** A value of the companion space. */
   stored(key: Uint8Array): Uint8Array {
     return valueIn(this, this.space, key) ?? this.#lacks(nameOf(key));
@@ -85,7 +90,8 @@ export class LedgerReader implements LedgerSource {
   records(size: number, from: number, count: number, withValues: boolean): IntegrityAnswers["ledgerRecords"] {
     const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
     const records: LedgerRecord[] = [];
-    for (let number = from, byteCount = 0; number < end && byteCount < PAGE_BYTES_MAX; number++) {
+    const timer = this.beginStep();
+    for (let number = from, byteCount = 0; number < end && byteCount < PAGE_BYTES_MAX && !timer.isOver(); number++) {
       const record = this.record(number, withValues);
       const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
       if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))

@@ -125,10 +125,11 @@ class RoundWalk {
   /** `visit` gets each key while the cursor is at its newest version. It returns false to end the page before it. */
   #walk(cursor: VersionCursor, visit: (key: Uint8Array) => boolean): Uint8Array | null {
     const space = this.#space;
+    const timer = this.#store.beginStep();
     cursor.seek(space, this.#read.from);
     while (cursor.valid && cursor.bucket === space) {
       const key = cursor.key.slice();
-      if ((this.#hasVisited && this.#cost >= this.#read.visitsMax) || !visit(key)) return key;
+      if ((this.#hasVisited && (this.#cost >= this.#read.visitsMax || timer.isOver())) || !visit(key)) return key;
       this.#hasVisited = true;
       this.#cost += this.#isAt(cursor, key) ? passKey(cursor, space, key) : 1;
     }

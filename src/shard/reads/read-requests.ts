@@ -106,11 +106,13 @@ export class ReadRequests {
   #answer(request: Read): void {
     const { requestId } = request;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read")
-      return this.#begin(
-        { requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null },
-        nowMs,
-      );
+    if (request.type === "read") {
+      const task = { requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null };
+      // Otherwise the pages of a slow walk could follow each other within one turn.
+      if (this.#parts.store.wasStepSlow && mayWait(task.read)) this.#walks.push({ task, walk: null });
+      else this.#begin(task, nowMs);
+      return;
+    }
     const { keys } = request;
     this.#gets ??= new Gets((cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
@@ -193,6 +195,12 @@ export class ReadRequests {
 
 function isOfOneKey(read: ReadRequest): read is ReadOf<"get" | "stamped"> {
   return read.type === "get" || read.type === "stamped";
+}
+
+/** Whether the read is a page of a walk whose result may be computed after later writes. */
+function mayWait(read: ReadRequest): boolean {
+  if (read.type === "past") return read.query.kind === "scan" || read.query.kind === "count";
+  return read.type === "backup" || (read.type === "page" && read.after !== null);
 }
 
 function readOf({ bucket, metadataOnly, isStamped, start, end }: WantedKey, keys: Uint8Array): ReadRequest {

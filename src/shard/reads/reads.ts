@@ -156,10 +156,12 @@ function page(store: VersionStore, request: PageRequest, nowMs: number): PageRes
   const isListing = mode === "keys";
   let [matchCount, keyBytes, valueBytes, expiring, ttlSumMs] = [0, 0, 0, 0, 0];
   let last: Uint8Array | null = null;
+  const timer = store.beginStep();
   using cursor = store.cursor();
   const found = cursor.newestKeys(bucket, prefix, firstBehind(after, prefix));
   for (let left = examineMax; found.valid && left > 0; left--) {
     if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax) break;
+    if (timer.isOver()) left = 1;
     if (isListing || left === 1) last = found.key.slice();
     const isLive = isVisible(found.kind, found.expiryMs, nowMs);
     if (!isLive) store.gaps.noteSkipped(bucket, found);

@@ -1,7 +1,8 @@
 /**
  * Collects a page of keys and values in bounded steps, because any number of removed keys may lie between two visible
- * ones. Nearly every page needs one step and is answered at once. Otherwise the work continues in the shard's
- * background steps, as of the moment at which it began, which a snapshot keeps. Shard thread.
+ * ones, and each key may wait for the disk. Nearly every page needs one step and is answered at once. Otherwise the
+ * work continues in the shard's background steps, as of the moment at which it began, which a snapshot keeps. Shard
+ * thread.
  */
 import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
@@ -106,8 +107,13 @@ export class ScanWalk {
   #gather(): boolean | null {
     const { isReverse, keysOnly, entriesMax, bytesMax } = this.#request;
     const iterator = this.#iterator;
+    const timer = this.#store.beginStep();
+    // A slow page is better than one that fails for lack of a snapshot.
+    const mustPause = (): boolean => timer.isOver() && (this.#held !== null || this.#store.readPoints.hasRoom);
+    iterator.mustPause = mustPause;
     if (iterator.isPaused) iterator.resume();
-    else if (!this.#hasBegun) isReverse ? iterator.last() : iterator.first();
+    else if (this.#hasBegun) this.#advance();
+    else isReverse ? iterator.last() : iterator.first();
     this.#hasBegun = true;
     while (iterator.valid) {
       const value = keysOnly ? EMPTY_BYTES : iterator.value;
@@ -117,9 +123,14 @@ export class ScanWalk {
       willCopy(iterator.key.length + value.length, bytesMax);
       const entry = { key: iterator.key.slice(), expiryMs: iterator.keyExpiryMs, value: value.slice() };
       this.#entries.push(withKeyType(entry, iterator.keyType));
-      if (isReverse) iterator.previous();
-      else iterator.next();
+      if (mustPause()) return null;
+      this.#advance();
     }
     return iterator.isPaused ? null : true;
+  }
+
+  #advance(): void {
+    if (this.#request.isReverse) this.#iterator.previous();
+    else this.#iterator.next();
   }
 }

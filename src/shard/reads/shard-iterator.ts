@@ -54,6 +54,8 @@ export class ShardIterator implements Disposable {
    */
   #value: Uint8Array | null = null;
 
+  /** Asked after each key that a move passes. True pauses the move early. */
+  mustPause: (() => boolean) | null = null;
   readonly #passedMax: number;
 
   /** `ended` is called once, at the disposal. `passedMax`: keys that one move may pass. */
@@ -205,7 +207,7 @@ export class ShardIterator implements Disposable {
       const gapEnd = this.#gaps.pass(this.#key, !hasLater);
       if (gapEnd === null) this.#passKey();
       else cursor.seek(bucket, gapEnd);
-      this.isPaused = ++passedCount >= this.#passedMax;
+      this.isPaused = ++passedCount >= this.#passedMax || this.mustPause?.() === true;
       if (this.isPaused) break;
     }
     this.#gaps.end();
@@ -265,7 +267,7 @@ export class ShardIterator implements Disposable {
       if (isSeen) break;
       const gapEnd = this.#gaps.pass(this.#key, !mayHaveLater);
       if (gapEnd !== null) cursor.seekBefore(bucket, gapEnd);
-      this.isPaused = ++passedCount >= this.#passedMax;
+      this.isPaused = ++passedCount >= this.#passedMax || this.mustPause?.() === true;
       if (this.isPaused) break;
     }
     this.#gaps.end();

@@ -135,6 +135,7 @@ export class RangeSources {
     const writer = this.#writer;
     const survivors = survivorsOfPast(store);
     writer.begin(source.ordinal, source.index, withKinds ? 3 : survivors === null ? 1 : 2);
+    const timer = store.beginStep();
     using cursor = store.cursor();
     cursor.seek(from.bucket, from.key);
     let range = from.range;
@@ -147,7 +148,7 @@ export class RangeSources {
         if (start !== null) cursor.seek(start.bucket, start.key);
         continue;
       }
-      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX) {
+      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX || timer.isOver()) {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }

@@ -19,6 +19,7 @@ import type { Table } from "../../engine/sstable/table.ts";
 import { scrubTable } from "../../engine/sstable/table-scrub.ts";
 import type { Tree } from "../../engine/lsm/tree.ts";
 import type { Quarantine } from "./quarantine.ts";
+import { StepTimer } from "../store/step-timer.ts";
 
 export interface ScrubOptions {
   /** 0: no scrubbing. */
@@ -152,7 +153,8 @@ export class Scrubber {
   #read(): number {
     let readBytes = 0;
     let checked: Item | null = null;
-    while (readBytes < this.#options.stepBytes) {
+    const timer = new StepTimer(this.#clock, this.#disk);
+    while (readBytes < this.#options.stepBytes && !timer.isOver()) {
       this.#item ??= this.#items?.pop() ?? null;
       const item = this.#item;
       if (item === null) return readBytes;

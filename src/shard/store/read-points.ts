@@ -82,6 +82,11 @@ export class ReadPoints {
     return this.#live.length;
   }
 
+  /** Whether `take` would succeed. */
+  get hasRoom(): boolean {
+    return this.count < this.#limits.snapshotsMax;
+  }
+
   /** Age of the oldest read point in milliseconds; 0 if there is none. */
   get oldestAgeMs(): number {
     this.#endOld();

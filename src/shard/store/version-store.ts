@@ -37,6 +37,7 @@ import type { ValuePlaces } from "./value-places.ts";
 import type { WriteObserver } from "./write-observer.ts";
 import { murmur3 } from "../../core/bytes/murmur3.ts";
 import type { ColdReads } from "../../engine/cold-reads.ts";
+import { StepTimer } from "./step-timer.ts";
 
 /** Most bytes of a node and its version besides key and value: 6 + 12 + 7 words, and padding. */
 const VERSION_OVERHEAD_BYTES = 116;
@@ -92,6 +93,8 @@ export class VersionStore implements FoundValue {
   valueStart = 0;
   valueEnd = 0;
   readonly #state: SharedState;
+  readonly #clock: Clock;
+  #lastStep: StepTimer | null = null;
   /** The largest stamp in arenas before the active one. */
   #rotatedStamp: Stamp = ZERO_STAMP;
   #active: MemtableWriter;
@@ -121,6 +124,7 @@ export class VersionStore implements FoundValue {
     this.cold = tree.cold;
     this.places = places;
     this.#state = state;
+    this.#clock = clock;
     this.undecided = new UndecidedKeys(state);
     this.pages = new PageCounts(state, tree);
     this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
@@ -185,6 +189,17 @@ export class VersionStore implements FoundValue {
   /** A read point of the present, which the caller releases. Throws OVERLOADED. */
   holdReadPoint(): HeldReadPoint {
     return this.readPoints.take(this.lastStamp);
+  }
+
+  /** Call this at the start of each step of a long read. */
+  beginStep(): StepTimer {
+    this.#lastStep = new StepTimer(this.#clock, this.tree.disk);
+    return this.#lastStep;
+  }
+
+  /** Whether the last such step has ended early, because it waited for the disk. */
+  get wasStepSlow(): boolean {
+    return this.#lastStep?.hasEndedStep === true;
   }
 
   /** Whether the versions of a fenced bucket are still needed. */

@@ -109,7 +109,8 @@ export class CacheTally implements WriteObserver {
     this.isSpoiled = true;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
-    for (let left = VISITS_MAX; found.valid && left > 0; left--, found.next()) {
+    const timer = this.#store.beginStep();
+    for (let left = VISITS_MAX; found.valid && left > 0 && !timer.isOver(); left--, found.next()) {
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs)) continue;
       this.#add(found, murmur3(found.key, 0, found.keyBytes, this.#bucket), found.keyBytes + found.valueBytes);
     }
@@ -122,10 +123,11 @@ export class CacheTally implements WriteObserver {
     const isNearest = onlyNearest ? this.#nearestTest() : null;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
+    const timer = this.#store.beginStep();
     const keys = PAGE;
     keys.reset(2 * PAGE_BYTES_MAX);
     let keyCount = 0;
-    for (let left = VISITS_MAX; found.valid && left > 0; left--, found.next()) {
+    for (let left = VISITS_MAX; found.valid && left > 0 && !timer.isOver(); left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX) break;
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found)) continue;
       if (isNearest !== null && !isNearest(found)) continue;

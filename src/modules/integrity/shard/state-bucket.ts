@@ -116,12 +116,13 @@ export class StateBucket {
   /** Returns the key at which the next step continues, or null at the end. */
   #scan(store: VersionStore, from: Uint8Array, nowMs: number, stepBytes: number): Uint8Array | null {
     using cursor = store.cursor();
+    const timer = store.beginStep();
     let bytesLeft = stepBytes;
     let last: Uint8Array | null = null;
     for (cursor.seek(this.id, from); cursor.valid && cursor.bucket === this.id; cursor.next()) {
       const { key, kind, expiryMs } = cursor;
       const isOlder = last !== null && equalBytes(last, key);
-      if (bytesLeft <= 0) return isOlder ? successorOf(key) : key.slice();
+      if (bytesLeft <= 0 || timer.isOver()) return isOlder ? successorOf(key) : key.slice();
       bytesLeft -= KEY_STEP_BYTES + key.length;
       if (isOlder) continue;
       if (last === null || last.length !== key.length) last = new Uint8Array(key.length);

@@ -249,6 +249,8 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
     const position =
       mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES));
     if (position !== null) found.add(position, keys[at]!, version, true);
+    // A grouping may already have counted later entries, so it finishes its batch.
+    if (!grouping && rows.isStepOver?.() === true) found.budget.left = 0;
     if (found.budget.left <= 0) return entryKey;
   }
   return reached;

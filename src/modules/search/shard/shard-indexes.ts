@@ -126,7 +126,9 @@ export class ShardIndexes implements ModulePart {
   /** Throws CORRUPTION. */
   answer(bucket: number, query: Exclude<IndexQuery, NearestQuery>, nowMs: number): IndexAnswers[keyof IndexAnswers] {
     const record = this.#records.get(bucket) ?? NO_INDEXES;
-    const rows = new StoreRows(this.#context.store, bucket, nowMs);
+    const { store } = this.#context;
+    // A sample has a single step, so it must not end early.
+    const rows = new StoreRows(store, bucket, nowMs, query.kind === "types" ? null : store.beginStep());
     switch (query.kind) {
       case "query":
         return this.query(bucket, query.step, nowMs);
@@ -152,7 +154,8 @@ export class ShardIndexes implements ModulePart {
   /** Throws CORRUPTION. */
   query(bucket: number, step: QueryStep, nowMs: number): QueryAnswer | Unready {
     const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
-    return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
+    const { store } = this.#context;
+    return unready ?? queryStep(new StoreRows(store, bucket, nowMs, store.beginStep()), step);
   }
 
   announceQuery(bucket: number, step: QueryStep): Announcement {

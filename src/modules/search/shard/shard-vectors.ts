@@ -125,7 +125,8 @@ export class ShardVectors implements ShardService {
     if (this.#graphs.size === 0) return this.#ready.length > 0;
     const appliedMs = this.#appliedMs;
     const due = this.#isClosing ? undefined : this.#graphs.values().find((graph) => graph.dueInMs(appliedMs) === 0);
-    const damage = due?.compare(new StoreRows(this.#parts.store, due.place.bucket, appliedMs));
+    const { store } = this.#parts;
+    const damage = due?.compare(new StoreRows(store, due.place.bucket, appliedMs, store.beginStep()));
     if (damage instanceof EnvelopeError) this.#parts.quarantine.note(damage);
     const isLinking = this.#link!.step();
     this.#link!.flush();
@@ -234,7 +235,8 @@ export class ShardVectors implements ShardService {
   *#search(bucket: number, query: NearestQuery, nowMs: number, wake: () => void): Job["steps"] {
     const { terms } = query;
     const unready = () => this.#indexes.unready(bucket, terms.number);
-    const rows = () => new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs));
+    const rows = () =>
+      new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs), this.#parts.store.beginStep());
     const graph = this.#graphs.get(bucket + terms.head);
     if (unready() !== null || graph === undefined) return unready() ?? { unready: "absent" };
     const ranking = new Ranking(terms, graph.place.part.fields[0]!);
@@ -247,7 +249,7 @@ export class ShardVectors implements ShardService {
       if (unready() !== null) return unready()!;
       this.#parts.store.writeOpen();
       const [budget, present] = [new Budget(RANKED_VISITS_PER_STEP), rows()];
-      for (; at < near.keys.length && budget.left-- > 0; at++) {
+      for (; at < near.keys.length && budget.left-- > 0 && !present.isStepOver(); at++) {
         // Expiry is not a write, so the graph has not heard of it.
         if (!ranking.consider(present, near.keys[at]!, budget)) graph.put(bytesOfString(near.keys[at]!), null, 0);
       }

@@ -21,6 +21,7 @@ import type { VersionStore } from "../../../shard/store/version-store.ts";
 import { storedHash } from "../../../record/collections/stored-hash.ts";
 import { hasExpiredFields } from "../../../record/collections/field-expiry-format.ts";
 import { announceKey } from "../../../shard/announce/announce-keys.ts";
+import type { StepTimer } from "../../../shard/store/step-timer.ts";
 
 const NOTHING = (): void => undefined;
 
@@ -33,11 +34,18 @@ export class StoreRows implements QueriedRows {
   readonly #store: VersionStore;
   readonly #bucket: number;
   readonly #nowMs: number;
+  readonly #timer: StepTimer | null;
 
-  constructor(store: VersionStore, bucket: number, nowMs: number) {
+  /** With a timer, the rows serve one step, which may end early. */
+  constructor(store: VersionStore, bucket: number, nowMs: number, timer: StepTimer | null = null) {
+    this.#timer = timer;
     this.#store = store;
     this.#bucket = bucket;
     this.#nowMs = nowMs;
+  }
+
+  isStepOver(): boolean {
+    return this.#timer?.isOver() === true;
   }
 
   hashOf({ kind, value }: Version, fields?: "stored" | "living"): HashFields | null {

@@ -1,0 +1,44 @@
+/**
+ * Ends a step of long work early if it waits for the disk. The other limits of a step count keys or bytes, and assume
+ * cached data. A step that reads nothing from a device is never ended here, so a busy processor shortens no page.
+ * Applying a command must not use a timer, because its result would then differ between replicas. Shard thread.
+ */
+import type { Clock } from "../../env/clock.ts";
+import type { Disk } from "../../env/disk.ts";
+
+/** Each step begins its read-ahead anew, so much shorter steps would make a long walk slow. */
+const STEP_MS = 25;
+/** Reading the clock costs a good part of a cached key's visit. It also ensures that each step makes progress. */
+const CALLS_PER_CHECK = 4;
+
+export class StepTimer {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #disk: Pick<Disk, "deviceReads">;
+  readonly #begunMs: number;
+  #callCount = 0;
+  /** It is first taken in the second half of the step, which spares short steps the system call. */
+  #deviceReads: number | null = null;
+  #isOver = false;
+
+  constructor(clock: Pick<Clock, "monotonicMs">, disk: Pick<Disk, "deviceReads">) {
+    this.#clock = clock;
+    this.#disk = disk;
+    this.#begunMs = clock.monotonicMs();
+  }
+
+  /** Whether `isOver` has returned true. */
+  get hasEndedStep(): boolean {
+    return this.#isOver;
+  }
+
+  /** Call it for each piece of work that may read. The first three calls return false, and true is final. */
+  isOver(): boolean {
+    if (this.#isOver || ++this.#callCount % CALLS_PER_CHECK !== 0) return this.#isOver;
+    const elapsedMs = this.#clock.monotonicMs() - this.#begunMs;
+    if (elapsedMs < STEP_MS / 2) return false;
+    const deviceReads = this.#disk.deviceReads?.() ?? 0;
+    this.#deviceReads ??= deviceReads;
+    this.#isOver = elapsedMs >= STEP_MS && deviceReads !== this.#deviceReads;
+    return this.#isOver;
+  }
+}
