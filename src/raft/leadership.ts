@@ -232,7 +232,8 @@ export class Leadership {
     }
     if (peer.state === "snapshot") return this.#goOnAfterSnapshot(peer, message.lastIndex);
     if (!peer.stalled || !isLater) return;
-    if (message.lastIndex < peer.awaitedIndex && this.#wouldDrop(peer, message.lastIndex)) return;
+    peer.isHeld = message.lastIndex < peer.awaitedIndex && this.#wouldDrop(peer, message.lastIndex);
+    if (peer.isHeld) return;
     peer.stalled = false;
     if (message.lastIndex < peer.awaitedIndex) this.#resume(peer, message.lastIndex);
     else this.#sendAppend(peer, NO_ENTRIES);

@@ -63,6 +63,8 @@ export class Progress {
   isStarved = false;
   /** The member has reported that its disk is full. */
   isFull = false;
+  /** Stalled: it has dropped entries for lack of room, so it would refuse later ones even after it has got room. */
+  isHeld = false;
   /** The newest read round it has answered. */
   readRound = 0;
   /** The newest commit index sent to it. */
@@ -78,7 +80,7 @@ export class Progress {
 
   get canSend(): boolean {
     if (this.state === "snapshot") return false;
-    return this.state === "probe" ? !this.paused : !this.inflight.full && !(this.isFull && this.stalled);
+    return this.state === "probe" ? !this.paused : !this.inflight.full && !(this.stalled && this.isHeld);
   }
 
   /** Whether the leader needs to learn if its entries were lost. */

@@ -65,6 +65,35 @@ describe("replication", () => {
     expect(terms(follower)).toEqual([1, 1, 1, 2, 3, 3, 3]);
   });
 
+  test("a follower that was full first gets the entries that it has dropped, and no later ones before them", () => {
+    const one = leader(3, { term: 1, log: [] });
+    const { term, lastIndex: held } = one.raft;
+    const appendsTo3 = (messages) => messages.filter(({ type, to }) => type === "append" && to === 3);
+    const commit = () => {
+      const index = one.raft.lastIndex + 1;
+      proposal(one, "x");
+      const { messages } = work(one);
+      one.persist();
+      return appendsTo3([...messages, ...tell(one, accepted(term, index))]);
+    };
+    const beat = () => {
+      one.raft.tick();
+      one.raft.beat();
+      const { messages } = work(one);
+      const { readRound } = messages.find(({ type, to }) => type === "heartbeat" && to === 3);
+      return appendsTo3([
+        ...messages,
+        ...tell(one, { type: "heartbeatReply", from: 3, term, readRound, lastIndex: held }),
+      ]);
+    };
+    for (const from of [2, 3]) tell(one, accepted(term, held, from));
+    one.raft.noteFull((member) => member === 3);
+    expect(commit()).toHaveLength(1);
+    expect([beat(), beat(), beat(), commit(), beat()].flat()).toEqual([]);
+    one.raft.noteFull(() => false);
+    expect(beat().map(({ previousIndex }) => previousIndex)).toEqual([held]);
+  });
+
   test("durable acknowledgement: what is not on disk is not acknowledged", () => {
     const follower = member(3, { term: 1, log: [1] });
     expect(tell(follower, append(1, [1, 1], [entry(2, 1)]))).toMatchObject([{ matchIndex: 1, hintIndex: 2 }]);
