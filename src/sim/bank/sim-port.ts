@@ -56,6 +56,12 @@ export interface PipelinedCommand {
   readonly refusal?: RegExp;
 }
 
+interface Reply {
+  readonly encoded: string;
+  /** Its first error, which may be among the replies of EXEC. */
+  readonly error: string | undefined;
+}
+
 interface OpenPort {
   readonly accept: Accept;
   readonly tasks: Tasks;
@@ -114,21 +120,19 @@ export function pipeline(bucket: string, commands: readonly PipelinedCommand[]):
       }
       connection.send(commands.map(({ words }) => words));
     };
-    connection.expect((reply) => {
-      if (reply[0] !== "-") return sendAll();
-      results.push(...commands.map(() => errorIn(reply.slice(1, -2), tasks)));
+    connection.expect(({ error }) => {
+      if (error === undefined) return sendAll();
+      results.push(...commands.map(() => errorIn(error, tasks)));
       end();
     });
     connection.send([[/^\d+$/.test(bucket) ? "select" : "use", bucket]]);
   };
 }
 
-function resultOf({ words, refusal }: PipelinedCommand, reply: string, tasks: Tasks): Result {
-  // No string of these clients has a line that begins like an error, so this also finds one among the replies of EXEC.
-  const error = /(?:^|\r\n)-(.*)\r\n/.exec(reply)?.[1];
+function resultOf({ words, refusal }: PipelinedCommand, { encoded, error }: Reply, tasks: Tasks): Result {
   if (error !== undefined && refusal?.test(error) !== true) return errorIn(error, tasks);
   if (error === undefined && refusal !== undefined) tasks.violations.push(`${words.join(" ")} was not refused`);
-  return { kind: "bytes", bytes: bytesOfString(reply) };
+  return { kind: "bytes", bytes: bytesOfString(encoded) };
 }
 
 /** Several codes share a word of RESP. The message or the faults of the run decide among them. */
@@ -147,7 +151,7 @@ export function errorIn(line: string, tasks: Tasks): ErrorResult {
 class SimRespConnection {
   readonly #handler: ReturnType<Accept>;
   readonly #tasks: Tasks;
-  readonly #expected: ((reply: string) => void)[] = [];
+  readonly #expected: ((reply: Reply) => void)[] = [];
   #received = "";
   #isClosed = false;
 
@@ -162,7 +166,7 @@ class SimRespConnection {
     this.#handler = accept({ ...SOCKET, write, shutdown: closed, terminate: closed });
   }
 
-  expect(take: (reply: string) => void): void {
+  expect(take: (reply: Reply) => void): void {
     this.#expected.push(take);
   }
 
@@ -177,23 +181,27 @@ class SimRespConnection {
   }
 
   #read(): void {
-    for (let end = replyEnd(this.#received, 0); end !== null; end = replyEnd(this.#received, 0)) {
-      const reply = this.#received.slice(0, end);
+    for (let reply = firstReply(this.#received); reply !== null; reply = firstReply(this.#received)) {
       const take = this.#expected.shift();
-      this.#received = this.#received.slice(end);
-      if (take === undefined) this.#tasks.violations.push(`a pipeline got a reply too many: ${reply}`);
+      this.#received = this.#received.slice(reply.encoded.length);
+      if (take === undefined) this.#tasks.violations.push(`a pipeline got a reply too many: ${reply.encoded}`);
       else take(reply);
     }
   }
 }
 
-/** The offset behind the reply of RESP2 that begins at `start`; null if it is incomplete. */
-function replyEnd(received: string, start: number): number | null {
-  const lineEnd = received.indexOf("\r\n", start);
-  if (lineEnd === -1) return null;
-  const count = Number(received.slice(start + 1, lineEnd));
-  let end: number | null = lineEnd + 2;
-  if (received[start] === "$" && count >= 0) end += count + 2;
-  if (received[start] === "*") for (let left = count; left > 0 && end !== null; left--) end = replyEnd(received, end);
-  return end !== null && end <= received.length ? end : null;
+/** The reply of RESP2 that `received` begins with; null if it is incomplete. */
+function firstReply(received: string): Reply | null {
+  let error: string | undefined;
+  let end = 0;
+  for (let leftCount = 1; leftCount > 0; leftCount--) {
+    const lineEnd = received.indexOf("\r\n", end);
+    if (lineEnd === -1) return null;
+    const [type, line] = [received[end], received.slice(end + 1, lineEnd)];
+    end = lineEnd + 2;
+    if (type === "-") error ??= line;
+    if (type === "$" && line !== "-1") end += Number(line) + 2;
+    if (type === "*" && line !== "-1") leftCount += Number(line);
+  }
+  return end <= received.length ? { encoded: received.slice(0, end), error } : null;
 }
