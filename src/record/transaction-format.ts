@@ -109,6 +109,11 @@ export interface Transaction {
   readonly isJoined?: boolean | undefined;
   /** Set for a series. It must be one command of the log, and has the result of a series. */
   readonly series?: readonly SeriesEnd[] | undefined;
+  /**
+   * For a two-phase commit whose writes get several consecutive versions. It gives the number of stamps by which the
+   * version of a key is before the last. Keys are named by `nameOf` (keys/overlay.ts).
+   */
+  readonly stampsBack?: ReadonlyMap<string, number> | undefined;
   /** Whether the keys between which its patches pass pages still share a shard. It is not encoded. */
   readonly keepsPagesTogether?: (() => boolean) | undefined;
 }

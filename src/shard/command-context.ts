@@ -270,7 +270,8 @@ export class CommandContext implements KeyContext {
   }
 
   /** Like `set`, with the stamp that another shard has given to a transaction. */
-  setAt(stamp: Stamp, key: KeyPlace, keyHash: number, { value, expiryMs, cause }: WritePlace): void {
+  setAt(last: Stamp, key: KeyPlace, keyHash: number, { value, expiryMs, cause, stampsBack = 0 }: WritePlace): void {
+    const stamp = stampsBack === 0 ? last : { high: last.high, low: last.low - stampsBack };
     const version = this.#versionOf(key.bucket, key.bytes, key.start, key.end, keyHash);
     this.store.readPoints.noteCommitted(stamp, key.bucket, key);
     version.setStamp(stamp.high, stamp.low, FOREIGN_ORIGIN);

@@ -131,7 +131,7 @@ export const Feature = {
   unusedPast: 92,
   /** Commands share the calls and commits of scripts: MODIFIER_JOINED, and notes with placeholders. */
   joinedCommands: 100,
-  /** One command may hold a series of transactions, and a note may depend on how many of them were applied. */
+  /** A series of transactions in one command, and its notes; several versions in one two-phase commit. */
   series: 125,
   /** A node tells a leader that a connection has ended, and the leader drops its waiting operations. */
   withdrawals: 130,

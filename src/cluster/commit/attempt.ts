@@ -12,7 +12,8 @@
  *
  * Invariant: a part drops its lock without writing only after a decision has become impossible (recovery.ts). So at the
  * decision all locks stand. The transaction takes effect when the last of them is taken: that lock's stamp decides
- * which keys have expired, and is the stamp of all its versions.
+ * which keys have expired, and is the stamp of all its versions. A commit of several jobs may take the next stamps
+ * instead, one for each job. No shard has given those to a locked key, and each shard learns them with the finish.
  *
  * A transaction that only reads takes holds instead (lock-calls.ts). If all have lasted until their release, they stood
  * together, and the latest time that a leader has reported for them decides about expiry. Main thread only.
@@ -125,6 +126,8 @@ export class Attempt {
   readonly partBytesMax: number;
   /** False if a request may still arrive or a lock may be left. Then the stream must not be used again. */
   isClean = true;
+  /** The number of versions that its writes get. */
+  stampCount = 1;
   readonly #options: AttemptOptions;
   readonly #once: Once | undefined;
   readonly #parts: CommitPart[] = [];
@@ -248,6 +251,7 @@ export class Attempt {
       if (refusal !== null) return refusal;
     }
     const parts = this.#parts.map(({ shard, writes, packed }) => ({ shard, writes: packed?.writes ?? writes }));
+    if (this.stampCount > 1) this.#newest.nextSeveral(0, this.stampCount);
     const decision = { stream, sequence, stamp: this.#newest, parts };
     const modifiers = commitModifiers(this.node.features);
     // Without the modifier, the stamp of the session's record is that of the transaction.

@@ -10,6 +10,7 @@ import type { Wait, Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
+import { nameOf } from "../../keys/overlay.ts";
 import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
@@ -146,7 +147,9 @@ export function* evaluateJob(
       for (const [i, other] of plan.parts.entries()) other.writes.length = earlierCounts[i]!;
       return refusal;
     }
-    writes.push({ position, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
+    const stampsBack = job.stampsBack?.get(nameOf({ bucket, key }));
+    if (stampsBack !== undefined) attempt.stampCount = Math.max(attempt.stampCount, stampsBack + 1);
+    writes.push({ position, stampsBack, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   return step.value;

@@ -37,6 +37,7 @@ export interface CommitJob {
   /** True if the job only reads, so that holds in the leaders' memory are enough. */
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
+  readonly stampsBack?: Transaction["stampsBack"];
   /** Whether it may share a commit with others (merge-queue.ts). */
   readonly isMergeable: boolean;
   /**
@@ -83,13 +84,14 @@ export function isUnlogged(
 
 /** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction(transaction: Transaction): Transaction {
-  const { conditions, operations, ranges, isBulk, isJoined, keepsPagesTogether } = transaction;
+  const { conditions, operations, ranges, isBulk, isJoined, stampsBack, keepsPagesTogether } = transaction;
   return {
     conditions: conditions.map(owned),
     operations: operations.map(owned),
     ranges: ranges?.map((range) => ({ ...range, low: slabCopy(range.low), high: range.high && slabCopy(range.high) })),
     isBulk,
     isJoined,
+    stampsBack,
     keepsPagesTogether,
   };
 }
@@ -100,11 +102,11 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 }
 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
-  const { conditions, operations, ranges = [] } = transaction;
+  const { conditions, operations, ranges = [], stampsBack } = transaction;
   const keyCount = conditions.length + operations.length;
   const readsOnly = isUnlogged(transaction, options);
   // A decision records the outcome of one session only.
-  const isPlain = ranges.length === 0 && options?.once === undefined;
+  const isPlain = ranges.length === 0 && options?.once === undefined && stampsBack === undefined;
   return {
     uses: () => usesOf(bucket, transaction),
     buckets: bucketsOf(bucket, transaction),
@@ -112,6 +114,7 @@ export function transactionJob(bucket: string, transaction: Transaction, options
     ranges: ranges.map((range) => ({ ...range, bucket: range.bucket ?? bucket })),
     isUnlogged: readsOnly,
     options,
+    stampsBack,
     isMergeable: isPlain && !readsOnly && keyCount <= TRANSACTION_OPERATIONS_MAX,
     evaluate: (workspace) => evaluate(workspace, bucket, transaction),
   };

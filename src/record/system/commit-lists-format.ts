@@ -4,7 +4,8 @@
  *   key     u32 bucket, u8 flags (1 exclusive, 2 marked, Wanted << 2, 32 with schema), u32 added bytes, blob key,
  *           (i64 mark), (u32 revision of the schema)
  *   range   u32 bucket, blob low, optional blob high, u32 expected count
- *   write   u32 position of the key in the lock, u8 cause, u64 expiry, optional blob value (none: remove)
+ *   write   u32: position of the key in the lock in the low 20 bits, `stampsBack` in the high 12; u8 cause, u64 expiry,
+ *           optional blob value (none: remove)
  *
  * A view of bytes costs more than writing a key, so the short paths use *places*, which hold offsets. Any thread.
  */
@@ -20,6 +21,8 @@ const EXCLUSIVE = 1;
 const MARKED = 2;
 const WANTED_SHIFT = 2;
 const WITH_SCHEMA = 32;
+const POSITION_BITS = 20;
+const POSITION_MASK = 2 ** POSITION_BITS - 1;
 /** The least length of a key, range, write or part. */
 const ITEM_BYTES_MIN = 6;
 const KEEP_BYTES_MAX = 256 * 1024;
@@ -47,6 +50,8 @@ export interface LockedRange {
 
 export interface PartWrite {
   readonly position: number;
+  /** The version is so many stamps before that of the commit. It is 0 before all members have the feature `series`. */
+  readonly stampsBack?: number | undefined;
   readonly value: Uint8Array | null;
   readonly expiryMs: number;
   /** The CommandType that names the write in keyspace notifications. */
@@ -116,15 +121,18 @@ export function readRange(): LockedRange {
   return { bucket: READER.u32(), low: READER.blob(), high: READER.optionalBlob(), count: READER.u32() };
 }
 
-export function writeWrite({ position, cause, value, expiryMs }: PartWrite): void {
-  WRITER.u32(position);
+export function writeWrite({ position, stampsBack = 0, cause, value, expiryMs }: PartWrite): void {
+  WRITER.u32(position + stampsBack * 2 ** POSITION_BITS);
   WRITER.u8(cause);
   WRITER.u64(expiryMs);
   WRITER.optionalBlob(value);
 }
 
 export function readWrite(): PartWrite {
-  return { position: READER.u32(), cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
+  const word = READER.u32();
+  const [position, stampsBack] = [word & POSITION_MASK, word >>> POSITION_BITS];
+  const write = { position, cause: READER.u8(), expiryMs: READER.u64(), value: READER.optionalBlob() };
+  return stampsBack === 0 ? write : { ...write, stampsBack };
 }
 
 export function readKeyPlace(): KeyPlace {
@@ -151,11 +159,11 @@ export function writePlaces(writes: EncodedList): WritePlace[] {
 }
 
 function readWritePlace(): WritePlace {
-  const position = READER.u32();
+  const word = READER.u32();
   const cause = READER.u8();
   const expiryMs = READER.u64();
   const value = READER.flag() ? { bytes: READER.bytes, start: READER.skip(READER.u32()), end: READER.offset } : null;
-  return { position, cause, expiryMs, value };
+  return { position: word & POSITION_MASK, stampsBack: word >>> POSITION_BITS, cause, expiryMs, value };
 }
 
 function readBucket(): number {

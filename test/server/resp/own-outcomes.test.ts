@@ -13,6 +13,7 @@ import type { SimulatedPeer } from "./simulated-ports.ts";
 const PIPELINES = scaled(60);
 const KEYS_MAX = 6;
 const PAIRS = 20;
+const STAMP = /\b[\da-f]{16,}\b/;
 /** A small letter stands for a key of its type, x for any key, # for a number and @ for a document. */
 // biome-ignore format: a list
 const COMMANDS = [
@@ -100,6 +101,19 @@ describe.each(Object.keys(SET_UPS))("%s", (name) => {
       expect(cluster.entryCount - before, place).toBeWithin(1, 9);
     }
   });
+});
+
+test.each([false, true])("each write of a pipeline gets its own version, in a spread bucket: %p", (isSpread) => {
+  const cluster = new SetUpCluster({ bucket: "HISTORY 1h", ...(isSpread && { isSpread }) });
+  cluster.createBucket("b");
+  const peer = cluster.client("a follower", "b");
+  const keys = times(PAIRS, (i) => [`a${i}`, `b${i}`]);
+  peer.ask("SET first 1");
+  const before = cluster.entryCount;
+  peer.ask(...keys.map((key, i) => (i % 2 === 0 ? `EVAL ${CALL} 1 ${key} incr ${key}` : `SET ${key} 1`)));
+  expect(cluster.entryCount - before).toBeWithin(1, 13);
+  const versions = peer.pipeline(...keys.map((key) => `VERSIONS ${key}`)).map((reply) => STAMP.exec(reply)[0]);
+  expect(versions).toEqual([...new Set(versions)].sort());
 });
 
 test.each(PLACES)("a quota refuses the same commands of a pipeline as one by one, on %s", (place) => {

@@ -24,7 +24,7 @@ export const SET_UPS: Record<string, SetUp> = {
   tracking: { isTracking: true },
   "four shards": { isSpread: true },
   "four shards with notifications": { isSpread: true, events: "KA" },
-  "four shards with changes": { isSpread: true, bucket: "CHANGES 1h" },
+  "four shards with history and changes": { isSpread: true, bucket: "HISTORY 1h CHANGES 1h" },
 };
 
 export const PLACES = ["a leader", "a follower"] as const;

@@ -35,7 +35,7 @@ import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
 import { Batch, DELAYS_OTHERS, declaredKeys, NO_MEMORY } from "./batch.ts";
 import { BATCH_JOBS_MAX, isAlone, isOwnCommand, needsNoBatch, ScriptQueue } from "./script-queue.ts";
 import { firstLocked, keyQueueName, neededShards, writes } from "./job-keys.ts";
-import { hasSeries, JobSeries, seesEachWrite, versionsEachWrite } from "./job-series.ts";
+import { hasSeries, JobSeries, seesEachWrite } from "./job-series.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
 import { type BatchNote, type Caller, isJoined, type Job } from "../../../server/command-api/scripting.ts";
@@ -164,10 +164,9 @@ export class JobQueue extends ScriptQueue {
     if (isSuspect && !hasSeries(this.scheduler.host, bucket))
       return isOwnCommand(first) ? this.sendDirectly([first]) : [first];
     if (bucket.shard !== null) return jobs;
-    // A commit over shards takes two syncs, and gives all its writes one version.
+    // A commit over shards takes two syncs, and cannot show which of its jobs fails.
     const isLoneWriter = jobs.filter((job) => !(isOwnCommand(job) && job.isReadOnly)).length === 1;
-    if (isOwnCommand(first) && (isLoneWriter || isSuspect || versionsEachWrite(bucket)))
-      return this.sendDirectly([first]);
+    if (isOwnCommand(first) && (isLoneWriter || isSuspect)) return this.sendDirectly([first]);
     return isLoneWriter ? [first] : jobs;
   }
 

@@ -1,8 +1,7 @@
 /**
- * The commit of a batch in which each job is a transaction of its own. Where it can be one command of one log, it is a
- * series (record/series-format.ts), so each job has its own version, events and verdict. Over several shards it is one
- * two-phase commit instead, which has the same events and verdicts as long as no key is written twice.
- * Main thread only.
+ * The commit of a batch in which each job has its own version, events and verdict. Where it can be one command of one
+ * log, it is a series (record/series-format.ts). Over several shards it is one two-phase commit with a stamp for each
+ * job, which can write each key only once. Main thread only.
  */
 import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
@@ -13,6 +12,7 @@ import { type BucketKey, keysOf, nameOf } from "../../../keys/overlay.ts";
 import {
   type Condition,
   type SeriesEnd,
+  type Transaction,
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../../record/transaction-format.ts";
@@ -25,16 +25,12 @@ const BYTES_SHARE = 1 / 2;
 /** The most bytes that the encoding adds to a condition or an operation. */
 const ITEM_BYTES = 64;
 
-/** Whether each write of the bucket needs a version of its own. A unique index judges one version at a time. */
-export function versionsEachWrite({ settings, indexes }: BucketRef): boolean {
-  return settings.historyMs > 0 || settings.changesMs > 0 || indexes.some(({ isUnique }) => isUnique);
-}
-
 /** Whether anything records or judges the single writes of the bucket, so that merging them would be noticed. */
-export function seesEachWrite({ coordinator, settings }: ScriptHost, bucket: string): boolean {
-  const ref = coordinator.buckets.ref(bucket);
-  const isJudged = hasSizeQuota(ref.settings) || (ref.schema?.text ?? null) !== null;
-  return isJudged || versionsEachWrite(ref) || notifiesOfWrites(settings.notifyKeyspaceEvents);
+export function seesEachWrite(host: ScriptHost, bucket: string): boolean {
+  const { settings, schema, indexes } = host.coordinator.buckets.ref(bucket);
+  const isRecorded = settings.historyMs > 0 || settings.changesMs > 0;
+  const isJudged = hasSizeQuota(settings) || (schema?.text ?? null) !== null || indexes.some((one) => one.isUnique);
+  return isRecorded || isJudged || notifiesOfWrites(host.settings.notifyKeyspaceEvents);
 }
 
 /** The shards of an unknown bucket are unknown too, so its commit could not be one command. */
@@ -57,8 +53,8 @@ export class JobSeries {
   #isOneCommand = true;
   /** The shard of all keys; null before the first key. */
   #shard: number | null;
-  /** The names of all written keys; null if the jobs cannot be one transaction. */
-  #written: Set<string> | null;
+  /** The place of the job that writes each key. Null if the jobs cannot share a two-phase commit. */
+  #writers: Map<string, number> | null;
 
   /** `isSuspect`: the commit has to show which job fails. */
   constructor(host: ScriptHost, bucket: BucketRef, isSuspect: boolean) {
@@ -66,7 +62,7 @@ export class JobSeries {
     this.#bucket = bucket;
     this.isSuspect = isSuspect;
     this.#shard = this.#bucket.shard;
-    this.#written = isSuspect || this.#shard !== null || versionsEachWrite(this.#bucket) ? null : new Set();
+    this.#writers = isSuspect || this.#shard !== null ? null : new Map();
   }
 
   /** Undefined if the commit is one transaction. Reads alone need no log, unless one of them is suspect. */
@@ -75,8 +71,17 @@ export class JobSeries {
     return this.#isOneCommand && this.#ends.length > 1 && isLogged ? this.#ends : undefined;
   }
 
+  /** Undefined unless the commit has two phases and several jobs that write. */
+  get stampsBack(): Transaction["stampsBack"] {
+    const writers = this.#isOneCommand ? [] : [...(this.#writers ?? [])];
+    const last = writers.at(-1)?.[1] ?? 0;
+    return writers.some(([, place]) => place < last)
+      ? new Map(writers.map(([key, at]) => [key, last - at]))
+      : undefined;
+  }
+
   get isFull(): boolean {
-    return !this.#isOneCommand && this.#written === null;
+    return !this.#isOneCommand && this.#writers === null;
   }
 
   /** Adds the transaction of the next job. Returns false if the commit cannot take it. The first one always fits. */
@@ -94,8 +99,9 @@ export class JobSeries {
     const isFirst = this.#ends.length === 0;
     if (!isFirst && byteCount > BYTES_SHARE * this.#host.settings.valueBytesMax) return false;
     const isOneCommand = this.#isOneCommand && this.#staysOneCommand(conditions, operations);
-    if (this.#written !== null && !this.#writesNewKeys(operations, this.#written)) this.#written = null;
-    if (!isFirst && !isOneCommand && this.#written === null) return false;
+    const writesNewKeys = this.#writers !== null && this.#notesWriter(operations, this.#writers);
+    if (!isFirst && !isOneCommand && !writesNewKeys) return false;
+    if (!writesNewKeys) this.#writers = null;
     this.#isOneCommand = isOneCommand;
     this.byteCount = byteCount;
     this.passedCount += passed.length;
@@ -122,12 +128,12 @@ export class JobSeries {
     });
   }
 
-  /** Whether the operations write no key of an earlier job, and none of another bucket. It notes their keys. */
-  #writesNewKeys(operations: readonly TransactionOperation[], written: Set<string>): boolean {
+  /** Notes the keys that the next job writes. False if one belongs to an earlier job or to another bucket. */
+  #notesWriter(operations: readonly TransactionOperation[], writers: Map<string, number>): boolean {
     const { name } = this.#bucket;
     const keys = operations.flatMap((one) => (one.kind === "write" ? keysOf(name, one) : []));
-    if (keys.some((key) => key.bucket !== name || written.has(nameOf(key)))) return false;
-    for (const key of keys) written.add(nameOf(key));
+    if (keys.some((key) => key.bucket !== name || writers.has(nameOf(key)))) return false;
+    for (const key of keys) writers.set(nameOf(key), this.#ends.length);
     return true;
   }
 }

@@ -349,6 +349,7 @@ export class KeyView {
       isJoined: this.passed.operations.length > 0,
       ranges: this.listings.ranges,
       series: series?.ends,
+      stampsBack: series?.stampsBack,
       keepsPagesTogether: this.#keepsPagesTogether,
     };
   }
