@@ -1,14 +1,17 @@
 /** Pipelines that mix scripts, transactions, messages and plain commands get the replies and messages of Redis. */
 import { expect, onTestFinished, test } from "bun:test";
+import { connect as connectClient, type Database, text } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
-import { scaled } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "../../server/resp/counted-node.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { REDIS_SERVER, startRedis } from "./redis-process.ts";
 
 const PIPELINES = scaled(200);
+/** Enough keys to reach every shard. */
+const ENDS = times(32, (i) => [`end${i}`]);
 /** A small letter stands for a key of its type, x for any key, # for a number and @ for a value. */
 // biome-ignore format: a list
 const COMMANDS = [
@@ -60,22 +63,86 @@ async function connect(port: number): Promise<(commands: string[], cut: number) 
   };
 }
 
-test.skipIf(REDIS_SERVER === null).each([
+/** The command of each set-up, and its shards. */
+const SET_UPS: [string, string, number][] = [
+  ["a plain bucket", "PING", 1],
+  ["changes", "BUCKET ALTER 0 CHANGES 1h", 1],
+  ["a history", "BUCKET ALTER 0 HISTORY 1h", 1],
+  ["notifications", "CONFIG SET notify-keyspace-events Egx", 1],
+  ["a byte quota", "BUCKET QUOTA 0 QUOTA 1GiB", 1],
+  ["four shards", "PING", 4],
+  ["four shards with changes", "BUCKET ALTER 0 CHANGES 1h", 4],
+];
+const PLACES: [string, number, number][] = [
   ["a single node", 1, 0],
   ["a leader", 3, 0],
   ["a follower", 3, 1],
-])("random mixed pipelines through %s get the replies of redis-server", async (_, nodes, distance) => {
-  const redis = await startRedis();
-  onTestFinished(() => redis.stop());
-  // A queue that has scattered is soon shared again.
-  const cluster = await TestCluster.start({ nodes, shards: 1, flags: ["--script-stall-ms", "10"] });
-  onTestFinished(() => cluster.stop());
-  const ours = await connect(cluster.clientPorts[((await cluster.leader()) + distance) % nodes]!);
-  const theirs = await connect(redis.port);
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + PIPELINES; seed++) {
-    const random = new Random(seed);
-    const commands = pipelineOf(random);
-    const cut = random.between(1, commands.length);
-    expect(await ours(commands, cut), `seed ${seed}`).toEqual(await theirs(commands, cut));
+];
+/** Below the full scale, only the plain bucket is tried in every place. The other set-ups take turns. */
+const CASES = SET_UPS.flatMap(([setUp, command, shards], row) =>
+  PLACES.filter((_, column) => SCALE === "full" || row === 0 || column === row % PLACES.length).map(
+    ([place, nodes, distance]) => [place, setUp, { command, shards, nodes, distance }] as const,
+  ),
+);
+
+/** Returns a function that gives the changes of each key of a bucket, up to a last write of all `ENDS`. */
+async function watchOf(db: Database, name: string): Promise<() => Promise<unknown>> {
+  const bucket = db.bucket(name, { codec: text });
+  const watch = bucket.watch({ prefix: "" });
+  await watch.ready;
+  const changes = (async () => {
+    const seen: [key: string, change: string][] = [];
+    let endCount = 0;
+    for await (const { key, type, value } of watch) {
+      if (!ENDS.includes(key)) seen.push([key, `${type} ${value}`]);
+      else if (++endCount === ENDS.length) break;
+    }
+    return Object.groupBy(seen, ([key]) => key);
+  })();
+  return async () => {
+    await Promise.all(ENDS.map((key) => bucket.put(key, "")));
+    return await changes;
+  };
+}
+
+/** Sends each command, or each MULTI with its commands, when the one before is answered. */
+async function sendSingly(peer: RespPeer, commands: readonly string[]): Promise<void> {
+  for (let first = 0; first < commands.length; ) {
+    const end = 1 + (commands[first] === "MULTI" ? commands.indexOf("EXEC", first) : first);
+    await peer.ask(...commands.slice(first, end));
+    first = end;
   }
-});
+}
+
+test.skipIf(REDIS_SERVER === null).each(CASES)(
+  "random mixed pipelines through %s get the replies of redis-server: %s",
+  async (_, setUp, { command, shards, nodes, distance }) => {
+    const redis = await startRedis();
+    onTestFinished(() => redis.stop());
+    // A client that has left the shared queue soon returns.
+    const cluster = await TestCluster.start({ nodes, shards, flags: ["--script-stall-ms", "10"] });
+    onTestFinished(() => cluster.stop());
+    const port = cluster.clientPorts[((await cluster.leader()) + distance) % nodes]!;
+    using singly = new RespPeer(port);
+    await using db = await connectClient({ nodes: cluster.targets.split(","), timeoutMs: 50_000 });
+    const hasChanges = command.includes("CHANGES");
+    expect(await singly.ask(command)).toMatch(/^(OK|PONG)$/);
+    await singly.ask("BUCKET ALTER 2 CHANGES 1h", "SELECT 2");
+    const watches = hasChanges ? [await watchOf(db, "0"), await watchOf(db, "2")] : [];
+    const [ours, theirs] = [await connect(port), await connect(redis.port)];
+    const count = setUp === SET_UPS[0][0] ? PIPELINES : Math.ceil(PIPELINES / 2);
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
+      const random = new Random(seed);
+      const commands = pipelineOf(random);
+      const cut = random.between(1, commands.length);
+      expect(await ours(commands, cut), `seed ${seed}`).toEqual(await theirs(commands, cut));
+      // The watch beside the pipelines must see the writes that the same commands make one by one.
+      if (hasChanges) await sendSingly(singly, commands.map(inOtherBucket));
+    }
+    if (hasChanges) expect(await watches[0]()).toEqual(await watches[1]());
+  },
+);
+
+function inOtherBucket(command: string): string {
+  return command.replace("SELECT 0", "SELECT 2").replace(" DB 1", " DB 3").replace("PUBLISH news", "PUBLISH other");
+}
