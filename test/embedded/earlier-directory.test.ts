@@ -114,3 +114,13 @@ test("an index from before stored wildcards still equals its definition, and fin
   await bucket.indexes.create("byTag", { fields: { tag: { type: "string", path: "$.tags[*]" } } });
   expect((await bucket.find({ index: "byTag", where: { tag: "b" } })).entries).toMatchObject([{ key: "kept" }]);
 });
+
+// Its node was killed, so the log is replayed. Scripts and joined commands share commits there, also over shards.
+test("a log from before series opens with the writes of its shared commits", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-85815bf6.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path });
+  expect(await contents(server.database, "one")).toEqual(["joined=ab", "n=2"]);
+  expect(await contents(server.database, "spread")).toEqual(["a=1", "b=2", "c=3", "d=4"]);
+});
