@@ -403,6 +403,19 @@ describe("a transaction", () => {
     expect(decodeTransaction(encoded)).toEqual(watching);
   });
 
+  test("in a series follows its kind and its length", () => {
+    const whole = { conditions: transaction.conditions.slice(0, 1), operations: transaction.operations.slice(0, 1) };
+    const series = [
+      { conditionCount: 1, operationCount: 0 },
+      { conditionCount: 1, operationCount: 1, isIndependent: true },
+    ];
+    const encoded = encodeTransaction({ ...whole, series });
+    expect(encoded.toHex()).toBe(
+      "ffffffff010e0000000100000001010000006100000000020e0000000000000001000000010100000065",
+    );
+    expect(decodeTransaction(encoded)).toEqual(whole);
+  });
+
   test("comes back as it was, its writes as commands", () => {
     const back = decodeTransaction(bytes);
     expect(back.conditions).toEqual(transaction.conditions);

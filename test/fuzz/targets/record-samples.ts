@@ -12,6 +12,8 @@ import {
 import { emptyEntry, ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../../src/record/entry-format.ts";
 import type { MemberList } from "../../../src/record/system/member-format.ts";
 import { errorResult, NIL, OK, type Result } from "../../../src/record/result.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { SERIES_NOTE } from "../../../src/record/series-format.ts";
 import { encodeTransaction, type Transaction } from "../../../src/record/transaction-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { anySize } from "./raft-samples.ts";
@@ -123,4 +125,21 @@ export function anyMemberList(random: Random): MemberList {
 
 function whole(bytes: Uint8Array) {
   return { bytes, start: 0, end: bytes.length };
+}
+
+export function anySeries(random: Random): Uint8Array {
+  const transactions = Array.from({ length: random.between(1, 4) }, () => anyTransaction(random, 1));
+  const [conditions, operations] = [[], []];
+  const series = transactions.map((one) => ({
+    conditionCount: conditions.push(...one.conditions),
+    operationCount: operations.push(...one.operations),
+    isIndependent: random.chance(0.5),
+  }));
+  return encodeTransaction({ conditions, operations, series });
+}
+
+export function anySeriesNote(random: Random): Uint8Array {
+  const results = Array.from({ length: random.below(4) }, () => anyResult(random));
+  const neededCounts = results.map(() => random.below(3));
+  return encodeWhole(SERIES_NOTE, { neededCounts, answer: { kind: "results", results } });
 }

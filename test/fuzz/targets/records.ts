@@ -22,11 +22,12 @@ import {
 } from "../../../src/record/system/member-format.ts";
 import { decodeRangePiece, RangePieceWriter } from "../../../src/record/range-piece-format.ts";
 import { decodeResult, encodeResult } from "../../../src/record/result-format.ts";
+import { answerOfSeries, seriesResult } from "../../../src/record/series-format.ts";
 import { decodeTransaction, encodeTransaction } from "../../../src/record/transaction-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly } from "../target.ts";
 import { anySize } from "./raft-samples.ts";
-import { anyCommand, anyResult, anyTransaction, entryOf } from "./record-samples.ts";
+import { anyCommand, anyResult, anySeries, anySeriesNote, anyTransaction, entryOf } from "./record-samples.ts";
 
 interface RecordFormat {
   make(random: Random): Uint8Array;
@@ -35,11 +36,14 @@ interface RecordFormat {
   take(bytes: Uint8Array): void;
 }
 
+const ONE_APPLIED = seriesResult([], { appliedCount: 1, failure: null });
 const FORMATS: readonly RecordFormat[] = [
   { make: anyEntry, seal: sealEntries, take: takeEntries },
   { make: anyConfiguration, seal: (bytes) => sealFront(bytes, 0), take: (bytes) => configurationIn(bytes, "a test") },
   { make: anyPiece, seal: (bytes) => sealFront(bytes, 4), take: decodeRangePiece },
   { make: (random) => encodeTransaction(anyTransaction(random, 2)), seal: unsealed, take: decodeTransaction },
+  { make: anySeries, seal: unsealed, take: decodeTransaction },
+  { make: anySeriesNote, seal: unsealed, take: (bytes) => answerOfSeries(bytes, ONE_APPLIED) },
   {
     make: anyResultBytes,
     seal: unsealed,
