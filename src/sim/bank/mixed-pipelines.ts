@@ -24,6 +24,7 @@ export const STRING_KEY = "mixed/string";
 
 /** They are refused for a whole commit, for one of its operations, or by a script. */
 const REFUSED: readonly PipelinedCommand[] = [
+  { words: ["add", "mixed/record", "1"], refusal: /no ledger/ },
   { words: ["lpush", STRING_KEY, "element"], refusal: /^WRONGTYPE/ },
   { words: ["incrbyfloat", STRING_KEY, "1"], refusal: /not a valid float/ },
   { words: ["setrange", "mixed/long", String(VALUE_BYTES_MAX), "end"], refusal: /longer than|maximum allowed size/ },

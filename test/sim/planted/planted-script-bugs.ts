@@ -47,6 +47,12 @@ export const PLANTED_SCRIPT_BUGS = {
     "(noted.neededCounts[place] ?? 0) <= appliedCount",
     "true",
   ),
+  "a refused command fails the scripts and commands that share its commit": bug(
+    20,
+    "modules/scripts/ports/job-queue",
+    "isJoined(first)) this.#blame(jobs, isFirstToBlame);",
+    "isJoined(first)) this.finish(jobs.map(() => error));",
+  ),
   "a script overtakes a joined write": bug(20, "modules/scripts/ports/key-view", "this.passed.wrongGuesses()", "[]"),
   "a joined read overtakes a script": bug(
     20,
