@@ -228,7 +228,8 @@ export class Router implements Keys {
   ): void {
     const origin = { ordering, bucket, waiter, tag };
     const isOneCommand = options?.notes !== undefined || transaction.series !== undefined;
-    if (!isOneCommand && transaction.stampsBack === undefined && this.commits.runPuts(origin, transaction, options))
+    const mayMerge = !isOneCommand && (transaction.stampsBack ?? transaction.hasteMs) === undefined;
+    if (mayMerge && this.commits.runPuts(origin, transaction, options))
       return this.keyUse.countTransaction(bucket.name, transaction);
     const keys = checkedKeys(transaction);
     if ("kind" in keys) return waiter.resolve(tag, keys);

@@ -114,6 +114,11 @@ export interface Transaction {
    * version of a key is before the last. Keys are named by `nameOf` (keys/overlay.ts).
    */
   readonly stampsBack?: ReadonlyMap<string, number> | undefined;
+  /**
+   * For a two-phase commit that only saves syncs. It waits for no lock, and only so long for its shards. Otherwise it
+   * fails with UNAVAILABLE, so that its own locks do not delay others.
+   */
+  readonly hasteMs?: number | undefined;
   /** Whether the keys between which its patches pass pages still share a shard. It is not encoded. */
   readonly keepsPagesTogether?: (() => boolean) | undefined;
 }

@@ -22,7 +22,7 @@ import { assert } from "../../core/assert.ts";
 import { retryOf } from "../../core/errors.ts";
 import { UNCHARGED } from "../../core/memory-pool.ts";
 import { firstStampAt, HybridClock, type Stamp, stampMilliseconds, stampOf } from "../../core/stamp.ts";
-import type { Waiting } from "../../core/waiting.ts";
+import { awaited, run, type Waiting } from "../../core/waiting.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { PAGE_COPIES } from "../../keys/workspace.ts";
 import { CommandType, type Once } from "../../record/command-format.ts";
@@ -76,6 +76,7 @@ const UNDECIDED = errorResult(
   "UNKNOWN_OUTCOME",
   "the commit was not confirmed; the transaction took effect as a whole or not at all",
 );
+const UNANSWERED = errorResult("UNKNOWN_OUTCOME", "a shard has not answered a lock in time");
 const OUTLIVED = errorResult("UNAVAILABLE", "the transaction could not keep its locks; nothing was done");
 
 /**
@@ -105,6 +106,8 @@ export interface AttemptOptions {
    * conflict.
    */
   readonly isPatient: boolean;
+  /** If set, it waits only so long for the answers to its locks. */
+  readonly hasteMs?: number | undefined;
   /** The last known epoch of each shard. */
   readonly epochs: number[];
   /** Shared by the attempts of a transaction. See `Attempt.growths`. */
@@ -183,10 +186,7 @@ export class Attempt {
     const isPatient = this.#options.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
     if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
     for (const wave of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
-      const results = yield* askShards(
-        this.dispatcher,
-        wave.map((part) => this.#lockRequest(part)),
-      );
+      const results = yield* this.#askForLocks(wave);
       const ending = wave.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
       if (ending !== undefined) return ending;
       for (const part of wave) {
@@ -198,6 +198,24 @@ export class Attempt {
       }
     }
     return null;
+  }
+
+  #askForLocks(wave: readonly CommitPart[]): Waiting<readonly Result[]> {
+    const { hasteMs } = this.#options;
+    const requests = wave.map((part) => this.#lockRequest(part));
+    const asking = askShards(this.dispatcher, requests);
+    if (hasteMs === undefined) return asking;
+    return awaited((done) => {
+      let isOpen = true;
+      const end = (results: readonly Result[]): void => {
+        timer.cancel();
+        if (!isOpen) return;
+        isOpen = false;
+        done(results);
+      };
+      const timer = this.node.time.after(hasteMs, () => end(wave.map(() => UNANSWERED)));
+      run(asking, end);
+    });
   }
 
   /** Counts the pages of collections that the attempt has read. False if it must end for lack of room. */

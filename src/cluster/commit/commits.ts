@@ -32,13 +32,15 @@ import { askShards, deliver, type ShardWork } from "./steps.ts";
 
 /** The pause before the third and later attempts. */
 const PAUSE_MS = 10;
+/** A transaction with `hasteMs` makes so many attempts, none of which waits for a lock. */
+const HASTY_TRIES = 2;
 const IDLE_STREAMS_MAX = 4096;
 const SEQUENCE_MAX = 0xffff_ffff;
 
 export type KeyOrigin = Origin & { readonly bucket: BucketRef; readonly ordering: ConnectionOrdering };
 
 /** A CommitJob or a Bulk. */
-interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options"> {
+interface Task extends Pick<CommitJob, "buckets" | "keyCount" | "isUnlogged" | "options" | "hasteMs"> {
   steps(attempt: Attempt): Waiting<Ending>;
   readonly isAhead?: boolean;
 }
@@ -186,7 +188,8 @@ export class Commits {
 
   *#attemptsWith({ ordering, allowance, writeLevel, timeoutMs }: TaskOptions, task: Task): Waiting<Result> {
     const node = this.#node;
-    let deadlineMs = node.time.monotonicMs() + timeoutMs;
+    const { hasteMs } = task;
+    let deadlineMs = node.time.monotonicMs() + (hasteMs ?? timeoutMs);
     let { isUnlogged } = task;
     let isPatient = false;
     const once = task.options?.once;
@@ -213,6 +216,7 @@ export class Commits {
         isUnlogged,
         once,
         isPatient,
+        hasteMs,
         epochs: this.#epochs,
         growths,
         allowance,
@@ -226,11 +230,12 @@ export class Commits {
         yield* isLarge(task) ? this.#largeTurns.aside(task.keyCount, allowance.grow()) : allowance.grow();
         deadlineMs = node.time.monotonicMs() + timeoutMs;
       }
-      if (node.time.monotonicMs() >= deadlineMs) return ending.cause;
+      if (node.time.monotonicMs() >= deadlineMs || (hasteMs !== undefined && tries + 1 >= HASTY_TRIES))
+        return ending.cause;
       fencedIn = ending.fencedIn;
       // On slow disks, locks that are taken one by one outlast their lease. Their recovery raises the epoch, so the
       // next transaction would lose its first attempt in the same way, and so on for ever.
-      isPatient ||= ending.hasNewEpoch !== true;
+      isPatient ||= ending.hasNewEpoch !== true && hasteMs === undefined;
       if (ending.needsLocks === true) isUnlogged = false;
       this.#counts.transactions_repeated += 1;
       if (tries > 0) yield (resume) => node.time.after(PAUSE_MS, resume);
@@ -280,8 +285,8 @@ export class Commits {
 }
 
 function taskOf(job: CommitJob): Task {
-  const { buckets, keyCount, isUnlogged, options } = job;
-  return { buckets, keyCount, isUnlogged, options, steps: (attempt) => runJob(attempt, job) };
+  const { buckets, keyCount, isUnlogged, options, hasteMs } = job;
+  return { buckets, keyCount, isUnlogged, options, hasteMs, steps: (attempt) => runJob(attempt, job) };
 }
 
 /** All members have the same buckets. */

@@ -38,6 +38,7 @@ export interface CommitJob {
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
   readonly stampsBack?: Transaction["stampsBack"];
+  readonly hasteMs?: Transaction["hasteMs"];
   /** Whether it may share a commit with others (merge-queue.ts). */
   readonly isMergeable: boolean;
   /**
@@ -84,7 +85,7 @@ export function isUnlogged(
 
 /** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction(transaction: Transaction): Transaction {
-  const { conditions, operations, ranges, isBulk, isJoined, stampsBack, keepsPagesTogether } = transaction;
+  const { conditions, operations, ranges, isBulk, isJoined, stampsBack, hasteMs, keepsPagesTogether } = transaction;
   return {
     conditions: conditions.map(owned),
     operations: operations.map(owned),
@@ -92,6 +93,7 @@ export function ownedTransaction(transaction: Transaction): Transaction {
     isBulk,
     isJoined,
     stampsBack,
+    hasteMs,
     keepsPagesTogether,
   };
 }
@@ -102,11 +104,11 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 }
 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
-  const { conditions, operations, ranges = [], stampsBack } = transaction;
+  const { conditions, operations, ranges = [], stampsBack, hasteMs } = transaction;
   const keyCount = conditions.length + operations.length;
   const readsOnly = isUnlogged(transaction, options);
   // A decision records the outcome of one session only.
-  const isPlain = ranges.length === 0 && options?.once === undefined && stampsBack === undefined;
+  const isPlain = ranges.length === 0 && options?.once === undefined && (stampsBack ?? hasteMs) === undefined;
   return {
     uses: () => usesOf(bucket, transaction),
     buckets: bucketsOf(bucket, transaction),
@@ -115,6 +117,7 @@ export function transactionJob(bucket: string, transaction: Transaction, options
     isUnlogged: readsOnly,
     options,
     stampsBack,
+    hasteMs,
     isMergeable: isPlain && !readsOnly && keyCount <= TRANSACTION_OPERATIONS_MAX,
     evaluate: (workspace) => evaluate(workspace, bucket, transaction),
   };

@@ -80,10 +80,13 @@ export interface Job {
   /** The size of the job's arguments. */
   readonly byteCount: number;
   /**
-   * Set by the queue. A `suspect` job was in a merged commit that has failed, so it is not merged again. A `culprit`
-   * has stopped a batch, and runs alone.
+   * Set by the queue after a failed commit:
+   *
+   *   hindered  its commit over shards has met a lock or a silent shard, so scripts and commands now commit separately
+   *   suspect   its merged commit was refused, so it is not merged again
+   *   culprit   it has stopped a batch, and runs alone
    */
-  blame?: "suspect" | "culprit";
+  blame?: "hindered" | "suspect" | "culprit";
   /**
    * Gets an error, or `results` with one result for each step. The result of a script is `bytes`, its encoded reply.
    */

@@ -90,7 +90,7 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
   const seed = 31;
   const random = new Random(seed);
   const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
-  const host = { settings: {}, coordinator, clock: { after: () => ({ cancel() {} }) } };
+  const host = { settings: { notifyKeyspaceEvents: "" }, coordinator, clock: { after: () => ({ cancel() {} }) } };
   const job = { script: 0, user: 1, isReadOnly: false, isResp3: true, keys: ["k\xff"], args: ["", "a"] };
   const key = Uint8Array.of(7);
   const operations = [
@@ -130,7 +130,7 @@ test.each([false, true])("guests that wait long are returned at once, unless the
     expire = run;
     return { cancel() {} };
   };
-  const host = { settings: {}, coordinator, clock: { after } };
+  const host = { settings: { notifyKeyspaceEvents: "" }, coordinator, clock: { after } };
   const sent = { script: 0, user: 0, isReadOnly: false, isResp3: false, keys: [], args: [] };
   const scripts = [{ sha: "", source: "return 1" }];
   const body = encodeWhole(SCRIPT_CALL, {
@@ -159,7 +159,7 @@ test.each([false, true])("guests that wait long are returned at once, unless the
 
 test("a long read whose batch wrote nothing is in the notes until one of them is committed", () => {
   const coordinator = { partOf: () => ({}), buckets: { ref: () => ({ shard: 0 }) } };
-  const host = { settings: {}, coordinator, clock: { after: () => ({ cancel() {} }) } };
+  const host = { settings: { notifyKeyspaceEvents: "" }, coordinator, clock: { after: () => ({ cancel() {} }) } };
   const operations = [{ kind: "read", key: Uint8Array.of(7), metadataOnly: false }];
   const jobs = [true, false].map((isReadOnly) => ({ script: null, user: 0, isReadOnly, operations }));
   const scriptSettings = scriptSettingsOf(host);

@@ -55,7 +55,7 @@ export interface BatchOptions {
   readonly ordering: Ordering;
   readonly haste: Haste;
   readonly series: JobSeries | null;
-  /** Whether it runs in the queue of a whole bucket, in which no job may list keys or wait for memory. */
+  /** Whether it runs in the queue of a whole bucket, in which no job may list keys, select or wait for memory. */
   readonly isOfBucket: boolean;
   /** The first job has become slow, and stays the only one. */
   readonly onSlow: () => void;
@@ -202,6 +202,7 @@ export class Batch implements Stage {
     for (let spentMs = 0, pauseCount = 0, waitCount = 0; view.failure === null; scheduler.start()) {
       const stop = run.run();
       spentMs += scheduler.stop();
+      if (this.#isOfBucket && view.hasSelected) view.failure ??= DELAYS_OTHERS;
       if (stop === "done") {
         this.#spentMs += spentMs;
         run.caller.share.worked(1000 * Math.min(spentMs, CHARGED_MS_MAX));

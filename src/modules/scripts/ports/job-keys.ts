@@ -3,15 +3,47 @@ import { byteString } from "../../../core/bytes/bytes.ts";
 import { shardsOf } from "../../../core/token-table.ts";
 import { keysOf } from "../../../keys/overlay.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
-import type { Job } from "../../../server/command-api/scripting.ts";
+import { type Invocation, isJoined, type Job, type Step } from "../../../server/command-api/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
 import { bytesOf } from "./conversions.ts";
 import type { ScriptHost } from "./scheduler.ts";
 
+/** A commit over shards takes about so many waits in a row: for its locks, its decision and its finish. */
+const WAITS_OVER_SHARDS = 3;
+
+function leadingStep({ steps }: Job): Step {
+  return steps.find(({ kind }) => kind === "script") ?? steps[0]!;
+}
+
+/** Undefined for a script that declares no keys. */
+export function firstKeyOf(job: Job): string | undefined {
+  const step = leadingStep(job);
+  return step.kind === "script" ? step.keys[0] : byteString(step.key);
+}
+
 /** The name of the job's queue in the way `byKey`. Without declared keys, the script is the best hint at them. */
-export function keyQueueName({ bucket, steps }: Job): string {
-  const step = steps.find(({ kind }) => kind === "script") ?? steps[0]!;
-  return `${bucket}/${step.kind === "script" ? (step.keys[0] ?? step.sha) : byteString(step.key)}`;
+export function keyQueueName(job: Job): string {
+  return `${job.bucket}/${firstKeyOf(job) ?? (leadingStep(job) as Invocation).sha}`;
+}
+
+/** Whether one commit over shards takes fewer waits than the scripts and the commands would take in turns. */
+export function paysOverShards(jobs: readonly Job[]): boolean {
+  let waitCount = 0;
+  let last: "script" | "write" | null = null;
+  for (const job of jobs) {
+    if (!isJoined(job)) {
+      if (last !== "script") waitCount += 1;
+      last = "script";
+    } else if (!job.isPlain || job.isReadOnly) {
+      // The writes behind a transaction wait for it.
+      if (!job.isPlain && !job.isReadOnly) waitCount += 1;
+      if (!job.isPlain || last === "script") last = null;
+    } else {
+      if (last !== "write") waitCount += 1;
+      last = "write";
+    }
+  }
+  return waitCount > WAITS_OVER_SHARDS;
 }
 
 /** The shards that a job needs, as far as it declares its keys. One without declared keys may need all. */

@@ -34,7 +34,7 @@ import type { Transaction } from "../../../record/transaction-format.ts";
 import { distinctKeys, type Haste, type KeyView, MISREAD } from "./key-view.ts";
 import { Batch, DELAYS_OTHERS, declaredKeys, NO_MEMORY } from "./batch.ts";
 import { BATCH_JOBS_MAX, isAlone, isOwnCommand, needsNoBatch, ScriptQueue } from "./script-queue.ts";
-import { firstLocked, keyQueueName, neededShards, writes } from "./job-keys.ts";
+import { firstKeyOf, firstLocked, keyQueueName, neededShards, paysOverShards, writes } from "./job-keys.ts";
 import { hasSeries, JobSeries, seesEachWrite } from "./job-series.ts";
 import { IN_PARTS } from "./listings.ts";
 import { Predecessor } from "./predecessor.ts";
@@ -163,11 +163,10 @@ export class JobQueue extends ScriptQueue {
     const isSuspect = jobs.some(({ blame }) => blame === "suspect");
     if (isSuspect && !hasSeries(this.scheduler.host, bucket))
       return isOwnCommand(first) ? this.sendDirectly([first]) : [first];
-    if (bucket.shard !== null) return jobs;
-    // A commit over shards takes two syncs, and cannot show which of its jobs fails.
-    const isLoneWriter = jobs.filter((job) => !(isOwnCommand(job) && job.isReadOnly)).length === 1;
-    if (isOwnCommand(first) && (isLoneWriter || isSuspect)) return this.sendDirectly([first]);
-    return isLoneWriter ? [first] : jobs;
+    if (bucket.shard !== null || (paysOverShards(jobs) && jobs.every(({ blame }) => blame === undefined))) return jobs;
+    if (isOwnCommand(first)) return this.sendDirectly([first]);
+    const end = jobs.findIndex(isJoined);
+    return end < 0 ? jobs : jobs.slice(0, end);
   }
 
   /** Does the work on a batch, and lets other callers pass if it waits for something that they do not need. */
@@ -186,15 +185,16 @@ export class JobQueue extends ScriptQueue {
   /** Whether callers could come to this queue that need none of the keys of these jobs. */
   #mayDelayOthers(jobs: readonly Job[]): boolean {
     if (this.way !== "byKey") return this.way === "together";
-    return this.#hasOneCaller && jobs.some((job) => keyQueueName(job) !== this.name);
+    return jobs.some((job) => firstKeyOf(job) === undefined || keyQueueName(job) !== this.name);
   }
 
   /** A batch of several callers is given up, unless it may have an effect. */
   #giveWay(jobs: readonly Job[]): void {
-    if (this.way === "together" && !this.#isCommitting) {
+    const { caller } = jobs[0]!;
+    if (!this.#isCommitting && jobs.some((job) => job.caller !== caller)) {
       for (const { view } of this.#batches) view.failure ??= DELAYS_OTHERS;
       this.expel(jobs);
-    } else if (this.way === "byKey") this.owner.expelled(jobs[0]!.caller, this.way);
+    } else if (jobs.every((job) => job.caller === caller)) this.owner.expelled(caller, this.way);
     this.way = "own";
     this.release(jobs);
   }
@@ -223,7 +223,7 @@ export class JobQueue extends ScriptQueue {
     yield* batch.view.fetch(known.length > 0 ? distinctKeys([...known, ...declaredKeys(jobs)]) : declaredKeys(jobs));
     const { failure } = batch.view;
     // Any job may have caused the failure, so each fetches its own keys.
-    if (failure !== null && jobs.length > 1 && !isUnavailable(failure) && failure !== DELAYS_OTHERS) {
+    if (failure !== null && jobs.length + known.length > 1 && !isUnavailable(failure) && failure !== DELAYS_OTHERS) {
       batch = newBatch();
       this.#batches.push(batch);
     }
@@ -257,7 +257,7 @@ export class JobQueue extends ScriptQueue {
 
   /** Commits a batch that has run these jobs, or prepares its repetition. */
   *#commitOrRepeat(jobs: readonly Job[], batch: Batch): Waiting {
-    const transaction = batch.view.transaction(jobs[0]!.conditions);
+    const transaction = batch.view.transaction(jobs[0]!.conditions, this.#hasteMs(jobs, batch));
     if (transaction !== null && this.#avoidsLock(jobs, transaction)) return;
     const hasWrites = transaction !== null && writes(transaction);
     const notes = hasWrites ? this.#notesOf(jobs, batch, transaction) : undefined;
@@ -276,7 +276,16 @@ export class JobQueue extends ScriptQueue {
     const rest = jobs.slice(appliedCount);
     if (rest.length === 0) for (const note of notes ?? []) note.committed();
     else if (failure === null) this.#blame(rest, true);
+    else if (transaction?.hasteMs !== undefined && isUnavailable(failure))
+      for (const job of rest) job.blame = "hindered";
     else yield* this.#failed(failure, { batch, jobs: rest, isFirstToBlame: isSeries || jobs.length === 1, hasWrites });
+  }
+
+  /** Joined commands, and jobs with their own versions, are in one commit over shards only to save syncs. */
+  #hasteMs(jobs: readonly Job[], { view }: Batch): number | undefined {
+    const isOptional = jobs.length > 1 && (view.series !== null || jobs.some(isJoined));
+    const isFirstTry = jobs.every(({ blame }) => blame === undefined);
+    return isOptional && isFirstTry && this.#bucketOf(jobs[0]!).shard === null ? this.#patienceMs : undefined;
   }
 
   /** Returns true if the commit must not be sent, because other callers would wait for the lock that it meets. */
@@ -365,7 +374,8 @@ export class JobQueue extends ScriptQueue {
     const job = jobs[place]!;
     if (isUnavailable(failure)) yield* this.#unavailable(failure, jobs);
     else if (this.way === "together" && failure === DELAYS_OTHERS) this.expel([job]);
-    else if (this.way === "together" || jobs.length > 1 || isJoined(job)) this.#blame([job], true, place);
+    else if (this.way === "together" || jobs.length > 1 || isJoined(job) || job.caller.forwarded)
+      this.#blame([job], true, place);
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
     else this.#refuse(failure);
   }
@@ -391,7 +401,7 @@ export class JobQueue extends ScriptQueue {
   /** One of these jobs is a culprit: the first, or else any. `place` jobs of its batch have not been finished. */
   #blame(jobs: readonly Job[], isFirst: boolean, place = 0): void {
     if (!isFirst) {
-      for (const job of jobs) job.blame ??= "suspect";
+      for (const job of jobs) if (job.blame !== "culprit") job.blame = "suspect";
       return;
     }
     jobs[0]!.blame = "culprit";
@@ -408,7 +418,8 @@ export class JobQueue extends ScriptQueue {
 
   /**
    * The jobs run again until their deadline, as during a failover. Forwarded ones do so through their own nodes. Then
-   * the error goes to those that need all shards of the batch. If there are none, each job finds out alone.
+   * the error goes to those that certainly need the shard that is down. If that is unknown, each caller or job finds
+   * out alone.
    */
   *#unavailable(error: Result, jobs: readonly Job[]): Waiting {
     const { host } = this.scheduler;
@@ -420,10 +431,14 @@ export class JobQueue extends ScriptQueue {
     const late = this.jobs.filter((job) => !job.caller.isGone && (deadlineOf.get(job) ?? Infinity) <= nowMs);
     if (late.length === 0) return void (yield (resume) => host.clock.after(POLL_MS, resume));
     const shards = new Set(jobs.flatMap((job) => [...neededShards(host, job)]));
-    const failed = late.filter((job) => neededShards(host, job).isSupersetOf(shards));
-    if (failed.length === 0) for (const job of jobs) job.blame = "culprit";
-    this.putFirst(failed);
-    this.finish(failed.map(() => error));
+    const isOwn = ({ caller }: Job): boolean => jobs.every((job) => job.caller === caller);
+    const isOneShard = this.#bucketOf(jobs[0]!).shard !== null && !this.#batches.some(({ view }) => view.hasSelected);
+    const failed = late.filter((job) => isOneShard || (isOwn(job) && neededShards(host, job).isSupersetOf(shards)));
+    if (failed.length > 0) {
+      this.putFirst(failed);
+      this.finish(failed.map(() => error));
+    } else if (isOwn(jobs[0]!)) for (const job of jobs) job.blame = "culprit";
+    else this.expel(jobs);
   }
 
   *#conflicted({ batch, jobs, isFirstToBlame }: Unapplied): Waiting {

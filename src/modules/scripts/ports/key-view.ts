@@ -75,6 +75,8 @@ export class KeyView {
   readonly series: JobSeries | null;
   /** Whether the unsealed writes must be reported as the events of their commands, and not as those of a script. */
   keepsCauses = false;
+  /** Whether a script has selected another bucket. */
+  hasSelected = false;
   readonly #guessed: BucketKey[] = [];
   /** Set before the first use if the view begins while another is committed. */
   predecessor: Predecessor | null = null;
@@ -334,7 +336,7 @@ export class KeyView {
   }
 
   /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
-  transaction(watched: readonly Condition[]): Transaction | null {
+  transaction(watched: readonly Condition[], hasteMs?: number): Transaction | null {
     const { series } = this;
     const operations =
       series?.operations ?? this.passed.operations.concat(this.workspace.plainWrites(this.keepsCauses));
@@ -350,6 +352,7 @@ export class KeyView {
       ranges: this.listings.ranges,
       series: series?.ends,
       stampsBack: series?.stampsBack,
+      hasteMs,
       keepsPagesTogether: this.#keepsPagesTogether,
     };
   }

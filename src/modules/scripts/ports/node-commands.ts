@@ -69,6 +69,7 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
   if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
   const refusal = refusalIn({ settings }, "scripts");
   if (refusal !== null) return errorTable(refusal);
+  client.view.hasSelected ||= name !== client.bucketName;
   client.bucketName = name;
   return statusTable("OK");
 }

@@ -5,6 +5,7 @@
  * work as for any script. If the leader is lost, the call is answered from the notes of its commits, or sent again
  * (cluster/routing/settlement.ts). Main thread only.
  */
+import { Feature } from "../../../cluster/api/features.ts";
 import { asReadResult } from "../../../cluster/routing/settlement.ts";
 import { encodeWhole } from "../../../core/bytes/message-fields.ts";
 import type { Waiting } from "../../../core/waiting.ts";
@@ -17,6 +18,7 @@ import {
   type Job,
   type Script,
 } from "../../../server/command-api/scripting.ts";
+import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
 import { BATCH_JOBS_MAX, ScriptQueue } from "./script-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
 import { SCRIPT_CALL, type SentJob, type SentScripts } from "./script-call-format.ts";
@@ -48,7 +50,10 @@ export function isPortable(job: Job, { aheadMs }: ScriptRoutes): boolean {
 export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: ScriptHost): string {
   const { keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes } = settings;
   const limits = [keyBytesMax, valueBytesMax, outputBytesMax, scriptTimeMs, scriptMemoryBytes, maxMemoryBytes];
-  return [...limits, coordinator.partOf(ScriptRoutes).aheadMs].join(" ");
+  // A leader without notifications would merge the writes. Older builds compare the text without that word.
+  const isNotifying =
+    notifiesOfWrites(settings.notifyKeyspaceEvents) && coordinator.status.features.isAgreed(Feature.series);
+  return [...limits, coordinator.partOf(ScriptRoutes).aheadMs, ...(isNotifying ? ["notifying"] : [])].join(" ");
 }
 
 export class RemoteQueue extends ScriptQueue {

@@ -133,8 +133,9 @@ export abstract class ScriptQueue {
   protected takeBatch(countMax: number, bytesMax: number): Job[] {
     let jobs = this.nextJobs(this.jobs, countMax, bytesMax);
     if (jobs.length < this.jobs.length) {
+      const firsts = this.#firstJobs();
+      this.sendDirectly(firsts.filter((job) => isOwnCommand(job) && (isAlone(job) || !this.belongsHere(job))));
       this.#sendOff(this.#firstJobs().filter((job) => !this.belongsHere(job)));
-      this.sendDirectly(this.#firstJobs().filter((job) => isOwnCommand(job) && isAlone(job)));
       jobs = this.nextJobs(this.jobs, countMax, bytesMax);
       this.putFirst(jobs);
     }
@@ -149,7 +150,10 @@ export abstract class ScriptQueue {
 
   /** The callers of these jobs leave this way for a while. A caller that has a queue for itself stays in it. */
   protected expel(jobs: readonly Job[]): void {
-    for (const { caller } of jobs) this.owner.expelled(caller, this.way);
+    for (const { caller } of jobs) {
+      caller.forwarded?.dismiss();
+      this.owner.expelled(caller, this.way);
+    }
     if (this.way !== "own") this.#sendOff(jobs);
   }
 

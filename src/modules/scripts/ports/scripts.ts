@@ -90,10 +90,11 @@ export class Scripts implements Scripting, QueueOwner {
     this.#topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
   }
 
-  /** A job with conditions would be alone in its batch. */
+  /** A job with conditions would be alone in its batch, and another bucket may lie in a shard that is down. */
   wayOf(job: Job): Way {
     const expelledTo = this.#expelledTo(this.#stateOf(job.caller));
-    if (expelledTo !== null || job.conditions.length > 0) return expelledTo ?? "byKey";
+    if (expelledTo !== null) return expelledTo;
+    if (job.conditions.length > 0 || job.steps.some(({ bucket = job.bucket }) => bucket !== job.bucket)) return "byKey";
     const { coordinator } = this.#scheduler.host;
     const scripts = coordinator.partOf(ScriptRoutes);
     const leader = scripts.leaderOf(coordinator.buckets.ref(job.bucket));
