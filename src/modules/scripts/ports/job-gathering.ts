@@ -10,7 +10,8 @@ import { isJoined, type Job } from "../../../server/command-api/scripting.ts";
 
 export class JobGathering {
   readonly #gathering: Gathering;
-  #resume: (() => void) | null = null;
+  /** After a change of the leader a bucket may have two queues. */
+  readonly #resumes: (() => void)[] = [];
 
   constructor(clock: Clock) {
     this.#gathering = new Gathering(clock, () => this.wake());
@@ -27,17 +28,11 @@ export class JobGathering {
     return this.#gathering.waits(jobCount, 0);
   }
 
-  /** After a change of the leader a bucket may have two queues. Only one of them waits here. */
-  readonly change: Wait = (resume) => {
-    this.wake();
-    this.#resume = resume;
-  };
+  readonly change: Wait = (resume) => void this.#resumes.push(resume);
 
   /** A job has arrived, or time has passed. */
   wake(): void {
-    const resume = this.#resume;
-    this.#resume = null;
-    resume?.();
+    if (this.#resumes.length > 0) for (const resume of this.#resumes.splice(0)) resume();
   }
 }
 
