@@ -23,6 +23,7 @@ export interface Request {
   readonly node: number;
   readonly type: number;
   readonly body: unknown[];
+  readonly wasDropped: boolean;
 }
 
 /** "hold" drops the reply, "cut" closes the connection instead, and an array replaces the body. */
@@ -39,6 +40,8 @@ export class ClusterProxy implements Disposable {
   readonly #ports: readonly number[];
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
+  readonly #clients = new Set<Socket>();
+  readonly #forgotten = new Set<Socket>();
 
   private constructor(ports: readonly number[]) {
     this.#ports = ports;
@@ -55,6 +58,16 @@ export class ClusterProxy implements Disposable {
     return proxy;
   }
 
+  /** The proxy's ends of the driver's open connections. */
+  get clients(): Socket[] {
+    return [...this.#clients].filter(({ destroyed }) => !destroyed);
+  }
+
+  /** Passes nothing more on the present connections, as a firewall that has forgotten them. It still notes requests. */
+  forget(): void {
+    for (const client of this.#clients) this.#forgotten.add(client);
+  }
+
   [Symbol.dispose](): void {
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -64,13 +77,16 @@ export class ClusterProxy implements Disposable {
     const upstream = connect(this.#ports[node]!, "127.0.0.1");
     const cut = () => [client, upstream].map((socket) => socket.destroy());
     for (const socket of [client, upstream]) this.#sockets.add(socket.setNoDelay().on("error", cut).on("close", cut));
+    this.#clients.add(client);
     const asked = new Map<number, Request>();
     onFrames(client, PREAMBLE_BYTES, (id, type, body) => {
-      asked.set(id, { node, type, body });
-      this.requests.push({ node, type, body });
+      const request = { node, type, body, wasDropped: this.#forgotten.has(client) };
+      asked.set(id, request);
+      this.requests.push(request);
     });
-    client.on("data", (data) => upstream.write(data));
+    client.on("data", (data) => this.#forgotten.has(client) || upstream.write(data));
     onFrames(upstream, 0, (id, type, body, frame) => {
+      if (this.#forgotten.has(client)) return;
       const request = asked.get(id);
       if (request !== undefined && this.refuses(request)) {
         const refusal = Buffer.from(frame).fill(FRAME.error, 8, 9);

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { connect } from "../../src/client.ts";
 import { ClusterProxy, FRAME } from "./proxy.ts";
 import { PATIENT_MS, type Stage } from "./stage.ts";
+import { keepaliveSeconds, SHOWS_KEEPALIVE } from "../../test/keepalive-timer.ts";
+import { until } from "../../test/until.ts";
 import { SCALE } from "../../test/scale.ts";
 
 /** Sends a step with the test's client and bucket, checks its `ok` or `error`, and returns the actual `ok`. */
@@ -39,6 +41,15 @@ function cutOnce(proxy: ClusterProxy, type: number): void {
     proxy.onReply = () => "pass";
     return "cut";
   };
+}
+
+/** Returns when the client has open connections to two nodes, which soon lead different shards. */
+async function useTwoNodes(call: Call, proxy: ClusterProxy): Promise<void> {
+  await until(async () => {
+    proxy.requests.length = 0;
+    for (const n of upTo(20)) await call("get", { key: `absent ${n}`, ok: null });
+    return new Set(proxy.requests.flatMap(({ type, node }) => (type === FRAME.operation ? node : []))).size > 1;
+  });
 }
 
 /** Replaces each proof with the result of `lie`. */
@@ -218,6 +229,29 @@ export const SCENARIOS: readonly Scenario[] = [
       const value = "0123456789".repeat(300_000);
       await call("put", { key: "large", value });
       await call("get", { key: "large", ok: { value } });
+    },
+  },
+  {
+    name: "idle connections send keepalives",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      if (!SHOWS_KEEPALIVE) return;
+      const [{ remotePort, localPort }] = proxy.clients;
+      const seconds = () => keepaliveSeconds(remotePort!, localPort!);
+      // Linux shows another timer while data is not acknowledged.
+      for (let look = 0; look < 100 && seconds() === null; look++) await Bun.sleep(50);
+      assert.ok((seconds() ?? Infinity) <= 15, `the next probe is due in ${seconds()} s`);
+    },
+  },
+  {
+    name: "a call waits for only one of the connections that a firewall has forgotten",
+    async run(call, stage) {
+      using proxy = await behindProxy(call, stage);
+      await call("increment", { key: "n", by: "1", ok: "1" });
+      await useTwoNodes(call, proxy);
+      proxy.forget();
+      await call("increment", { key: "n", by: "1", ok: "2" });
+      assert.equal(proxy.requests.filter(({ type, wasDropped }) => type === FRAME.operation && wasDropped).length, 1);
     },
   },
   {

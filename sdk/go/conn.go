@@ -26,6 +26,9 @@ const (
 	silentTicksMax = 4
 )
 
+// Firewalls forget idle connections. These probes prevent that, or end the connection early.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: time.Second, Count: 10}
+
 type conn struct {
 	wire.Greeting
 	socket net.Conn
@@ -34,6 +37,8 @@ type conn struct {
 	requestSlots, scanSlots chan struct{}
 	wake, done              chan struct{}
 	silentTicks             atomic.Int32
+	// A probed connection gets no new calls until it has received something.
+	isProbed atomic.Bool
 
 	mu     sync.Mutex
 	output []byte
@@ -53,6 +58,7 @@ type call struct {
 func (c *conn) Read(into []byte) (int, error) {
 	n, err := c.socket.Read(into)
 	c.silentTicks.Store(0)
+	c.isProbed.Store(false)
 	return n, err
 }
 
@@ -64,9 +70,10 @@ func dial(ctx context.Context, config *Config, address string) (*conn, *wire.Top
 	if err != nil {
 		return nil, nil, failure(ErrUnavailable, RetrySafe, "no token: %w", err)
 	}
-	open := new(net.Dialer).DialContext
+	dialer := &net.Dialer{KeepAliveConfig: keepAlive}
+	open := dialer.DialContext
 	if config.TLS != nil {
-		open = (&tls.Dialer{Config: config.TLS}).DialContext
+		open = (&tls.Dialer{NetDialer: dialer, Config: config.TLS}).DialContext
 	}
 	socket, err := open(ctx, "tcp", address)
 	if err != nil {
@@ -185,7 +192,7 @@ func (c *conn) silenceLoop(silence time.Duration) error {
 		case <-ticker.C:
 		}
 		c.mu.Lock()
-		isIdle := len(c.calls) == 0
+		isIdle := len(c.calls) == 0 && !c.isProbed.Load()
 		c.mu.Unlock()
 		if isIdle && c.silentTicks.Load() == 0 {
 			continue
@@ -196,6 +203,12 @@ func (c *conn) silenceLoop(silence time.Duration) error {
 			c.post(wire.Ping, 0)
 		}
 	}
+}
+
+// probe asks for a sign of life.
+func (c *conn) probe() {
+	c.isProbed.Store(true)
+	c.post(wire.Ping, 0)
 }
 
 func (c *conn) close(reason error) {

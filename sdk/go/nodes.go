@@ -87,9 +87,13 @@ func (p *nodes) close() {
 	p.tasks.Wait()
 }
 
-// connTo returns the connection to a node. Without one, it starts to connect and returns nil. It needs the lock.
+// connTo returns the connection to a node, or nil while that is probed. Without one, it starts to connect and returns
+// nil. It needs the lock.
 func (p *nodes) connTo(n *node) *conn {
 	if n.isOpen() {
+		if n.conn.isProbed.Load() {
+			return nil
+		}
 		return n.conn
 	}
 	if !n.isDialing && !time.Now().Before(n.retryAt) {
@@ -126,7 +130,12 @@ func (p *nodes) connect(n *node) {
 		}))
 	})
 	p.spawn(func() { c.close(c.writeLoop()) })
-	p.spawn(func() { c.close(c.silenceLoop(p.config.Silence)) })
+	p.spawn(func() {
+		if err := c.silenceLoop(p.config.Silence); err != nil {
+			p.probe()
+			c.close(err)
+		}
+	})
 	p.spawn(func() {
 		select {
 		case <-p.life.Done():
@@ -134,6 +143,18 @@ func (p *nodes) connect(n *node) {
 		case <-c.done:
 		}
 	})
+}
+
+// probe follows the silence of one connection. A firewall may have forgotten all of them, so a call takes the first
+// that answers or is opened anew.
+func (p *nodes) probe() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, n := range p.all {
+		if n.isOpen() {
+			n.conn.probe()
+		}
+	}
 }
 
 // learn needs the lock. A connected node keeps the address that worked, which may differ from the one it announces.

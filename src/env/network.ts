@@ -16,6 +16,8 @@ export interface Connection {
    * bytes taken are copied before the call returns, so the caller may reuse its buffer.
    */
   write(bytes: Uint8Array, start: number, byteCount: number): number;
+  /** After so much silence the system probes the other side, and closes the connection if there is no answer. */
+  keepAlive?(idleMs: number): void;
   /** Stops and restarts reading, which applies back-pressure to the peer. */
   pause(): void;
   resume(): void;

@@ -228,6 +228,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
 
   #accept(connection: Connection, isClusterClient: boolean): ConnectionHandler {
     if (this.isFull) return this.listeners.refuse(connection);
+    connection.keepAlive?.(this.settings.keepAliveMs);
     const client = this.#open(connection, isClusterClient);
     // A handshake of TLS may end after the listener has closed.
     if (this.#last !== null) client.finish();

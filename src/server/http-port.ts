@@ -79,6 +79,7 @@ export class HttpPort implements ConnectionHome, DrainingPort {
 
   accept(socket: Connection): ConnectionHandler {
     if (this.#connections.size >= SPARE_CONNECTIONS && this.port.isFull) return this.#refuse(socket);
+    socket.keepAlive?.(this.port.settings.keepAliveMs);
     const connection = new HttpConnection(this, socket);
     this.#connections.add(connection);
     this.port.memory.others.add(connection);

@@ -38,6 +38,7 @@ export const SETTINGS: ClientPortSettings = {
   connectionsMax: 1000,
   frameIdleMs: 30_000,
   outputIdleMs: 60_000,
+  keepAliveMs: 60_000,
   clientMemoryBytes: 512 * 1024 * 1024,
   requestsPerSecond: 0,
   rateDelayMs: 1_000,

@@ -39,6 +39,8 @@ export interface ChannelEvents {
   learned(topology: Topology): void;
   /** Called exactly once after the channel was opened, after `lost` for all its requests. */
   closed(reason: string): void;
+  /** The node has answered nothing for too long. The channel is closed right after this call. */
+  silent?(): void;
 }
 
 /**

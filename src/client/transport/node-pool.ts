@@ -15,6 +15,10 @@ export interface PoolEvents {
   learned(topology: Topology): void;
   opened(pool: NodePool, channel: Channel): void;
   failed(pool: NodePool): void;
+  /** A channel of the pool has gone silent. */
+  silent(): void;
+  /** A probed channel has answered; null if it has ended instead. */
+  probed(channel: Channel | null): void;
 }
 
 interface PoolHost {
@@ -34,6 +38,8 @@ export class NodePool {
   /** Monotonic time of the next attempt. */
   retryAt = 0;
   readonly #channels: Channel[] = [];
+  /** The channels that get no requests until they have answered a ping. */
+  readonly #probed = new Set<Channel>();
   #opening = 0;
   #failures = 0;
   #isClosed = false;
@@ -48,6 +54,11 @@ export class NodePool {
     return this.#channels.length > 0;
   }
 
+  /** Whether it has a channel that is not being probed. */
+  get isUsable(): boolean {
+    return this.#channels.length > this.#probed.size;
+  }
+
   get isOpening(): boolean {
     return this.#opening > 0;
   }
@@ -58,20 +69,35 @@ export class NodePool {
   }
 
   /**
-   * The channel with the fewest open requests; null if none is open. Opens another in the background if there may be
-   * more.
+   * The channel with the fewest open requests; null if none can be used. Opens another in the background if there
+   * may be more.
    */
   pick(): Channel | null {
-    if (this.#channels.length < this.#host.channelsMax) this.tryToOpen();
+    this.tryToOpen();
     let best: Channel | null = null;
     for (const channel of this.#channels) {
+      if (this.#probed.has(channel)) continue;
       if (best === null || channel.underway < best.underway) best = channel;
     }
     return best;
   }
 
-  /** Opens a channel unless an attempt is running or has just failed. */
+  /** Pings every channel, and passes it over until it has answered. */
+  probe(): void {
+    for (const channel of this.#channels) {
+      if (this.#probed.has(channel)) continue;
+      this.#probed.add(channel);
+      const replied = (): void => {
+        this.#probed.delete(channel);
+        this.#host.events.probed(channel);
+      };
+      channel.send({ type: "ping", deadlineMs: 0 }, { replied, lost: () => undefined });
+    }
+  }
+
+  /** Opens a channel unless there are enough, or an attempt is running or has just failed. */
   tryToOpen(): void {
+    if (this.#channels.length >= this.#host.channelsMax) return;
     if (this.#isClosed || this.#opening > 0 || performance.now() < this.retryAt) return;
     void this.#openOne();
   }
@@ -88,6 +114,7 @@ export class NodePool {
     try {
       opened = await this.#host.open(this.address, {
         learned: (topology) => this.#host.events.learned(topology),
+        silent: () => this.#host.events.silent(),
         closed: (reason) => {
           hasEnded = true;
           this.failure = new UnavailableError(reason);
@@ -123,6 +150,7 @@ export class NodePool {
     const place = channel === null ? -1 : this.#channels.indexOf(channel);
     if (place >= 0) this.#channels.splice(place, 1);
     this.#leaveAlone();
+    if (channel !== null && this.#probed.delete(channel)) this.#host.events.probed(null);
   }
 
   #leaveAlone(): void {

@@ -4,6 +4,9 @@
  *
  * A node counts once for all its addresses, because the client's setting may differ from the cluster's (localhost, a
  * gateway). The address that worked is kept.
+ *
+ * If one channel goes silent, a firewall may have forgotten all of them. So the others are probed, and a call takes the
+ * first one that answers or is opened anew.
  */
 import type { EnvelopeError } from "../../core/errors.ts";
 import { Random } from "../../core/random.ts";
@@ -51,6 +54,10 @@ export class Nodes {
       },
       opened: (pool, channel) => this.#opened(pool, channel),
       failed: () => this.#failed(),
+      silent: () => {
+        for (const pool of this.#pools) pool.probe();
+      },
+      probed: (channel) => (channel === null ? this.#tryLater() : this.#resolveWaiters(channel, () => true)),
     };
     for (const address of settings.nodes) this.#add(address, null);
   }
@@ -177,7 +184,9 @@ export class Nodes {
   }
 
   #failed(): void {
-    if (this.#waiters.size === 0 || this.#pools.some((pool) => pool.isOpening || pool.isOpen)) return;
+    if (this.#waiters.size === 0 || this.#pools.some((pool) => pool.isOpening || pool.isUsable)) return;
+    // A probed channel may still answer.
+    if (this.#pools.some((pool) => pool.isOpen)) return this.#tryLater();
     const failures = this.#pools.map((pool) => pool.failure).filter((failure) => failure !== null);
     const refusal = failures.find((failure) => failure.retry === "never");
     if (refusal !== undefined) {
@@ -197,7 +206,9 @@ export class Nodes {
   /** Schedules the next attempt to connect. */
   #tryLater(): void {
     if (this.#timer !== null || this.#closedError !== null || this.#waiters.size === 0) return;
-    const soonest = Math.min(...this.#pools.map((pool) => pool.retryAt));
+    const soonest = Math.min(...this.#pools.map((pool) => (pool.isOpen ? Infinity : pool.retryAt)));
+    // Each node has a probed channel, whose answer or end continues the waits.
+    if (soonest === Infinity) return;
     this.#timer = setTimeout(
       () => {
         this.#timer = null;

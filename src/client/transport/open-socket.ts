@@ -12,6 +12,9 @@ import type { Settings } from "../settings.ts";
 import { SocketChannel } from "./socket-channel.ts";
 import { OWN_SERVERS, parseTarget, type Target } from "../target.ts";
 
+/** Firewalls forget idle connections. Probes after this silence prevent that, or end the connection early. */
+const KEEPALIVE_MS = 15_000;
+
 /** Rejects with UNAVAILABLE, or with the node's answer to the greeting. */
 export async function openSocketChannel(settings: Settings, address: string, events: ChannelEvents): Promise<Channel> {
   const credentials = await inTime(credentialsOf(settings), settings.connectTimeoutMs, address);
@@ -34,6 +37,7 @@ export async function openSocketChannel(settings: Settings, address: string, eve
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();
       socket.setNoDelay(true);
+      socket.setKeepAlive(true, KEEPALIVE_MS);
       const hello = { settings, credentials };
       const channel = new SocketChannel(address, socket, events, hello, {
         welcomed: () => {

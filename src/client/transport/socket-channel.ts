@@ -290,8 +290,10 @@ export class SocketChannel implements Channel {
     if (this.#sent.size === 0) return;
     // The first look may come right after the last bytes, so it stands for no time.
     const silentLooks = this.#silentLooks++;
-    if (silentLooks === LOOKS_PER_SILENCE) this.#end(`nothing has come for ${this.#silenceMs} ms`);
-    else if (silentLooks === LOOKS_PER_SILENCE / 2) this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
+    if (silentLooks === LOOKS_PER_SILENCE) {
+      this.#events.silent?.();
+      this.#end(`nothing has come for ${this.#silenceMs} ms`);
+    } else if (silentLooks === LOOKS_PER_SILENCE / 2) this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
   }
 
   #abandon(): void {

@@ -225,6 +225,8 @@ export const SETTINGS = {
     help: "client connections" },
   frameIdleMs: { type: count(100, 3_600_000).default(30_000), topic: "clients", live: "node", option: "serve",
     help: "how long an incomplete request may make no progress" },
+  keepAliveMs: { type: count(1_000, 7_200_000).default(60_000), topic: "clients", live: null, option: "serve",
+    help: "silence of a client after which TCP keepalives probe it" },
   durability: { type: durability.default("sync"), topic: "logs", live: null, option: "open",
     help: "of acknowledged writes on a node without others, in buckets without their own durability" },
   defaultIntegrity: { type: oneOf("none", "state").default("none"), topic: "clients", live: null, option: "open",

@@ -132,6 +132,10 @@ class GatedConnection implements Connection {
     return CLOSED;
   }
 
+  keepAlive(idleMs: number): void {
+    this.#connection.keepAlive?.(idleMs);
+  }
+
   pause(): void {
     this.#connection.pause();
   }

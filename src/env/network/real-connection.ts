@@ -21,8 +21,6 @@ import { peekSocket } from "./socket-peek.ts";
 
 const LINGER_MS = 5000;
 const SHORT_WRITE_BYTES = 512;
-/** After so much silence the system probes the other side, and closes the connection if there is no answer. */
-const KEEPALIVE_MS = 300_000;
 
 /** A socket and its connection. The connection is missing while the socket dials, and after the dial was given up. */
 export type RealSocket = Socket<RealConnection | undefined>;
@@ -57,7 +55,6 @@ export class RealConnection implements Connection {
     this.#clock = clock;
     this.remoteAddress = `${socket.remoteAddress}:${socket.remotePort}`;
     socket.setNoDelay(true);
-    socket.setKeepAlive(true, KEEPALIVE_MS);
   }
 
   get localHost(): string | undefined {
@@ -75,6 +72,10 @@ export class RealConnection implements Connection {
     if (byteCount === 0) return 0;
     noteTraffic(Math.max(Math.min(byteCount, SHORT_WRITE_BYTES), byteCount * LONG_WRITE_SHARE));
     return this.#socket.write(bytes, start, byteCount);
+  }
+
+  keepAlive(idleMs: number): void {
+    this.#socket.setKeepAlive(true, idleMs);
   }
 
   pause(): void {

@@ -9,8 +9,8 @@ import { fixedCredentials } from "../../../src/env/credentials.ts";
 import { RealNetwork } from "../../../src/env/network/real-network.ts";
 import { TlsNetwork } from "../../../src/env/network/tls-network.ts";
 import { dialHost } from "../../../src/env/network/dial-host.ts";
+import { keepaliveSeconds, SHOWS_KEEPALIVE } from "../../keepalive-timer.ts";
 
-const TICKS_PER_SECOND = 100;
 /** More than the runtime's own queue holds. */
 const CROWD_COUNT = 600;
 const QUEUE_LIMIT = "/proc/sys/net/core/somaxconn";
@@ -100,18 +100,6 @@ async function connectedPair(network: Network): Promise<Pair> {
   return { client, clientEar, server, serverEar, close: () => listener.close() };
 }
 
-/**
- * When the keepalive timer of one end of a connection fires, as Linux tells it; null: another timer is ahead, or none.
- * Connections of other programs may have one of the two ports.
- */
-function keepaliveSeconds(localAddress: string, remoteAddress: string): number | null {
-  const port = (address: string) => Number(address.split(":").at(-1)).toString(16).toUpperCase().padStart(4, "0");
-  const line = readFileSync("/proc/net/tcp", "latin1").match(
-    new RegExp(`^ *\\d+: \\S+:${port(localAddress)} \\S+:${port(remoteAddress)} 01 \\S+ 02:(\\S+)`, "m"),
-  );
-  return line === null ? null : Number.parseInt(line[1]!, 16) / TICKS_PER_SECOND;
-}
-
 describe.each([
   ["without TLS", new RealNetwork(new RealClock())],
   ["under TLS", underTls],
@@ -161,18 +149,19 @@ describe.each([
     close();
   });
 
-  test.if(existsSync("/proc/net/tcp"))(
-    "after five minutes of silence the system asks whether the other side is still there",
+  test.if(SHOWS_KEEPALIVE)(
+    "after the given silence the system asks whether the other side is still there",
     async () => {
       const { client, server, serverEar, clientEar, close } = await connectedPair(network);
+      for (const end of [client, server]) end.keepAlive(300_000);
       client.write(new Uint8Array([1]), 0, 1);
       server.write(new Uint8Array([1]), 0, 1);
       await Promise.all([
         serverEar.until(() => serverEar.byteCount === 1),
         clientEar.until(() => clientEar.byteCount === 1),
       ]);
-      const addresses = [client.remoteAddress, server.remoteAddress];
-      for (const ends of [addresses, addresses.toReversed()]) {
+      const ports = [client, server].map(({ remoteAddress }) => Number(remoteAddress.split(":").at(-1)));
+      for (const ends of [ports, ports.toReversed()]) {
         while (keepaliveSeconds(...ends) === null) await Bun.sleep(5);
         expect(keepaliveSeconds(...ends)).toBeWithin(280, 301);
       }

@@ -13,6 +13,7 @@ from collections.abc import Callable, Coroutine, Generator
 from time import monotonic
 from typing import Any, Generic, TypeVar, cast
 
+from ._keepalive import keep_alive
 from ._wire import Reply
 
 T = TypeVar("T")
@@ -184,4 +185,12 @@ class Stream(asyncio.Protocol):
 
 async def dial(address: tuple[str, int], tls: ssl.SSLContext | None, timeout: float) -> Stream:
     async with asyncio.timeout(timeout):
-        return (await asyncio.get_running_loop().create_connection(Stream, *address, ssl=tls))[1]
+        transport, stream = await asyncio.get_running_loop().create_connection(Stream, *address, ssl=tls)
+    try:
+        # A connection that has already ended has no socket.
+        if (sock := transport.get_extra_info("socket")) is not None:
+            keep_alive(sock)
+    except OSError:
+        transport.abort()
+        raise
+    return stream

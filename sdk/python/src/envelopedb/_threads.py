@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, Protocol, TypeVar
 
+from ._keepalive import keep_alive
 from ._wire import Reply
 
 F = TypeVar("F")
@@ -161,6 +162,7 @@ def dial(address: tuple[str, int], tls: ssl.SSLContext | None, timeout: float) -
     sock = socket.create_connection(address, timeout)
     try:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        keep_alive(sock)
         return Stream(sock if tls is None else tls.wrap_socket(sock, server_hostname=address[0]))
     except BaseException:
         sock.close()

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join3};
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -27,6 +28,9 @@ const WRITE_BYTES: usize = 256 << 10;
 const TICK: Duration = Duration::from_millis(500);
 const PING_TICKS: u32 = 3;
 const SILENT_TICKS_MAX: u32 = 6;
+// Firewalls forget idle connections. These probes prevent that, or end the connection early.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(1));
 
 pub enum Login {
     Anonymous,
@@ -60,6 +64,7 @@ impl Dial {
     async fn socket(&self, Address { host, port }: &Address) -> std::io::Result<Box<dyn Socket>> {
         let socket = TcpStream::connect((host.as_str(), *port)).await?;
         socket.set_nodelay(true)?;
+        SockRef::from(&socket).set_tcp_keepalive(&KEEPALIVE)?;
         let Some(tls) = &self.tls else { return Ok(Box::new(socket)) };
         let name = ServerName::try_from(host.clone()).map_err(std::io::Error::other)?;
         Ok(Box::new(tls.connect(name, socket).await?))
@@ -109,8 +114,8 @@ pub struct Link {
 }
 
 impl Link {
-    /// Moves frames in both directions until the connection fails.
-    pub async fn serve(mut self, learn: impl Fn(Topology)) -> Error {
+    /// Moves frames in both directions until the connection fails. If that is by silence, it calls `silent` first.
+    pub async fn serve(mut self, learn: impl Fn(Topology), silent: impl FnOnce()) -> Error {
         let (connection, decoder) = (&self.connection, &mut self.decoder);
         let (mut reader, writer) = tokio::io::split(&mut self.socket);
         let reading = async {
@@ -123,10 +128,11 @@ impl Link {
                     }
                 }
                 receive(&mut reader, decoder).await?;
-                lock(&connection.state).silent_ticks = 0;
+                connection.note_life();
             }
         };
-        let ended: Result<(Infallible, _, _)> = try_join3(reading, connection.write(writer), connection.listen()).await;
+        let listening = connection.listen(silent);
+        let ended: Result<(Infallible, _, _)> = try_join3(reading, connection.write(writer), listening).await;
         let Err(error) = ended;
         connection.end(error.message());
         error
@@ -152,6 +158,7 @@ struct State {
     waiting: HashMap<u32, Receiver>,
     last_id: u32,
     silent_ticks: u32,
+    is_probed: bool,
     end: Option<String>,
 }
 
@@ -167,6 +174,22 @@ pub struct Connection {
 impl Connection {
     pub fn is_open(&self) -> bool {
         lock(&self.state).end.is_none()
+    }
+
+    /// A probed connection gets no new calls until it has received something.
+    pub fn is_probed(&self) -> bool {
+        lock(&self.state).is_probed
+    }
+
+    pub fn probe(&self) {
+        lock(&self.state).is_probed = true;
+        self.post(request::PING, &body![0_u8]);
+    }
+
+    fn note_life(&self) {
+        let mut state = lock(&self.state);
+        state.silent_ticks = 0;
+        state.is_probed = false;
     }
 
     /// Sends a request that has one reply.
@@ -279,7 +302,7 @@ impl Connection {
         }
     }
 
-    async fn listen(&self) -> Result<Infallible> {
+    async fn listen(&self, silent: impl FnOnce()) -> Result<Infallible> {
         loop {
             tokio::time::sleep(TICK).await;
             let silent_ticks = {
@@ -290,6 +313,7 @@ impl Connection {
             if silent_ticks == PING_TICKS {
                 self.post(request::PING, &body![0_u8]);
             } else if silent_ticks > SILENT_TICKS_MAX {
+                silent();
                 return Err(Error::unavailable(format!("the node was silent for {:?}", TICK * SILENT_TICKS_MAX)));
             }
         }

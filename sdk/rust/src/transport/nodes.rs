@@ -157,7 +157,13 @@ impl Nodes {
         if node.connection.is_none() && !node.is_active() && Instant::now() >= node.retry_at {
             node.task = Some(tokio::spawn(self.clone().run(node.address.clone())));
         }
-        node.connection.clone()
+        node.connection.clone().filter(|connection| !connection.is_probed())
+    }
+
+    /// One connection has gone silent, and a firewall may have forgotten all of them. So a call takes the first that
+    /// answers or is opened anew.
+    fn probe(&self) {
+        lock(&self.state).nodes.iter().filter_map(|node| node.connection.as_ref()).for_each(|open| open.probe());
     }
 
     async fn run(self: Arc<Self>, address: Address) {
@@ -171,7 +177,7 @@ impl Nodes {
                 self.change(&address, |node| {
                     (node.connection, node.failure, node.failures) = (Some(link.connection.clone()), None, 0);
                 });
-                link.serve(|topology| self.learn(topology)).await
+                link.serve(|topology| self.learn(topology), || self.probe()).await
             }
         };
         let (retry, message) = (error.retry(), format!("{address}: {}", error.message()));

@@ -29,6 +29,8 @@ class Connection:
     def __init__(self, label: str, stream: runtime.Stream) -> None:
         self.node = ""
         self.stream = stream
+        # A probed connection gets no new calls until it has received something.
+        self.is_probed = False
         self._label = label
         self._decoder = wire.Decoder()
         self._ids = itertools.count()
@@ -56,6 +58,10 @@ class Connection:
         """The request stays open until its last reply, so a node that never answers is noticed."""
         self._tell(request_id, wire.CANCEL)
 
+    def probe(self) -> None:
+        self.is_probed = True
+        self.send(wire.PING, [0], ignore)
+
     def close(self, reason: str) -> None:
         self.stream.interrupt()
         self.fail(reason)
@@ -81,16 +87,18 @@ class Connection:
         self.node, self._decoder.frame_bytes_max = welcome[2], welcome[4][2]
         return topologies[-1] if topologies else list(welcome[5])
 
-    async def serve(self, learn: Callable[[list[Any]], None]) -> None:
-        """Delivers replies until the connection ends, and raises the reason."""
+    async def serve(self, learn: Callable[[list[Any]], None], silent: Callable[[], None]) -> None:
+        """Delivers replies until the connection ends, and raises the reason. A silence calls `silent` first."""
         silent_ticks = 0
         while (data := await self.stream.read(_TICK)) != b"":
             silent_ticks = silent_ticks + 1 if data is None and self._waiting else 0
             if data is not None:
+                self.is_probed = False
                 self._deliver(data, learn)
             elif silent_ticks == _PING_TICKS:
                 self.send(wire.PING, [0], ignore)
             elif silent_ticks == _SILENT_TICKS_MAX:
+                silent()
                 raise UnavailableError(f"nothing has come for {_TICK * _SILENT_TICKS_MAX:g} seconds")
         raise UnavailableError("the connection was closed")
 

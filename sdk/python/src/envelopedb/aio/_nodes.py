@@ -122,7 +122,13 @@ class Nodes:
             except Exception:
                 node.active.release()
                 raise
-        return connection
+        return None if connection is None or connection.is_probed else connection
+
+    def _probe(self) -> None:
+        """One connection is silent, and a firewall may have forgotten all. Calls take the first that answers."""
+        for node in self._nodes:
+            if connection := node.connection:
+                connection.probe()
 
     async def _run(self, node: _Node) -> None:
         label = "{}:{}".format(*node.address)
@@ -137,7 +143,7 @@ class Nodes:
             self._learn(topology)
             node.connection, node.failure, node.failures = connection, None, 0
             if not self.is_closed:
-                await connection.serve(self._learn)
+                await connection.serve(self._learn, self._probe)
         except Exception as cause:
             # No caller waits here, so every error is kept for the next one, also that of a token function.
             reason = str(cause) or type(cause).__name__
