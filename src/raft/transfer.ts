@@ -67,6 +67,10 @@ export class Transfer {
    */
   onAlive(member: NodeId, readRound: number): void {
     if (member !== this.to || readRound > this.#toldRound) return;
+    this.#prolong();
+  }
+
+  #prolong(): void {
     this.#endTicks = Math.min(this.#elapsedTicks + this.#ticksMax, TIMEOUTS_MAX * this.#ticksMax);
   }
 
@@ -75,8 +79,11 @@ export class Transfer {
    * lost.
    */
   tell(again: boolean, readRound: number): boolean {
-    if (!this.isTold) this.#toldRound = readRound;
-    else if (!again) return false;
+    if (!this.isTold) {
+      this.#toldRound = readRound;
+      // A successor that has caught up late still needs the time for its election.
+      if (this.isPressing) this.#prolong();
+    } else if (!again) return false;
     this.#mayBeOverridden = true;
     return true;
   }

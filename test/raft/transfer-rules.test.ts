@@ -1,6 +1,7 @@
 /** The rules of handing over a leadership. Each test feeds one core by hand. */
 import { describe, expect, test } from "bun:test";
 import type { LogIndex, NodeId } from "../../src/core/ids.ts";
+import { Transfer } from "../../src/raft/transfer.ts";
 import { accepted, append, leader, member, replies, tell, work } from "./support/hand-fed.ts";
 import { proposal } from "./support/member.ts";
 
@@ -89,4 +90,16 @@ describe("transfer", () => {
     expect(one.raft.successor(() => false) as number).toBe(0);
     expect(one.raft.commitIndex).toBe(0 as LogIndex);
   });
+});
+
+test("a successor that is told late gets a whole election timeout", () => {
+  const transfer = new Transfer(6);
+  const isOnAfter = (tickCount: number): boolean => {
+    for (let tick = 0; tick < tickCount; tick++) transfer.tick();
+    return transfer.isOn;
+  };
+  transfer.begin(two);
+  isOnAfter(5);
+  transfer.tell(false, 1);
+  expect([isOnAfter(5), isOnAfter(1)]).toEqual([true, false]);
 });
