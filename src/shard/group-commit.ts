@@ -16,7 +16,7 @@ import { OS_DECIDES, SYNC } from "../core/durability.ts";
 import { entryDurability, entryIndex } from "../record/entry-format.ts";
 
 /** Time between two attempts while the disk is full. */
-const ROOM_RETRY_MS = 500;
+const ROOM_RETRY_MS = 100;
 /** Time after the last request in which the next one is likely, so that other work waits. */
 const BUSY_MS = 20;
 /** Time without a write after which spare segments are deleted. */
