@@ -290,8 +290,9 @@ function nameOf(command: CommandReader): string | null {
 
 /** The value of a swap. Longer transactions write no named values: a script may log one again after a conflict. */
 function swappedName(command: CommandReader): string | null {
-  const [first, second] = decodeTransaction(command.value()).operations;
-  if (first?.kind !== "write" || second !== undefined) return null;
+  const { conditions, operations } = decodeTransaction(command.value());
+  const [first, second] = operations;
+  if (first?.kind !== "write" || second !== undefined || conditions.length > 1) return null;
   const inner = new CommandReader();
   inner.readWhole(first.command);
   return inner.type === CommandType.put ? valueName(text(inner.key()), text(inner.value())) : null;
