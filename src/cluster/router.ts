@@ -228,7 +228,7 @@ export class Router implements Keys {
   ): void {
     const origin = { ordering, bucket, waiter, tag };
     const isOneCommand = options?.notes !== undefined || transaction.series !== undefined;
-    const mayMerge = !isOneCommand && (transaction.stampsBack ?? transaction.hasteMs) === undefined;
+    const mayMerge = !isOneCommand && (transaction.versionEnds ?? transaction.hasteMs) === undefined;
     if (mayMerge && this.commits.runPuts(origin, transaction, options))
       return this.keyUse.countTransaction(bucket.name, transaction);
     const keys = checkedKeys(transaction);
@@ -291,7 +291,7 @@ export class Router implements Keys {
     const { ordering, bucket, waiter, tag } = origin;
     const { tokens, time, features } = this.#node;
     const hasLocks = features.isAgreed(Feature.twoPhaseCommit);
-    if (transaction.stampsBack !== undefined) return false;
+    if (transaction.versionEnds !== undefined) return false;
     if (!isEncodable(bucket.name, transaction) || (hasLocks && hasLateChecks(bucket, transaction))) return false;
     if (hasLocks && isUnlogged(transaction, options)) return this.#readAtOnce(origin, transaction);
     // The shards of an unknown bucket are unknown too. Without locks, `splitRefusal` checks the keys later.

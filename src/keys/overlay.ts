@@ -12,7 +12,7 @@ import type { Condition, TransactionOperation } from "../record/transaction-form
 import { keyTypeOf } from "../record/version.ts";
 import { transactionKeys } from "./command-keys.ts";
 import { writeRow } from "./command-table.ts";
-import { type UnstampedVersion, Workspace, writtenVersionOf } from "./workspace.ts";
+import { type Kept, type UnstampedVersion, Workspace, writtenVersionOf } from "./workspace.ts";
 
 export interface BucketKey {
   readonly bucket: string;
@@ -52,9 +52,9 @@ export class Overlay extends Workspace {
     return version === undefined ? null : writtenVersionOf(version);
   }
 
-  /** The operations of the commit. See `writes` for `keepsCauses`. */
-  plainWrites(keepsCauses = false): (TransactionOperation & BucketKey)[] {
-    return Array.from(this.writes(keepsCauses), ({ bucket, key, value, expiryMs, cause }) => {
+  /** The operations of the commit. */
+  plainWrites(kept?: Kept): (TransactionOperation & BucketKey)[] {
+    return Array.from(this.writes(kept), ({ bucket, key, value, expiryMs, cause }) => {
       const type = value === null ? CommandType.delete : isPatch(cause) ? CommandType.patch : CommandType.put;
       let modifiers = type === CommandType.patch && !this.#grows(bucket, key, value!) ? MODIFIER_XX : 0;
       if (type === CommandType.put && expiryMs === 0 && this.hasDefaultExpiry(bucket)) modifiers = MODIFIER_PERSIST;

@@ -154,6 +154,13 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     return this.#findPending(byteString(key)) ?? this.#outer.isPresentAt(key);
   }
 
+  /** Forgets the pending versions, which the outer state has taken over. */
+  clear(): void {
+    this.versions.clear();
+    this.#found = null;
+    this.byteCount = 0;
+  }
+
   /** Whether the found version has this stamp. Pending versions have none yet. */
   hasStamp(high: number, low: number): boolean {
     const { stampHigh, stampLow } = this.#outer.store;

@@ -43,7 +43,7 @@ const NOWHERE: Surroundings = {
   allowsFieldExpiry: () => false,
 };
 
-interface PlainWrite {
+export interface PlainWrite {
   readonly bucket: string;
   readonly key: Uint8Array;
   /** Null: the key is removed. With the cause CommandType.patch it is an encoded patch. */
@@ -51,6 +51,12 @@ interface PlainWrite {
   readonly expiryMs: number;
   readonly cause: number;
 }
+
+/**
+ * What writes keep of their operations: the values; also the version of a key that was added and removed again; or also
+ * the causes, which name their events.
+ */
+export type Kept = "values" | "versions" | "causes";
 
 export type UnstampedVersion = Omit<StampedResult, "stampHigh" | "stampLow">;
 
@@ -213,12 +219,14 @@ export class Workspace {
       for (const { key } of evaluation.changes.versions.values()) yield { bucket, key };
   }
 
-  /** With `keepsCauses`, each write that a put or delete would report as another event is a patch. */
-  *writes(keepsCauses = false): Generator<PlainWrite> {
-    for (const { bucket, evaluation } of this.#spaces) {
-      for (const version of evaluation.changes.versions.values()) {
+  /** A write is a patch if a put or delete would lose something that must be kept. */
+  *writes(kept: Kept = "values"): Generator<PlainWrite> {
+    for (const { bucket, loaded, evaluation } of this.#spaces) {
+      for (const [name, version] of evaluation.changes.versions) {
         const { key, value, expiryMs, cause } = version;
-        const patch = patchOf(version, keepsCauses && cause !== CommandType.put && cause !== CommandType.delete);
+        const losesCause = kept === "causes" && cause !== CommandType.put && cause !== CommandType.delete;
+        const losesVersion = kept !== "values" && value === null && !loaded.versions.get(name);
+        const patch = patchOf(version, losesCause || losesVersion);
         if (patch === null) yield { bucket, key, value: value?.toBytes() ?? null, expiryMs, cause };
         else yield { bucket, key, value: encodePatch(patch), expiryMs, cause: CommandType.patch };
       }
@@ -236,8 +244,7 @@ export class Workspace {
         const { head, pages = null } = version.collection ?? {};
         for (const [number, page] of pages ?? []) loaded.sealedPages.set(idOf(head!) + u40Text(number), page);
       }
-      changes.versions.clear();
-      changes.byteCount = 0;
+      changes.clear();
     }
   }
 

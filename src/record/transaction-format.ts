@@ -110,10 +110,10 @@ export interface Transaction {
   /** Set for a series. It must be one command of the log, and has the result of a series. */
   readonly series?: readonly SeriesEnd[] | undefined;
   /**
-   * For a two-phase commit whose writes get several consecutive versions. It gives the number of stamps by which the
-   * version of a key is before the last. Keys are named by `nameOf` (keys/overlay.ts).
+   * For a two-phase commit whose writes get consecutive versions, as those of a series do. A version ends after each of
+   * these numbers of operations, and after the last operation.
    */
-  readonly stampsBack?: ReadonlyMap<string, number> | undefined;
+  readonly versionEnds?: ReadonlySet<number> | undefined;
   /**
    * For a two-phase commit that only saves syncs. It waits for no lock, and only so long for its shards. Otherwise it
    * fails with UNAVAILABLE, so that its own locks do not delay others.

@@ -12,6 +12,7 @@
  */
 import { NewVersion } from "../engine/memtable/new-version.ts";
 import { assert } from "../core/assert.ts";
+import { byteString } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type CompanionKind, companionId, pageSpaceOf } from "../core/companions.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -38,6 +39,8 @@ export interface Companion {
   /** A repair will replace the space, so what is kept of it in memory is outdated. */
   forget(bucket: number): void;
 }
+
+const NO_EARLIER: ReadonlyMap<ShardVersion, ShardVersion> = new Map();
 
 export class CompanionWrites {
   readonly #context: CommandContext;
@@ -77,6 +80,19 @@ export class CompanionWrites {
     if (this.#steps.next().done !== true) return false;
     this.#steps = null;
     return true;
+  }
+
+  /**
+   * A two-phase commit with several stamps may write a key more than once. Returns the version that each later one
+   * replaces, because the store does not show it.
+   */
+  earlierVersions(versions: readonly ShardVersion[]): ReadonlyMap<ShardVersion, ShardVersion> {
+    const hasOneStamp = versions[0]?.stampLow === versions.at(-1)?.stampLow;
+    if (hasOneStamp || this.#context.command.type === CommandType.arrive) return NO_EARLIER;
+    const earlier = new Map<ShardVersion, ShardVersion>();
+    for (const ofKey of Map.groupBy(versions, ({ keyBytes }) => byteString(keyBytes)).values())
+      for (let i = 1; i < ofKey.length; i++) earlier.set(ofKey[i]!, ofKey[i - 1]!);
+    return earlier;
   }
 
   /** Writes a version with the command's stamp; a null value deletes. False if the memtable is full. */

@@ -10,15 +10,14 @@ import type { Wait, Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
-import { nameOf } from "../../keys/overlay.ts";
 import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
-import { Workspace } from "../../keys/workspace.ts";
+import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import { isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
-import { type BucketWork, type CommitJob, transactionJob } from "./job.ts";
+import { type BucketWork, type CommitJob, transactionJob, VERSION_END } from "./job.ts";
 import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
 import { type CommitPart, partBytes, Plan, type PlannedKey } from "./plan.ts";
 import type { Transaction } from "../../record/transaction-format.ts";
@@ -123,36 +122,64 @@ export function* evaluateJob(
   }
   const reading = { node, dispatcher, account: UNCHARGED, hasRead: (byteCount: number) => attempt.hasRead(byteCount) };
   const evaluation = job.evaluate(workspace);
+  const versions: Iterable<PlainWrite>[] = [];
+  let sealedBytes = 0;
   let step = evaluation.next();
   while (step.done !== true) {
-    const result = step.value === null ? NIL : yield* executeWithPages(reading, workspace, ...step.value);
+    let result: Result = NIL;
+    if (step.value === VERSION_END) {
+      sealedBytes += workspace.writtenBytes;
+      if (sealedBytes > valueBytesMax) return TOO_LARGE;
+      if (workspace.writtenCount > 0) versions.push([...workspace.writes()]);
+      workspace.seal();
+    } else if (step.value !== null) result = yield* executeWithPages(reading, workspace, ...step.value);
     if (result === NO_ROOM) return result;
     step = evaluation.next(result);
     if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
   if (isUnlogged && workspace.isIncomplete) return INCOMPLETE;
+  if (step.value.kind === "error") return step.value;
+  if (workspace.writtenCount > 0) versions.push(workspace.writes());
+  return (yield* addWrites(attempt, plan, versions, aheadMs)) ?? step.value;
+}
+
+/** Gives the locked parts the writes of consecutive versions. If it returns a refusal, it has added none. */
+function* addWrites(
+  attempt: Attempt,
+  plan: Plan,
+  versions: readonly Iterable<PlainWrite>[],
+  aheadMs: number,
+): Waiting<Result | null> {
+  const { node } = attempt;
   const earlierCounts = plan.parts.map(({ writes }) => writes.length);
-  for (const { bucket, key, value, expiryMs, cause } of step.value.kind === "error" ? [] : workspace.writes()) {
-    const planned = plan.find(bucket, key);
-    assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
-    const { ref, part, position } = planned;
-    const { found, writes } = plan.parts[part]!;
-    const breaksLedger =
-      isLedger(ref.settings) && !isAddition(found[position]!.kind !== "nil", value === null, expiryMs);
-    let refusal: Result | null = breaksLedger ? APPEND_ONLY : null;
-    // A new expiry leaves the value as it was stored, perhaps before the schema.
-    if (ref.schema && value !== null && valueOrigin(cause) !== "none")
-      refusal ??= node.lanes[planned.shard]!.group.schemas.judge(ref.schema, key, value);
-    if (refusal !== null) {
-      for (const [i, other] of plan.parts.entries()) other.writes.length = earlierCounts[i]!;
-      return refusal;
+  const ledgerKeys = new Set<PlannedKey>();
+  let count = 0;
+  for (const [place, version] of versions.entries()) {
+    const stampsBack = versions.length - 1 - place;
+    for (const { bucket, key, value, expiryMs, cause } of version) {
+      const planned = plan.find(bucket, key);
+      assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");
+      const { ref, part, position } = planned;
+      const { found, writes } = plan.parts[part]!;
+      let refusal: Result | null = null;
+      if (isLedger(ref.settings)) {
+        const isPresent = found[position]!.kind !== "nil" || ledgerKeys.has(planned);
+        if (!isAddition(isPresent, value === null, expiryMs)) refusal = APPEND_ONLY;
+        ledgerKeys.add(planned);
+      }
+      // A new expiry leaves the value as it was stored, perhaps before the schema.
+      if (ref.schema && value !== null && valueOrigin(cause) !== "none")
+        refusal ??= node.lanes[planned.shard]!.group.schemas.judge(ref.schema, key, value);
+      if (refusal !== null) {
+        for (const [i, other] of plan.parts.entries()) other.writes.length = earlierCounts[i]!;
+        return refusal;
+      }
+      writes.push({ position, stampsBack, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
+      if (++count % KEYS_PER_TURN === 0) yield afterKeys(node);
     }
-    const stampsBack = job.stampsBack?.get(nameOf({ bucket, key }));
-    if (stampsBack !== undefined) attempt.stampCount = Math.max(attempt.stampCount, stampsBack + 1);
-    writes.push({ position, stampsBack, cause, expiryMs: expiryBy(expiryMs, aheadMs), value });
-    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
   }
-  return step.value;
+  attempt.stampCount = Math.max(attempt.stampCount, versions.length);
+  return null;
 }
 
 /**

@@ -26,6 +26,11 @@ export type KeyUse = Omit<LockedKey, "bucket"> & { readonly bucket: string };
 
 type BucketOperation = readonly [bucket: string, operation: TransactionOperation];
 
+/** The writes so far get an earlier version than the next ones. */
+export const VERSION_END = Symbol("the end of a version");
+
+type Evaluated = BucketOperation | typeof VERSION_END | null;
+
 export interface CommitJob {
   /** The first key determines the home shard. A key may occur several times. */
   uses(): Iterable<KeyUse>;
@@ -37,7 +42,6 @@ export interface CommitJob {
   /** True if the job only reads, so that holds in the leaders' memory are enough. */
   readonly isUnlogged: boolean;
   readonly options: WriteOptions | undefined;
-  readonly stampsBack?: Transaction["stampsBack"];
   readonly hasteMs?: Transaction["hasteMs"];
   /** Whether it may share a commit with others (merge-queue.ts). */
   readonly isMergeable: boolean;
@@ -45,7 +49,7 @@ export interface CommitJob {
    * Yields each operation for the caller to execute, and gets its result. So a long job can be interrupted, and an
    * operation can wait for pages. After an error nothing is written.
    */
-  evaluate(workspace: Workspace): Iterator<BucketOperation | null, Result, Result>;
+  evaluate(workspace: Workspace): Iterator<Evaluated, Result, Result>;
 }
 
 /** Work that runs with its keys locked. The bytes of the keys must not change until it is answered. */
@@ -85,14 +89,14 @@ export function isUnlogged(
 
 /** Returns a copy of the transaction that owns its bytes. */
 export function ownedTransaction(transaction: Transaction): Transaction {
-  const { conditions, operations, ranges, isBulk, isJoined, stampsBack, hasteMs, keepsPagesTogether } = transaction;
+  const { conditions, operations, ranges, isBulk, isJoined, versionEnds, hasteMs, keepsPagesTogether } = transaction;
   return {
     conditions: conditions.map(owned),
     operations: operations.map(owned),
     ranges: ranges?.map((range) => ({ ...range, low: slabCopy(range.low), high: range.high && slabCopy(range.high) })),
     isBulk,
     isJoined,
-    stampsBack,
+    versionEnds,
     hasteMs,
     keepsPagesTogether,
   };
@@ -104,11 +108,11 @@ function owned<Item extends Condition | TransactionOperation>(item: Item): Item 
 }
 
 export function transactionJob(bucket: string, transaction: Transaction, options: WriteOptions | undefined): CommitJob {
-  const { conditions, operations, ranges = [], stampsBack, hasteMs } = transaction;
+  const { conditions, operations, ranges = [], versionEnds, hasteMs } = transaction;
   const keyCount = conditions.length + operations.length;
   const readsOnly = isUnlogged(transaction, options);
   // A decision records the outcome of one session only.
-  const isPlain = ranges.length === 0 && options?.once === undefined && (stampsBack ?? hasteMs) === undefined;
+  const isPlain = ranges.length === 0 && options?.once === undefined && (versionEnds ?? hasteMs) === undefined;
   return {
     uses: () => usesOf(bucket, transaction),
     buckets: bucketsOf(bucket, transaction),
@@ -116,7 +120,6 @@ export function transactionJob(bucket: string, transaction: Transaction, options
     ranges: ranges.map((range) => ({ ...range, bucket: range.bucket ?? bucket })),
     isUnlogged: readsOnly,
     options,
-    stampsBack,
     hasteMs,
     isMergeable: isPlain && !readsOnly && keyCount <= TRANSACTION_OPERATIONS_MAX,
     evaluate: (workspace) => evaluate(workspace, bucket, transaction),
@@ -148,8 +151,8 @@ export function lockedJob(work: LockedWork): CommitJob {
 function* evaluate(
   workspace: Workspace,
   bucket: string,
-  { conditions, operations, isBulk, keepsPagesTogether }: Transaction,
-): Generator<BucketOperation, Result, Result> {
+  { conditions, operations, isBulk, versionEnds, keepsPagesTogether }: Transaction,
+): Generator<Evaluated, Result, Result> {
   if (keepsPagesTogether?.() === false) return CONFLICT;
   if (!conditions.every((condition) => workspace.holds(bucket, condition))) return CONFLICT;
   const results: Result[] = [];
@@ -157,6 +160,7 @@ function* evaluate(
     results.push(yield [bucket, operation]);
     const excess = isBulk === true ? null : workspace.excess;
     if (excess !== null) return excess;
+    if (versionEnds?.has(results.length) === true) yield VERSION_END;
   }
   return { kind: "results", results };
 }

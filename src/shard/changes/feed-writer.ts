@@ -42,6 +42,8 @@ const KEPT_BYTES_MAX = 16 * 1024;
 interface TouchedKey {
   readonly key: Uint8Array;
   readonly version: ShardVersion | null;
+  /** The command's own version that this one replaces. */
+  readonly earlier?: ShardVersion | undefined;
   /** False once it is known to have none. */
   mayHaveTimer: boolean;
 }
@@ -68,12 +70,22 @@ export class FeedWriter implements Companion {
   *follow(bucket: number, versions: readonly ShardVersion[]): CompanionSteps {
     const { store, command } = this.#context;
     const isExpiry = command.type === CommandType.noteExpiry;
-    const keys = isExpiry ? [{ key: command.key(), version: null, mayHaveTimer: true }] : versions.map(touchedKey);
+    const earlier = this.#writes.earlierVersions(versions);
+    const keys: readonly TouchedKey[] = isExpiry
+      ? [{ key: command.key(), version: null, mayHaveTimer: true }]
+      : versions.map((version) => ({
+          key: version.keyBytes,
+          version,
+          earlier: earlier.get(version),
+          mayHaveTimer: true,
+        }));
     if (keys.length === 0) return;
     const head = headOf(store, bucket);
     const isRecorded = head > 0 && store.stampHigh === command.stampHigh && store.stampLow === command.stampLow;
     if (!isRecorded) yield* this.#writeChanges(bucket, this.buckets.get(bucket)!, head, keys);
+    const replaced = earlier.size === 0 ? null : new Set<ShardVersion | null>(earlier.values());
     for (const touched of keys) {
+      if (replaced?.has(touched.version) === true) continue;
       if (touched.mayHaveTimer || (touched.version?.expiryMs ?? 0) !== 0) yield* this.#writeTimer(bucket, touched);
     }
   }
@@ -123,13 +135,11 @@ export class FeedWriter implements Companion {
 
   /** The expiry of the key's last value, if that is not recorded yet, and the write itself. */
   #changesOf(bucket: number, setting: ShardSettings, touched: TouchedKey): Change[] {
-    const { store, command, nowMs } = this.#context;
-    const { key, version } = touched;
+    const { command } = this.#context;
+    const { key, version, earlier } = touched;
     const { stampHigh, stampLow } = version ?? command;
-    const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
-    let old = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#foundValue() : null;
-    touched.mayHaveTimer = old === null || store.expiryMs !== 0;
-    const expired = old === null ? this.#expiredValue(bucket, setting, touched) : null;
+    let old = earlier === undefined ? this.#storedValue(bucket, touched) : oldValueOf(earlier);
+    const expired = old === null && earlier === undefined ? this.#expiredValue(bucket, setting, touched) : null;
     const changes: Change[] = [];
     const common = { isApart: false, stampHigh, stampLow, key };
     // A two-phase commit takes effect before it is applied. A value that has expired in between was replaced in time.
@@ -144,8 +154,13 @@ export class FeedWriter implements Companion {
     return changes;
   }
 
-  #foundValue(): OldValue {
-    const keyType = keyTypeOf(this.#context.store.kind);
+  #storedValue(bucket: number, touched: TouchedKey): OldValue | null {
+    const { store, nowMs } = this.#context;
+    const { key, version } = touched;
+    const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
+    if (!isFound || !isVisible(store.kind, store.expiryMs, nowMs)) return null;
+    touched.mayHaveTimer = store.expiryMs !== 0;
+    const keyType = keyTypeOf(store.kind);
     return { keyType, previous: keyType === undefined ? this.#context.presentValue() : null };
   }
 
@@ -198,8 +213,10 @@ function shownValue({ kind, valueBytes }: ShardVersion): Uint8Array {
   return isCollection(kind) ? EMPTY_BYTES : valueBytes;
 }
 
-function touchedKey(version: ShardVersion): TouchedKey {
-  return { key: version.keyBytes, version, mayHaveTimer: true };
+function oldValueOf({ kind, valueBytes }: ShardVersion): OldValue | null {
+  if (kind === VersionKind.tombstone) return null;
+  const keyType = keyTypeOf(kind);
+  return { keyType, previous: keyType === undefined ? valueBytes : null };
 }
 
 function withoutValues(change: Change): Change {

@@ -2,10 +2,12 @@
 import { expect, onTestFinished, test } from "bun:test";
 import { connect as connectClient, type Database, text } from "../../../src/client.ts";
 import { Random } from "../../../src/core/random.ts";
+import { serve } from "../../cli/import/served-database.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { SCALE, scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "../../server/resp/counted-node.ts";
+import { until } from "../../until.ts";
 import { TestCluster } from "../test-cluster.ts";
 import { REDIS_SERVER, startRedis } from "./redis-process.ts";
 
@@ -88,13 +90,13 @@ const CASES = SET_UPS.flatMap(([setUp, command, shards], row) =>
 /** Returns a function that gives the changes of each key of a bucket, up to a last write of all `ENDS`. */
 async function watchOf(db: Database, name: string): Promise<() => Promise<unknown>> {
   const bucket = db.bucket(name, { codec: text });
-  const watch = bucket.watch({ prefix: "" });
+  const watch = bucket.watch({ prefix: "" }, { previous: true });
   await watch.ready;
   const changes = (async () => {
     const seen: [key: string, change: string][] = [];
     let endCount = 0;
-    for await (const { key, type, value } of watch) {
-      if (!ENDS.includes(key)) seen.push([key, `${type} ${value}`]);
+    for await (const { key, type, value, previous } of watch) {
+      if (!ENDS.includes(key)) seen.push([key, `${type} ${value} after ${previous}`]);
       else if (++endCount === ENDS.length) break;
     }
     return Object.groupBy(seen, ([key]) => key);
@@ -142,6 +144,23 @@ test.skipIf(REDIS_SERVER === null).each(CASES)(
     if (hasChanges) expect(await watches[0]()).toEqual(await watches[1]());
   },
 );
+
+test("indexes follow the scripts of a pipeline that rewrite a few keys of several shards", async () => {
+  await using server = await serve({ shards: 4 });
+  const bucket = server.database.bucket("0");
+  await server.ask(..."FT.CREATE hashes PREFIX 1 h SCHEMA n NUMERIC".split(" "));
+  await server.ask(..."FT.CREATE documents ON JSON PREFIX 1 d SCHEMA $.n AS n NUMERIC".split(" "));
+  await until(async () => (await bucket.indexes.list()).every(({ state }) => state === "ready"));
+  await server.ask("BUCKET", "ALTER", "0", "HISTORY", "1h");
+  // The long field puts each hash into pages.
+  const commands = times(40, (i) => [
+    ["HSET", `h${i % 4}`, "n", `${i}`, "long", "x".repeat(9000)],
+    ["SET", `d${i % 4}`, `{"n":${i}}`],
+  ]);
+  await Promise.all(commands.map((words) => server.ask("EVAL", CALL, "0", ...words)));
+  for (const name of ["hashes", "documents"])
+    expect(await bucket.indexes.verify(name), name).toMatchObject({ ok: true, entries: 4 });
+});
 
 function inOtherBucket(command: string): string {
   return command.replace("SELECT 0", "SELECT 2").replace(" DB 1", " DB 3").replace("PUBLISH news", "PUBLISH other");

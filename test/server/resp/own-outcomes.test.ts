@@ -23,6 +23,11 @@ const COMMANDS = [
   "LPOP l", "LRANGE l 0 -1", "LMOVE l l LEFT RIGHT", `RPUSH l ${"long".repeat(500)}`,
 ];
 
+/** Calls the commands between the semicolons of its arguments. It has tabs, because the test splits at spaces. */
+const SEVERAL = `local replies, words = {}, {} for _, word in ipairs(ARGV) do
+  if word == ';' then replies[#replies + 1] = redis.pcall(unpack(words)) words = {} else words[#words + 1] = word end
+end return replies`.replace(/\s+/g, "\t");
+
 /** Each entry is a command, or a MULTI with its commands. */
 function pipelineOf(random: Random): string[][] {
   const keyCount = random.pick([1, 2, KEYS_MAX]);
@@ -34,7 +39,9 @@ function pipelineOf(random: Random): string[][] {
   const plain = (): string => random.pick(COMMANDS).replace(/(?<= )[shlx#@](?= |$)/g, word);
   const script = (command: string): string =>
     `EVAL ${CALL.replace("call", "pcall")} ${random.chance(0.3) ? "0" : `1 ${command.split(" ")[1]}`} ${command}`;
+  const several = (): string => `EVAL ${SEVERAL} 0 ${times(3, () => [`${plain()} ;`]).join(" ")}`;
   const entry = (): string[] => {
+    if (random.chance(0.2)) return [several()];
     if (random.chance(0.3)) return [script(plain())];
     return random.chance(0.1) ? ["MULTI", plain(), plain(), "EXEC"] : [plain()];
   };
@@ -68,6 +75,7 @@ describe.each(Object.keys(SET_UPS))("%s", (name) => {
       subscriber.ask(`PSUBSCRIBE __keyspace@${bucket}__:*`);
       return subscriber;
     });
+    let hasEvents = false;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + PIPELINES; seed++) {
       const entries = pipelineOf(new Random(seed));
       const commands = entries.flat();
@@ -79,20 +87,15 @@ describe.each(Object.keys(SET_UPS))("%s", (name) => {
         state: stateOf(peer, setUp.bucket?.includes("HISTORY") === true),
       }));
       expect(together, `seed ${seed}`).toEqual(singly);
-      if (setUp.events !== undefined) expect(singly.events).not.toEqual({});
+      hasEvents ||= Object.keys(singly.events).length > 0;
     }
+    expect(hasEvents).toBe(setUp.events !== undefined);
   });
 
   test("pairs of a write and a script share their syncs", () => {
     const cluster = new SetUpCluster(setUp);
     cluster.createBucket("b");
-    // Where each write has a version or event of its own, one key can be written twice only within one shard.
-    const [key, counter] = setUp.isSpread && (setUp.bucket || setUp.events) ? ["{a}k", "{a}n"] : ["k", "n"];
-    const commands = times(PAIRS, (i) => [
-      `SET ${key} ${i}`,
-      `EVAL ${CALL} 1 ${counter} incr ${counter}`,
-      "PUBLISH c m",
-    ]);
+    const commands = times(PAIRS, (i) => [`SET k ${i}`, `EVAL ${CALL} 1 n incr n`, "PUBLISH c m"]);
     for (const place of PLACES) {
       const peer = cluster.client(place, "b");
       peer.ask("SET first 1");
@@ -114,6 +117,25 @@ test.each([false, true])("each write of a pipeline gets its own version, in a sp
   expect(cluster.entryCount - before).toBeWithin(1, 13);
   const versions = peer.pipeline(...keys.map((key) => `VERSIONS ${key}`)).map((reply) => STAMP.exec(reply)[0]);
   expect(versions).toEqual([...new Set(versions)].sort());
+});
+
+test.each(["CHANGES 1h", "QUOTA 1GiB"])("scripts on a few keys of a spread bucket with %s share syncs", (bucket) => {
+  const cluster = new SetUpCluster({ bucket, isSpread: true });
+  cluster.createBucket("b");
+  const peer = cluster.client("a leader", "b");
+  const before = cluster.entryCount;
+  const replies = peer.pipeline(...times(200, (i) => [`EVAL ${CALL} 1 k${i % 4} incr k${i % 4}`]));
+  expect(replies).toEqual(times(200, (i) => [String(1 + Math.floor(i / 4))]));
+  expect(cluster.entryCount - before).toBeWithin(1, 30);
+});
+
+test("a script of a series does not take the key that the one before has read back for its own", () => {
+  const cluster = new SetUpCluster({ bucket: "CHANGES 1h" });
+  cluster.createBucket("b");
+  const peer = cluster.client("a leader", "b");
+  peer.ask("SET other old");
+  const replies = peer.pipeline(`EVAL ${SEVERAL} 1 k SET k new ; GET k ;`, `EVAL ${SEVERAL} 1 other GET other ;`);
+  expect(replies).toEqual(["OK new", "old"]);
 });
 
 test.each(PLACES)("a quota refuses the same commands of a pipeline as one by one, on %s", (place) => {

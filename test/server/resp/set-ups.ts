@@ -24,6 +24,7 @@ export const SET_UPS: Record<string, SetUp> = {
   tracking: { isTracking: true },
   "four shards": { isSpread: true },
   "four shards with notifications": { isSpread: true, events: "KA" },
+  "four shards with a quota and a schema": { isSpread: true, bucket: "QUOTA 1GiB", schema: SCHEMA },
   "four shards with history and changes": { isSpread: true, bucket: "HISTORY 1h CHANGES 1h" },
 };
 

@@ -111,6 +111,7 @@ export class Batch implements Stage {
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     const notifies = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents);
+    const keptOfCommands = notifies ? "causes" : view.series === null ? "values" : "versions";
     for (const job of jobs) {
       const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
       if (replyBytes > 0 && !this.#account.tryKeep(replyBytes)) {
@@ -135,7 +136,7 @@ export class Batch implements Stage {
       const result = passed ?? { kind: "results", results };
       // In the next batch the read passes the view, so its reply is not logged.
       if (job.noteOf !== undefined && this.results.length > 0 && isLongRead(job, result)) break;
-      view.keepsCauses = notifies && isJoined(job);
+      view.kept = isJoined(job) ? keptOfCommands : "values";
       if (view.series !== null && !view.endJob(view.series, isJoined(job) && job.isPlain)) break;
       if (isJoined(job)) this.outputBytes += resultBytes(result);
       this.results.push(result);

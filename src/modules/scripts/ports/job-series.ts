@@ -1,14 +1,14 @@
 /**
  * The commit of a batch in which each job has its own version, events and verdict. Where it can be one command of one
  * log, it is a series (record/series-format.ts). Over several shards it is one two-phase commit with a stamp for each
- * job, which can write each key only once. Main thread only.
+ * job. Main thread only.
  */
 import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import { hasLateChecks, isEncodable } from "../../../cluster/routing/transaction-command.ts";
 import { hasSizeQuota } from "../../../core/bucket-settings.ts";
 import { transactionKeys } from "../../../keys/command-keys.ts";
-import { type BucketKey, keysOf, nameOf } from "../../../keys/overlay.ts";
+import { type BucketKey, keysOf } from "../../../keys/overlay.ts";
 import {
   type Condition,
   type SeriesEnd,
@@ -48,13 +48,15 @@ export class JobSeries {
   byteCount = 0;
   readonly isSuspect: boolean;
   readonly #ends: SeriesEnd[] = [];
+  /** The number of operations at the end of each job that writes. */
+  readonly #writerEnds: number[] = [];
   readonly #host: ScriptHost;
   readonly #bucket: BucketRef;
   #isOneCommand = true;
   /** The shard of all keys; null before the first key. */
   #shard: number | null;
-  /** The place of the job that writes each key. Null if the jobs cannot share a two-phase commit. */
-  #writers: Map<string, number> | null;
+  /** Whether the jobs so far can share a two-phase commit. */
+  #mayShareLocks: boolean;
 
   /** `isSuspect`: the commit has to show which job fails. */
   constructor(host: ScriptHost, bucket: BucketRef, isSuspect: boolean) {
@@ -62,7 +64,7 @@ export class JobSeries {
     this.#bucket = bucket;
     this.isSuspect = isSuspect;
     this.#shard = this.#bucket.shard;
-    this.#writers = isSuspect || this.#shard !== null ? null : new Map();
+    this.#mayShareLocks = !isSuspect && this.#shard === null;
   }
 
   /** Undefined if the commit is one transaction. Reads alone need no log, unless one of them is suspect. */
@@ -72,16 +74,13 @@ export class JobSeries {
   }
 
   /** Undefined unless the commit has two phases and several jobs that write. */
-  get stampsBack(): Transaction["stampsBack"] {
-    const writers = this.#isOneCommand ? [] : [...(this.#writers ?? [])];
-    const last = writers.at(-1)?.[1] ?? 0;
-    return writers.some(([, place]) => place < last)
-      ? new Map(writers.map(([key, at]) => [key, last - at]))
-      : undefined;
+  get versionEnds(): Transaction["versionEnds"] {
+    const ends = this.#writerEnds;
+    return this.#isOneCommand || ends.length <= 1 ? undefined : new Set(ends.slice(0, -1));
   }
 
   get isFull(): boolean {
-    return !this.#isOneCommand && this.#writers === null;
+    return !this.#isOneCommand && !this.#mayShareLocks;
   }
 
   /** Adds the transaction of the next job. Returns false if the commit cannot take it. The first one always fits. */
@@ -99,15 +98,16 @@ export class JobSeries {
     const isFirst = this.#ends.length === 0;
     if (!isFirst && byteCount > BYTES_SHARE * this.#host.settings.valueBytesMax) return false;
     const isOneCommand = this.#isOneCommand && this.#staysOneCommand(conditions, operations);
-    const writesNewKeys = this.#writers !== null && this.#notesWriter(operations, this.#writers);
-    if (!isFirst && !isOneCommand && !writesNewKeys) return false;
-    if (!writesNewKeys) this.#writers = null;
+    const mayShareLocks = this.#mayShareLocks && this.#writesOwnBucket(operations);
+    if (!isFirst && !isOneCommand && !mayShareLocks) return false;
+    this.#mayShareLocks = mayShareLocks;
     this.#isOneCommand = isOneCommand;
     this.byteCount = byteCount;
     this.passedCount += passed.length;
     for (const condition of conditions) this.conditions.push(condition);
     for (const operation of operations) this.operations.push(operation);
     for (const write of writes) this.writtenKeys.push(write);
+    if (operations.some(({ kind }) => kind === "write")) this.#writerEnds.push(this.operations.length);
     const isIndependent = isPlain && passed.length === 1;
     this.#ends.push({ conditionCount: this.conditions.length, operationCount: this.operations.length, isIndependent });
     return true;
@@ -128,12 +128,8 @@ export class JobSeries {
     });
   }
 
-  /** Notes the keys that the next job writes. False if one belongs to an earlier job or to another bucket. */
-  #notesWriter(operations: readonly TransactionOperation[], writers: Map<string, number>): boolean {
+  #writesOwnBucket(operations: readonly TransactionOperation[]): boolean {
     const { name } = this.#bucket;
-    const keys = operations.flatMap((one) => (one.kind === "write" ? keysOf(name, one) : []));
-    if (keys.some((key) => key.bucket !== name || writers.has(nameOf(key)))) return false;
-    for (const key of keys) writers.set(nameOf(key), this.#ends.length);
-    return true;
+    return operations.every((one) => one.kind === "read" || keysOf(name, one).every(({ bucket }) => bucket === name));
   }
 }

@@ -22,7 +22,7 @@ import { RESULT_VALUES_MAX } from "../../../keys/key-context.ts";
 import { MissingPage } from "../../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
-import { PAGE_COPIES, type Workspace } from "../../../keys/workspace.ts";
+import { type Kept, PAGE_COPIES, type Workspace } from "../../../keys/workspace.ts";
 import { rangeOf } from "../../../record/command-format.ts";
 import { errorResult, NIL, type Result, type StampedResult } from "../../../record/result.ts";
 import {
@@ -73,8 +73,8 @@ export class KeyView {
   readonly listings: Listings;
   readonly passed: PassedJobs;
   readonly series: JobSeries | null;
-  /** Whether the unsealed writes must be reported as the events of their commands, and not as those of a script. */
-  keepsCauses = false;
+  /** The unsealed writes of a command must have the versions and events that a shard would give them. */
+  kept: Kept = "values";
   /** Whether a script has selected another bucket. */
   hasSelected = false;
   readonly #guessed: BucketKey[] = [];
@@ -112,7 +112,7 @@ export class KeyView {
     const { workspace } = this;
     const conditions = this.#conditions.slice(series.conditions.length);
     const passed = this.passed.operations.slice(series.passedCount);
-    if (!series.add(conditions, passed, workspace.plainWrites(this.keepsCauses), isPlain)) return false;
+    if (!series.add(conditions, passed, workspace.plainWrites(this.kept), isPlain)) return false;
     workspace.seal();
     return true;
   }
@@ -338,8 +338,7 @@ export class KeyView {
   /** The transaction to commit. Null if the batch read one moment and wrote nothing: then `confirm` it. */
   transaction(watched: readonly Condition[], hasteMs?: number): Transaction | null {
     const { series } = this;
-    const operations =
-      series?.operations ?? this.passed.operations.concat(this.workspace.plainWrites(this.keepsCauses));
+    const operations = series?.operations ?? this.passed.operations.concat(this.workspace.plainWrites(this.kept));
     const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
     const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
     const needsCheck = !isOneMoment || this.predecessor?.isRead === true || this.workspace.isIncomplete;
@@ -351,7 +350,7 @@ export class KeyView {
       isJoined: this.passed.operations.length > 0,
       ranges: this.listings.ranges,
       series: series?.ends,
-      stampsBack: series?.stampsBack,
+      versionEnds: series?.versionEnds,
       hasteMs,
       keepsPagesTogether: this.#keepsPagesTogether,
     };

@@ -28,6 +28,7 @@ import { pageKey } from "../../../record/collections/page-format.ts";
 import { FOREIGN_ORIGIN, VersionKind } from "../../../record/version.ts";
 import { storedPage } from "../../../shard/collection-versions.ts";
 import type { CommandContext } from "../../../shard/command-context.ts";
+import { isAbove, stampOf } from "../../../core/stamp.ts";
 import type { Companion, CompanionSteps, CompanionWrites } from "../../../shard/companion-writes.ts";
 import type { ShardVersion } from "../../../shard/store/open-versions.ts";
 import { storedHash } from "../../../record/collections/stored-hash.ts";
@@ -50,8 +51,8 @@ export interface EntryChange {
   readonly of: Stamped;
 }
 
-/** The pages that the command writes, by their keys. */
-type NewPages = ReadonlyMap<string, ShardVersion>;
+/** The versions of the pages that the command writes, by their keys. */
+type NewPages = ReadonlyMap<string, readonly ShardVersion[]>;
 const NO_PAGES: NewPages = new Map();
 
 export class EntryWriter implements Companion {
@@ -70,9 +71,11 @@ export class EntryWriter implements Companion {
 
   *follow(bucket: number, versions: readonly ShardVersion[], pages: readonly ShardVersion[]): CompanionSteps {
     const indexes = this.buckets.get(bucket)!;
-    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
+    const newPages = pages.length === 0 ? NO_PAGES : Map.groupBy(pages, (page) => byteString(page.keyBytes));
+    const earlier = this.#writes.earlierVersions(versions);
     for (const version of versions) {
-      for (const change of this.#changesOf(indexes, version, newPages)) while (!this.write(bucket, change)) yield;
+      const changes = this.#changesOf(indexes, version, earlier.get(version), newPages);
+      for (const change of changes) while (!this.write(bucket, change)) yield;
     }
   }
 
@@ -90,14 +93,19 @@ export class EntryWriter implements Companion {
     return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
   }
 
-  #changesOf(indexes: readonly ShardIndex[], version: ShardVersion, pages: NewPages): readonly EntryChange[] {
+  #changesOf(
+    indexes: readonly ShardIndex[],
+    version: ShardVersion,
+    earlier: ShardVersion | undefined,
+    pages: NewPages,
+  ): readonly EntryChange[] {
     const changes: EntryChange[] = [];
     const key = byteString(version.keyBytes);
     const read: Partial<Record<IndexDefinition["on"], Documents>> = {};
     for (const { definition, state } of indexes) {
       const { on, prefixes } = definition;
       if (!covers(prefixes, key)) continue;
-      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
+      read[on] ??= on === "json" ? this.#jsonDocuments(version, earlier) : this.#hashDocuments(version, earlier, pages);
       const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
       for (const part of partsOf(definition)) {
         const added = entriesOf(part, { key, document: after });
@@ -114,28 +122,36 @@ export class EntryWriter implements Companion {
     return changes;
   }
 
-  #jsonDocuments(version: ShardVersion): Documents {
-    const { old: before, isDamaged } = this.#previous(version, documentOf);
-    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
+  #jsonDocuments(version: ShardVersion, earlier: ShardVersion | undefined): Documents {
+    const { old: before, isDamaged } =
+      earlier === undefined ? this.#previous(version, documentOf) : { old: documentIn(earlier), isDamaged: false };
+    const hasSameExpiry = before !== null && (earlier ?? this.#context.store).expiryMs === version.expiryMs;
     return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
   }
 
-  /** The new hash has the pages of the command over those of the store. A damaged page counts as missing. */
-  #hashDocuments(version: ShardVersion, pages: NewPages): Documents {
+  /** A new hash has the pages of the command, up to its stamp, over those of the store. A damaged page is missing. */
+  #hashDocuments(version: ShardVersion, earlier: ShardVersion | undefined, pages: NewPages): Documents {
     const { store } = this.#context;
     const { bucket } = version;
     const stored = (id: string, number: number): Uint8Array | null =>
       this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
-    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
-    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
-      const page = pages.get(byteString(pageKey(id, number)));
-      return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
-    });
+    const newHash = (head: ShardVersion): HashFields | null =>
+      storedHash(head.kind, head.valueBytes, (id, number) => {
+        const page = pages
+          .get(byteString(pageKey(id, number)))
+          ?.findLast((one) => !isAbove(stampOf(one), stampOf(head)));
+        return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
+      });
+    const { old: before, isDamaged } =
+      earlier === undefined
+        ? this.#previous(version, (head) => storedHash(store.kind, head, stored))
+        : { old: newHash(earlier), isDamaged: false };
+    const after = newHash(version);
     const documentFor = (hash: HashFields | null): Document | null => hash && new HashDocument(hash);
     return {
       before: documentFor(before),
       after: documentFor(after),
-      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
+      hasSameExpiry: before !== null && (earlier ?? store).expiryMs === version.expiryMs,
       isBeforeUnknown: () => isDamaged || before?.isIncomplete === true,
     };
   }
