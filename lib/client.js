@@ -3772,9 +3772,10 @@ class SocketChannel {
     if (this.#sent.size === 0)
       return;
     const silentLooks = this.#silentLooks++;
-    if (silentLooks === LOOKS_PER_SILENCE)
+    if (silentLooks === LOOKS_PER_SILENCE) {
+      this.#events.silent?.();
       this.#end(`nothing has come for ${this.#silenceMs} ms`);
-    else if (silentLooks === LOOKS_PER_SILENCE / 2)
+    } else if (silentLooks === LOOKS_PER_SILENCE / 2)
       this.#encode(this.#freeId(), { type: "ping", deadlineMs: 0 });
   }
   #abandon() {
@@ -3875,6 +3876,7 @@ async function openSocketChannel(settings, address, events) {
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();
       socket.setNoDelay(true);
+      socket.setKeepAlive(true, KEEPALIVE_MS);
       const hello = { settings, credentials };
       const channel = new SocketChannel(address, socket, events, hello, {
         welcomed: () => {
@@ -3921,6 +3923,7 @@ function dial({ host, port }, { tls }) {
     ...key === undefined ? {} : { key }
   });
 }
+var KEEPALIVE_MS = 15000;
 var init_open_socket = __esm(() => {
   init_errors2();
   init_socket_channel();
@@ -4133,6 +4136,7 @@ class NodePool {
   failure = null;
   retryAt = 0;
   #channels = [];
+  #probed = new Set;
   #opening = 0;
   #failures = 0;
   #isClosed = false;
@@ -4144,6 +4148,9 @@ class NodePool {
   get isOpen() {
     return this.#channels.length > 0;
   }
+  get isUsable() {
+    return this.#channels.length > this.#probed.size;
+  }
   get isOpening() {
     return this.#opening > 0;
   }
@@ -4151,16 +4158,33 @@ class NodePool {
     return this.#channels.includes(channel);
   }
   pick() {
-    if (this.#channels.length < this.#host.channelsMax)
-      this.tryToOpen();
+    this.tryToOpen();
     let best = null;
     for (const channel of this.#channels) {
+      if (this.#probed.has(channel))
+        continue;
       if (best === null || channel.underway < best.underway)
         best = channel;
     }
     return best;
   }
+  probe() {
+    for (const channel of this.#channels) {
+      if (this.#probed.has(channel))
+        continue;
+      this.#probed.add(channel);
+      const replied = () => {
+        this.#probed.delete(channel);
+        this.#host.events.probed(channel);
+      };
+      channel.send({ type: "ping", deadlineMs: 0 }, { replied, lost: () => {
+        return;
+      } });
+    }
+  }
   tryToOpen() {
+    if (this.#channels.length >= this.#host.channelsMax)
+      return;
     if (this.#isClosed || this.#opening > 0 || performance.now() < this.retryAt)
       return;
     this.#openOne();
@@ -4177,6 +4201,7 @@ class NodePool {
     try {
       opened = await this.#host.open(this.address, {
         learned: (topology) => this.#host.events.learned(topology),
+        silent: () => this.#host.events.silent(),
         closed: (reason) => {
           hasEnded = true;
           this.failure = new UnavailableError(reason);
@@ -4211,6 +4236,8 @@ class NodePool {
     if (place >= 0)
       this.#channels.splice(place, 1);
     this.#leaveAlone();
+    if (channel !== null && this.#probed.delete(channel))
+      this.#host.events.probed(null);
   }
   #leaveAlone() {
     const most = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** this.#failures);
@@ -4245,7 +4272,12 @@ class Nodes {
         learned(topology);
       },
       opened: (pool, channel) => this.#opened(pool, channel),
-      failed: () => this.#failed()
+      failed: () => this.#failed(),
+      silent: () => {
+        for (const pool of this.#pools)
+          pool.probe();
+      },
+      probed: (channel) => channel === null ? this.#tryLater() : this.#resolveWaiters(channel, () => true)
     };
     for (const address of settings.nodes)
       this.#add(address, null);
@@ -4355,8 +4387,10 @@ class Nodes {
     this.#resolveWaiters(channel, () => true);
   }
   #failed() {
-    if (this.#waiters.size === 0 || this.#pools.some((pool) => pool.isOpening || pool.isOpen))
+    if (this.#waiters.size === 0 || this.#pools.some((pool) => pool.isOpening || pool.isUsable))
       return;
+    if (this.#pools.some((pool) => pool.isOpen))
+      return this.#tryLater();
     const failures = this.#pools.map((pool) => pool.failure).filter((failure) => failure !== null);
     const refusal = failures.find((failure) => failure.retry === "never");
     if (refusal !== undefined) {
@@ -4376,7 +4410,9 @@ class Nodes {
   #tryLater() {
     if (this.#timer !== null || this.#closedError !== null || this.#waiters.size === 0)
       return;
-    const soonest = Math.min(...this.#pools.map((pool) => pool.retryAt));
+    const soonest = Math.min(...this.#pools.map((pool) => pool.isOpen ? Infinity : pool.retryAt));
+    if (soonest === Infinity)
+      return;
     this.#timer = setTimeout(() => {
       this.#timer = null;
       if (this.#waiters.size > 0)

@@ -221,6 +221,8 @@ interface ServeOptions {
     readonly outputIdleMs?: number;
     /** How long an incomplete request may make no progress (default: 30,000). */
     readonly frameIdleMs?: number;
+    /** The silence of a client after which TCP keepalives probe it (default: 60,000). */
+    readonly keepAliveMs?: number;
     /** Size at which the audit log continues in a new file (default: 16 MiB). */
     readonly auditFileBytes?: number;
     /** The number of older files of the audit log that are kept (default: 16). */

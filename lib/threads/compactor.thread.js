@@ -179,7 +179,7 @@ import { FFIType, ptr } from "bun:ffi";
 
 // src/env/c-library.ts
 import { dlopen } from "bun:ffi";
-var NAMES = process.platform === "darwin" ? ["libSystem.B.dylib"] : ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
+var NAMES = process.platform === "darwin" ? ["libSystem.B.dylib"] : ["libc.so.6", "librt.so.1", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
 function cFunctions(functions) {
   for (const name of NAMES) {
     try {
@@ -470,6 +470,71 @@ function at(items, index) {
   return item;
 }
 
+// src/env/disk/background-sync.ts
+import { FFIType as FFIType2, toArrayBuffer } from "bun:ffi";
+import { constants as files } from "fs";
+import { constants as system } from "os";
+import { getSystemErrorName } from "util";
+var DESCRIPTOR_OFFSET = 0;
+var NOTIFICATION_OFFSET = 44;
+var LIST_OFFSET = 168;
+var SECONDS_OFFSET = 176;
+var NANOSECONDS_OFFSET = 184;
+var REQUEST_BYTES = 192;
+var SIGEV_NONE = 1;
+var FUNCTIONS = {
+  calloc: { args: [FFIType2.u64, FFIType2.u64], returns: FFIType2.ptr },
+  aio_fsync: { args: [FFIType2.i32, FFIType2.ptr], returns: FFIType2.i32 },
+  aio_suspend: { args: [FFIType2.ptr, FFIType2.i32, FFIType2.ptr], returns: FFIType2.i32 },
+  aio_error: { args: [FFIType2.ptr], returns: FFIType2.i32 }
+};
+var library;
+var spareRequests = [];
+function startBackgroundSync(fd) {
+  if (library === undefined)
+    library = process.platform === "linux" ? cFunctions(FUNCTIONS) : null;
+  const c = library;
+  if (c === null)
+    return null;
+  const request = spareRequests.pop() ?? newRequest(c);
+  if (request === null)
+    return null;
+  request.fields.setInt32(DESCRIPTOR_OFFSET, fd, true);
+  if (c.aio_fsync(files.O_DSYNC, request.address) === 0)
+    return syncOf(c, request);
+  spareRequests.push(request);
+  return null;
+}
+function newRequest(c) {
+  const address = c.calloc(1, REQUEST_BYTES);
+  if (address === null)
+    return null;
+  const fields = new DataView(toArrayBuffer(address, 0, REQUEST_BYTES));
+  fields.setInt32(NOTIFICATION_OFFSET, SIGEV_NONE, true);
+  fields.setBigUint64(LIST_OFFSET, BigInt(address), true);
+  return { address, fields };
+}
+function syncOf(c, request) {
+  const { address, fields } = request;
+  const list = address + LIST_OFFSET;
+  const hasEnded = () => c.aio_error(address) !== system.errno.EINPROGRESS;
+  return {
+    hasEnded,
+    wait(timeoutMs) {
+      fields.setUint32(NANOSECONDS_OFFSET, 1e6 * timeoutMs, true);
+      c.aio_suspend(list, 1, address + SECONDS_OFFSET);
+    },
+    finish() {
+      while (!hasEnded())
+        c.aio_suspend(list, 1, null);
+      const errno = c.aio_error(address);
+      spareRequests.push(request);
+      if (errno !== 0)
+        throw Object.assign(new Error("the sync has failed"), { code: getSystemErrorName(-errno) });
+    }
+  };
+}
+
 // src/env/disk/direct-io-reader.ts
 import { closeSync as closeSync2, constants, openSync as openSync2, readSync, unlinkSync as unlinkSync2, writeFileSync } from "fs";
 import { join } from "path";
@@ -593,7 +658,7 @@ import {
 import { join as join3 } from "path";
 
 // src/env/disk/file-locks.ts
-import { FFIType as FFIType2, read } from "bun:ffi";
+import { FFIType as FFIType3, read } from "bun:ffi";
 var LOCK_EXCLUSIVE = 2;
 var LOCK_SHARED = 1;
 var LOCK_NONBLOCKING = 4;
@@ -606,35 +671,35 @@ var F_SETLEASE = 1024;
 var F_READ_LEASE = 0;
 var F_NO_LEASE = 2;
 var HARMLESS_SIGNAL = 28;
-var library;
+var library2;
 function lockFile(fd, kind) {
-  library ??= openLibrary();
-  if (library === null)
+  library2 ??= openLibrary();
+  if (library2 === null)
     return "unsupported";
   for (;; ) {
-    if (library.flock(fd, kind | LOCK_NONBLOCKING, 0) === 0)
+    if (library2.flock(fd, kind | LOCK_NONBLOCKING, 0) === 0)
       return "taken";
-    const errno = library.errno();
+    const errno = library2.errno();
     if (errno === INTERRUPTED)
       continue;
     return errno === WOULD_BLOCK ? "inUse" : "unsupported";
   }
 }
 function isOpenForWriting(fd) {
-  library ??= openLibrary();
-  if (library === null || process.platform !== "linux")
+  library2 ??= openLibrary();
+  if (library2 === null || process.platform !== "linux")
     return null;
-  if (library.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0)
+  if (library2.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0)
     return null;
-  if (library.fcntl(fd, F_SETLEASE, F_READ_LEASE) === 0) {
-    library.fcntl(fd, F_SETLEASE, F_NO_LEASE);
+  if (library2.fcntl(fd, F_SETLEASE, F_READ_LEASE) === 0) {
+    library2.fcntl(fd, F_SETLEASE, F_NO_LEASE);
     return false;
   }
-  return library.errno() === WOULD_BLOCK ? true : null;
+  return library2.errno() === WOULD_BLOCK ? true : null;
 }
 function openLibrary() {
-  const three = { args: [FFIType2.i32, FFIType2.i32, FFIType2.i32], returns: FFIType2.i32 };
-  const symbols = cFunctions({ flock: three, fcntl: three, [ERRNO_SYMBOL]: { args: [], returns: FFIType2.ptr } });
+  const three = { args: [FFIType3.i32, FFIType3.i32, FFIType3.i32], returns: FFIType3.i32 };
+  const symbols = cFunctions({ flock: three, fcntl: three, [ERRNO_SYMBOL]: { args: [], returns: FFIType3.ptr } });
   if (symbols === null)
     return null;
   const where = symbols[ERRNO_SYMBOL];
@@ -993,21 +1058,21 @@ function isAlive(pid) {
 }
 
 // src/env/memory-advice.ts
-import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
+import { FFIType as FFIType4, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
 var MADV_DONTNEED = 4;
 var PAGE_BYTES_MAX = 64 * 1024;
 var ADVICE = {
-  madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 },
-  getpagesize: { args: [], returns: FFIType3.i32 }
+  madvise: { args: [FFIType4.ptr, FFIType4.u64, FFIType4.i32], returns: FFIType4.i32 },
+  getpagesize: { args: [], returns: FFIType4.i32 }
 };
 var adviser;
 function adviseScattered(view) {
   advise(view, 0, view.length, MADV_RANDOM);
 }
 function adviseNeeded(view, start, end) {
-  const first = start - start % (library2()?.getpagesize() ?? PAGE_BYTES_MAX);
+  const first = start - start % (library3()?.getpagesize() ?? PAGE_BYTES_MAX);
   advise(view, first, end - first, MADV_WILLNEED);
 }
 function adviseUnneeded(view) {
@@ -1019,16 +1084,110 @@ function adviseUnneeded(view) {
 }
 function advise(view, start, byteCount, advice) {
   if (view.length > 0)
-    library2()?.madvise(ptr3(view) + start, byteCount, advice);
+    library3()?.madvise(ptr3(view) + start, byteCount, advice);
 }
-function library2() {
+function library3() {
   if (adviser === undefined)
     adviser = cFunctions(ADVICE);
   return adviser;
 }
 
+// src/core/recent-least.ts
+var SAMPLES_MAX = 8;
+var SAMPLES_MIN = 4;
+
+class RecentLeast {
+  ms = null;
+  #samples = new Float64Array(SAMPLES_MAX).fill(Number.POSITIVE_INFINITY);
+  #count = 0;
+  add(ms) {
+    this.#samples[this.#count++ % SAMPLES_MAX] = ms;
+    if (this.#count < SAMPLES_MIN)
+      return;
+    let least = ms;
+    for (let i = 0;i < SAMPLES_MAX; i++)
+      least = Math.min(least, this.#samples[i]);
+    this.ms = least;
+  }
+}
+
+// src/env/disk/overlapped-syncs.ts
+var HANDOFF_MS = 0.05;
+var SLOW_MS = 30 * HANDOFF_MS;
+var LOOKS_PER_SYNC = 8;
+var BACKGROUND_MS_MAX = 100;
+
+class OverlappedSyncs {
+  #monotonicMs;
+  #duration = new RecentLeast;
+  #gathered = new Map;
+  #running = [];
+  #isGathering = false;
+  constructor(monotonicMs) {
+    this.#monotonicMs = monotonicMs;
+  }
+  get isRunning() {
+    return this.#running.length > 0;
+  }
+  begin(file, done) {
+    if (this.#isGathering)
+      this.#gathered.getOrInsert(file, []).push(done);
+    else
+      done(caught(() => file.sync()) ?? null);
+  }
+  run(work) {
+    assert(!this.#isGathering, "overlapped work is not nested");
+    this.#isGathering = true;
+    work();
+    this.#isGathering = false;
+    const isSlow = this.#syncMs >= SLOW_MS;
+    if (this.#gathered.size > 0)
+      this.#startGathered(isSlow);
+    if (!this.isRunning)
+      return;
+    const running = this.#running;
+    this.#running = [];
+    for (const sync of running) {
+      if (isSlow && !this.#isDue(sync))
+        this.#running.push(sync);
+      else
+        this.#end(() => sync.background.finish(), sync.begunMs, sync.callbacks);
+    }
+  }
+  wait() {
+    this.#running[0]?.background.wait(Math.min(this.#syncMs, BACKGROUND_MS_MAX) / LOOKS_PER_SYNC);
+    return this.#running.some((sync) => this.#isDue(sync));
+  }
+  get #syncMs() {
+    return this.#duration.ms ?? HANDOFF_MS;
+  }
+  #startGathered(isSlow) {
+    const own = [];
+    for (const [file, callbacks] of this.#gathered) {
+      const isOwn = this.#syncMs < HANDOFF_MS || !isSlow && own.length === 0;
+      const background = isOwn ? null : file.startSync();
+      if (background === null)
+        own.push([file, callbacks]);
+      else
+        this.#running.push({ background, begunMs: this.#monotonicMs(), callbacks });
+    }
+    this.#gathered.clear();
+    for (const [file, callbacks] of own)
+      this.#end(() => file.sync(), this.#monotonicMs(), callbacks);
+  }
+  #isDue({ background, begunMs }) {
+    return background.hasEnded() || this.#monotonicMs() - begunMs >= BACKGROUND_MS_MAX;
+  }
+  #end(finish, begunMs, callbacks) {
+    const failure = caught(finish) ?? null;
+    this.#duration.add(this.#monotonicMs() - begunMs);
+    for (const done of callbacks)
+      done(failure);
+  }
+}
+
 // src/env/disk/page-cache.ts
-import { FFIType as FFIType4, ptr as ptr4 } from "bun:ffi";
+import { FFIType as FFIType5, ptr as ptr4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
 var POSIX_FADV_WILLNEED = 3;
 var RUSAGE_THREAD = 1;
@@ -1037,32 +1196,32 @@ var MAJOR_FAULTS = 18;
 var SECTORS_READ = 22;
 var SECTORS_PER_PAGE = 8;
 var USAGE_ADDRESS = ptr4(USAGE);
-var FUNCTIONS = {
-  posix_fadvise: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.i32], returns: FFIType4.i32 },
-  getrusage: { args: [FFIType4.i32, FFIType4.ptr], returns: FFIType4.i32 },
-  sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
-  fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
+var FUNCTIONS2 = {
+  posix_fadvise: { args: [FFIType5.i32, FFIType5.i64, FFIType5.i64, FFIType5.i32], returns: FFIType5.i32 },
+  getrusage: { args: [FFIType5.i32, FFIType5.ptr], returns: FFIType5.i32 },
+  sync_file_range: { args: [FFIType5.i32, FFIType5.i64, FFIType5.i64, FFIType5.u32], returns: FFIType5.i32 },
+  fallocate: { args: [FFIType5.i32, FFIType5.i32, FFIType5.i64, FFIType5.i64], returns: FFIType5.i32 }
 };
 var symbols;
 function startWriteback(fd, start, end) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
 function startReading(fd, start, end) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.posix_fadvise(fd, start, end - start, POSIX_FADV_WILLNEED);
 }
 function deviceReads() {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
   return USAGE[MAJOR_FAULTS] + USAGE[SECTORS_READ] / SECTORS_PER_PAGE;
 }
 function allocate(fd, byteCount) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   return symbols?.fallocate(fd, 0, 0, byteCount) === 0;
 }
 
@@ -1226,6 +1385,7 @@ var ADVICE_BYTES = 128 * 1024;
 var FLAGS3 = { read: "r", write: "r+", create: "wx+" };
 
 class RealDisk {
+  syncs = new OverlappedSyncs(() => performance.now());
   #direct = null;
   #directReader = null;
   open(path, mode) {
@@ -1234,7 +1394,7 @@ class RealDisk {
     if (mode === "readDirect")
       return this.#openDirectReads(path);
     const fd = guarded(path, "open", () => openSync5(path, FLAGS3[mode], mode === "create" ? modeOfNewFile(dirname(path)) : undefined));
-    return new RealFile(path, fd);
+    return new RealFile(path, fd, this.syncs);
   }
   readWhole(path) {
     return guarded(path, "read", () => readFileSync4(path));
@@ -1323,12 +1483,12 @@ class RealDisk {
     const direct = this.#direct;
     assert(direct !== null, "direct writes were probed before a file is opened for them");
     const fd = guarded(path, "open", () => direct.open(path));
-    return new DirectFile(path, fd, direct);
+    return new DirectFile(path, fd, this.syncs, direct);
   }
   #openDirectReads(path) {
     const reader = this.#reader();
     const fd = guarded(path, "open", () => reader.open(path));
-    return new DirectlyReadFile(path, fd, reader);
+    return new DirectlyReadFile(path, fd, this.syncs, reader);
   }
   #reader() {
     this.#directReader ??= new DirectIoReader;
@@ -1346,10 +1506,13 @@ class RealFile {
   path;
   fd;
   syncFailure = null;
+  #syncs;
+  #hasBackgroundSync = false;
   #writebackEnd = 0;
-  constructor(path, fd) {
+  constructor(path, fd, syncs) {
     this.path = path;
     this.fd = fd;
+    this.#syncs = syncs;
   }
   size() {
     return guarded(this.path, "measure", () => fstatSync2(this.fd).size);
@@ -1382,17 +1545,22 @@ class RealFile {
     }
   }
   sync() {
-    if (this.syncFailure !== null)
-      throw this.syncFailure;
-    try {
-      fdatasyncSync2(this.fd);
-    } catch (cause) {
-      this.syncFailure = translate(this.path, "sync", cause);
-      throw this.syncFailure;
-    }
+    this.#syncBy(() => fdatasyncSync2(this.fd));
   }
   beginSync(done) {
-    done(caught(() => this.sync()) ?? null);
+    this.#syncs.begin(this, done);
+  }
+  startSync() {
+    this.#assertNoBackgroundSync();
+    const background = this.syncFailure === null ? startBackgroundSync(this.fd) : null;
+    if (background === null)
+      return null;
+    this.#hasBackgroundSync = true;
+    const finish = () => {
+      this.#hasBackgroundSync = false;
+      this.#syncBy(background.finish);
+    };
+    return { ...background, finish };
   }
   startWriteback(end) {
     const start = this.#writebackEnd;
@@ -1410,16 +1578,31 @@ class RealFile {
   close() {
     if (this.fd < 0)
       return;
+    this.#assertNoBackgroundSync();
     const fd = this.fd;
     this.fd = -1;
     guarded(this.path, "close", () => closeSync5(fd));
+  }
+  #syncBy(systemCall) {
+    this.#assertNoBackgroundSync();
+    if (this.syncFailure !== null)
+      throw this.syncFailure;
+    try {
+      systemCall();
+    } catch (cause) {
+      this.syncFailure = translate(this.path, "sync", cause);
+      throw this.syncFailure;
+    }
+  }
+  #assertNoBackgroundSync() {
+    assert(!this.#hasBackgroundSync, "a file is neither synced nor closed during its background sync");
   }
 }
 
 class DirectFile extends RealFile {
   #writer;
-  constructor(path, fd, writer) {
-    super(path, fd);
+  constructor(path, fd, syncs, writer) {
+    super(path, fd, syncs);
     this.#writer = writer;
   }
   write(bytes, position) {
@@ -1436,12 +1619,15 @@ class DirectFile extends RealFile {
     if (this.syncFailure !== null)
       throw this.syncFailure;
   }
+  startSync() {
+    return null;
+  }
 }
 
 class DirectlyReadFile extends RealFile {
   #reader;
-  constructor(path, fd, reader) {
-    super(path, fd);
+  constructor(path, fd, syncs, reader) {
+    super(path, fd, syncs);
     this.#reader = reader;
   }
   willNeed() {}
@@ -1941,6 +2127,9 @@ class EncryptedDisk {
   }
   directReadObstacle() {
     return null;
+  }
+  get syncs() {
+    return this.#disk.syncs;
   }
   deviceReads = () => this.#disk.deviceReads?.() ?? 0;
   exists = (path) => this.#disk.exists(path);
@@ -3646,6 +3835,8 @@ var OK_REPLY = formed("status", ["OK"]);
 var NULL_ARRAY = formed("nullArray", []);
 
 // src/record/system/commit-lists-format.ts
+var POSITION_BITS = 20;
+var POSITION_MASK = 2 ** POSITION_BITS - 1;
 var KEEP_BYTES_MAX = 256 * 1024;
 var WRITER = new ByteWriter;
 var READER2 = new ByteReader("PROTOCOL", "a step of a commit");

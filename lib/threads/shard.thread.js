@@ -1046,7 +1046,7 @@ import { FFIType, ptr } from "bun:ffi";
 
 // src/env/c-library.ts
 import { dlopen } from "bun:ffi";
-var NAMES = process.platform === "darwin" ? ["libSystem.B.dylib"] : ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
+var NAMES = process.platform === "darwin" ? ["libSystem.B.dylib"] : ["libc.so.6", "librt.so.1", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
 function cFunctions(functions) {
   for (const name of NAMES) {
     try {
@@ -1529,6 +1529,71 @@ import {
 } from "fs";
 import { basename, dirname, join as join4, resolve } from "path";
 
+// src/env/disk/background-sync.ts
+import { FFIType as FFIType2, toArrayBuffer } from "bun:ffi";
+import { constants as files } from "fs";
+import { constants as system } from "os";
+import { getSystemErrorName } from "util";
+var DESCRIPTOR_OFFSET = 0;
+var NOTIFICATION_OFFSET = 44;
+var LIST_OFFSET = 168;
+var SECONDS_OFFSET = 176;
+var NANOSECONDS_OFFSET = 184;
+var REQUEST_BYTES = 192;
+var SIGEV_NONE = 1;
+var FUNCTIONS = {
+  calloc: { args: [FFIType2.u64, FFIType2.u64], returns: FFIType2.ptr },
+  aio_fsync: { args: [FFIType2.i32, FFIType2.ptr], returns: FFIType2.i32 },
+  aio_suspend: { args: [FFIType2.ptr, FFIType2.i32, FFIType2.ptr], returns: FFIType2.i32 },
+  aio_error: { args: [FFIType2.ptr], returns: FFIType2.i32 }
+};
+var library;
+var spareRequests = [];
+function startBackgroundSync(fd) {
+  if (library === undefined)
+    library = process.platform === "linux" ? cFunctions(FUNCTIONS) : null;
+  const c = library;
+  if (c === null)
+    return null;
+  const request = spareRequests.pop() ?? newRequest(c);
+  if (request === null)
+    return null;
+  request.fields.setInt32(DESCRIPTOR_OFFSET, fd, true);
+  if (c.aio_fsync(files.O_DSYNC, request.address) === 0)
+    return syncOf(c, request);
+  spareRequests.push(request);
+  return null;
+}
+function newRequest(c) {
+  const address = c.calloc(1, REQUEST_BYTES);
+  if (address === null)
+    return null;
+  const fields = new DataView(toArrayBuffer(address, 0, REQUEST_BYTES));
+  fields.setInt32(NOTIFICATION_OFFSET, SIGEV_NONE, true);
+  fields.setBigUint64(LIST_OFFSET, BigInt(address), true);
+  return { address, fields };
+}
+function syncOf(c, request) {
+  const { address, fields } = request;
+  const list = address + LIST_OFFSET;
+  const hasEnded = () => c.aio_error(address) !== system.errno.EINPROGRESS;
+  return {
+    hasEnded,
+    wait(timeoutMs) {
+      fields.setUint32(NANOSECONDS_OFFSET, 1e6 * timeoutMs, true);
+      c.aio_suspend(list, 1, address + SECONDS_OFFSET);
+    },
+    finish() {
+      while (!hasEnded())
+        c.aio_suspend(list, 1, null);
+      const errno = c.aio_error(address);
+      spareRequests.push(request);
+      if (errno !== 0)
+        throw Object.assign(new Error("the sync has failed"), { code: getSystemErrorName(-errno) });
+    }
+  };
+}
+
 // src/env/disk/direct-io-reader.ts
 import { closeSync as closeSync2, constants, openSync as openSync2, readSync, unlinkSync as unlinkSync2, writeFileSync } from "fs";
 import { join } from "path";
@@ -1652,7 +1717,7 @@ import {
 import { join as join3 } from "path";
 
 // src/env/disk/file-locks.ts
-import { FFIType as FFIType2, read } from "bun:ffi";
+import { FFIType as FFIType3, read } from "bun:ffi";
 var LOCK_EXCLUSIVE = 2;
 var LOCK_SHARED = 1;
 var LOCK_NONBLOCKING = 4;
@@ -1665,35 +1730,35 @@ var F_SETLEASE = 1024;
 var F_READ_LEASE = 0;
 var F_NO_LEASE = 2;
 var HARMLESS_SIGNAL = 28;
-var library;
+var library2;
 function lockFile(fd, kind) {
-  library ??= openLibrary();
-  if (library === null)
+  library2 ??= openLibrary();
+  if (library2 === null)
     return "unsupported";
   for (;; ) {
-    if (library.flock(fd, kind | LOCK_NONBLOCKING, 0) === 0)
+    if (library2.flock(fd, kind | LOCK_NONBLOCKING, 0) === 0)
       return "taken";
-    const errno = library.errno();
+    const errno = library2.errno();
     if (errno === INTERRUPTED)
       continue;
     return errno === WOULD_BLOCK ? "inUse" : "unsupported";
   }
 }
 function isOpenForWriting(fd) {
-  library ??= openLibrary();
-  if (library === null || process.platform !== "linux")
+  library2 ??= openLibrary();
+  if (library2 === null || process.platform !== "linux")
     return null;
-  if (library.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0)
+  if (library2.fcntl(fd, F_SETSIG, HARMLESS_SIGNAL) !== 0)
     return null;
-  if (library.fcntl(fd, F_SETLEASE, F_READ_LEASE) === 0) {
-    library.fcntl(fd, F_SETLEASE, F_NO_LEASE);
+  if (library2.fcntl(fd, F_SETLEASE, F_READ_LEASE) === 0) {
+    library2.fcntl(fd, F_SETLEASE, F_NO_LEASE);
     return false;
   }
-  return library.errno() === WOULD_BLOCK ? true : null;
+  return library2.errno() === WOULD_BLOCK ? true : null;
 }
 function openLibrary() {
-  const three = { args: [FFIType2.i32, FFIType2.i32, FFIType2.i32], returns: FFIType2.i32 };
-  const symbols = cFunctions({ flock: three, fcntl: three, [ERRNO_SYMBOL]: { args: [], returns: FFIType2.ptr } });
+  const three = { args: [FFIType3.i32, FFIType3.i32, FFIType3.i32], returns: FFIType3.i32 };
+  const symbols = cFunctions({ flock: three, fcntl: three, [ERRNO_SYMBOL]: { args: [], returns: FFIType3.ptr } });
   if (symbols === null)
     return null;
   const where = symbols[ERRNO_SYMBOL];
@@ -2052,21 +2117,21 @@ function isAlive(pid) {
 }
 
 // src/env/memory-advice.ts
-import { FFIType as FFIType3, ptr as ptr3 } from "bun:ffi";
+import { FFIType as FFIType4, ptr as ptr3 } from "bun:ffi";
 var MADV_RANDOM = 1;
 var MADV_WILLNEED = 3;
 var MADV_DONTNEED = 4;
 var PAGE_BYTES_MAX = 64 * 1024;
 var ADVICE = {
-  madvise: { args: [FFIType3.ptr, FFIType3.u64, FFIType3.i32], returns: FFIType3.i32 },
-  getpagesize: { args: [], returns: FFIType3.i32 }
+  madvise: { args: [FFIType4.ptr, FFIType4.u64, FFIType4.i32], returns: FFIType4.i32 },
+  getpagesize: { args: [], returns: FFIType4.i32 }
 };
 var adviser;
 function adviseScattered(view) {
   advise(view, 0, view.length, MADV_RANDOM);
 }
 function adviseNeeded(view, start, end) {
-  const first = start - start % (library2()?.getpagesize() ?? PAGE_BYTES_MAX);
+  const first = start - start % (library3()?.getpagesize() ?? PAGE_BYTES_MAX);
   advise(view, first, end - first, MADV_WILLNEED);
 }
 function adviseUnneeded(view) {
@@ -2078,16 +2143,110 @@ function adviseUnneeded(view) {
 }
 function advise(view, start, byteCount, advice) {
   if (view.length > 0)
-    library2()?.madvise(ptr3(view) + start, byteCount, advice);
+    library3()?.madvise(ptr3(view) + start, byteCount, advice);
 }
-function library2() {
+function library3() {
   if (adviser === undefined)
     adviser = cFunctions(ADVICE);
   return adviser;
 }
 
+// src/core/recent-least.ts
+var SAMPLES_MAX = 8;
+var SAMPLES_MIN = 4;
+
+class RecentLeast {
+  ms = null;
+  #samples = new Float64Array(SAMPLES_MAX).fill(Number.POSITIVE_INFINITY);
+  #count = 0;
+  add(ms) {
+    this.#samples[this.#count++ % SAMPLES_MAX] = ms;
+    if (this.#count < SAMPLES_MIN)
+      return;
+    let least = ms;
+    for (let i = 0;i < SAMPLES_MAX; i++)
+      least = Math.min(least, this.#samples[i]);
+    this.ms = least;
+  }
+}
+
+// src/env/disk/overlapped-syncs.ts
+var HANDOFF_MS = 0.05;
+var SLOW_MS = 30 * HANDOFF_MS;
+var LOOKS_PER_SYNC = 8;
+var BACKGROUND_MS_MAX = 100;
+
+class OverlappedSyncs {
+  #monotonicMs;
+  #duration = new RecentLeast;
+  #gathered = new Map;
+  #running = [];
+  #isGathering = false;
+  constructor(monotonicMs) {
+    this.#monotonicMs = monotonicMs;
+  }
+  get isRunning() {
+    return this.#running.length > 0;
+  }
+  begin(file, done) {
+    if (this.#isGathering)
+      this.#gathered.getOrInsert(file, []).push(done);
+    else
+      done(caught(() => file.sync()) ?? null);
+  }
+  run(work) {
+    assert(!this.#isGathering, "overlapped work is not nested");
+    this.#isGathering = true;
+    work();
+    this.#isGathering = false;
+    const isSlow = this.#syncMs >= SLOW_MS;
+    if (this.#gathered.size > 0)
+      this.#startGathered(isSlow);
+    if (!this.isRunning)
+      return;
+    const running = this.#running;
+    this.#running = [];
+    for (const sync of running) {
+      if (isSlow && !this.#isDue(sync))
+        this.#running.push(sync);
+      else
+        this.#end(() => sync.background.finish(), sync.begunMs, sync.callbacks);
+    }
+  }
+  wait() {
+    this.#running[0]?.background.wait(Math.min(this.#syncMs, BACKGROUND_MS_MAX) / LOOKS_PER_SYNC);
+    return this.#running.some((sync) => this.#isDue(sync));
+  }
+  get #syncMs() {
+    return this.#duration.ms ?? HANDOFF_MS;
+  }
+  #startGathered(isSlow) {
+    const own = [];
+    for (const [file, callbacks] of this.#gathered) {
+      const isOwn = this.#syncMs < HANDOFF_MS || !isSlow && own.length === 0;
+      const background = isOwn ? null : file.startSync();
+      if (background === null)
+        own.push([file, callbacks]);
+      else
+        this.#running.push({ background, begunMs: this.#monotonicMs(), callbacks });
+    }
+    this.#gathered.clear();
+    for (const [file, callbacks] of own)
+      this.#end(() => file.sync(), this.#monotonicMs(), callbacks);
+  }
+  #isDue({ background, begunMs }) {
+    return background.hasEnded() || this.#monotonicMs() - begunMs >= BACKGROUND_MS_MAX;
+  }
+  #end(finish, begunMs, callbacks) {
+    const failure = caught(finish) ?? null;
+    this.#duration.add(this.#monotonicMs() - begunMs);
+    for (const done of callbacks)
+      done(failure);
+  }
+}
+
 // src/env/disk/page-cache.ts
-import { FFIType as FFIType4, ptr as ptr4 } from "bun:ffi";
+import { FFIType as FFIType5, ptr as ptr4 } from "bun:ffi";
 var SYNC_FILE_RANGE_WRITE = 2;
 var POSIX_FADV_WILLNEED = 3;
 var RUSAGE_THREAD = 1;
@@ -2096,32 +2255,32 @@ var MAJOR_FAULTS = 18;
 var SECTORS_READ = 22;
 var SECTORS_PER_PAGE = 8;
 var USAGE_ADDRESS = ptr4(USAGE);
-var FUNCTIONS = {
-  posix_fadvise: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.i32], returns: FFIType4.i32 },
-  getrusage: { args: [FFIType4.i32, FFIType4.ptr], returns: FFIType4.i32 },
-  sync_file_range: { args: [FFIType4.i32, FFIType4.i64, FFIType4.i64, FFIType4.u32], returns: FFIType4.i32 },
-  fallocate: { args: [FFIType4.i32, FFIType4.i32, FFIType4.i64, FFIType4.i64], returns: FFIType4.i32 }
+var FUNCTIONS2 = {
+  posix_fadvise: { args: [FFIType5.i32, FFIType5.i64, FFIType5.i64, FFIType5.i32], returns: FFIType5.i32 },
+  getrusage: { args: [FFIType5.i32, FFIType5.ptr], returns: FFIType5.i32 },
+  sync_file_range: { args: [FFIType5.i32, FFIType5.i64, FFIType5.i64, FFIType5.u32], returns: FFIType5.i32 },
+  fallocate: { args: [FFIType5.i32, FFIType5.i32, FFIType5.i64, FFIType5.i64], returns: FFIType5.i32 }
 };
 var symbols;
 function startWriteback(fd, start, end) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.sync_file_range(fd, start, end - start, SYNC_FILE_RANGE_WRITE);
 }
 function startReading(fd, start, end) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.posix_fadvise(fd, start, end - start, POSIX_FADV_WILLNEED);
 }
 function deviceReads() {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   symbols?.getrusage(RUSAGE_THREAD, USAGE_ADDRESS);
   return USAGE[MAJOR_FAULTS] + USAGE[SECTORS_READ] / SECTORS_PER_PAGE;
 }
 function allocate(fd, byteCount) {
   if (symbols === undefined)
-    symbols = cFunctions(FUNCTIONS);
+    symbols = cFunctions(FUNCTIONS2);
   return symbols?.fallocate(fd, 0, 0, byteCount) === 0;
 }
 
@@ -2220,6 +2379,7 @@ var ADVICE_BYTES = 128 * 1024;
 var FLAGS3 = { read: "r", write: "r+", create: "wx+" };
 
 class RealDisk {
+  syncs = new OverlappedSyncs(() => performance.now());
   #direct = null;
   #directReader = null;
   open(path, mode) {
@@ -2228,7 +2388,7 @@ class RealDisk {
     if (mode === "readDirect")
       return this.#openDirectReads(path);
     const fd = guarded(path, "open", () => openSync5(path, FLAGS3[mode], mode === "create" ? modeOfNewFile(dirname(path)) : undefined));
-    return new RealFile(path, fd);
+    return new RealFile(path, fd, this.syncs);
   }
   readWhole(path) {
     return guarded(path, "read", () => readFileSync4(path));
@@ -2317,12 +2477,12 @@ class RealDisk {
     const direct = this.#direct;
     assert(direct !== null, "direct writes were probed before a file is opened for them");
     const fd = guarded(path, "open", () => direct.open(path));
-    return new DirectFile(path, fd, direct);
+    return new DirectFile(path, fd, this.syncs, direct);
   }
   #openDirectReads(path) {
     const reader = this.#reader();
     const fd = guarded(path, "open", () => reader.open(path));
-    return new DirectlyReadFile(path, fd, reader);
+    return new DirectlyReadFile(path, fd, this.syncs, reader);
   }
   #reader() {
     this.#directReader ??= new DirectIoReader;
@@ -2340,10 +2500,13 @@ class RealFile {
   path;
   fd;
   syncFailure = null;
+  #syncs;
+  #hasBackgroundSync = false;
   #writebackEnd = 0;
-  constructor(path, fd) {
+  constructor(path, fd, syncs) {
     this.path = path;
     this.fd = fd;
+    this.#syncs = syncs;
   }
   size() {
     return guarded(this.path, "measure", () => fstatSync2(this.fd).size);
@@ -2376,17 +2539,22 @@ class RealFile {
     }
   }
   sync() {
-    if (this.syncFailure !== null)
-      throw this.syncFailure;
-    try {
-      fdatasyncSync2(this.fd);
-    } catch (cause) {
-      this.syncFailure = translate(this.path, "sync", cause);
-      throw this.syncFailure;
-    }
+    this.#syncBy(() => fdatasyncSync2(this.fd));
   }
   beginSync(done) {
-    done(caught(() => this.sync()) ?? null);
+    this.#syncs.begin(this, done);
+  }
+  startSync() {
+    this.#assertNoBackgroundSync();
+    const background = this.syncFailure === null ? startBackgroundSync(this.fd) : null;
+    if (background === null)
+      return null;
+    this.#hasBackgroundSync = true;
+    const finish = () => {
+      this.#hasBackgroundSync = false;
+      this.#syncBy(background.finish);
+    };
+    return { ...background, finish };
   }
   startWriteback(end) {
     const start = this.#writebackEnd;
@@ -2404,16 +2572,31 @@ class RealFile {
   close() {
     if (this.fd < 0)
       return;
+    this.#assertNoBackgroundSync();
     const fd = this.fd;
     this.fd = -1;
     guarded(this.path, "close", () => closeSync5(fd));
+  }
+  #syncBy(systemCall) {
+    this.#assertNoBackgroundSync();
+    if (this.syncFailure !== null)
+      throw this.syncFailure;
+    try {
+      systemCall();
+    } catch (cause) {
+      this.syncFailure = translate(this.path, "sync", cause);
+      throw this.syncFailure;
+    }
+  }
+  #assertNoBackgroundSync() {
+    assert(!this.#hasBackgroundSync, "a file is neither synced nor closed during its background sync");
   }
 }
 
 class DirectFile extends RealFile {
   #writer;
-  constructor(path, fd, writer) {
-    super(path, fd);
+  constructor(path, fd, syncs, writer) {
+    super(path, fd, syncs);
     this.#writer = writer;
   }
   write(bytes, position) {
@@ -2430,12 +2613,15 @@ class DirectFile extends RealFile {
     if (this.syncFailure !== null)
       throw this.syncFailure;
   }
+  startSync() {
+    return null;
+  }
 }
 
 class DirectlyReadFile extends RealFile {
   #reader;
-  constructor(path, fd, reader) {
-    super(path, fd);
+  constructor(path, fd, syncs, reader) {
+    super(path, fd, syncs);
     this.#reader = reader;
   }
   willNeed() {}
@@ -2870,6 +3056,9 @@ class EncryptedDisk {
   }
   directReadObstacle() {
     return null;
+  }
+  get syncs() {
+    return this.#disk.syncs;
   }
   deviceReads = () => this.#disk.deviceReads?.() ?? 0;
   exists = (path) => this.#disk.exists(path);
@@ -4332,11 +4521,11 @@ function decodeMoves(value) {
 }
 
 // installed:@msgpack/msgpack
-var library3 = {};
+var library4 = {};
 (function(module, exports) {
   INSTALLED_MSGPACK();
-})(library3, {});
-var { decode, Decoder, encode, Encoder } = library3.exports;
+})(library4, {});
+var { decode, Decoder, encode, Encoder } = library4.exports;
 
 // src/core/text/json-path.ts
 var JSON_DEPTH_MAX = 512;
@@ -5002,6 +5191,7 @@ var STATS = record({
 var RARE_REQUESTS = variants("type", {}, {
   readEntries: [10, { from: indexField, bytesMax: u32 }],
   release: [11, { index: indexField, retainedBytes: u64 }],
+  keepLog: [140, { index: indexField, keeperCount: u32 }],
   flush: [12, { requestId: u64 }],
   compact: [13, { requestId: u64 }],
   stats: [14, { requestId: u64 }],
@@ -5046,7 +5236,15 @@ var RARE_REPLIES = variants("type", {}, {
   written: [99, { writes: list(u64, 8) }],
   snapshotMade: [
     20,
-    { requestId: u64, id: u32, index: indexField, term: termField, configuration: blob, description: blob }
+    {
+      requestId: u64,
+      id: u32,
+      index: indexField,
+      term: termField,
+      configuration: blob,
+      description: blob,
+      byteCount: u64
+    }
   ],
   snapshotPiece: [21, { requestId: u64, bytes: blob }],
   installBegun: [30, { requestId: u64, files: list(INSTALL_FILE, 16) }],
@@ -6713,25 +6911,6 @@ function manifestNumbers(disk, directory) {
   return storageFiles(disk, directory).flatMap(({ kind, number }) => kind === "manifest" ? [number] : []);
 }
 
-// src/core/recent-least.ts
-var SAMPLES_MAX = 8;
-var SAMPLES_MIN = 4;
-
-class RecentLeast {
-  ms = null;
-  #samples = new Float64Array(SAMPLES_MAX).fill(Number.POSITIVE_INFINITY);
-  #count = 0;
-  add(ms) {
-    this.#samples[this.#count++ % SAMPLES_MAX] = ms;
-    if (this.#count < SAMPLES_MIN)
-      return;
-    let least = ms;
-    for (let i = 0;i < SAMPLES_MAX; i++)
-      least = Math.min(least, this.#samples[i]);
-    this.ms = least;
-  }
-}
-
 // src/core/text/repeated-line.ts
 var PERIOD_MS = 1000;
 
@@ -6764,7 +6943,7 @@ class RepeatedLine {
 }
 
 // src/shard/group-commit.ts
-var ROOM_RETRY_MS = 500;
+var ROOM_RETRY_MS = 100;
 var BUSY_MS = 20;
 var SPARES_KEPT_MS = 1e4;
 
@@ -7664,6 +7843,9 @@ class DiskRoom {
   suffices(hasNext) {
     const reserveBytes = RESERVE_SEGMENTS * this.#segmentBytes;
     return this.#freeBytes >= (hasNext ? reserveBytes : reserveBytes + this.#segmentBytes);
+  }
+  keepableBytes(keeperCount) {
+    return Math.max(0, this.#freeBytes - (RESERVE_SEGMENTS + 1) * this.#segmentBytes) / keeperCount;
   }
   get isTight() {
     return this.#freeBytes < leadershipReserveBytes(this.#segmentBytes);
@@ -10761,6 +10943,8 @@ var EXCLUSIVE = 1;
 var MARKED = 2;
 var WANTED_SHIFT = 2;
 var WITH_SCHEMA = 32;
+var POSITION_BITS = 20;
+var POSITION_MASK = 2 ** POSITION_BITS - 1;
 var ITEM_BYTES_MIN = 6;
 var KEEP_BYTES_MAX = 256 * 1024;
 var WRITER = new ByteWriter;
@@ -10796,14 +10980,17 @@ function readKey() {
 function readRange2() {
   return { bucket: READER2.u32(), low: READER2.blob(), high: READER2.optionalBlob(), count: READER2.u32() };
 }
-function writeWrite({ position, cause, value, expiryMs }) {
-  WRITER.u32(position);
+function writeWrite({ position, stampsBack = 0, cause, value, expiryMs }) {
+  WRITER.u32(position + stampsBack * 2 ** POSITION_BITS);
   WRITER.u8(cause);
   WRITER.u64(expiryMs);
   WRITER.optionalBlob(value);
 }
 function readWrite() {
-  return { position: READER2.u32(), cause: READER2.u8(), expiryMs: READER2.u64(), value: READER2.optionalBlob() };
+  const word = READER2.u32();
+  const [position, stampsBack] = [word & POSITION_MASK, word >>> POSITION_BITS];
+  const write = { position, cause: READER2.u8(), expiryMs: READER2.u64(), value: READER2.optionalBlob() };
+  return stampsBack === 0 ? write : { ...write, stampsBack };
 }
 function readKeyPlace() {
   const bucket = readBucket();
@@ -10828,11 +11015,11 @@ function writePlaces(writes) {
   return readList(readWritePlace);
 }
 function readWritePlace() {
-  const position = READER2.u32();
+  const word = READER2.u32();
   const cause = READER2.u8();
   const expiryMs = READER2.u64();
   const value = READER2.flag() ? { bytes: READER2.bytes, start: READER2.skip(READER2.u32()), end: READER2.offset } : null;
-  return { position, cause, expiryMs, value };
+  return { position: word & POSITION_MASK, stampsBack: word >>> POSITION_BITS, cause, expiryMs, value };
 }
 function readBucket() {
   const bucket = READER2.u32();
@@ -12502,6 +12689,7 @@ class SpareSegments {
 var PREPARE_AT_FRACTION = 1 / 16;
 var BYTES_PER_SYNC_MANY = 64 * 1024;
 var UNHINTED_SEGMENTS_MAX = 12;
+var KEPT_ENTRIES_MAX = 2 ** 24;
 
 class LogUpkeep {
   #log;
@@ -12515,6 +12703,8 @@ class LogUpkeep {
   #releaseBelow = 0;
   #dispensableBelow = 0;
   #retainedBytes = Number.POSITIVE_INFINITY;
+  #keptIndex = 0;
+  #keeperCount = 1;
   #appliedIndex = 0;
   #isEnding = false;
   constructor(log) {
@@ -12540,12 +12730,19 @@ class LogUpkeep {
     this.#dispensableBelow = Math.max(this.#dispensableBelow, dispensable);
     this.#retainedBytes = retainedBytes;
   }
+  keep(index, keeperCount) {
+    this.#keptIndex = index;
+    this.#keeperCount = keeperCount;
+  }
   noteApplied(index) {
     if (index > this.#appliedIndex)
       this.#appliedIndex = index;
   }
   step(active, syncedPosition, isBusy) {
-    this.#room.lookSeldom(this.#hasNext);
+    if (this.#keptIndex > 0)
+      this.#room.look();
+    else
+      this.#room.lookSeldom(this.#hasNext);
     if (!this.#room.suffices(this.#hasNext) && this.dropSpare())
       return true;
     const released = this.#releasable(syncedPosition);
@@ -12640,7 +12837,17 @@ class LogUpkeep {
     let byteCount = 0;
     for (const { header } of this.#log.segments)
       byteCount += header.segmentBytes;
-    return byteCount > this.#retainedBytes ? this.#dispensableBelow : this.#releaseBelow;
+    if (byteCount <= this.#retainedBytes)
+      return this.#releaseBelow;
+    if (!this.#mayKeep(byteCount - this.#retainedBytes))
+      return this.#dispensableBelow;
+    return Math.max(this.#releaseBelow, Math.min(this.#keptIndex, this.#dispensableBelow));
+  }
+  #mayKeep(byteCount) {
+    if (this.#keptIndex === 0 || byteCount > this.#room.keepableBytes(this.#keeperCount))
+      return false;
+    const { firstIndex, lastIndex } = this.#log.entries;
+    return lastIndex - Math.max(firstIndex, this.#keptIndex) <= KEPT_ENTRIES_MAX / this.#keeperCount;
   }
   #delete(segment) {
     if (this.#hint?.segment === segment)
@@ -13054,6 +13261,9 @@ class Log {
   release(unneeded, dispensable = unneeded, retainedBytes = Number.POSITIVE_INFINITY) {
     this.#check();
     this.#upkeep.release(unneeded, dispensable, retainedBytes);
+  }
+  keep(index, keeperCount) {
+    this.#upkeep.keep(index, keeperCount);
   }
   hasSegment(segmentId) {
     return this.#segments.some(({ id }) => id === segmentId);
@@ -16976,6 +17186,7 @@ function advance(announcement) {
 class Tree {
   filterCounts;
   cold;
+  disk;
   samples;
   #home;
   #manifest;
@@ -17003,6 +17214,7 @@ class Tree {
     this.#reading = reading;
     this.filterCounts = reading.filterCounts;
     this.cold = reading.cold;
+    this.disk = home.disk;
     this.#garbage = garbage;
     this.#manifest = manifest;
     this.#values = new TreeValues(files, manifest, home.options.values);
@@ -18109,6 +18321,92 @@ function combineInto(result, other, combination) {
     result[i] = isOr ? result[i] | other[i] : result[i] ^ other[i];
 }
 
+// src/record/receipt-format.ts
+var EPOCHS_PER_PROCESS = 2 ** 21;
+var PLACEHOLDER_COUNTS = 2 ** 16;
+var MODIFIER_IF_WRITTEN = 1;
+var MODIFIER_OF_SERIES = 2;
+function filled(replies, written) {
+  const outcome = written.kind === "written" ? written.result : written;
+  if (outcome.kind !== "results" || !replies.some(({ kind }) => kind === "integer"))
+    return replies;
+  return replies.map((reply) => {
+    if (reply.kind !== "integer")
+      return reply;
+    const place = Number(reply.value);
+    const first = Math.floor(place / PLACEHOLDER_COUNTS);
+    return { kind: "results", results: outcome.results.slice(first, first + place % PLACEHOLDER_COUNTS) };
+  });
+}
+function filledNote(answer, written) {
+  const noted = decodeWhole(RESULT, answer);
+  if (noted?.kind !== "results")
+    return answer;
+  const results = filled(noted.results, written);
+  return results === noted.results ? answer : encodeWhole(RESULT, { kind: "results", results });
+}
+var OUTCOME = record({
+  answers: list(blob, 4),
+  past: nullable(stampField)
+});
+var FOUND_RECEIPTS = record({
+  wholeFromIndex: u64,
+  outcomes: list(nullable(OUTCOME), 1)
+});
+
+// src/record/series-format.ts
+var SERIES_MARK = 4294967295;
+var MARK_BYTES = 4;
+var HEAD_BYTES2 = 5;
+var TRAILING_RESULTS = 2;
+var SeriesKind = { stopping: 1, independent: 2 };
+function isSeries({ bytes, start, end }) {
+  return end - start >= MARK_BYTES && readU32(bytes, start) === SERIES_MARK;
+}
+function seriesIn(value) {
+  if (!isSeries(value))
+    return null;
+  const { bytes } = value;
+  const transactions = [];
+  let end = value.start + MARK_BYTES;
+  while (end + HEAD_BYTES2 <= value.end) {
+    const kind = bytes[end];
+    if (kind !== SeriesKind.stopping && kind !== SeriesKind.independent)
+      return null;
+    const start = end + HEAD_BYTES2;
+    end = start + readU32(bytes, end + 1);
+    transactions.push({ bytes, start, end, isIndependent: kind === SeriesKind.independent });
+  }
+  return end === value.end && transactions.length > 0 ? transactions : null;
+}
+function seriesResult(results, { appliedCount, failure }) {
+  if (appliedCount === 0 && failure !== null)
+    return failure;
+  results.push(integerResult(appliedCount), failure ?? OK);
+  return { kind: "results", results };
+}
+function outcomeOfSeries(result) {
+  if (result.kind === "written")
+    return outcomeOfSeries(result.result);
+  if (result.kind === "error")
+    return { appliedCount: 0, failure: result };
+  const [count, last] = result.kind === "results" ? result.results.slice(-TRAILING_RESULTS) : [];
+  return {
+    appliedCount: count?.kind === "integer" ? Number(count.value) : 0,
+    failure: last?.kind === "error" ? last : null
+  };
+}
+var SERIES_NOTE = record({ neededCounts: list(u32, 4), answer: RESULT });
+function answerOfSeries(note, written) {
+  const noted = decodeWhole(SERIES_NOTE, note);
+  if (noted?.answer.kind !== "results")
+    return note;
+  const { appliedCount } = outcomeOfSeries(written);
+  const holds = (place) => (noted.neededCounts[place] ?? 0) <= appliedCount;
+  const replies = noted.answer.results.map((reply, place) => holds(place) ? reply : NIL);
+  return encodeWhole(RESULT, { kind: "results", results: filled(replies, written) });
+}
+
 // src/record/transaction-format.ts
 var TRANSACTION_OPERATIONS_MAX = 1024;
 var MODIFIER_JOINED = 1;
@@ -18133,14 +18431,17 @@ var PUT = {
 };
 var PUTS_WRITER = new ByteWriter;
 function decodeTransaction(bytes) {
-  const reader = READER3.over(bytes);
   const conditions = [];
-  for (let left = countOf(reader);left > 0; left--)
-    conditions.push(decodeCondition(reader));
   const operations = [];
-  for (let left = countOf(reader);left > 0; left--)
-    operations.push(decodeOperation(reader));
-  reader.finish();
+  const whole = rangeOf(bytes);
+  for (const { start, end } of seriesIn(whole) ?? [whole]) {
+    const reader = READER3.over(bytes, start, end);
+    for (let left = countOf(reader);left > 0; left--)
+      conditions.push(decodeCondition(reader));
+    for (let left = countOf(reader);left > 0; left--)
+      operations.push(decodeOperation(reader));
+    reader.finish();
+  }
   return { conditions, operations };
 }
 function transactionIn(bytes) {
@@ -19356,7 +19657,7 @@ function sortPart(order, from, to, compare) {
 }
 
 // src/keys/collections/balance.ts
-var HEAD_BYTES2 = 4096;
+var HEAD_BYTES3 = 4096;
 var PAGE_BYTES = 1024;
 var MERGED_BELOW_BYTES = PAGE_BYTES / 4;
 var SPLIT_CHILDREN_MIN = 4;
@@ -19471,7 +19772,7 @@ function orderedEntries(order, entries) {
   let byteCount = 0;
   for (const { key, value } of entries)
     byteCount += entryBytes(key.length, value.length);
-  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES2 ? hashOrder(entries) : null;
+  const places = order === "hashed" && PAGE_START + byteCount > HEAD_BYTES3 ? hashOrder(entries) : null;
   const bytes = scratchBytes(byteCount);
   const offsets = new Uint32Array(entries.length + 1);
   for (let i = 0;i < entries.length; i++) {
@@ -19489,7 +19790,7 @@ function hashOrder(entries) {
 function buildTree(order, entries, pages) {
   const count = entries.offsets.length - 1;
   const byteCount = entries.offsets[count];
-  if (PAGE_START + byteCount <= HEAD_BYTES2)
+  if (PAGE_START + byteCount <= HEAD_BYTES3)
     return { height: 0, count, byteCount, root: leafOf(entries, 0, count) };
   let level = writeLeaves(order, entries, pages);
   for (let height = 1;; height++) {
@@ -21869,7 +22170,7 @@ class OwnPages {
   #byNumber = new Map;
   withGap(number, page, start, end, gapBytes) {
     const length = page.length - (end - start) + gapBytes;
-    const bytesMax = number === ROOT ? HEAD_BYTES2 : PAGE_BYTES;
+    const bytesMax = number === ROOT ? HEAD_BYTES3 : PAGE_BYTES;
     if (length > bytesMax || end > page.length)
       return withGap(page, start, end, gapBytes);
     let own = this.#byNumber.get(number);
@@ -22200,7 +22501,7 @@ class BTree {
     return encodePage2(kept);
   }
   #setRoot(page, edge) {
-    const above = page.length > (this.height === 0 ? HEAD_BYTES2 : PAGE_BYTES) ? splitRoot(this, page, edge) : null;
+    const above = page.length > (this.height === 0 ? HEAD_BYTES3 : PAGE_BYTES) ? splitRoot(this, page, edge) : null;
     this.root = above ?? page;
     this.height = page.length === PAGE_START ? 0 : this.height + (above === null ? 0 : 1);
     while (above === null && this.height > 0) {
@@ -22208,7 +22509,7 @@ class BTree {
       if (!at.next() || at.end < this.root.length)
         return;
       const onlyChild = this.pages.read(at.child);
-      if (this.height === 1 && onlyChild.length > HEAD_BYTES2)
+      if (this.height === 1 && onlyChild.length > HEAD_BYTES3)
         return;
       this.pages.discard(at.child, 0);
       this.root = onlyChild;
@@ -28320,12 +28621,12 @@ function isInRuns(bounds, code) {
 }
 
 // src/indexing/entry-format.ts
-var HEAD_BYTES3 = 5;
+var HEAD_BYTES4 = 5;
 var VECTOR = "\x00";
 var WIDE = "\xF0";
 var HAS_WIDE = "\xF1";
 var STRAY = "\xF2";
-var ENTRY_BOUNDS = [Uint8Array.of(0), new Uint8Array(HEAD_BYTES3).fill(255)];
+var ENTRY_BOUNDS = [Uint8Array.of(0), new Uint8Array(HEAD_BYTES4).fill(255)];
 var ENTRIES_MAX = 256;
 var REPEATED_KEY_BYTES_MAX = 64 * 1024;
 var ENTRY_GARBAGE_BYTES = 384;
@@ -28405,7 +28706,7 @@ function strayMark(field) {
   return STRAY + String.fromCharCode(field);
 }
 function keyStartOf(value) {
-  return HEAD_BYTES3 + (value.length % 4 === 2 ? (value[0] | value[1] << 8) >>> 1 : VECTOR.length);
+  return HEAD_BYTES4 + (value.length % 4 === 2 ? (value[0] | value[1] << 8) >>> 1 : VECTOR.length);
 }
 function isOnlyEntry(value) {
   return (value[0] & 1) === 1;
@@ -28422,7 +28723,7 @@ function isLaterEntry(value, startBytes, isReverse) {
   return value.length === SEARCHABLE_VALUE_BYTES && (value[at] | value[at + 1] << 8) >= startBytes;
 }
 function isWide({ key }) {
-  return key[HEAD_BYTES3] === WIDE;
+  return key[HEAD_BYTES4] === WIDE;
 }
 function wideEntry(head, key) {
   return { key: head + WIDE + key, value: shapeOf(WIDE.length, false) };
@@ -28499,6 +28800,8 @@ function walkStep(rows, { space, ranges, isReverse, from, skips }, budget, visit
     reached = byteString(keyBytes);
     if (version !== null)
       visit(reached, version, keyBytes);
+    if (rows.isStepOver?.() === true)
+      budget.left = 0;
     return --budget.left > 0;
   };
   for (const whole of isReverse ? ranges.toReversed() : ranges) {
@@ -30662,9 +30965,10 @@ function scan3(store, bucket, query) {
   const visibleAt = since === null ? { stamp, nowMs: stampMs(stamp) } : null;
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), query.isReverse, visibleAt);
   const page = new FillingPage(query);
+  const timer = store.beginStep();
   let passed = null;
   while (walk.nextKey()) {
-    if (passed !== null && walk.cost > STEP_COST)
+    if (passed !== null && (walk.cost > STEP_COST || timer.isOver()))
       return page.end(passed);
     let entry = null;
     if (walk.descendTo(stamp, isPinned)) {
@@ -30704,11 +31008,12 @@ function difference2(walk, from, to, keysOnly) {
 }
 function count7(store, bucket, { prefix, lower, upper, stamp, isPinned }) {
   using walk = new VersionWalk(store, keyRange(bucket, prefix, lower, upper), false, { stamp, nowMs: stampMs(stamp) });
+  const timer = store.beginStep();
   let found = 0;
   while (walk.nextKey()) {
     if (walk.descendTo(stamp, isPinned) && isVisibleAt(walk.cursor, stamp))
       found += 1;
-    if (walk.cost > STEP_COST)
+    if (walk.cost > STEP_COST || timer.isOver())
       return { entries: [], count: found, next: walk.key };
   }
   return { entries: [], count: found, next: null };
@@ -31259,6 +31564,7 @@ class ShardIterator {
   #isDisposed = false;
   #key = EMPTY_BYTES;
   #value = null;
+  mustPause = null;
   #passedMax;
   constructor(store, range, at, ended, passedMax = Number.POSITIVE_INFINITY) {
     this.#passedMax = passedMax;
@@ -31385,7 +31691,7 @@ class ShardIterator {
         this.#passKey();
       else
         cursor.seek(bucket, gapEnd);
-      this.isPaused = ++passedCount >= this.#passedMax;
+      this.isPaused = ++passedCount >= this.#passedMax || this.mustPause?.() === true;
       if (this.isPaused)
         break;
     }
@@ -31446,7 +31752,7 @@ class ShardIterator {
       const gapEnd = this.#gaps.pass(this.#key, !mayHaveLater);
       if (gapEnd !== null)
         cursor.seekBefore(bucket, gapEnd);
-      this.isPaused = ++passedCount >= this.#passedMax;
+      this.isPaused = ++passedCount >= this.#passedMax || this.mustPause?.() === true;
       if (this.isPaused)
         break;
     }
@@ -31884,6 +32190,11 @@ class TransactionContext {
       return this.#outer.isPresentAt(key);
     return this.#findPending(byteString(key)) ?? this.#outer.isPresentAt(key);
   }
+  clear() {
+    this.versions.clear();
+    this.#found = null;
+    this.byteCount = 0;
+  }
   hasStamp(high, low) {
     const { stampHigh, stampLow } = this.#outer.store;
     return this.#found === null && stampHigh === high && stampLow === low;
@@ -32041,10 +32352,10 @@ class TransactionContext {
     });
   }
 }
-function patchOf({ value, collection, events, cause }) {
+function patchOf({ value, collection, events, cause }, keepsCause = false) {
   if (collection !== null)
     return { kind: collection.kind, cause, events, value: collection.head, pages: collection.pages };
-  if (events === "")
+  if (events === "" && !keepsCause)
     return null;
   const kind = value === null ? VersionKind.tombstone : VersionKind.value;
   return { kind, cause, events, value: value?.peek() ?? EMPTY_BYTES, pages: null };
@@ -32202,7 +32513,8 @@ function applyTransaction(context) {
 }
 function applyOperations(context, transaction) {
   const isJoined = (context.command.modifiers & MODIFIER_JOINED) !== 0;
-  const run = new Evaluation(context, undefined, isJoined ? JOINED_RESULT_BYTES_MAX : undefined);
+  const resultBytesMax = isJoined ? JOINED_RESULT_BYTES_MAX / context.transactionCount : undefined;
+  const run = new Evaluation(context, undefined, resultBytesMax);
   return writeChanges(context, run.changes, run.outer(transaction));
 }
 function applyOnCollection(context) {
@@ -32380,7 +32692,8 @@ function readFeed(store, read, nowMs) {
     return found?.raw(found.remaining).slice();
   };
   const changes = [];
-  for (let byteCount = 0;through < last && byteCount < PAGE_BYTES3; ) {
+  const timer = store.beginStep();
+  for (let byteCount = 0;through < last && byteCount < PAGE_BYTES3 && !timer.isOver(); ) {
     through += 1;
     const found = findInFeed(store, bucket, changeKey(through, ChangePart.record), nowMs);
     if (found === null)
@@ -32425,14 +32738,23 @@ class FeedWriter {
   *follow(bucket, versions) {
     const { store, command } = this.#context;
     const isExpiry = command.type === CommandType.noteExpiry;
-    const keys = isExpiry ? [{ key: command.key(), version: null, mayHaveTimer: true }] : versions.map(touchedKey);
+    const earlier = this.#writes.earlierVersions(versions);
+    const keys = isExpiry ? [{ key: command.key(), version: null, mayHaveTimer: true }] : versions.map((version) => ({
+      key: version.keyBytes,
+      version,
+      earlier: earlier.get(version),
+      mayHaveTimer: true
+    }));
     if (keys.length === 0)
       return;
     const head = headOf4(store, bucket);
     const isRecorded = head > 0 && store.stampHigh === command.stampHigh && store.stampLow === command.stampLow;
     if (!isRecorded)
       yield* this.#writeChanges(bucket, this.buckets.get(bucket), head, keys);
+    const replaced = earlier.size === 0 ? null : new Set(earlier.values());
     for (const touched of keys) {
+      if (replaced?.has(touched.version) === true)
+        continue;
       if (touched.mayHaveTimer || (touched.version?.expiryMs ?? 0) !== 0)
         yield* this.#writeTimer(bucket, touched);
     }
@@ -32477,13 +32799,11 @@ class FeedWriter {
       yield;
   }
   #changesOf(bucket, setting, touched) {
-    const { store, command, nowMs } = this.#context;
-    const { key, version } = touched;
+    const { command } = this.#context;
+    const { key, version, earlier } = touched;
     const { stampHigh, stampLow } = version ?? command;
-    const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
-    let old = isFound && isVisible(store.kind, store.expiryMs, nowMs) ? this.#foundValue() : null;
-    touched.mayHaveTimer = old === null || store.expiryMs !== 0;
-    const expired = old === null ? this.#expiredValue(bucket, setting, touched) : null;
+    let old = earlier === undefined ? this.#storedValue(bucket, touched) : oldValueOf(earlier);
+    const expired = old === null && earlier === undefined ? this.#expiredValue(bucket, setting, touched) : null;
     const changes = [];
     const common = { isApart: false, stampHigh, stampLow, key };
     if (expired !== null && isAtLocks(command) && expired.expiryMs > stampMilliseconds(stampHigh, stampLow)) {
@@ -32499,8 +32819,14 @@ class FeedWriter {
       changes.push({ type: "delete", ...common, ...old, expiryMs: 0, value: null });
     return changes;
   }
-  #foundValue() {
-    const keyType = keyTypeOf(this.#context.store.kind);
+  #storedValue(bucket, touched) {
+    const { store, nowMs } = this.#context;
+    const { key, version } = touched;
+    const isFound = version !== null && store.find(bucket, key, 0, key.length, version.keyHash);
+    if (!isFound || !isVisible(store.kind, store.expiryMs, nowMs))
+      return null;
+    touched.mayHaveTimer = store.expiryMs !== 0;
+    const keyType = keyTypeOf(store.kind);
     return { keyType, previous: keyType === undefined ? this.#context.presentValue() : null };
   }
   #expiredValue(bucket, { changesSince: since }, touched) {
@@ -32547,8 +32873,11 @@ class FeedWriter {
 function shownValue({ kind, valueBytes }) {
   return isCollection(kind) ? EMPTY_BYTES : valueBytes;
 }
-function touchedKey(version) {
-  return { key: version.keyBytes, version, mayHaveTimer: true };
+function oldValueOf({ kind, valueBytes }) {
+  if (kind === VersionKind.tombstone)
+    return null;
+  const keyType = keyTypeOf(kind);
+  return { keyType, previous: keyType === undefined ? valueBytes : null };
 }
 function withoutValues(change) {
   return { ...change, isApart: true, value: change.value && EMPTY_BYTES, previous: change.previous && EMPTY_BYTES };
@@ -32663,13 +32992,14 @@ class ExpirySchedule {
     this.#walk = { fromMs, stamp: this.#store.lastStamp, bucket: 1, key: EMPTY_BYTES };
   }
   #continueWalk(walk, nowMs) {
+    const timer = this.#store.beginStep();
     using cursor = this.#store.cursor();
     cursor.seek(walk.bucket, walk.key);
     for (let count = 0;cursor.valid && isUserBucket(cursor.bucket); count++) {
       const { bucket, expiryMs, stampHigh, stampLow } = cursor;
       walk.bucket = bucket;
       walk.key = cursor.key.slice();
-      if (count === STEP_KEYS_MAX)
+      if (count === STEP_KEYS_MAX || timer.isOver())
         return true;
       const isWanted = expiryMs >= walk.fromMs && expiryMs < this.#horizonMs;
       if (isWanted && compareStamps(stampHigh, stampLow, walk.stamp.high, walk.stamp.low) <= 0) {
@@ -32960,6 +33290,8 @@ class ShardChanges {
 }
 
 // src/shard/companion-writes.ts
+var NO_EARLIER = new Map;
+
 class CompanionWrites {
   #context;
   #companions = [];
@@ -32993,6 +33325,16 @@ class CompanionWrites {
       return false;
     this.#steps = null;
     return true;
+  }
+  earlierVersions(versions) {
+    const hasOneStamp = versions[0]?.stampLow === versions.at(-1)?.stampLow;
+    if (hasOneStamp || this.#context.command.type === CommandType.arrive)
+      return NO_EARLIER;
+    const earlier = new Map;
+    for (const ofKey of Map.groupBy(versions, ({ keyBytes }) => byteString(keyBytes)).values())
+      for (let i = 1;i < ofKey.length; i++)
+        earlier.set(ofKey[i], ofKey[i - 1]);
+    return earlier;
   }
   writeAhead(space, key, value, expiryMs, kind) {
     const { store, command } = this.#context;
@@ -33636,6 +33978,61 @@ class CommandAnnouncer {
   }
 }
 
+// src/shard/apply/series-run.ts
+class SeriesRun {
+  #transactions;
+  #valueStart;
+  #lastStampLow;
+  #results = [];
+  #appliedCount = 0;
+  #isDamaged = false;
+  #failure = null;
+  constructor({ valueStart, stampLow }, transactions) {
+    this.#transactions = transactions;
+    this.#valueStart = valueStart;
+    this.#lastStampLow = stampLow;
+  }
+  get length() {
+    return this.#transactions.length;
+  }
+  pointAtNext(command) {
+    const next = this.#failure === null ? this.#transactions[this.#appliedCount] : undefined;
+    if (next === undefined) {
+      this.#pointAtWhole(command);
+      return false;
+    }
+    command.valueStart = next.start;
+    command.valueEnd = next.end;
+    command.stampLow = this.#lastStampLow - (this.length - 1 - this.#appliedCount);
+    return true;
+  }
+  noteDamage(command) {
+    this.#isDamaged = true;
+    this.#pointAtWhole(command);
+  }
+  #pointAtWhole(command) {
+    command.valueStart = this.#valueStart;
+    command.valueEnd = this.#transactions.at(-1).end;
+    command.stampLow = this.#lastStampLow;
+  }
+  add(result) {
+    if (result.kind === "error" && !this.#isOwnVerdict(result)) {
+      this.#failure = result;
+      return;
+    }
+    for (const one of result.kind === "results" ? result.results : [result])
+      this.#results.push(one);
+    this.#appliedCount += 1;
+  }
+  #isOwnVerdict({ code }) {
+    const { isIndependent } = this.#transactions[this.#appliedCount];
+    return isIndependent && !this.#isDamaged && code !== "TOO_LARGE" && code !== "FENCED";
+  }
+  takeResult() {
+    return seriesResult(this.#results, { appliedCount: this.#appliedCount, failure: this.#failure });
+  }
+}
+
 // src/shard/apply/apply.ts
 var COMMANDS_PER_LOOK = 64;
 var YES = () => true;
@@ -33665,6 +34062,7 @@ class Applier {
   #commandCount = 0;
   #entryBytes = 0;
   #result = OK;
+  #series = null;
   #ahead = new CommandReader;
   #keysAhead = new KeysAhead;
   constructor(context, modules, pending) {
@@ -33747,7 +34145,9 @@ class Applier {
     const isPut = type === CommandType.put && command.bucket !== SYSTEM_BUCKET && (flags & FLAG_SESSION) === 0;
     const hash = this.#keysAhead.hashes[this.#ordinal % KEYS_AHEAD_MAX];
     let isDone;
-    if (this.#companions.followsCommand)
+    if (type === CommandType.transaction && this.#beginsSeries())
+      isDone = this.#applySeries(this.#series, hash);
+    else if (this.#companions.followsCommand)
       isDone = this.#companions.apply(this.#applyStaged);
     else if (isPut) {
       store.writeDeferred();
@@ -33763,6 +34163,36 @@ class Applier {
     const isComputed = type !== CommandType.lockPart || context.wantsResults;
     store.receipts.keep(command, isPut ? OK : isComputed ? this.#result : NOT_COMPUTED);
     return true;
+  }
+  #beginsSeries() {
+    if (this.#series !== null)
+      return true;
+    const { command } = this.#context;
+    const transactions = seriesIn({ bytes: command.bytes, start: command.valueStart, end: command.valueEnd });
+    if (transactions !== null)
+      this.#series = new SeriesRun(command, transactions);
+    return transactions !== null;
+  }
+  #applySeries(series, keyHash) {
+    const context = this.#context;
+    const { command } = context;
+    context.transactionCount = series.length;
+    while (series.pointAtNext(command)) {
+      if (this.#isSplit && !this.#isAheadOfTables()) {
+        context.store.receipts.loseEntry();
+        series.add(OK);
+        continue;
+      }
+      const isDone = this.#companions.followsCommand ? this.#companions.apply(this.#applyStaged) : this.#applyOne(this.#collections.apply(keyHash));
+      if (!isDone)
+        return false;
+      this.stampHigh = command.stampHigh;
+      this.stampLow = command.stampLow;
+      series.add(this.#result);
+    }
+    context.transactionCount = 1;
+    this.#series = null;
+    return this.#applyOne(series.takeResult());
   }
   #lookAhead() {
     const { command, store } = this.#context;
@@ -33796,7 +34226,7 @@ class Applier {
     if (result === null)
       return false;
     this.#result = result;
-    if (this.#context.wantsResults && (isOnce || type !== CommandType.put)) {
+    if (context.wantsResults && this.#series === null && (isOnce || type !== CommandType.put)) {
       this.results.push({ index: this.index, ordinal: this.#ordinal, result });
     }
     return true;
@@ -33843,6 +34273,7 @@ class Applier {
         throw cause;
       const { command, store } = this.#context;
       store.receipts.loseEntry();
+      this.#series?.noteDamage(command);
       if (command.type === CommandType.transaction && !damage.onUndecided(bucket, encodedKeys(command.value())))
         throw cause;
       if (command.type !== CommandType.transaction && !damage.onRefused(cause, bucket, command.key()))
@@ -33856,7 +34287,7 @@ class Applier {
     }
   }
 }
-var FUNCTIONS2 = {
+var FUNCTIONS3 = {
   fence: applyFence,
   createBucket: applyCreateBucket,
   dropBucket: applyDropBucket,
@@ -33894,7 +34325,7 @@ var FUNCTIONS2 = {
   resolveCommit: applyCommitStep,
   forgetCommit: applyCommitStep
 };
-var FUNCTION_OF = new Map(Object.entries(FUNCTIONS2).map(([name, apply]) => [CommandType[name], apply]));
+var FUNCTION_OF = new Map(Object.entries(FUNCTIONS3).map(([name, apply]) => [CommandType[name], apply]));
 function applyCommand(context) {
   const { type } = context.command;
   const place = writeRow(type)?.place;
@@ -33917,6 +34348,7 @@ class CommandContext {
   wantsResults = false;
   longResultBytes = 0;
   waiting = null;
+  transactionCount = 1;
   damage;
   hasCatalog;
   #version = new NewVersion;
@@ -34066,7 +34498,8 @@ class CommandContext {
     const version = this.#versionOf(bucket, key, 0, key.length, murmur3(key, 0, key.length, bucket));
     writePatch(this.store, version, patch, expiryMs);
   }
-  setAt(stamp, key, keyHash, { value, expiryMs, cause }) {
+  setAt(last, key, keyHash, { value, expiryMs, cause, stampsBack = 0 }) {
+    const stamp = stampsBack === 0 ? last : { high: last.high, low: last.low - stampsBack };
     const version = this.#versionOf(key.bucket, key.bytes, key.start, key.end, keyHash);
     this.store.readPoints.noteCommitted(stamp, key.bucket, key);
     version.setStamp(stamp.high, stamp.low, FOREIGN_ORIGIN);
@@ -34338,10 +34771,11 @@ class LedgerAudit {
       yield checked + 3 * LOOK_UP_BYTES;
     }
     for (let keys = this.#keysAfter(null);keys.length > 0; keys = this.#keysAfter(keys.at(-1))) {
-      const key = keys.find((one) => !this.#hasRecord(one));
-      if (key !== undefined)
-        return { what: "a key has no record", key };
-      yield keys.length * 2 * LOOK_UP_BYTES;
+      for (const key of keys) {
+        if (!this.#hasRecord(key))
+          return { what: "a key has no record", key };
+        yield 2 * LOOK_UP_BYTES;
+      }
     }
     return null;
   }
@@ -34425,6 +34859,9 @@ class LedgerReader {
   cursor() {
     return this.#store.cursor();
   }
+  beginStep() {
+    return this.#store.beginStep();
+  }
   stored(key) {
     return valueIn(this, this.space, key) ?? this.#lacks(nameOf4(key));
   }
@@ -34445,7 +34882,8 @@ class LedgerReader {
   records(size, from, count, withValues) {
     const end = Math.min(size, from + Math.min(count, PAGE_COUNT_MAX));
     const records = [];
-    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX2; number++) {
+    const timer = this.beginStep();
+    for (let number = from, byteCount = 0;number < end && byteCount < PAGE_BYTES_MAX2 && !timer.isOver(); number++) {
       const record = this.record(number, withValues);
       const indexed = valueIn(this, this.space, numberKey(record.key)) ?? EMPTY_BYTES;
       if (!equalBytes(indexed, encodeNumber(number, recordHash(encodeRecord(record)))))
@@ -35853,6 +36291,9 @@ class ReadPoints {
     this.#endOld();
     return this.#live.length;
   }
+  get hasRoom() {
+    return this.count < this.#limits.snapshotsMax;
+  }
   get oldestAgeMs() {
     this.#endOld();
     const oldest = this.#live[0];
@@ -35993,38 +36434,6 @@ function nameOf5(bucket, key) {
   return `${bucket}/${byteString(key)}`;
 }
 
-// src/record/receipt-format.ts
-var EPOCHS_PER_PROCESS = 2 ** 21;
-var PLACEHOLDER_COUNTS = 2 ** 16;
-var MODIFIER_IF_WRITTEN = 1;
-function filled(replies, written) {
-  const outcome = written.kind === "written" ? written.result : written;
-  if (outcome.kind !== "results" || !replies.some(({ kind }) => kind === "integer"))
-    return replies;
-  return replies.map((reply) => {
-    if (reply.kind !== "integer")
-      return reply;
-    const place = Number(reply.value);
-    const first = Math.floor(place / PLACEHOLDER_COUNTS);
-    return { kind: "results", results: outcome.results.slice(first, first + place % PLACEHOLDER_COUNTS) };
-  });
-}
-function filledNote(answer, written) {
-  const noted = decodeWhole(RESULT, answer);
-  if (noted?.kind !== "results")
-    return answer;
-  const results = filled(noted.results, written);
-  return results === noted.results ? answer : encodeWhole(RESULT, { kind: "results", results });
-}
-var OUTCOME = record({
-  answers: list(blob, 4),
-  past: nullable(stampField)
-});
-var FOUND_RECEIPTS = record({
-  wholeFromIndex: u64,
-  outcomes: list(nullable(OUTCOME), 1)
-});
-
 // src/shard/store/receipts.ts
 var RECEIPT_BYTES_MAX = 32 * 1024 * 1024;
 var AGE_MS_MAX = 60000;
@@ -36127,7 +36536,10 @@ class Receipts {
     this.#beginRun(command);
     this.#open.count = 1;
     this.#results.u32(command.requestNumber);
-    this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
+    if ((command.modifiers & MODIFIER_OF_SERIES) !== 0)
+      this.#results.blob(answerOfSeries(command.value(), written));
+    else
+      this.#results.blob(isOfWrite ? filledNote(command.value(), written) : command.value());
   }
   loseEntry() {
     this.#wholeFromIndex = this.#index + 1;
@@ -36276,6 +36688,38 @@ class UndecidedKeys {
   }
 }
 
+// src/shard/store/step-timer.ts
+var STEP_MS = 25;
+var CALLS_PER_CHECK = 4;
+
+class StepTimer {
+  #clock;
+  #disk;
+  #begunMs;
+  #callCount = 0;
+  #deviceReads = null;
+  #isOver = false;
+  constructor(clock, disk) {
+    this.#clock = clock;
+    this.#disk = disk;
+    this.#begunMs = clock.monotonicMs();
+  }
+  get hasEndedStep() {
+    return this.#isOver;
+  }
+  isOver() {
+    if (this.#isOver || ++this.#callCount % CALLS_PER_CHECK !== 0)
+      return this.#isOver;
+    const elapsedMs = this.#clock.monotonicMs() - this.#begunMs;
+    if (elapsedMs < STEP_MS / 2)
+      return false;
+    const deviceReads = this.#disk.deviceReads?.() ?? 0;
+    this.#deviceReads ??= deviceReads;
+    this.#isOver = elapsedMs >= STEP_MS && deviceReads !== this.#deviceReads;
+    return this.#isOver;
+  }
+}
+
 // src/shard/store/version-store.ts
 var VERSION_OVERHEAD_BYTES3 = 116;
 var LONG_BYTES = 64 * 1024;
@@ -36303,6 +36747,8 @@ class VersionStore {
   valueStart = 0;
   valueEnd = 0;
   #state;
+  #clock;
+  #lastStep = null;
   #rotatedStamp = ZERO_STAMP;
   #active;
   #isEnded = false;
@@ -36320,6 +36766,7 @@ class VersionStore {
     this.cold = tree.cold;
     this.places = places;
     this.#state = state;
+    this.#clock = clock;
     this.undecided = new UndecidedKeys(state);
     this.pages = new PageCounts(state, tree);
     this.readPoints = new ReadPoints(clock, limits, () => this.#keep());
@@ -36372,6 +36819,13 @@ class VersionStore {
   }
   holdReadPoint() {
     return this.readPoints.take(this.lastStamp);
+  }
+  beginStep() {
+    this.#lastStep = new StepTimer(this.#clock, this.tree.disk);
+    return this.#lastStep;
+  }
+  get wasStepSlow() {
+    return this.#lastStep?.hasEndedStep === true;
   }
   holdsFenced(bucket, pins = this.pins) {
     return pins.holdsFenced(bucket) || this.readPoints.holdsBucket(bucket);
@@ -37518,7 +37972,8 @@ class Scrubber {
   #read() {
     let readBytes = 0;
     let checked = null;
-    while (readBytes < this.#options.stepBytes) {
+    const timer = new StepTimer(this.#clock, this.#disk);
+    while (readBytes < this.#options.stepBytes && !timer.isOver()) {
       this.#item ??= this.#items?.pop() ?? null;
       const item = this.#item;
       if (item === null)
@@ -38079,6 +38534,7 @@ class Installer {
       this.abandon();
       this.#incoming = this.#found(encoded, description) ?? this.#started(encoded, description);
     }
+    this.#checkRoomFor(this.#incoming.files);
     return this.#incoming.files;
   }
   write(file, offset, bytes) {
@@ -38222,6 +38678,9 @@ class Installer {
       throw new EnvelopeError("INVALID_ARGUMENT", "no snapshot is being installed");
     return this.#incoming;
   }
+  #checkRoomFor(files) {
+    this.#checkRoom(files.reduce((sum, { byteCount, heldBytes }) => sum + byteCount - heldBytes, 0));
+  }
   #checkRoom(byteCount) {
     const { disk, root, spareBytes } = this.#home;
     if (disk.freeBytes(root) >= byteCount + spareBytes)
@@ -38279,9 +38738,10 @@ class Installer {
     return files.map((file) => incomingFile(file, this.#home.disk.exists(`${directory}/${file.name}`) ? file.byteCount : 0));
   }
   #started(encoded, description) {
+    const files = description.files.map((file) => incomingFile(file, 0));
+    this.#checkRoomFor(files);
     const { generation, directory } = this.#newDirectory();
     replaceFile(this.#home.disk, directory, `${directory}/${SNAPSHOT_DESCRIPTION_NAME}`, encoded);
-    const files = description.files.map((file) => incomingFile(file, 0));
     return { generation, directory, encoded, description, files };
   }
   #newDirectory() {
@@ -38676,6 +39136,7 @@ class RangeSources {
     const writer = this.#writer;
     const survivors = survivorsOfPast(store);
     writer.begin(source.ordinal, source.index, withKinds ? 3 : survivors === null ? 1 : 2);
+    const timer = store.beginStep();
     using cursor = store.cursor();
     cursor.seek(from.bucket, from.key);
     let range = from.range;
@@ -38690,7 +39151,7 @@ class RangeSources {
           cursor.seek(start.bucket, start.key);
         continue;
       }
-      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX) {
+      if (writer.byteCount >= source.window.bytes || looks >= VERSIONS_PER_PIECE_MAX || timer.isOver()) {
         source.next = { range, bucket: cursor.bucket, key: cursor.key.slice() };
         return writer.end(false);
       }
@@ -38882,7 +39343,9 @@ class TransferSnapshots {
   #finished({ requestId, id, position, files }, description) {
     const { index, term, configuration } = position;
     this.#made.set(id, files);
-    this.#reply({ type: "snapshotMade", requestId, id, index, term, configuration: configuration.body, description });
+    const byteCount = files.reduce((sum, file) => sum + file.byteCount, 0);
+    const made = { id, index, term, configuration: configuration.body, description, byteCount };
+    this.#reply({ type: "snapshotMade", requestId, ...made });
   }
   #refused(requestId, id, cause) {
     if (!(cause instanceof EnvelopeError))
@@ -39461,8 +39924,9 @@ function ledgerPage(ledger, { stamp, since, place, bytesMax }) {
   const end = saved?.timeMs ?? ledger.sizeAt(MAX_STAMP);
   const first = saved?.number ?? (since === null ? 0 : firstAfter(ledger, since, end));
   const page = beginPage();
+  const timer = ledger.beginStep();
   let number = first;
-  for (;number < Math.min(end, first + RECORDS_PER_PAGE) && page.length < bytesMax; number++) {
+  for (;number < Math.min(end, first + RECORDS_PER_PAGE) && page.length < bytesMax && !timer.isOver(); number++) {
     const { key, timeMs } = ledger.record(number, false);
     const found = ledger.newest(ledger.bucket, key);
     if (found === null || isAbove(stampOf(found), stamp) || since !== null && !isAbove(stampOf(found), since))
@@ -39509,7 +39973,7 @@ function answerBackupRead(store, read, nowMs) {
   if (isLedger(store.settings.of(bucket)?.more))
     return { kind: "bytes", bytes: ledgerPage(new LedgerReader(store, bucket), read) };
   const page = beginPage();
-  const next = new PageWalk(cursor, read, page).run();
+  const next = new PageWalk(cursor, read, page).run(store.beginStep());
   return { kind: "bytes", bytes: endPage(page, next) };
 }
 function mayHaveRows(store, bucket, since) {
@@ -39531,7 +39995,7 @@ class PageWalk {
     this.#read = read;
     this.#page = page;
   }
-  run() {
+  run(timer) {
     const cursor = this.#cursor;
     const { bucket, place, since, stamp, bytesMax } = this.#read;
     const movesMax = Math.max(MOVES_MAX2, bytesMax / BYTES_PER_MOVE);
@@ -39551,7 +40015,7 @@ class PageWalk {
             return { key, beforeMs };
         }
       }
-      if (this.#isFull || this.#moveCount >= movesMax)
+      if (this.#isFull || this.#moveCount >= movesMax || timer.isOver())
         return { key, beforeMs: 0 };
       for (let passed = 0;this.#isOnKey && passed < NEIGHBOURS_MAX2; passed++)
         this.#move();
@@ -39622,6 +40086,7 @@ class GarbageWalk {
   #pages = [];
   #hashes = [];
   #pagesMax;
+  #timer;
   #cost = 0;
   #dueMs = 0;
   #bucketInUse = 0;
@@ -39631,6 +40096,7 @@ class GarbageWalk {
     this.#context = context;
     this.#cursor = cursor;
     this.#read = read;
+    this.#timer = context.store.beginStep();
     this.#pagesMax = Math.min(PAGES_MAX, Math.ceil(context.valueBytesMax / (2 * PAGE_OVERHEAD_BYTES)));
   }
   run() {
@@ -39721,6 +40187,8 @@ class GarbageWalk {
       return false;
     if (this.#pages.length >= this.#pagesMax)
       return false;
+    if (this.#pages.length > 0 && this.#timer.isOver())
+      return false;
     this.#pages.push({ space: this.#space, key: pageKey(this.#id, number) });
     return true;
   }
@@ -39731,7 +40199,7 @@ class GarbageWalk {
     return { space: this.#cursor.bucket, key: this.#cursor.key.slice(), isDeleting };
   }
   get #isFull() {
-    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST2;
+    return this.#pages.length >= this.#pagesMax || this.#cost >= STEP_COST2 || this.#timer.isOver();
   }
 }
 
@@ -39774,8 +40242,10 @@ class Sample {
   #strata;
   #random = new Random(1);
   #readCount = 0;
+  #timer;
   constructor(store, buckets, nowMs) {
     this.#store = store;
+    this.#timer = store.beginStep();
     this.#stamp = store.lastStamp;
     this.#nowMs = nowMs;
     this.#strata = new Map(buckets.map((bucket) => [bucket, [new Stratum, new Stratum]]));
@@ -39802,10 +40272,11 @@ class Sample {
           if (cursor.bucket === bucket)
             this.#offer(bucket, cursor, cursor.entry, stride);
         }
-        if (++this.#readCount < STEP_READS)
+        if (++this.#readCount < STEP_READS && !this.#timer.isOver())
           continue;
         this.#readCount = 0;
         yield;
+        this.#timer = this.#store.beginStep();
         this.#store.readPoints.check(this.#stamp, this.#store.lastStamp);
       }
       skipped -= end - first;
@@ -40033,10 +40504,11 @@ class RoundWalk {
   }
   #walk(cursor, visit) {
     const space = this.#space;
+    const timer = this.#store.beginStep();
     cursor.seek(space, this.#read.from);
     while (cursor.valid && cursor.bucket === space) {
       const key = cursor.key.slice();
-      if (this.#hasVisited && this.#cost >= this.#read.visitsMax || !visit(key))
+      if (this.#hasVisited && (this.#cost >= this.#read.visitsMax || timer.isOver()) || !visit(key))
         return key;
       this.#hasVisited = true;
       this.#cost += this.#isAt(cursor, key) ? passKey(cursor, space, key) : 1;
@@ -40244,9 +40716,14 @@ class ScanWalk {
   #gather() {
     const { isReverse, keysOnly, entriesMax, bytesMax } = this.#request;
     const iterator = this.#iterator;
+    const timer = this.#store.beginStep();
+    const mustPause = () => timer.isOver() && (this.#held !== null || this.#store.readPoints.hasRoom);
+    iterator.mustPause = mustPause;
     if (iterator.isPaused)
       iterator.resume();
-    else if (!this.#hasBegun)
+    else if (this.#hasBegun)
+      this.#advance();
+    else
       isReverse ? iterator.last() : iterator.first();
     this.#hasBegun = true;
     while (iterator.valid) {
@@ -40258,12 +40735,17 @@ class ScanWalk {
       willCopy(iterator.key.length + value.length, bytesMax);
       const entry = { key: iterator.key.slice(), expiryMs: iterator.keyExpiryMs, value: value.slice() };
       this.#entries.push(withKeyType(entry, iterator.keyType));
-      if (isReverse)
-        iterator.previous();
-      else
-        iterator.next();
+      if (mustPause())
+        return null;
+      this.#advance();
     }
     return iterator.isPaused ? null : true;
+  }
+  #advance() {
+    if (this.#request.isReverse)
+      this.#iterator.previous();
+    else
+      this.#iterator.next();
   }
 }
 
@@ -40374,11 +40856,14 @@ function page(store, request, nowMs) {
   const isListing = mode === "keys";
   let [matchCount, keyBytes, valueBytes, expiring, ttlSumMs] = [0, 0, 0, 0, 0];
   let last = null;
+  const timer = store.beginStep();
   using cursor = store.cursor();
   const found = cursor.newestKeys(bucket, prefix, firstBehind(after, prefix));
   for (let left = examineMax;found.valid && left > 0; left--) {
     if (isListing && matchCount > 0 && keyBytes + found.keyBytes > bytesMax)
       break;
+    if (timer.isOver())
+      left = 1;
     if (isListing || left === 1)
       last = found.key.slice();
     const isLive = isVisible(found.kind, found.expiryMs, nowMs);
@@ -40512,8 +40997,14 @@ class ReadRequests {
   #answer(request) {
     const { requestId } = request;
     const nowMs = this.#readingMs(request.nowMs ?? 0);
-    if (request.type === "read")
-      return this.#begin({ requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null }, nowMs);
+    if (request.type === "read") {
+      const task = { requestId, reservationBytes: request.reservationBytes, read: request.read, nowMs, state: null };
+      if (this.#parts.store.wasStepSlow && mayWait(task.read))
+        this.#walks.push({ task, walk: null });
+      else
+        this.#begin(task, nowMs);
+      return;
+    }
     const { keys } = request;
     this.#gets ??= new Gets((cause) => this.#failure(cause));
     this.#gets.answer(this.#parts.store, keys, nowMs, {
@@ -40589,6 +41080,11 @@ class ReadRequests {
 }
 function isOfOneKey(read) {
   return read.type === "get" || read.type === "stamped";
+}
+function mayWait(read) {
+  if (read.type === "past")
+    return read.query.kind === "scan" || read.query.kind === "count";
+  return read.type === "backup" || read.type === "page" && read.after !== null;
 }
 function readOf({ bucket, metadataOnly, isStamped, start, end }, keys) {
   const key = keys.slice(start, end);
@@ -40736,6 +41232,7 @@ class Shard {
   #isWorking = false;
   #owesSteps = false;
   #isTurnAsked = false;
+  #defersApply = false;
   #isStopping = false;
   #tidyUntilMs = 0;
   #isStopped = false;
@@ -40783,6 +41280,9 @@ class Shard {
   get isWorking() {
     return this.#isWorking;
   }
+  get isSyncing() {
+    return this.#data.parts.log.unsyncedGroups > 0;
+  }
   get currentParts() {
     const { machine, commit, parts } = this.#data;
     const isBehind = machine.appliedIndex < commit.persistedIndex;
@@ -40820,11 +41320,13 @@ class Shard {
       this.#begunCount = announceRequests(parts, this.#queue, this.#begunCount, 1);
     });
   }
-  takeAndWrite() {
+  takeAndWrite(defersApply = false) {
+    this.#defersApply = defersApply;
     this.#isTurnAsked = this.#isWorking;
     this.#guarded(this.#takeAllAndWrite);
   }
   applyCommitted() {
+    this.#defersApply = false;
     this.#guarded(this.#applyAndStop);
     if (this.#isTurnAsked && !this.#isWorking)
       this.turn();
@@ -40917,6 +41419,8 @@ class Shard {
       case "readEntries":
         this.#entryReads.push(request);
         return;
+      case "keepLog":
+        return this.#data.parts.log.keep(request.index, request.keeperCount);
       case "release":
         return this.#data.release(request.index, request.retainedBytes);
       case "flush":
@@ -40964,7 +41468,7 @@ class Shard {
     if (hasEntries)
       this.#reply({ type: "persisted", lastIndex, lastTerm });
     this.#data.notePersisted(lastTerm);
-    if (!this.#isWorking)
+    if (!this.#isWorking && !this.#defersApply)
       this.applyCommitted();
   }
   #applyAndStop() {
@@ -41136,6 +41640,16 @@ function runWorker(env, data, nextShard, sideThread) {
     host(shard);
   const reader = new ByteReader("PROTOCOL", "the main thread");
   const gathering = new ReadGathering(env.clock, (timeoutMs) => port.wait(timeoutMs));
+  const skipped = [];
+  const takeAndWriteAll = () => {
+    skipped.length = 0;
+    for (const shard of all) {
+      if (shard.isSyncing)
+        skipped.push(shard);
+      else
+        shard.takeAndWrite(true);
+    }
+  };
   while (all.some((shard) => !shard.stopped)) {
     noteProgress();
     port.drain((bytes, start, end) => {
@@ -41153,16 +41667,24 @@ function runWorker(env, data, nextShard, sideThread) {
     if (beginAllReads(all) && gathering.gather())
       continue;
     sideThread?.drain();
-    for (const shard of all)
-      shard.takeAndWrite();
+    const syncs = all.length > 1 ? env.disk.syncs : undefined;
+    if (syncs === undefined)
+      takeAndWriteAll();
+    else
+      syncs.run(takeAndWriteAll);
     port.flush();
     for (const shard of all)
-      shard.applyCommitted();
+      if (!shard.isSyncing)
+        shard.applyCommitted();
     for (const report of reports)
       report.sendIfDue();
     port.flush();
     gathering.endTurn();
-    if (!stepAll(all))
+    if (stepAll(all) || skipped.some((shard) => !shard.isSyncing))
+      continue;
+    if (syncs?.isRunning === true)
+      awaitSync(port, syncs);
+    else
       sleep(port, all, reports, env.clock, sideThread);
   }
   sideThread?.stop();
@@ -41178,9 +41700,15 @@ function beginAllReads(shards) {
 function stepAll(shards) {
   let isMore = false;
   for (const shard of shards)
-    if (shard.backgroundStep())
+    if (!shard.isSyncing && shard.backgroundStep())
       isMore = true;
   return isMore;
+}
+function awaitSync(port, syncs) {
+  port.flush();
+  while (!port.hasWork)
+    if (syncs.wait())
+      return;
 }
 function sleep(port, shards, reports, clock, sideThread) {
   port.flush();
@@ -41213,6 +41741,7 @@ function openShard(env, options, memory, reply) {
 }
 var UNOPENED = {
   stopped: true,
+  isSyncing: false,
   idleMs: Number.POSITIVE_INFINITY,
   handle: () => {
     return;
@@ -41901,11 +42430,11 @@ function auditStep(rows, index, { pass, from, visitsMax }) {
       fault("duplicates", key);
   };
   const visitEntry = (entryKey, { value }) => {
-    if (entryKey[HEAD_BYTES3] === HAS_WIDE)
+    if (entryKey[HEAD_BYTES4] === HAS_WIDE)
       return;
     const key = entryKey.slice(keyStartOf(value));
     counts.entries += 1;
-    if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES3 - 1)], key, entryKey, budget))
+    if (!hasEntry(rows, parts[entryKey.charCodeAt(HEAD_BYTES4 - 1)], key, entryKey, budget))
       fault("stale", key);
   };
   const ranges = (pass === "entries" ? [headOf3(index.number)] : index.prefixes).map(rangeOfPrefix);
@@ -41953,7 +42482,7 @@ function violationIn(rows, index, writes, blockEntries = OWNED_ENTRIES_MAX) {
 function uniqueStarts(part, write) {
   if (write.document === null || !hasAllFields(part.index, write.document))
     return [];
-  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES3] !== STRAY);
+  const entries = entriesOf(part, write).filter(({ key }) => key[HEAD_BYTES4] !== STRAY);
   return entries.some(isWide) ? null : entries.map(({ key, value }) => key.slice(0, keyStartOf(value)));
 }
 function storedOwner(rows, part, start, ignored) {
@@ -42137,7 +42666,7 @@ class StepHits {
     const at = this.#step.plan.grouping?.at ?? -1;
     if (at < 0 || this.#step.plan.hashFields !== undefined)
       return false;
-    let start = HEAD_BYTES3;
+    let start = HEAD_BYTES4;
     for (let passed = 0;passed < at; passed++)
       start = endOfValue(entryKey, start);
     const value = entryKey.slice(start, endOfValue(entryKey, start));
@@ -42180,7 +42709,7 @@ function walkValues(rows, walk, plan, found) {
 function walkEntries(rows, walk, step, found) {
   const { sorted, isExact, marks } = step.plan;
   const mayEndSoon = sorted === null && step.limit > 0;
-  const positionStart = sorted === null ? HEAD_BYTES3 : -1;
+  const positionStart = sorted === null ? HEAD_BYTES4 : -1;
   for (let rest = walk, factor = isExact || marks ? 1 : 4;; factor *= 4) {
     const wantedCount = mayEndSoon ? factor * (step.limit - found.hits.length) : Number.POSITIVE_INFINITY;
     const from = walkBatch(rows, rest, step.plan, found, { wantedCount, positionStart });
@@ -42252,9 +42781,11 @@ function walkBatch(rows, walk, plan, found, batch) {
       continue;
     found.budget.read(version, found.weight);
     const isProven = isFirst && version.stampHigh === stampHigh && version.stampLow === stampLow && !rows.hasExpiredFields(version);
-    const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES3));
+    const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES4));
     if (position !== null)
       found.add(position, keys[at], version, true);
+    if (!grouping && rows.isStepOver?.() === true)
+      found.budget.left = 0;
     if (found.budget.left <= 0)
       return entryKey;
   }
@@ -42399,9 +42930,11 @@ class EntryWriter {
   }
   *follow(bucket, versions, pages) {
     const indexes = this.buckets.get(bucket);
-    const newPages = pages.length === 0 ? NO_PAGES : new Map(pages.map((page) => [byteString(page.keyBytes), page]));
+    const newPages = pages.length === 0 ? NO_PAGES : Map.groupBy(pages, (page) => byteString(page.keyBytes));
+    const earlier = this.#writes.earlierVersions(versions);
     for (const version of versions) {
-      for (const change of this.#changesOf(indexes, version, newPages))
+      const changes = this.#changesOf(indexes, version, earlier.get(version), newPages);
+      for (const change of changes)
         while (!this.write(bucket, change))
           yield;
     }
@@ -42415,7 +42948,7 @@ class EntryWriter {
     const { store } = this.#context;
     return store.write(value === null ? version.setTombstone() : version.setValue(value, 0, value.length, of.expiryMs));
   }
-  #changesOf(indexes, version, pages) {
+  #changesOf(indexes, version, earlier, pages) {
     const changes = [];
     const key = byteString(version.keyBytes);
     const read = {};
@@ -42423,7 +42956,7 @@ class EntryWriter {
       const { on, prefixes } = definition;
       if (!covers(prefixes, key))
         continue;
-      read[on] ??= on === "json" ? this.#jsonDocuments(version) : this.#hashDocuments(version, pages);
+      read[on] ??= on === "json" ? this.#jsonDocuments(version, earlier) : this.#hashDocuments(version, earlier, pages);
       const { before, after, hasSameExpiry, isBeforeUnknown } = read[on];
       for (const part of partsOf3(definition)) {
         const added = entriesOf(part, { key, document: after });
@@ -42439,25 +42972,26 @@ class EntryWriter {
     }
     return changes;
   }
-  #jsonDocuments(version) {
-    const { old: before, isDamaged } = this.#previous(version, documentOf);
-    const hasSameExpiry = before !== null && this.#context.store.expiryMs === version.expiryMs;
+  #jsonDocuments(version, earlier) {
+    const { old: before, isDamaged } = earlier === undefined ? this.#previous(version, documentOf) : { old: documentIn(earlier), isDamaged: false };
+    const hasSameExpiry = before !== null && (earlier ?? this.#context.store).expiryMs === version.expiryMs;
     return { before, after: documentIn(version), hasSameExpiry, isBeforeUnknown: () => isDamaged };
   }
-  #hashDocuments(version, pages) {
+  #hashDocuments(version, earlier, pages) {
     const { store } = this.#context;
     const { bucket } = version;
     const stored = (id, number) => this.#unlessDamaged(bucket, () => storedPage(store, bucket, id, number));
-    const { old: before, isDamaged } = this.#previous(version, (head) => storedHash(store.kind, head, stored));
-    const after = storedHash(version.kind, version.valueBytes, (id, number) => {
-      const page = pages.get(byteString(pageKey(id, number)));
+    const newHash = (head) => storedHash(head.kind, head.valueBytes, (id, number) => {
+      const page = pages.get(byteString(pageKey(id, number)))?.findLast((one) => !isAbove(stampOf(one), stampOf(head)));
       return page === undefined ? stored(id, number) : page.kind === VersionKind.tombstone ? null : page.valueBytes;
     });
+    const { old: before, isDamaged } = earlier === undefined ? this.#previous(version, (head) => storedHash(store.kind, head, stored)) : { old: newHash(earlier), isDamaged: false };
+    const after = newHash(version);
     const documentFor = (hash) => hash && new HashDocument(hash);
     return {
       before: documentFor(before),
       after: documentFor(after),
-      hasSameExpiry: before !== null && store.expiryMs === version.expiryMs,
+      hasSameExpiry: before !== null && (earlier ?? store).expiryMs === version.expiryMs,
       isBeforeUnknown: () => isDamaged || before?.isIncomplete === true
     };
   }
@@ -42513,10 +43047,15 @@ class StoreRows {
   #store;
   #bucket;
   #nowMs;
-  constructor(store, bucket, nowMs) {
+  #timer;
+  constructor(store, bucket, nowMs, timer = null) {
+    this.#timer = timer;
     this.#store = store;
     this.#bucket = bucket;
     this.#nowMs = nowMs;
+  }
+  isStepOver() {
+    return this.#timer?.isOver() === true;
   }
   hashOf({ kind, value }, fields) {
     const nowMs = fields === "living" ? this.#nowMs : 0;
@@ -42789,7 +43328,8 @@ class ShardIndexes {
   }
   answer(bucket, query, nowMs) {
     const record = this.#records.get(bucket) ?? NO_INDEXES;
-    const rows = new StoreRows(this.#context.store, bucket, nowMs);
+    const { store } = this.#context;
+    const rows = new StoreRows(store, bucket, nowMs, query.kind === "types" ? null : store.beginStep());
     switch (query.kind) {
       case "query":
         return this.query(bucket, query.step, nowMs);
@@ -42812,7 +43352,8 @@ class ShardIndexes {
   }
   query(bucket, step, nowMs) {
     const unready = step.plan.number === 0 ? null : this.unready(bucket, step.plan.number);
-    return unready ?? queryStep(new StoreRows(this.#context.store, bucket, nowMs), step);
+    const { store } = this.#context;
+    return unready ?? queryStep(new StoreRows(store, bucket, nowMs, store.beginStep()), step);
   }
   announceQuery(bucket, step) {
     return announceQuery(this.#context.store, bucket, step);
@@ -44078,7 +44619,7 @@ function compareHits(a, b) {
 var PAGE_BYTES_MAX4 = 4 * 1024 * 1024;
 
 // src/modules/search/shard/shard-graph.ts
-var KEY_START = HEAD_BYTES3 + VECTOR.length;
+var KEY_START = HEAD_BYTES4 + VECTOR.length;
 var QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 var COMPARED_VISITS_PER_STEP = 1024;
 var PAUSE_MS_MIN3 = 1e4;
@@ -44366,7 +44907,8 @@ class ShardVectors {
       return this.#ready.length > 0;
     const appliedMs = this.#appliedMs;
     const due = this.#isClosing ? undefined : this.#graphs.values().find((graph) => graph.dueInMs(appliedMs) === 0);
-    const damage = due?.compare(new StoreRows(this.#parts.store, due.place.bucket, appliedMs));
+    const { store } = this.#parts;
+    const damage = due?.compare(new StoreRows(store, due.place.bucket, appliedMs, store.beginStep()));
     if (damage instanceof EnvelopeError)
       this.#parts.quarantine.note(damage);
     const isLinking = this.#link.step();
@@ -44409,7 +44951,7 @@ class ShardVectors {
       for (const part of ofBucket.flatMap(({ definition }) => partsOf3(definition))) {
         if (part.fields[0].type !== "vector")
           continue;
-        const path = `${directory}/${graphFileName(bucket, part.index.number, part.head.charCodeAt(HEAD_BYTES3 - 1))}`;
+        const path = `${directory}/${graphFileName(bucket, part.index.number, part.head.charCodeAt(HEAD_BYTES4 - 1))}`;
         wanted.set(bucket + part.head, {
           shard,
           bucket,
@@ -44453,7 +44995,7 @@ class ShardVectors {
   #observer = {
     written: (version) => {
       const { bucket, keyBytes, keyStart, keyEnd, expiryMs } = version;
-      const graph = this.#graphs.get(owningBucket(bucket) + byteString(keyBytes, keyStart, keyStart + HEAD_BYTES3));
+      const graph = this.#graphs.get(owningBucket(bucket) + byteString(keyBytes, keyStart, keyStart + HEAD_BYTES4));
       graph?.put(keyBytes.subarray(keyStart + KEY_START, keyEnd), version.copyValue(), expiryMs);
     }
   };
@@ -44468,7 +45010,7 @@ class ShardVectors {
   *#search(bucket, query, nowMs, wake) {
     const { terms } = query;
     const unready = () => this.#indexes.unready(bucket, terms.number);
-    const rows = () => new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs));
+    const rows = () => new StoreRows(this.#parts.store, bucket, Math.max(nowMs, this.#appliedMs), this.#parts.store.beginStep());
     const graph = this.#graphs.get(bucket + terms.head);
     if (unready() !== null || graph === undefined)
       return unready() ?? { unready: "absent" };
@@ -44483,7 +45025,7 @@ class ShardVectors {
         return unready();
       this.#parts.store.writeOpen();
       const [budget, present] = [new Budget(RANKED_VISITS_PER_STEP), rows()];
-      for (;at < near.keys.length && budget.left-- > 0; at++) {
+      for (;at < near.keys.length && budget.left-- > 0 && !present.isStepOver(); at++) {
         if (!ranking.consider(present, near.keys[at], budget))
           graph.put(bytesOfString(near.keys[at]), null, 0);
       }
@@ -45143,12 +45685,13 @@ class StateBucket {
   }
   #scan(store, from, nowMs, stepBytes) {
     using cursor = store.cursor();
+    const timer = store.beginStep();
     let bytesLeft = stepBytes;
     let last = null;
     for (cursor.seek(this.id, from);cursor.valid && cursor.bucket === this.id; cursor.next()) {
       const { key, kind, expiryMs } = cursor;
       const isOlder = last !== null && equalBytes(last, key);
-      if (bytesLeft <= 0)
+      if (bytesLeft <= 0 || timer.isOver())
         return isOlder ? successorOf(key) : key.slice();
       bytesLeft -= KEY_STEP_BYTES + key.length;
       if (isOlder)
@@ -45627,7 +46170,8 @@ class CacheTally {
     this.isSpoiled = true;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
-    for (let left = VISITS_MAX2;found.valid && left > 0; left--, found.next()) {
+    const timer = this.#store.beginStep();
+    for (let left = VISITS_MAX2;found.valid && left > 0 && !timer.isOver(); left--, found.next()) {
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs))
         continue;
       this.#add(found, murmur3(found.key, 0, found.keyBytes, this.#bucket), found.keyBytes + found.valueBytes);
@@ -45640,10 +46184,11 @@ class CacheTally {
     const isNearest = onlyNearest ? this.#nearestTest() : null;
     using cursor = this.#store.cursor();
     const found = cursor.newestKeys(this.#bucket, EMPTY_BYTES, from);
+    const timer = this.#store.beginStep();
     const keys = PAGE4;
     keys.reset(2 * PAGE_BYTES_MAX5);
     let keyCount = 0;
-    for (let left = VISITS_MAX2;found.valid && left > 0; left--, found.next()) {
+    for (let left = VISITS_MAX2;found.valid && left > 0 && !timer.isOver(); left--, found.next()) {
       if (keyCount === keysMax || keys.length >= PAGE_BYTES_MAX5)
         break;
       if (!isVisible(found.kind, found.expiryMs, this.#nowMs) || !this.#isEvictable(found))
