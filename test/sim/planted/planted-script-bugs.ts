@@ -41,12 +41,6 @@ export const PLANTED_SCRIPT_BUGS = {
     'result.kind === "error" && !this.#isOwnVerdict(result)',
     'result.kind === "error" && this.#appliedCount === 0',
   ),
-  "a note has the replies of jobs that its series has not applied": bug(
-    150,
-    "record/series-format",
-    "(noted.neededCounts[place] ?? 0) <= appliedCount",
-    "true",
-  ),
   "a refused command fails the scripts and commands that share its commit": bug(
     20,
     "modules/scripts/ports/job-queue",
