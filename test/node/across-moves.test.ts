@@ -197,35 +197,42 @@ longTest("an MSET that was packed before a move writes to the new shards", async
   expect(await server.ask("MGET", ...KEYS)).toEqual(KEYS.map(() => "new"));
 });
 
-longTest("a collection that was renamed before a move is not committed apart from its pages", async () => {
-  await using server = await start({ placement: "single" });
-  const { ask, node } = server;
-  const spread = { ...node.catalog.ref("b"), shard: null, width: 3 };
-  const members = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(60, "x"));
-  const pairs = ["a", "b", "c"].map((name) => {
-    const others = KEYS.map((key) => name + key);
-    return [name, others.find((other) => server.shardOf(other, spread) !== server.shardOf(name, spread))];
-  });
-  for (const [name] of pairs) await ask("SADD", name, ...members);
-  const [inTransaction, planned, sent] = pairs.map((pair) => pair.join(" "));
-  const transaction = await server.peer("BEGIN", `RENAME ${inTransaction}`);
-  const rename = async (keys: string) =>
-    (await server.peer()).ask(`EVAL return(redis.call('rename',KEYS[1],KEYS[2])) 2 ${keys}`);
-  using commits = holding(Router.prototype, "transact", (_o, _b, { operations }) =>
-    operations.some(({ key }) => text(key) === "b"),
-  );
-  using writes = holding(Router.prototype, "write", (_ordering, { name }) => name === "b");
-  const answers = Promise.all([rename(planned), rename(sent)]);
-  await until(() => commits.held.length === 1 && writes.held.length === 1);
-  using _ = withStaleView(node);
-  await server.move(SPREAD);
-  writes.release();
-  await until(() => node.catalog.ref("b").moveCount === 1);
-  commits.release();
-  expect(await answers).toEqual(["OK", "OK"]);
-  expect(await transaction.ask("COMMIT")).toContain("CONFLICT");
-  for (const key of ["a", pairs[1][1], pairs[2][1]]) expect((await ask("SMEMBERS", key)).length).toBe(300);
-});
+longTest.each(["planned", "sent"])(
+  "a collection that was renamed before a move is not committed apart from its pages, if its commit was %s",
+  async (stage: string) => {
+    await using server = await start({ placement: "single" });
+    const { ask, node } = server;
+    const spread = { ...node.catalog.ref("b"), shard: null, width: 3 };
+    const members = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(60, "x"));
+    const pairs = ["a", "b"].map((name) => {
+      const others = KEYS.map((key) => name + key);
+      return [name, others.find((other) => server.shardOf(other, spread) !== server.shardOf(name, spread))];
+    });
+    for (const [name] of pairs) await ask("SADD", name, ...members);
+    const [inTransaction, inScript] = pairs.map((pair) => pair.join(" "));
+    const transaction = await server.peer("BEGIN", `RENAME ${inTransaction}`);
+    using commits =
+      stage === "planned"
+        ? holding(Router.prototype, "transact", (_o, _b, { operations }) =>
+            operations.some(({ key }) => text(key) === "b"),
+          )
+        : holding(Router.prototype, "write", (_ordering, { name }) => name === "b");
+    const answer = (await server.peer()).ask(`EVAL return(redis.call('rename',KEYS[1],KEYS[2])) 2 ${inScript}`);
+    await until(() => commits.held.length === 1);
+    using _ = withStaleView(node);
+    await server.move(SPREAD);
+    if (stage === "planned") {
+      // The node learns of the move from the fence that a write meets.
+      await ask("SET", "other", "1");
+      await until(() => node.catalog.ref("b").moveCount === 1);
+    }
+    commits.release();
+    expect(await answer).toBe("OK");
+    await until(() => node.catalog.ref("b").moveCount === 1);
+    expect(await transaction.ask("COMMIT")).toContain("CONFLICT");
+    for (const key of ["a", pairs[1][1]]) expect((await ask("SMEMBERS", key)).length).toBe(300);
+  },
+);
 
 longTest("scripts, transactions, waiters and sessions go on while a bucket moves back and forth", async () => {
   await using server = await start({ placement: "single" });

@@ -128,7 +128,8 @@ test("in a small plan the local shard shares a worker, also after kills and orde
   };
   expect(await said("BUCKET CREATE carts CONSISTENCY quorum", "USE carts", "SET k 0")).toEqual(["OK", "OK", "OK"]);
   for (const [i, signal] of ["SIGKILL", "SIGTERM"].entries()) {
-    if (process.platform === "linux") expect(workerCount()).toBe(1);
+    // The threads that overlap the worker's syncs have its name, and end when they are idle.
+    if (process.platform === "linux") await until(() => workerCount() === 1);
     expect((await cluster.end(0, signal)).code === 0).toBe(signal === "SIGTERM");
     await cluster.restart(0);
     await cluster.leader();

@@ -51,7 +51,7 @@ test.each([1, 2])("the places of a lock are its keys and writes, also after dama
       lock.keys.map((one) => [one.bucket, one.wanted, one.key]),
     );
     expect(writePlaces(places.staged).map((one) => ({ ...one, value: one.value && bytesIn(one.value) }))).toEqual(
-      lock.staged,
+      lock.staged.map((one) => ({ stampsBack: 0, ...one })),
     );
   }
 });

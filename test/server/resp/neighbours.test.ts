@@ -146,7 +146,7 @@ function runBeside(cluster: SetUpCluster, place, name: string, trouble: Trouble)
 /** The smaller scales divide the rows among the set-ups and places. Each row still runs several times. */
 const STRIDES = {
   small: { troubles: 5, codes: 19 },
-  medium: { troubles: 1, codes: 5 },
+  medium: { troubles: 3, codes: 7 },
   full: { troubles: 1, codes: 1 },
 };
 

@@ -11,7 +11,7 @@ export const PLANTED_PROOF_BUGS = {
     "return",
   ]),
   "a two-phase commit adds a duplicate to a ledger": bug(20, "cluster/commit/job-steps", [
-    'isAddition(found[position]!.kind !== "nil",',
+    "isAddition(isPresent,",
     "isAddition(false,",
   ]),
   "a deleted key stays provable": bug(20, "modules/integrity/shard/state-bucket", [
