@@ -89,6 +89,10 @@ class MemorySocket extends Duplex {
     return this;
   }
 
+  setKeepAlive(): this {
+    return this;
+  }
+
   override _read(): void {
     // The other side pushes its bytes.
   }
