@@ -13,6 +13,7 @@
  *   one-client   the SETs of one client instead of 50
  *   bullmq       an operation is a whole job
  *   web          an operation is a request of the comparison's web server
+ *   workers      an operation is a job of the comparison's workers
  *
  * `mixed` has as many GETs as SETs, on 100 zipfian keys. redis-benchmark sends all other commands.
  * `--cluster-command` measures the nodes of `bun run cluster`, and ignores `--workers` and `--nodes`.
@@ -24,7 +25,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { generate } from "./compare/generator.ts";
 import { Workload } from "./compare/workload.ts";
-import { runWeb } from "./support/application-loads.ts";
+import { runWeb, runWorkers } from "./support/application-loads.ts";
 import { runJobs } from "./support/jobs.ts";
 import { mainThreadMicros, memoryBytes, processorMicros, untilIdle } from "./support/processes.ts";
 import { type RedisLoad, redisBenchmark, SPREAD_HSET } from "./support/redis-benchmark.ts";
@@ -82,7 +83,7 @@ if (!["all", "leader", "follower", "first"].includes(values.at))
   throw new Error("--at is all, leader, follower or first");
 const rows = values.only.split(",");
 for (const row of rows)
-  if (!/^((set|get|incr|hset|hget|publish|script|mixed)-\d+|first|one-client|bullmq|web)$/.test(row))
+  if (!/^((set|get|incr|hset|hget|publish|script|mixed)-\d+|first|one-client|bullmq|web|workers)$/.test(row))
     throw new Error(`there is no row ${row}`);
 const paths = positionals.length > 1 ? positionals : [...positionals, join(import.meta.dir, "..")];
 const programs = paths.map((path) => resolve(path, statSync(path).isDirectory() ? "src/main.ts" : ""));
@@ -108,7 +109,7 @@ function countOf(row: string, nodeCount: number): number {
   if (row === "first") return FIRST_SETS;
   const deep = /^(mixed|script)/.test(row) ? COUNTS.mixedDeep : COUNTS.deep;
   const pipelined = row.endsWith("-1") ? COUNTS.shallow : deep;
-  const whole = row === "bullmq" || row === "web" ? COUNTS.jobs : row === "one-client" ? COUNTS.oneClient : pipelined;
+  const whole = /^(bullmq|web|workers)$/.test(row) ? COUNTS.jobs : row === "one-client" ? COUNTS.oneClient : pipelined;
   return (Number(values.scale) * whole) / nodeCount ** 1.5;
 }
 
@@ -117,6 +118,7 @@ async function send(server: Server, node: number, row: string, clients: number, 
   const ports = [server.ports[node]!];
   if (row === "bullmq") return await runJobs({ ports, pids: [] }, requests, clients);
   if (row === "web") return await runWeb({ ports, pids: [] }, (begunCount) => begunCount < requests);
+  if (row === "workers") return await runWorkers({ ports, pids: [] }, (begunCount) => begunCount < requests);
   const [command = "", depth] = (row === "first" || row === "one-client" ? "set-1" : row).split("-");
   const traffic = { depth: Number(depth), clients, requests };
   if (command === "mixed") return await generate(targetAt(ports), hotKeys, { ...traffic, mix: "a" });
@@ -129,7 +131,7 @@ function targetAt(ports: readonly number[]) {
 
 async function measure({ server, targets }: Build, row: string): Promise<Sample> {
   const { pids } = server;
-  const clientCount = row === "one-client" || row === "web" ? 1 : CLIENTS;
+  const clientCount = /^(one-client|web|workers)$/.test(row) ? 1 : CLIENTS;
   const nodes = (await targets()).slice(0, clientCount);
   const clients = Math.round(clientCount / nodes.length);
   const requests = Math.round(countOf(row, pids.length) / nodes.length);
