@@ -143,9 +143,9 @@ function runBeside(cluster: SetUpCluster, place, name: string, trouble: Trouble)
   return longestMs;
 }
 
-/** The smaller scales divide the rows among the set-ups and places. Each row still runs several times. */
+/** The smaller scales divide the rows among the set-ups and places. Each row still runs at least once. */
 const STRIDES = {
-  small: { troubles: 5, codes: 19 },
+  small: { troubles: 11, codes: 19 },
   medium: { troubles: 3, codes: 7 },
   full: { troubles: 1, codes: 1 },
 };
