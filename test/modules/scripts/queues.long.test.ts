@@ -86,6 +86,17 @@ test("a script that fails does not fail the scripts of others in its batch", asy
   expect(await figure(one, "script_lanes_scattered")).toBeGreaterThan(0);
 });
 
+test.each([
+  ["lists keys", "return #redis.call('keys', '*')"],
+  ["selects another bucket", "redis.call('select', 15) return redis.call('exists', 'k')"],
+])("a script that %s after it has become slow gets its reply", async (_, end) => {
+  await using served = await open({ path: ":memory:", shards: 1 });
+  const client = new Redis((await served.serve({ client: "127.0.0.1:0", scriptStallMs: 1 })).client);
+  clients.push(client);
+  expect(await client.eval(`for i = 1, 2e6 do end ${end}`, 0)).toBe(0);
+  client.disconnect();
+});
+
 test("a damaged call of a follower is answered once, or gives jobs with known scripts and users", () => {
   const seed = 31;
   const random = new Random(seed);

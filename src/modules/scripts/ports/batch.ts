@@ -48,6 +48,7 @@ function stopped(reason: string, advice?: string): Result {
 /** No client gets this. The job runs again when it may overdraw. */
 export const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together");
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
+/** No client gets this. The job runs again in a narrower queue. */
 export const DELAYS_OTHERS = stopped("it delays the scripts before it");
 const NOT_AT_HOME = stopped("it must run on the node of its client");
 

@@ -377,7 +377,8 @@ export class JobQueue extends ScriptQueue {
     else if (this.way === "together" || jobs.length > 1 || isJoined(job) || job.caller.forwarded)
       this.#blame([job], true, place);
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
-    else this.#refuse(failure);
+    // The queue became the caller's own during the run, so the next run delays nobody.
+    else if (failure !== DELAYS_OTHERS) this.#refuse(failure);
   }
 
   /** A commit has not applied these jobs, or it is not known whether it has. */
