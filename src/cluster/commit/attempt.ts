@@ -186,8 +186,9 @@ export class Attempt {
     const isPatient = this.#options.isPatient || parts.some(({ waitPolicy }) => waitPolicy !== WaitPolicy.patient);
     if (!isPatient) for (const part of parts) part.waitPolicy = WaitPolicy.impatient;
     for (const wave of isPatient ? parts.toSorted((a, b) => a.shard - b.shard).map((part) => [part]) : [parts]) {
+      const isOnly = this.#locked.length + wave.length === 1;
       const results = yield* this.#askForLocks(wave);
-      const ending = wave.map((part, i) => this.#takeAnswer(part, results[i]!)).find((one) => one !== null);
+      const ending = wave.map((part, i) => this.#takeAnswer(part, results[i]!, isOnly)).find((one) => one !== null);
       if (ending !== undefined) return ending;
       for (const part of wave) {
         if (this.isUnlogged) yield* this.#readRest(part);
@@ -352,7 +353,8 @@ export class Attempt {
     return { sequence, stream, part, home: this.#home, leaseMs, waitPolicy, keys, ranges, staged, move };
   }
 
-  #takeAnswer(part: CommitPart, result: Result): Ending | null {
+  /** `isOnly`: the attempt has asked for no other lock so far. */
+  #takeAnswer(part: CommitPart, result: Result, isOnly: boolean): Ending | null {
     if (result.kind === "nil") return AGAIN;
     // An abort may use the reserve of a full disk, so a refused lock must not get one.
     if (this.isUnlogged || result.kind !== "error" || retryOf(result.code) !== "safe") this.#locked.push(part);
@@ -368,9 +370,9 @@ export class Attempt {
     // Older builds report no time for a hold.
     if (answer.stamp.high === 0 && answer.stamp.low === 0) this.#observePresent();
     if (part.number !== 0 || this.isUnlogged || answer.epoch === this.#epoch) return null;
-    // Another part may have been aborted before the home's lock arrived.
     this.#options.epochs[this.#home] = answer.epoch;
-    return NEW_EPOCH;
+    // Another part may have been aborted before the home's lock arrived.
+    return isOnly ? null : NEW_EPOCH;
   }
 
   #refused({ shard }: CommitPart, cause: Result): Ending {

@@ -27,7 +27,7 @@ function attemptWith(...rounds) {
   return attemptOf({}, rounds);
 }
 
-function attemptOf(ordering, rounds) {
+function attemptOf(ordering, rounds, { isPatient = false, shards = [0, 1] } = {}) {
   const node = {
     catalog: new Catalog(0, { shardCount: 2 }),
     tokens: { shardOf: (_, key) => key[0] },
@@ -37,7 +37,7 @@ function attemptOf(ordering, rounds) {
     time: { aheadMs: 0 },
     features: ALL_FEATURES,
   };
-  const operations = [0, 1].map((shard) => ({
+  const operations = shards.map((shard) => ({
     kind: "write",
     type: CommandType.put,
     modifiers: 0,
@@ -51,7 +51,7 @@ function attemptOf(ordering, rounds) {
     ordering,
     id: { stream: 1, sequence: 1 },
     isUnlogged: false,
-    isPatient: false,
+    isPatient,
     epochs: [],
     growths: new Map(),
   });
@@ -75,6 +75,13 @@ test("an attempt is repeated only if it certainly did nothing, and keeps its loc
   expect(attemptWith(both, [LOST], [stamped(integerResult(0))])).toBe("again, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [stamped(NIL)])).toBe("UNKNOWN_OUTCOME, abort 0, abort 1");
   expect(attemptWith(both, [LOST], [LOST])).toBe("UNKNOWN_OUTCOME");
+});
+
+test("a new epoch ends an attempt only if another lock was sent before the home had answered", () => {
+  const homeFirst = [[locked(1)], [locked(0)], [stamped(OK)]];
+  expect(attemptOf({}, homeFirst, { isPatient: true })).toBe("done, commit 1");
+  const homeLast = [[locked(0)], [locked(1)]];
+  expect(attemptOf({}, homeLast, { isPatient: true, shards: [1, 0] })).toBe("again, abort 0, abort 1");
 });
 
 test("a merged commit gives up if a shard has a unique index, because its members could swap values", () => {
