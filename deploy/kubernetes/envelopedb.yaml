@@ -140,23 +140,41 @@ spec:
             # For encryption at rest, create the secret with --from-file=master.key too, and enable this:
             # - name: ENVELOPEDB_ENCRYPTION_KEY_FILE
             #   value: /etc/envelopedb/master.key
+            # For TLS, run certs with --nodes envelopedb-0,envelopedb-1,envelopedb-2, and with the names that clients
+            # use and that the pods announce in --hosts. Add ca.pem and the files of the nodes to the secret, but not
+            # ca-key.pem. Then enable these lines, and the scheme of the three probes:
+            # - { name: ENVELOPEDB_TLS_CERTIFICATE, value: "/etc/envelopedb/$(ENVELOPEDB_ID).pem" }
+            # - { name: ENVELOPEDB_TLS_KEY, value: "/etc/envelopedb/$(ENVELOPEDB_ID)-key.pem" }
+            # - { name: ENVELOPEDB_TLS_AUTHORITY, value: /etc/envelopedb/ca.pem }
+            # - { name: ENVELOPEDB_TLS_CLIENT, value: "on" }
+            # - { name: ENVELOPEDB_TLS_PEER, value: "on" }
+            # - { name: ENVELOPEDB_TLS_HTTP, value: "on" }
           ports:
             - { name: client, containerPort: 9001 }
             - { name: peer, containerPort: 9101 }
             - { name: http, containerPort: 9201 }
           # The ports open after the recovery of the shards.
           startupProbe:
-            httpGet: { path: /health/live, port: http }
+            httpGet:
+              path: /health/live
+              port: http
+              # scheme: HTTPS # for TLS
             periodSeconds: 2
             failureThreshold: 300
           # A lost majority must not restart the remaining nodes, so this asks only about the process.
           livenessProbe:
-            httpGet: { path: /health/live, port: http }
+            httpGet:
+              path: /health/live
+              port: http
+              # scheme: HTTPS # for TLS
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /health/ready, port: http }
+            httpGet:
+              path: /health/ready
+              port: http
+              # scheme: HTTPS # for TLS
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3

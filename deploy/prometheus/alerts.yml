@@ -143,8 +143,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends within 30 days"
-          description: Replace its files. The node reads them without a restart.
+          summary: "A certificate that {{ $labels.instance }} depends on ends within 30 days"
+          description: envelopedb_certificate_expiry_info and doctor name it. The node reads new files without a restart.
       - alert: EnvelopeDBMoveWaits
         expr: envelopedb_quorum_phase{phase="settled"} == 0 and on (job, instance) envelopedb_peer_connected == 0
         for: 10m

@@ -13,5 +13,8 @@ scrape_configs:
     # basic_auth:
     #   username: prometheus
     #   password_file: /etc/prometheus/envelopedb-password
+    # With TLS on the HTTP port:
+    # scheme: https
+    # tls_config: { ca_file: /etc/prometheus/envelopedb-ca.pem }
     static_configs:
       - targets: ["127.0.0.1:9201", "127.0.0.1:9202", "127.0.0.1:9203"]

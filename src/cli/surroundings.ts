@@ -8,6 +8,14 @@ import { settingDocs } from "../node/config.ts";
 const PREFIX = "ENVELOPEDB_";
 const SECRETS = ["PASSWORD", "TOKEN", "SOURCE_PASSWORD"].map((name) => PREFIX + name);
 const OTHERS = ["BACKUP_KEY_FILE", "CONFIG", "HISTORY", "USER"].map((name) => PREFIX + name);
+/** The variables for the options of client commands. `ENVELOPEDB_TLS_…` are settings of a node. */
+export const TARGET_VARIABLES = {
+  target: "ENVELOPEDB_TARGET",
+  tls: "ENVELOPEDB_TARGET_TLS",
+  tlsAuthority: "ENVELOPEDB_TARGET_TLS_AUTHORITY",
+  tlsCertificate: "ENVELOPEDB_TARGET_TLS_CERTIFICATE",
+  tlsKey: "ENVELOPEDB_TARGET_TLS_KEY",
+} as const;
 /** An empty value means nothing for these. Empty variables of settings are judged by their schemas. */
 const NEVER_EMPTY = [
   ...["CONFIG", "USER", "ENCRYPTION_KEY_FILE", "ENCRYPTION_KEY_COMMAND"].map((name) => PREFIX + name),
@@ -29,7 +37,12 @@ export function unsetEmptyVariables(): void {
 export function warnOfVariables(warn: Warn): void {
   const given = Object.entries(process.env).filter(([name]) => name.toUpperCase().startsWith(PREFIX));
   if (given.length === 0) return;
-  const known = [...settingDocs().map(({ variable }) => variable), ...OTHERS, ...SECRETS];
+  const known = [
+    ...settingDocs().map(({ variable }) => variable),
+    ...OTHERS,
+    ...SECRETS,
+    ...Object.values(TARGET_VARIABLES),
+  ];
   for (const [name, value = ""] of given) {
     if (!known.includes(name)) {
       const near = nearest(name.toUpperCase(), known);

@@ -2,6 +2,7 @@
  * Certificate, key and trusted authorities for TLS, as PEM texts. A server keeps them in a `Credentials`, whose
  * material may be replaced while connections are open: new connections use the new material, old ones continue.
  */
+import type { NeededCertificate } from "../core/reports/node-figures.ts";
 
 export interface TlsMaterial {
   /** The own certificate, followed by the intermediate ones up to the authority; null if there is none to present. */
@@ -22,6 +23,8 @@ export interface CertificateStatus {
   readonly path: string;
   /** When the certificate in use expires, as an ISO time. */
   readonly until: string;
+  /** The first to expire among that certificate, its chain, and the authorities of the peers. */
+  readonly earliest: NeededCertificate;
   /** Why the material in the files is not in use; null if it is. */
   readonly refusal: string | null;
 }

@@ -111,6 +111,7 @@ export async function openPorts(
     if (core.isAlone && door.refusal !== null) throw door.refusal;
     const client = withPort(wanted.client, clients.listen(wanted.client));
     const told = announced(client, settings.announceHost, settings.announceClientPort);
+    networks.shareAuthority(node);
     node.tellClientAddress(told.address, told.port);
     if (wanted.http !== null) listener = core.gated(networks.http).listen(wanted.http, (one) => httpPort().accept(one));
     const httpAddress = wanted.http === null || listener === null ? null : withPort(wanted.http, listener.port);

@@ -2,6 +2,7 @@
  * The networks of a node's ports, with TLS as configured. All use the same certificate, and new connections get a new
  * one as soon as its files have changed. The code for TLS is loaded only if there is a certificate. Main thread.
  */
+import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RefusalLog } from "../cluster/members/peer-refusals.ts";
 import type { NodeSettings } from "./config.ts";
 import { namesNode, nodeHost } from "../core/address.ts";
@@ -29,6 +30,8 @@ export interface NodeNetworks {
   readonly renewCertificates: (() => void) | null;
   /** State of the certificate in use; null if there is none. */
   certificate(): CertificateStatus | null;
+  /** Tells the peers which authority this node needs, and learns theirs. */
+  shareAuthority(node: ClusterNode): void;
   /** `run` is called for each connection that TLS has rejected, with the port. */
   onRefused(run: (port: string, from: string, why: string) => void): void;
   stop(): void;
@@ -40,7 +43,8 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
   const { tlsCertificate, tlsKey, tlsAuthority, tlsClient, tlsPeer, tlsHttp, cluster, id } = settings;
   if (tlsCertificate === undefined || tlsKey === undefined) {
     const plain = { client: network, peer: network, http: network, handshakesMax: 0, renewCertificates: null };
-    return { ...plain, certificate: () => null, onRefused: () => undefined, stop: () => undefined };
+    const nothing = (): void => undefined;
+    return { ...plain, certificate: () => null, shareAuthority: nothing, onRefused: nothing, stop: nothing };
   }
   const { FileCredentials } = require("../env/network/tls-files.ts") as typeof import("../env/network/tls-files.ts");
   const { TlsNetwork } = require("../env/network/tls-network.ts") as typeof import("../env/network/tls-network.ts");
@@ -75,6 +79,15 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     handshakesMax: (PORTS_WITH_HANDSHAKES + furtherPortCount) * handshakesMax,
     renewCertificates: () => credentials.look(),
     certificate: () => credentials.status,
+    shareAuthority: ({ health, coordinator }) => {
+      const tell = (): void => {
+        health.authorityId = credentials.authorityId;
+      };
+      tell();
+      credentials.onChange(tell);
+      credentials.peerAuthorityIds = () =>
+        coordinator.members.list().flatMap(({ name, report }) => (name === id ? [] : (report?.authorityId ?? [])));
+    },
     onRefused: (run) => {
       onRefused = run;
     },

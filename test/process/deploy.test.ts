@@ -135,6 +135,22 @@ test("the services of Compose are each other's peers", () => {
   }
 });
 
+test("the commented lines of the templates turn on TLS for all ports", () => {
+  const enabled = (path: string): string =>
+    textOf(path).replace(/# (?=tls[A-Z]|.*(_TLS_|HTTPS|\/tls[:/]\S*( #|, ")))/g, "");
+  const file = { path: "node.toml", text: enabled("deploy/systemd/node.toml") };
+  const { n2 } = Bun.YAML.parse(enabled(COMPOSE)).services;
+  const { spec } = Bun.YAML.parse(enabled(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
+  const [{ env, readinessProbe }] = spec.template.spec.containers;
+  const variables = env.map(({ name, value = "envelopedb-0" }) => [name, value.replace(/\$\(\w+\)/g, "envelopedb-0")]);
+  const ofUnit = resolveSettings({ flags: {}, environment: {}, file, cores: 2 });
+  for (const settings of [ofUnit, settingsWith(n2.environment), settingsWith(Object.fromEntries(variables))]) {
+    const tlsKey = expect.stringContaining(`/${settings.id}-key.pem`);
+    expect(settings).toMatchObject({ tlsClient: "on", tlsPeer: "on", tlsHttp: "on", tlsKey });
+  }
+  expect([n2.volumes[1], readinessProbe.httpGet.scheme]).toEqual(["./tls/n2:/tls:ro", "HTTPS"]);
+});
+
 test("containers are limited to 1.5 times the planned memory, as the guide says", () => {
   const { spec } = Bun.YAML.parse(textOf(KUBERNETES)).find(({ kind }) => kind === "StatefulSet");
   const [{ env, resources }] = spec.template.spec.containers;

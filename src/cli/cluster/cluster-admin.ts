@@ -40,6 +40,7 @@ type MemberField =
   | "suspicion"
   | "leading"
   | "round_trip_ms"
+  | "leader_priority"
   | "replaced"
   | "stall"
   | "lag"
@@ -130,6 +131,7 @@ function asTables({ members, shards, ring, growth }: ClusterView): string {
     .map(({ shard, differing }) => `Replicas of shard ${shard} differ (${differing}). Run cluster check.`);
   const work = growth === null ? [] : [visibleLines(growthLines(growth).join("\n"))];
   const replaced = members.filter((member) => member.replaced).map(({ name = "" }) => replacementText(name, shards));
+  const priorities = members.flatMap(({ name, leader_priority: priority }) => (priority ? `${name} ${priority}` : []));
   const stalls = members.flatMap(({ stall }) => stall ?? []);
   const lags = members.flatMap(({ lag, lag_advice: advice }) => (lag ? [advice ? `${lag}\n${advice}` : lag] : []));
   return [
@@ -141,6 +143,8 @@ function asTables({ members, shards, ring, growth }: ClusterView): string {
     ...work,
     ...(ring === null ? [] : ringParagraphs(ring)),
     ...alarms,
+    // Programs read the columns of the tables by their positions, so this is a line of its own.
+    ...(priorities.length === 0 ? [] : [visibleLines(`Leader priorities: ${priorities.join(", ")}`)]),
   ].join("\n\n");
 }
 
@@ -165,6 +169,7 @@ function asObject({ members, shards, ring, growth }: ClusterView): object {
       suspicion: Number(member.suspicion),
       leads: Number(member.leading),
       ...(member.round_trip_ms ? { roundTripMs: Number(member.round_trip_ms) } : {}),
+      ...(member.leader_priority ? { leaderPriority: Number(member.leader_priority) } : {}),
       ...(member.replaced ? { replaced: true } : {}),
       ...(member.stall ? { stall: member.stall } : {}),
       ...(member.lag ? { lag: { message: member.lag, cause: member.lag_cause, advice: member.lag_advice } } : {}),

@@ -2,12 +2,12 @@
  * The subcommands of `cluster`: those for a running cluster (cluster-admin.ts), and those for directories of stopped
  * nodes (cluster-directories.ts).
  */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { recoverySteps } from "../../tools/diagnostics/recovery-steps.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { SHARDS_MAX } from "../../core/ids.ts";
 import type { GrowthFlags } from "./cluster-shards.ts";
-import { wholeNumber } from "../options.ts";
+import { duration, wholeNumber } from "../options.ts";
 import { addTargetOptions, type TargetFlags, targetsOf } from "../target-options.ts";
 import type { KeySettings } from "../../node/directory-keys.ts";
 import { addKeyOptions } from "../security/key-options.ts";
@@ -67,8 +67,20 @@ export function addClusterChanges(cluster: Command, finish: (exitCode: number) =
     .description("set the number of replicas of each shard")
     .argument("<count>", "from 1 to 9", wholeNumber(1, 9))
     .action((count: number, flags: TargetFlags) => change(flags, "REPLICAS", String(count)));
+  addWait(cluster, finish);
   addShards(cluster, finish);
   addDirectoryChanges(cluster, finish);
+}
+
+function addWait(cluster: Command, finish: (exitCode: number) => void): void {
+  const timeout = new Option("--timeout <time>", "give up after this time, with the exit code 4");
+  addTargetOptions(cluster.command("wait"))
+    .description("wait until every member is up and has caught up, so that the next node may stop")
+    .addOption(timeout.argParser(duration).default(duration("10m"), "10m"))
+    .action(async (flags: TargetFlags & { timeout: number }) => {
+      const { waitForCluster } = await import("./cluster-wait.ts");
+      finish(await waitForCluster(targetsOf(flags), flags.timeout));
+    });
 }
 
 function addShards(cluster: Command, finish: (exitCode: number) => void): void {

@@ -103,7 +103,9 @@ export class ServerConnection {
     if (reply === null) throw new Error(`${address}: the connection was lost during the login`);
     if (reply.kind !== "error") return;
     this.close("the login was refused");
-    throw new EnvelopeError("BAD_CREDENTIALS", `${address}: ${reply.code} ${reply.message}`);
+    // A node that is starting may not have loaded the users yet.
+    const code = reply.code === "TRYAGAIN" ? "UNAVAILABLE" : "BAD_CREDENTIALS";
+    throw new EnvelopeError(code, `${address}: ${reply.code} ${reply.message}`);
   }
 
   #receive(chunk: Uint8Array): void {

@@ -1,5 +1,5 @@
 /**
- * A small certificate authority for development and tests: ECDSA on P-256, X.509 version 3. Any other authority can be
+ * A small certificate authority: ECDSA on P-256, X.509 version 3. Any other authority can be
  * used instead: docs/guide/security.md lists what certificates must contain.
  */
 import type { JsonGeneralNames } from "@peculiar/x509";
@@ -30,6 +30,8 @@ export interface CertificateRequest {
 
 export interface Authority extends Certificate {
   issue(request: CertificateRequest): Promise<Certificate>;
+  /** Returns a certificate in PEM for a public key that exists, given as SPKI in DER. */
+  certify(request: CertificateRequest, publicKey: BufferSource): Promise<string>;
 }
 
 /** Creates an authority with a self-signed certificate. */
@@ -57,8 +59,7 @@ export async function openAuthority({ certificate, key }: Certificate): Promise<
   const own = new x509.X509Certificate(certificate);
   const der = x509.PemConverter.decodeFirst(key);
   const signingKey = await crypto.subtle.importKey("pkcs8", der, CURVE, false, ["sign"]);
-  const issue = async (request: CertificateRequest): Promise<Certificate> => {
-    const keys = await crypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
+  const certify = async (request: CertificateRequest, publicKey: BufferSource): Promise<string> => {
     const purposes = request.purposes.map((purpose) => x509.ExtendedKeyUsage[`${purpose}Auth`]);
     const issued = await x509.X509CertificateGenerator.create({
       serialNumber: serialNumber(),
@@ -66,20 +67,25 @@ export async function openAuthority({ certificate, key }: Certificate): Promise<
       issuer: own.subjectName.toJSON(),
       ...validity(request.days, request.fromMs),
       signingAlgorithm: SIGNATURE,
-      publicKey: keys.publicKey,
+      publicKey,
       signingKey,
       extensions: [
         new x509.BasicConstraintsExtension(false, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
         new x509.ExtendedKeyUsageExtension(purposes),
-        await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+        await x509.SubjectKeyIdentifierExtension.create(publicKey),
         await x509.AuthorityKeyIdentifierExtension.create(own),
         ...(request.hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(generalNames(request.hosts))]),
       ],
     });
-    return { certificate: `${issued.toString("pem")}\n`, key: await pemOf(keys.privateKey) };
+    return `${issued.toString("pem")}\n`;
   };
-  return { certificate, key, issue };
+  const issue = async (request: CertificateRequest): Promise<Certificate> => {
+    const keys = await crypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
+    const publicKey = await crypto.subtle.exportKey("spki", keys.publicKey);
+    return { certificate: await certify(request, publicKey), key: await pemOf(keys.privateKey) };
+  };
+  return { certificate, key, issue, certify };
 }
 
 function generalNames(hosts: readonly string[]): JsonGeneralNames {

@@ -1,15 +1,29 @@
 /**
- * `certs`: creates a certificate authority for development and tests, and certificates for nodes and clients. Existing
- * files are never overwritten. An existing authority signs the new certificates, so nodes can be added later.
+ * `certs`: creates a certificate authority, and certificates for nodes and clients. An existing authority signs the new
+ * certificates, so nodes can be added later. Only a renewal replaces files, and it never touches a key.
  *
  *   DIR/ca.pem  ca-key.pem        the authority
  *   DIR/n1.pem  n1-key.pem …      nodes, and clients: the certificate and its key
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import type { X509Certificate } from "node:crypto";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, join } from "node:path";
 import { EnvelopeError } from "../../core/errors.ts";
+import { showCount } from "../../core/text/quantities.ts";
 import { nodeHost } from "../../core/address.ts";
+import { certificatesIn, commonNameOf, holdsTogether, isForBothSides } from "../../env/network/certificate-check.ts";
 import { type Authority, type Certificate, createAuthority, openAuthority } from "./certificate-authority.ts";
+import { readPem } from "../target-options.ts";
 import { typedCommand } from "../own-command.ts";
 
 const AUTHORITY = "ca";
@@ -44,7 +58,9 @@ export async function writeCertificates(options: CertsOptions): Promise<void> {
   const repeated = names.find((name, i) => name === AUTHORITY || names.indexOf(name) < i);
   if (repeated !== undefined) throw new EnvelopeError("CONFIG", `two certificates would be called ${repeated}`);
   const taken = names.flatMap((name) => Object.values(certificateFiles(out, name))).find((path) => existsSync(path));
-  if (taken !== undefined) throw new EnvelopeError("CONFIG", `${taken} is there already, and is not overwritten`);
+  if (taken !== undefined) {
+    throw new EnvelopeError("CONFIG", `${taken} is there already, and is not overwritten; --renew renews certificates`);
+  }
   const authority = await authorityIn(out, cluster);
   for (const node of nodes) {
     const own = nodeHost(node, cluster);
@@ -55,6 +71,61 @@ export async function writeCertificates(options: CertsOptions): Promise<void> {
     const request = { commonName: client, hosts: [], days, fromMs: Date.now() };
     save(out, client, await authority.issue({ ...request, purposes: ["client"] }));
   }
+}
+
+/**
+ * Signs the certificates again with their keys and names: those that are named, or else all in the directory. Each file
+ * is replaced atomically, so a running node never reads a certificate that is incomplete or does not fit its key.
+ * Throws CONFIG before it has changed anything.
+ */
+export async function runRenewal(given: Partial<CertsOptions> & Pick<CertsOptions, "out" | "days">): Promise<number> {
+  const { out, cluster, nodes, hosts, clients, days } = given;
+  const authority = await existingAuthority(out);
+  const names = (nodes ?? clients) === undefined ? issuedNames(out) : [...(nodes ?? []), ...(clients ?? [])];
+  if (names.length === 0) throw new EnvelopeError("CONFIG", `there is no certificate to renew in ${out}`);
+  const renewed = new Map<string, string>();
+  for (const name of names) {
+    const path = certificateFiles(out, name).certificate;
+    const [old] = certificatesIn(read(path), path);
+    if (old.ca) throw new EnvelopeError("CONFIG", `${path} is an authority, which --renew does not renew`);
+    const isNode = isForBothSides(old);
+    const commonName = isNode && cluster !== undefined ? nodeHost(name, cluster) : commonNameOf(old);
+    const others = hosts ?? alternativeNames(old).filter((host) => host !== commonNameOf(old));
+    const request = { commonName, hosts: isNode ? [commonName, ...others] : [], days, fromMs: Date.now() };
+    const purposes = isNode ? (["server", "client"] as const) : (["client"] as const);
+    const publicKey = new Uint8Array(old.publicKey.export({ type: "spki", format: "der" }));
+    renewed.set(path, await authority.certify({ ...request, purposes }, publicKey));
+  }
+  for (const [path, text] of renewed) {
+    replace(realpathSync(path), text);
+    process.stdout.write(`renewed ${path} for ${showCount(days, "day")}\n`);
+  }
+  return 0;
+}
+
+/** The names of the files that begin with a certificate of a node or a client. */
+function issuedNames(out: string): string[] {
+  const isIssued = (path: string, text = read(path)): boolean =>
+    text.startsWith("-----BEGIN CERTIFICATE") && !certificatesIn(text, path)[0].ca;
+  const files = readdirSync(out).filter((file) => file.endsWith(".pem") && !file.endsWith("-key.pem"));
+  return files
+    .filter((file) => isIssued(join(out, file)))
+    .map((file) => basename(file, ".pem"))
+    .sort();
+}
+
+function alternativeNames({ subjectAltName = "" }: X509Certificate): string[] {
+  return subjectAltName.split(", ").flatMap((name) => /^(?:DNS|IP Address):(.*)/.exec(name)?.[1] ?? []);
+}
+
+/** Keeps the owner and the mode, because the node may run as another user. */
+function replace(path: string, text: string): void {
+  const { mode, uid, gid } = statSync(path);
+  const temporary = `${path}.${process.pid}.tmp`;
+  writeFileSync(temporary, text, { mode: OWNER_ONLY, flush: true });
+  chownSync(temporary, uid, gid);
+  chmodSync(temporary, mode);
+  renameSync(temporary, path);
 }
 
 /** The flags of a node for its certificate. */
@@ -69,12 +140,27 @@ export function authorityFile(out: string): string {
 
 async function authorityIn(out: string, cluster: string): Promise<Authority> {
   const { certificate, key } = certificateFiles(out, AUTHORITY);
-  if (existsSync(certificate) && existsSync(key)) {
-    return openAuthority({ certificate: readFileSync(certificate, "utf8"), key: readFileSync(key, "utf8") });
-  }
-  const authority = await createAuthority(`EnvelopeDB development authority of ${cluster}`, AUTHORITY_DAYS, Date.now());
+  if (existsSync(certificate) || existsSync(key)) return existingAuthority(out);
+  // The time tells an authority from its successor in messages.
+  const name = `EnvelopeDB authority of ${cluster} ${new Date().toISOString().slice(0, -5)}Z`;
+  const authority = await createAuthority(name, AUTHORITY_DAYS, Date.now());
   save(out, AUTHORITY, authority);
   return authority;
+}
+
+/** While the authority changes, its file lists two. The one whose key is in the directory signs. */
+function existingAuthority(out: string): Promise<Authority> {
+  const files = certificateFiles(out, AUTHORITY);
+  const listed = certificatesIn(read(files.certificate), files.certificate);
+  const key = read(files.key);
+  const own = listed.find((one) => holdsTogether(one, key, files.key));
+  if (own === undefined)
+    throw new EnvelopeError("CONFIG", `${files.key} is not the key of an authority in ${files.certificate}`);
+  return openAuthority({ certificate: own.toString(), key });
+}
+
+function read(path: string): string {
+  return readPem(path) ?? "";
 }
 
 function certificateFiles(out: string, name: string): { certificate: string; key: string } {

@@ -11,16 +11,19 @@ const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 export function addCerts(parent: Command, finish: (exitCode: number) => void): void {
   parent
     .command("certs")
-    .description("make an authority for development, and certificates for nodes and clients")
+    .description("make an authority and certificates for nodes and clients, or renew them")
     .requiredOption("--out <directory>", "directory for the files; an existing authority in it signs the certificates")
     .option("--cluster <name>", "name of the cluster, as the nodes have it", "envelopedb")
     .option("--nodes <names>", "nodes, by commas", nameList, ["n1", "n2", "n3"])
     .option("--hosts <names>", "host names and addresses of the nodes for clients, by commas", nameList, LOCAL_HOSTS)
     .option("--clients <names>", "common names of client certificates, by commas", nameList, ["client"])
     .option("--days <count>", "how long they are valid", wholeNumber(1, 3_650), 365)
-    .action(async (flags: CertsOptions) => {
-      const { runCerts } = await import("./certs.ts");
-      finish(await runCerts(flags));
+    .option("--renew", "renew the named certificates, or all; they keep their keys, and the names that are not given")
+    .action(async (flags: CertsOptions & { renew?: true }, command: Command) => {
+      const { runCerts, runRenewal } = await import("./certs.ts");
+      const given = Object.entries(flags).filter(([name]) => command.getOptionValueSource(name) === "cli");
+      const { out, days } = flags;
+      finish(await (flags.renew ? runRenewal({ ...Object.fromEntries(given), out, days }) : runCerts(flags)));
     });
 }
 

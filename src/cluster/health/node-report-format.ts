@@ -23,6 +23,7 @@ import { NODE_ID_MAX } from "../../record/system/member-format.ts";
 const REPORTS_MAX = 1000;
 const ADDRESS_LENGTH_MAX = 300;
 const CAUSE_LENGTH_MAX = 32;
+const AUTHORITY_ID_LENGTH_MAX = 64;
 const ROOTS_BYTES_MAX = 16 * 1024;
 const count = whole();
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
@@ -76,6 +77,8 @@ const REPORT = mapOf(
     impaired: nodeIds,
     clogged: nodeIds,
     leaderPriority: count,
+    /** Identifies the authority of its certificate (env/network/tls-files.ts); absent without TLS. */
+    authorityId: textOf(1, AUTHORITY_ID_LENGTH_MAX),
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
     usersVersion: count,
     settingsRevision: count,

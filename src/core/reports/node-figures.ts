@@ -58,6 +58,15 @@ export interface NodeEncryption {
   readonly plainPorts: readonly string[];
 }
 
+/** A certificate that a node depends on. */
+export interface NeededCertificate {
+  readonly kind: "own" | "intermediate" | "authority";
+  readonly subject: string;
+  readonly path: string;
+  /** Its end, as an ISO time. */
+  readonly until: string;
+}
+
 export interface NodeFigures {
   readonly version: string;
   readonly bunVersion: string;
@@ -75,8 +84,10 @@ export interface NodeFigures {
   /** Null where the system does not tell. */
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
-  /** Null without TLS. */
+  /** The earliest end among the certificates that the node depends on. Null without TLS. */
   readonly certificateExpiryMs: number | null;
+  /** The certificate with that end. Older releases do not report it, and go by the node's own certificate. */
+  readonly expiringCertificate?: NeededCertificate;
   /** Absent if the node's files are plain. */
   readonly encryption?: NodeEncryption;
   /** Null for a database in memory. */

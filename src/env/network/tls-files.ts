@@ -4,12 +4,25 @@
  * status give the reason, the previous material stays in use, and the next look checks the files again. Main thread
  * only.
  */
-import { createPrivateKey, type X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { EnvelopeError } from "../../core/errors.ts";
+import type { NeededCertificate } from "../../core/reports/node-figures.ts";
 import type { Clock, Timer } from "../clock.ts";
-import { certificatesIn, hostsOf, isCutOff, isForBothSides, isSignedBy, untimeliness } from "./certificate-check.ts";
+import {
+  certificatesIn,
+  chainOf,
+  commonNameOf,
+  endMsOf,
+  holdsTogether,
+  hostsOf,
+  isCutOff,
+  isForBothSides,
+  isSignedBy,
+  keyIdOf,
+  untimeliness,
+} from "./certificate-check.ts";
 import type { CertificateNames, CertificateStatus, Credentials, TlsMaterial } from "../credentials.ts";
 import type { Logger } from "../environment.ts";
 
@@ -17,7 +30,7 @@ const LOOK_MS = 5_000;
 const DAY_MS = 86_400_000;
 /** Warnings begin this long before a certificate expires, once a day. */
 const NOTICE_DAYS = 30;
-/** A new authority must be in the files this long before a certificate of it is used, so that all nodes have it. */
+/** A certificate that arrives together with its authority waits this long, so that all nodes have the authority. */
 const HEAD_START_MS = 300_000;
 /** Permissions of the group and of all others. */
 const OTHERS_MODE = 0o077;
@@ -37,19 +50,31 @@ export interface CertificateRules {
   readonly isForPeers: boolean;
 }
 
+/** The certificates in the material in use. */
+interface Contents {
+  /** From the node's own certificate up to its root. */
+  readonly chain: readonly NeededCertificate[];
+  /** The id of that root. */
+  readonly authorityId: string;
+  /** The authorities by their ids. Of several with one key, the one that ends last counts. */
+  readonly authorities: ReadonlyMap<string, NeededCertificate>;
+}
+
 export class FileCredentials implements Credentials {
+  /** Returns the `authorityId` of each peer that has reported one. */
+  peerAuthorityIds: () => readonly string[] = () => [];
   readonly #paths: TlsPaths;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #rules: CertificateRules;
   readonly #runs: (() => void)[] = [];
   #current: TlsMaterial;
+  #contents: Contents;
   /** Why the present files are not in use, as of the last look; null if they are. */
   #refusal: string | null = null;
   #toldRefusal: string | null = null;
-  /** The authorities before the last change, and its monotonic time. */
-  #formerAuthority: string | null;
-  #authorityMs = Number.NEGATIVE_INFINITY;
+  /** The authorities before a certificate arrived together with a new one, and the monotonic end of its wait. */
+  #headStart: { readonly former: string | null; readonly endMs: number } | null = null;
   #noticedMs: number;
   #timer: Timer | null = null;
 
@@ -63,8 +88,8 @@ export class FileCredentials implements Credentials {
     this.#log = log;
     this.#rules = rules;
     this.#current = readMaterial(paths);
-    this.#formerAuthority = this.#current.authority;
     this.#check(this.#current);
+    this.#contents = contentsOf(this.#current, paths);
     if (rules.isForPeers && !this.#isTrusted(this.#current, this.#current.authority)) {
       log.error("other nodes will refuse this node's certificate", { why: this.#notSigned() });
     }
@@ -81,8 +106,21 @@ export class FileCredentials implements Credentials {
   }
 
   get status(): CertificateStatus {
-    const [own] = certificatesIn(this.#current.certificate ?? "", this.#paths.certificate);
-    return { path: this.#paths.certificate, until: new Date(own.validTo).toISOString(), refusal: this.#refusal };
+    const { path, until } = this.#contents.chain[0]!;
+    const earliest = this.#needed.reduce((first, one) => (one.until < first.until ? one : first));
+    return { path, until, earliest, refusal: this.#refusal };
+  }
+
+  /** Identifies the authority that peers need in order to trust this node. */
+  get authorityId(): string {
+    return this.#contents.authorityId;
+  }
+
+  get #needed(): readonly NeededCertificate[] {
+    const { chain, authorities } = this.#contents;
+    const ofPeers = this.#rules.isForPeers ? this.peerAuthorityIds() : [];
+    const otherIds = [...new Set(ofPeers)].filter((id) => id !== this.authorityId);
+    return [...chain, ...otherIds.flatMap((id) => authorities.get(id) ?? [])];
   }
 
   onChange(run: () => void): void {
@@ -101,10 +139,17 @@ export class FileCredentials implements Credentials {
 
   /** Logs why the files are not used, once. */
   #tell(): void {
-    if (this.#refusal !== null && this.#refusal !== this.#toldRefusal) {
-      this.#log.error("the new certificate is refused; the old one stays in use", { why: this.#refusal });
-    }
-    this.#toldRefusal = this.#refusal;
+    const why = this.#refusal;
+    if (why === this.#toldRefusal) return;
+    this.#toldRefusal = why;
+    if (why === this.#waitText)
+      this.#log.info("the new certificate waits until all nodes should have its authority", { why });
+    else if (why !== null) this.#log.error("the new certificate is refused; the old one stays in use", { why });
+  }
+
+  get #waitText(): string {
+    const wait = `it is taken ${HEAD_START_MS / 60_000} minutes after that, when all nodes should have it`;
+    return `tlsCertificate ${this.#paths.certificate} is of an authority that is new in tlsAuthority; ${wait}`;
   }
 
   /** Uses changed files. Returns null, or why they are not used. */
@@ -114,13 +159,16 @@ export class FileCredentials implements Credentials {
       if (isSame(read, this.#current)) return null;
       this.#check(read);
       this.#checkRenewal(read);
+      if (!this.#isTrusted(read, this.#current.authority)) {
+        this.#headStart = { former: this.#current.authority, endMs: this.#clock.monotonicMs() + HEAD_START_MS };
+      }
       if (this.#isKnownToPeers(read)) {
+        this.#headStart = null;
         this.#take(read);
         return null;
       }
       this.#take({ ...this.#current, authority: read.authority });
-      const wait = `it is taken ${HEAD_START_MS / 60_000} minutes after that, when all nodes should have it`;
-      return `tlsCertificate ${this.#paths.certificate} is of an authority that is new in tlsAuthority; ${wait}`;
+      return this.#waitText;
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
       return cause.message;
@@ -130,11 +178,8 @@ export class FileCredentials implements Credentials {
   #take(material: TlsMaterial): void {
     const former = this.#current;
     if (isSame(material, former)) return;
-    if (material.authority !== former.authority) {
-      this.#formerAuthority = former.authority;
-      this.#authorityMs = this.#clock.monotonicMs();
-    }
     this.#current = material;
+    this.#contents = contentsOf(material, this.#paths);
     for (const run of this.#runs) run();
     const { certificate, authority } = this.#paths;
     if (material.certificate === former.certificate) {
@@ -163,13 +208,12 @@ export class FileCredentials implements Credentials {
   #check(material: TlsMaterial): void {
     const { certificate: path, key: keyPath, authority } = this.#paths;
     const [own] = certificatesIn(material.certificate ?? "", path);
-    if (!holdsTogether(own, material.key ?? "", keyPath)) {
+    if (!holdsTogether(own, material.key ?? "", `tlsKey ${keyPath}`)) {
       throw new EnvelopeError("CONFIG", `tlsKey ${keyPath} is not the key of tlsCertificate ${path}`);
     }
     if (authority !== null) certificatesIn(material.authority ?? "", authority);
     refuseUnusable(material, path);
-    const commonName = /^CN=(.*)$/m.exec(own.subject ?? "")?.[1] ?? "";
-    const why = this.#rules.objection({ commonName, hosts: hostsOf(own) });
+    const why = this.#rules.objection({ commonName: commonNameOf(own), hosts: hostsOf(own) });
     if (why !== null) throw new EnvelopeError("CONFIG", `tlsCertificate ${path} ${why}`);
   }
 
@@ -200,9 +244,8 @@ export class FileCredentials implements Credentials {
    * Whether all peers trust the certificate: those that have changed their authorities, and those that have not yet.
    */
   #isKnownToPeers(read: TlsMaterial): boolean {
-    if (!this.#rules.isForPeers || !this.#isInForce) return true;
-    const isSettled = this.#clock.monotonicMs() - this.#authorityMs >= HEAD_START_MS;
-    return this.#isTrusted(read, isSettled ? this.#current.authority : this.#formerAuthority);
+    if (!this.#rules.isForPeers || !this.#isInForce || this.#headStart === null) return true;
+    return this.#clock.monotonicMs() >= this.#headStart.endMs || this.#isTrusted(read, this.#headStart.former);
   }
 
   /** Whether peers trust the certificate in use. If they do not, a replacement cannot cut anything off. */
@@ -236,22 +279,38 @@ export class FileCredentials implements Credentials {
   #notice(): void {
     const nowMs = this.#clock.wallMs();
     this.#noticedMs = nowMs;
-    const { certificate, authority } = this.#current;
-    for (const [texts, path] of [
-      [certificate, this.#paths.certificate],
-      [authority, this.#paths.authority],
-    ] as const) {
-      if (texts === null || path === null) continue;
-      for (const each of certificatesIn(texts, path)) this.#noticeEnd(each, path, nowMs);
+    const needed = this.#needed;
+    const isNeeded = (one: NeededCertificate): boolean =>
+      needed.some(({ subject, until }) => subject === one.subject && until === one.until);
+    const others = [...this.#contents.authorities.values()].filter((one) => !isNeeded(one));
+    for (const one of [...needed, ...others]) {
+      const leftMs = Date.parse(one.until) - nowMs;
+      if (leftMs >= NOTICE_DAYS * DAY_MS) continue;
+      const fields = { path: one.path, subject: one.subject, until: one.until };
+      // Only clients can still need such an authority, and the node does not know their certificates.
+      if (others.includes(one)) this.#log.info("an authority that is only listed expires", fields);
+      else if (leftMs <= 0) this.#log.error("a certificate has expired", fields);
+      else this.#log.warn("a certificate is about to expire", fields);
     }
   }
+}
 
-  #noticeEnd({ subject, validTo }: X509Certificate, path: string, nowMs: number): void {
-    const leftMs = Date.parse(validTo) - nowMs;
-    const fields = { path, subject: subject?.replaceAll("\n", ", "), until: validTo };
-    if (leftMs <= 0) this.#log.error("a certificate has expired", fields);
-    else if (leftMs < NOTICE_DAYS * DAY_MS) this.#log.warn("a certificate is about to expire", fields);
-  }
+function contentsOf({ certificate, authority }: TlsMaterial, paths: TlsPaths): Contents {
+  const own = certificatesIn(certificate ?? "", paths.certificate);
+  const listed = paths.authority === null ? [] : certificatesIn(authority ?? "", paths.authority);
+  const describe = (one: X509Certificate): NeededCertificate => ({
+    kind: one === own[0] ? "own" : one.subject === one.issuer ? "authority" : "intermediate",
+    subject: (one.subject ?? "").replaceAll("\n", ", "),
+    path: own.includes(one) ? paths.certificate : (paths.authority ?? ""),
+    until: new Date(endMsOf(one)).toISOString(),
+  });
+  const chain = chainOf(own, listed);
+  const byEnd = listed.toSorted((a, b) => endMsOf(a) - endMsOf(b));
+  return {
+    chain: chain.map(describe),
+    authorityId: keyIdOf(chain.at(-1)!),
+    authorities: new Map(byEnd.map((one) => [keyIdOf(one), describe(one)])),
+  };
 }
 
 /** Throws CONFIG. */
@@ -281,14 +340,5 @@ function refuseUnusable({ certificate, key, authority }: TlsMaterial, path: stri
     createSecureContext({ cert: certificate ?? "", key: key ?? "", ...(authority === null ? {} : { ca: authority }) });
   } catch (cause) {
     throw new EnvelopeError("CONFIG", `${path} cannot be used for TLS: ${(cause as Error).message}`);
-  }
-}
-
-/** Whether the key belongs to the certificate. Throws CONFIG if it is no key. */
-function holdsTogether(certificate: X509Certificate, key: string, path: string): boolean {
-  try {
-    return certificate.checkPrivateKey(createPrivateKey(key));
-  } catch (cause) {
-    throw new EnvelopeError("CONFIG", `tlsKey ${path} holds no private key in PEM: ${(cause as Error).message}`);
   }
 }

@@ -97,7 +97,8 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
   ["peer_round_trip_seconds", "The round trip from this node to the member.", (n) => n.peers.flatMap(({ name, roundTripMs }) => (roundTripMs === undefined ? [] : [[{ peer: name }, roundTripMs / 1000] as const]))],
   ["clock_behind_seconds", "How far the wall clock is behind the time of the cluster.", (n) => (n.figures["clock_behind_ms"] ?? 0) / 1000],
-  ["certificate_expiry_timestamp_seconds", "End of the TLS certificate, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],
+  ["certificate_expiry_timestamp_seconds", "The earliest end of a certificate that the node depends on, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],
+  ["certificate_expiry_info", "The certificate with that end.", ({ expiringCertificate: c }) => c && [[{ kind: c.kind, subject: c.subject, path: c.path }, 1]]],
   ["figure", "The figures of /status.", (n) => by("name", n.figures)],
 ];
 

@@ -372,12 +372,20 @@ function* encryption({ nodes }: Evidence): Iterable<Finding> {
   }
 }
 
+const RENEWALS = {
+  own: "Run envelopedb certs --renew, or replace the files of tlsCertificate and tlsKey. The node loads them without a restart.",
+  intermediate: "Get a new chain from your authority. The node loads it without a restart.",
+  authority: "Change the authority on all nodes. See Changing the authority in docs/guide/security.md",
+};
+
 function* certificates({ nodes }: Evidence): Iterable<Finding> {
-  const advice = "Replace the files of tlsCertificate and tlsKey. The node loads them without a restart.";
-  for (const { name, certificateExpiryMs, timeMs } of nodes) {
+  for (const { name, certificateExpiryMs, expiringCertificate, timeMs } of nodes) {
     const leftMs = (certificateExpiryMs ?? Number.POSITIVE_INFINITY) - timeMs;
-    if (leftMs <= 0) yield error(name, `The certificate of ${name} has expired.`, advice);
-    else if (leftMs < CERTIFICATE_MS_MIN)
-      yield warning(name, `The certificate of ${name} expires in ${showMs(leftMs)}.`, advice);
+    const { kind = "own", subject, path } = expiringCertificate ?? {};
+    const title = kind === "authority" ? "authority" : "intermediate certificate";
+    const which =
+      kind === "own" ? `The certificate of ${name}` : `The ${title} that ${name} depends on (${subject} in ${path})`;
+    if (leftMs <= 0) yield error(name, `${which} has expired.`, RENEWALS[kind]);
+    else if (leftMs < CERTIFICATE_MS_MIN) yield warning(name, `${which} expires in ${showMs(leftMs)}.`, RENEWALS[kind]);
   }
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
+import { freePorts } from "../../process/free-ports.ts";
 import { open } from "../../../src/embedded.ts";
 import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
 import { until } from "../../until.ts";
@@ -148,4 +149,33 @@ test("the first node takes the lead from the node that was elected, before it re
   await until(async () => ["n2", "n3"].includes(await leaderAt(1)));
   await start(0, "--lead");
   expect(await leaderAt(0)).toBe("n1");
+});
+
+test("variables give the target and TLS, flags and --data override them, and cluster wait has its exit codes", async () => {
+  using directory = temporaryDirectory();
+  await (await open({ path: directory.path })).close();
+  await using db = await open({ path: ":memory:" });
+  const { client } = await db.serve({ client: "127.0.0.1:0" });
+  const [closed] = await freePorts(1);
+  const run = (line: string, variables = {}) =>
+    runMain(line.split(" "), "", { ENVELOPEDB_TARGET: client, ...variables });
+  const wrong = { ENVELOPEDB_TARGET: `127.0.0.1:${closed}`, ENVELOPEDB_TARGET_TLS_AUTHORITY: "missing.pem" };
+  const done = { code: 0, err: "", out: "Every member is up and has caught up.\n" };
+  expect(await run("cluster wait", { ENVELOPEDB_TARGET_TLS: "off" })).toEqual(done);
+  expect(await run(`cluster wait --target ${client} --no-tls`, wrong)).toEqual(done);
+  expect(await run(`cli --data ${directory.path} -c PING`, wrong)).toEqual({ code: 0, err: "", out: "PONG\n" });
+  expect((await run("cluster status")).out).toEndWith("\n\nLeader priorities: n1 1\n");
+  const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "not-the-password" };
+  const fails = async (variables: object, code: number, text: string) =>
+    expect(await run("cluster wait --timeout 0s", variables)).toEqual({
+      code,
+      out: "",
+      err: expect.stringContaining(text),
+    });
+  await fails({ ENVELOPEDB_TARGET: wrong.ENVELOPEDB_TARGET }, 4, "no target can be reached");
+  await fails({ ENVELOPEDB_TARGET_TLS: "on" }, 4, "no TLS handshake");
+  await fails({ ENVELOPEDB_TARGET_TLS: "yes" }, 2, "ENVELOPEDB_TARGET_TLS is invalid");
+  await fails(login, 4, "no first user yet");
+  await runMain(["cli", "--target", client, "-c", "USER ADD root PASSWORD the-password ROLES cluster"]);
+  await fails(login, 1, "WRONGPASS");
 });

@@ -1,8 +1,9 @@
-/** The files of `certs`: names and usages of each certificate, and that no file is overwritten. */
+/** The files of `certs`: names and usages of each certificate, that no file is overwritten, and their renewal. */
 import { expect, test } from "bun:test";
-import { X509Certificate } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { appendFileSync, chmodSync, copyFileSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { writeCertificates } from "../../../src/cli/security/certs.ts";
 import { runMain, temporaryDirectory } from "../run-main.ts";
 import { longTest } from "../../scale.ts";
 
@@ -37,7 +38,7 @@ test("an authority, nodes with their names, clients for calling only, keys for t
 
   const again = await runMain([...flags, "--nodes", "n2,n3", "--clients", ""]);
   expect(again).toMatchObject({ code: 2, out: "" });
-  expect(again.err).toContain("n2.pem is there already");
+  expect(again.err).toMatch(/n2.pem is there already.*--renew/);
   expect(readdirSync(out)).not.toContain("n3.pem");
 
   expect(await runMain([...flags, "--nodes", "n3", "--clients", ""])).toMatchObject({ code: 0, err: "" });
@@ -52,3 +53,53 @@ longTest("names that cannot be files are refused", async () => {
   }
   expect(readdirSync(directory.path)).toEqual([]);
 });
+
+longTest(
+  "a renewal keeps keys, names and modes, and is signed by the listed authority whose key is there",
+  async () => {
+    using directory = temporaryDirectory();
+    const [out, next] = [join(directory.path, "certs"), join(directory.path, "next")];
+    const base = { cluster: "orders", hosts: ["db.example", "10.0.0.1", "::1", "fd00::a:1"], days: 1 };
+    await writeCertificates({ ...base, out, nodes: ["n1", "n2"], clients: ["alice"] });
+    await writeCertificates({ ...base, out: next, nodes: [], clients: [] });
+    const texts = () =>
+      readdirSync(out)
+        .sort()
+        .map((name) => [name, readFileSync(join(out, name), "utf8")]);
+    const renew = (...flags: string[]) => runMain(["certs", "--out", out, "--renew", ...flags]);
+    const facts = (name: string) => {
+      const { subject, subjectAltName, keyUsage } = certificate(out, name);
+      const [key, { mode }] = [readFileSync(join(out, `${name}-key.pem`), "utf8"), statSync(join(out, `${name}.pem`))];
+      return {
+        subject,
+        subjectAltName,
+        keyUsage,
+        key,
+        mode,
+        fits: certificate(out, name).checkPrivateKey(createPrivateKey(key)),
+      };
+    };
+    chmodSync(join(out, "n1.pem"), 0o644);
+    const names = ["n1", "n2", "alice"];
+    const [factsBefore, textsBefore] = [names.map(facts), texts()];
+    expect(await renew("--nodes", "n1,n9")).toMatchObject({ code: 2, err: expect.stringContaining("n9.pem") });
+    expect(texts()).toEqual(textsBefore);
+
+    rmSync(join(out, "ca-key.pem"));
+    expect(await renew()).toMatchObject({ code: 2, err: expect.stringContaining("ca-key.pem cannot be read") });
+    expect((await runMain(["certs", "--out", out, "--nodes", "n3", "--clients", ""])).code).toBe(2);
+    expect(readdirSync(out)).not.toContain("ca-key.pem");
+    copyFileSync(join(next, "ca-key.pem"), join(out, "ca-key.pem"));
+    expect(await renew()).toMatchObject({ code: 2, err: expect.stringContaining("is not the key of an authority") });
+
+    appendFileSync(join(out, "ca.pem"), readFileSync(join(next, "ca.pem")));
+    expect(await renew()).toMatchObject({ code: 0, err: "" });
+    expect(names.map(facts)).toEqual(factsBefore);
+    for (const name of names) {
+      expect(certificate(out, name).verify(certificate(next, "ca").publicKey)).toBe(true);
+      expect(Math.round((Date.parse(certificate(out, name).validTo) - Date.now()) / 86_400_000)).toBe(365);
+    }
+    expect((await renew("--nodes", "n2", "--hosts", "new.example")).out).toMatch(/^renewed \S+n2.pem for 365 days\n$/);
+    expect(facts("n2").subjectAltName).toBe("DNS:n2.orders, DNS:new.example");
+  },
+);

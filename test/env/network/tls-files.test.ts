@@ -1,6 +1,6 @@
 /** When changed certificate files are used, when they are refused, and the log messages about them. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Certificate, createAuthority } from "../../../src/cli/security/certificate-authority.ts";
@@ -80,6 +80,10 @@ function open(
     authority: join(directory, "ca.pem"),
   };
   return new FileCredentials(paths, clock, log, { objection: ({ hosts }) => objection(hosts), isForPeers });
+}
+
+function endAfter(days: number): string {
+  return `${new Date(NOW_MS + days * DAY_MS).toISOString().slice(0, -5)}.000Z`;
 }
 
 /** The time of a look at the files has come. */
@@ -175,7 +179,8 @@ test.each([false, true])(
     expect(credentials.current.certificate).toBe(right.certificate);
     expect(credentials.status).toEqual({
       path: join(directory, "own.pem"),
-      until: `${new Date(NOW_MS + 100 * DAY_MS).toISOString().slice(0, -5)}.000Z`,
+      until: endAfter(100),
+      earliest: { kind: "own", subject: "CN=n1", path: join(directory, "own.pem"), until: endAfter(100) },
       refusal: null,
     });
     expect(refusals()).toEqual([]);
@@ -237,7 +242,11 @@ test("a new authority comes before the certificates that it signs, and the old o
 
   write("ca.pem", both);
   credentials.look();
-  expect(refusals()).toEqual([expect.stringContaining("is of an authority that is new in tlsAuthority")]);
+  expect(lines.splice(0)).toEqual([
+    "info new connections use the new authorities",
+    "info the new certificate waits until all nodes should have its authority",
+  ]);
+  expect(credentials.status.refusal).toContain("is of an authority that is new in tlsAuthority");
   expect(credentials.current).toEqual({ ...peer, authority: both });
   nowMs += 299_000;
   look();
@@ -277,4 +286,75 @@ test("names that a new certificate lacks are said", () => {
   put(second);
   look();
   expect(lines.at(-1)).toContain('lacks names that the former one had {"names":["first.test"]}');
+});
+
+test("a certificate that arrives after its authority is used at once, and no problem is logged", async () => {
+  put(peer);
+  const credentials = open(undefined, true);
+  const next = await issuePeer(foreign);
+  write("ca.pem", authority.certificate + foreign.certificate);
+  look();
+  put(next);
+  look();
+  expect(credentials.current.certificate).toBe(next.certificate);
+  expect(lines.filter((line) => !line.startsWith("info"))).toEqual([]);
+});
+
+test("an authority counts while this node or a peer has a certificate of it, and not while it is only listed", async () => {
+  const old = await createAuthority("old", 10, NOW_MS);
+  write("ca.pem", old.certificate + authority.certificate);
+  put(await issuePeer(old));
+  const lagging = open(undefined, true);
+  const ofOld = { kind: "authority", subject: "CN=old", path: join(directory, "ca.pem"), until: endAfter(10) };
+  expect(lagging.status).toMatchObject({ until: endAfter(100), earliest: ofOld });
+  expect(lines.splice(0)).toEqual([expect.stringMatching(/^warn a certificate is about to expire.*CN=old/)]);
+
+  put(peer);
+  const credentials = open(undefined, true);
+  credentials.peerAuthorityIds = () => [lagging.authorityId];
+  expect(credentials.status.earliest).toEqual(ofOld);
+  lagging.look();
+  nowMs += 11 * DAY_MS;
+  look();
+  expect(credentials.status.earliest).toMatchObject({ kind: "own", until: endAfter(100) });
+  expect(lines.filter((line) => !line.startsWith("info"))).toEqual([]);
+});
+
+/** Lets openssl write NAME.pem. Without an issuer the certificate is self-signed. */
+function openssl(name: string, days: number, issuer?: string, key = name): string {
+  const run = (line: string): void => {
+    const { exitCode, stderr } = Bun.spawnSync(["openssl", ...line.split(" ")], { cwd: directory });
+    expect(exitCode, String(stderr)).toBe(0);
+  };
+  if (key === name) run(`ecparam -name prime256v1 -genkey -noout -out ${name}-key.pem`);
+  write("extensions", `basicConstraints=critical,CA:${name === "own" ? "FALSE" : "TRUE"}\n`);
+  run(`req -new -key ${key}-key.pem -subj /O=shop/CN=${key} -out request`);
+  const signer = issuer === undefined ? `-signkey ${key}-key.pem` : `-CA ${issuer}.pem -CAkey ${issuer}-key.pem`;
+  run(`x509 -req -in request ${signer} -set_serial ${days} -days ${days} -extfile extensions -out ${name}.pem`);
+  return readFileSync(join(directory, `${name}.pem`), "utf8");
+}
+
+test.skipIf(Bun.which("openssl") === null).each([
+  [90, 50, 20, "own", "own"],
+  [90, 20, 50, "intermediate", "middle"],
+  [20, 90, 50, "authority", "root"],
+])("in a chain of openssl with %d, %d and %d days, the %s certificate ends first", (...row) => {
+  const [rootDays, middleDays, ownDays, kind, name] = row;
+  const root = openssl("root", rootDays);
+  const middle = openssl("middle", middleDays, "root");
+  const own = openssl("own", ownDays, "middle");
+  const replaced = openssl("replaced", 1);
+  const earliest = (certificate: string, authorities: string) => {
+    write("own.pem", certificate);
+    write("ca.pem", authorities);
+    return open().status.earliest;
+  };
+  const subject = `O=shop, CN=${name}`;
+  expect(earliest(own + middle, replaced + root)).toMatchObject({ kind, subject });
+  expect(earliest(own + middle + root, root + replaced)).toMatchObject({ kind, subject });
+  expect(earliest(own, root + middle)).toMatchObject({ subject });
+  // An authority that was extended with the same key replaces the former one, but only in tlsAuthority.
+  const extended = openssl("extended", 900, undefined, "root");
+  expect(earliest(own + middle, root + extended).subject).not.toContain("root");
+  expect(earliest(own + middle + extended, root)).toMatchObject({ kind, subject });
 });

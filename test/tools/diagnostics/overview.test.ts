@@ -4,6 +4,7 @@ import { TopScreen } from "../../../src/cli/terminal/top-screen.ts";
 import { ElectionCounts } from "../../../src/cluster/group/group-state.ts";
 import { withSample } from "../../../src/console/live.ts";
 import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../../src/core/reports/node-figures.ts";
+import { CatchUp } from "../../../src/tools/diagnostics/catch-up.ts";
 import { diagnose } from "../../../src/tools/diagnostics/diagnosis.ts";
 import { growthText } from "../../../src/tools/diagnostics/growth-text.ts";
 import { noticesIn } from "../../../src/tools/diagnostics/notices.ts";
@@ -79,6 +80,11 @@ test.each([
   ["report", { openFiles: 60_000 }, /^file-limits: .*ulimit -n 131072/],
   ["report", { disk: { freeBytes: 1e8 } }, /^disk-space: .*95.4 MiB free/],
   ["report", { certificateExpiryMs: 86_400_000 }, /^certificates: .*in 1 d/],
+  [
+    "report",
+    { certificateExpiryMs: 76_000, expiringCertificate: { kind: "authority", subject: "CN=old", path: "ca.pem" } },
+    /^certificates: The authority that n2 depends on \(CN=old in ca.pem\) expires in .*Change the authority/,
+  ],
   ["shard", { syncTimes: { count: 10_000, sumMs: 12_000 } }, /^disk-speed: .*n2.*68.7 ms/],
   ["shard", { disk: "slow" }, /^disk-speed: .*n2/],
   ["shard", { disk: "hung" }, /^disk-speed: The disk of n2 hangs/],
@@ -336,4 +342,48 @@ test("a node counts the new leaders of the last ten minutes, without the first t
   const log = { debug() {} };
   for (let term = 1; term <= 8; term++) counts.watch({ term, role: "follower", leader: 1 }, 0, log, term * 60_000);
   expect([8, 15.5, 30].map((minute) => counts.recentLeaderChanges(minute * 60_000))).toEqual([7, 3, 0]);
+});
+
+/** All shards have committed so many entries, and n3 has applied so many of shard 1. */
+function progressAt(commitIndex: number, appliedIndex = commitIndex) {
+  const figures = figuresAt(1);
+  for (const { report } of figures.nodes)
+    for (const shard of report.shards) Object.assign(shard, { writable: true, commitIndex, appliedIndex: commitIndex });
+  figures.nodes[0].report.shards[1].commitIndex -= 1;
+  Object.assign(figures.nodes[2].report.shards[1], { appliedIndex });
+  return figures;
+}
+
+test("a member has caught up when it has applied what was committed a few reports ago", () => {
+  const behind = ["n3 has not caught up in shard 1."];
+  const steady = new CatchUp();
+  expect(steady.obstacles(progressAt(100, 99))).toEqual(behind);
+  expect(steady.obstacles(progressAt(110, 105))).toEqual([]);
+  const slow = new CatchUp();
+  for (let i = 1; i < 50; i++) expect(slow.obstacles(progressAt(1000 + 100 * i, 50 * i))).toEqual(behind);
+});
+
+test.each([
+  ["member", { report: null, problem: "unreachable" }, "n2 does not answer."],
+  ["report", { peers: [{ name: "n3", connected: false }] }, "n2 cannot reach n3."],
+  ["shard", { disk: "full" }, "The disk of n2 is full."],
+  ["shard", { writable: false }, "No leader accepts writes in shard 1."],
+  ["followed", { leader: null }, "n2 has not caught up in shard 0."],
+  ["quorum", { isStarting: true }, "n2 does not serve quorum buckets yet."],
+  ["quorum", { hints: [{ node: "n3", count: 2, bytes: 9 }] }, "n3 has yet to receive 2 hints of quorum buckets."],
+  ["quorum", { damage: { lacking: ["carts"] } }, "n2 is refilling these quorum buckets: carts."],
+  ["quorum", { sweeps: { keyCount: null, unsweptDrops: 1 } }, expect.stringContaining("n2 has dropped hints")],
+])("no node may stop beside a %s with %j", (part, fault, obstacle) => {
+  const now = progressAt(100);
+  const layout = { phase: "settled", hosts: NAMES, holders: NAMES };
+  for (const { report } of now.nodes)
+    report.quorum = { epoch: 1, layout, hints: [], damage: { lacking: [] }, sweeps: { keyCount: null } };
+  expect(new CatchUp().obstacles(now)).toEqual([]);
+  const member = now.nodes[1];
+  const { report } = member;
+  Object.assign(
+    { member, report, shard: report.shards[1], followed: report.shards[0], quorum: report.quorum }[part],
+    fault,
+  );
+  expect(new CatchUp().obstacles(now)).toContainEqual(obstacle);
 });

@@ -1,0 +1,71 @@
+/** `cluster wait`: ends when the next node may stop. It asks only what earlier releases answer too. */
+import type { Target } from "../../client/target.ts";
+import { EnvelopeError } from "../../core/errors.ts";
+import { showMs } from "../../core/text/quantities.ts";
+import { visibleLines } from "../../core/text/visible-text.ts";
+import { CatchUp } from "../../tools/diagnostics/catch-up.ts";
+import type { Figures } from "../../tools/diagnostics/shard-rows.ts";
+import { RespClient } from "../resp/resp-client.ts";
+import { askJson } from "./cluster-admin.ts";
+
+const EXIT_TIMEOUT = 4;
+const POLL_MS = 250;
+const REPLY_TIMEOUT_MS = 10_000;
+/** The least time between two lines of progress. */
+const PROGRESS_MS = 2_000;
+
+/** Returns the exit code. Throws if waiting cannot help, as after a wrong password. */
+export async function waitForCluster(targets: readonly Target[], timeoutMs: number): Promise<number> {
+  using probe = new Probe(targets);
+  const endMs = performance.now() + timeoutMs;
+  let told = { text: "", ms: Number.NEGATIVE_INFINITY };
+  for (let obstacles = await probe.obstacles(); obstacles.length > 0; obstacles = await probe.obstacles()) {
+    const text = visibleLines(obstacles.join(" "));
+    const ms = performance.now();
+    if (ms >= endMs) {
+      process.stderr.write(`Timed out after ${showMs(timeoutMs)}, so stop no node: ${text}\n`);
+      return EXIT_TIMEOUT;
+    }
+    if (text !== told.text && ms - told.ms >= PROGRESS_MS) {
+      process.stderr.write(`Waiting: ${text}\n`);
+      told = { text, ms };
+    }
+    await Bun.sleep(POLL_MS);
+  }
+  process.stdout.write("Every member is up and has caught up.\n");
+  return 0;
+}
+
+/** Asks a cluster whose nodes may be down or starting. */
+class Probe implements Disposable {
+  readonly #client: RespClient;
+  readonly #catchUp = new CatchUp();
+
+  constructor(targets: readonly Target[]) {
+    this.#client = new RespClient({ targets, replyTimeoutMs: REPLY_TIMEOUT_MS });
+  }
+
+  async obstacles(mayLackUser = true): Promise<readonly string[]> {
+    try {
+      return this.#catchUp.obstacles(await askJson<Figures>(this.#client, "REPORT", "FIGURES"));
+    } catch (cause) {
+      if (!(cause instanceof EnvelopeError)) throw cause;
+      if (cause.retry !== "never") return [`The cluster cannot be asked: ${cause.message}`];
+      if (cause.code !== "BAD_CREDENTIALS" || !mayLackUser) throw cause;
+      // A new cluster refuses every login until it has created its first user, which may have happened just now.
+      return (await this.#isOpen())
+        ? ["The cluster refuses the login, and has no first user yet."]
+        : this.obstacles(false);
+    }
+  }
+
+  async #isOpen(): Promise<boolean> {
+    using client = new RespClient({ targets: this.#client.targets.map((target) => ({ ...target, login: null })) });
+    const reply = await client.command("PING").catch(() => null);
+    return reply !== null && reply.kind !== "error";
+  }
+
+  [Symbol.dispose](): void {
+    this.#client.close();
+  }
+}
