@@ -7,7 +7,8 @@ import { EnvelopeError } from "../core/errors.ts";
 import type { Condition, KeyOperation, OperationReply } from "../wire/binary-messages.ts";
 import type { CallOptions, ReadOptions } from "./database.ts";
 import { ConflictError } from "./errors.ts";
-import { keyText, shownKey } from "./keys.ts";
+import { quotedKey } from "../core/text/shown-bytes.ts";
+import { keyText } from "./keys.ts";
 
 /** Number of conditions that are checked again, in one request. */
 const LOOKED_AT_MAX = 64;
@@ -31,7 +32,7 @@ interface Guarded {
 export function locatedConflict(cause: unknown, key: Uint8Array, step: number | null): unknown {
   if (!(cause instanceof ConflictError)) return cause;
   const of = step === null ? "" : `of step ${step} `;
-  const message = `the condition ${of}on the key ${shownKey(key)} does not hold; nothing was done`;
+  const message = `the condition ${of}on the key ${quotedKey(key)} does not hold; nothing was done`;
   return new ConflictError(message, cause.retry, cause.cause, keyText(key), step);
 }
 

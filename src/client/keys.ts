@@ -6,7 +6,8 @@ import type {
   Expiry as WireExpiry,
   KeyOperation,
 } from "../wire/binary-messages.ts";
-import { packTuple, shownTuple, type Tuple, unpackTuple } from "../core/text/tuple-format.ts";
+import { quotedKey } from "../core/text/shown-bytes.ts";
+import { packTuple, type Tuple, unpackTuple } from "../core/text/tuple-format.ts";
 import { checkedBytes, encodeText } from "./codec.ts";
 import type { Condition, Expiry, Key, Lifetime, ReadMode, Version } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
@@ -36,7 +37,7 @@ export function encodeTuple(tuple: Tuple): Uint8Array {
 /** Returns the tuple of a stored key. Throws INVALID_ARGUMENT if the key is not a tuple. */
 export function decodeTuple(key: Uint8Array): Tuple {
   const tuple = unpackTuple(checkedBytes(key));
-  if (tuple === null) throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
+  if (tuple === null) throw new InvalidArgumentError(`the key ${quotedKey(key)} is not a tuple`);
   return tuple;
 }
 
@@ -47,15 +48,6 @@ export function pieceBytes(piece: string | Uint8Array): Uint8Array {
 /** For display only: invalid UTF-8 is replaced. */
 export function keyText(key: Uint8Array): string {
   return text(key);
-}
-
-const SHOWN_LENGTH_MAX = 100;
-
-/** A key for a message. */
-export function shownKey(key: Uint8Array): string {
-  const cut = (whole: string) => (whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole);
-  const tuple = shownTuple(key);
-  return tuple === null ? JSON.stringify(cut(text(key))) : cut(tuple);
 }
 
 const MODES: ReadonlySet<unknown> = new Set<ReadMode>(["linearizable", "lease", "follower"]);

@@ -6,7 +6,8 @@ import { captured } from "./captured.ts";
 import { ALLOCATING_ENCODERS, bytes, type Codec, checkedBytes, json } from "./codec.ts";
 import type { BucketOptions, Key } from "./database.ts";
 import { InvalidArgumentError, SchemaError } from "./errors.ts";
-import { keyBytes, decodeTuple, keyText, shownKey } from "./keys.ts";
+import { quotedKey } from "../core/text/shown-bytes.ts";
+import { keyBytes, decodeTuple, keyText } from "./keys.ts";
 import { checkOptions } from "./known-options.ts";
 import type { SchemaIssue, StandardSchema } from "./standard-schema.ts";
 import { jsonItems } from "./result-json.ts";
@@ -124,7 +125,7 @@ function withKey(cause: unknown, key: Key): Error {
   const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
   const copy = keyBytes(key);
   FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
-  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(copy)})`;
+  const message = `${FIRST_MESSAGES.get(error)} (key ${quotedKey(copy)})`;
   const stack = error.stack?.replace(error.message, () => message);
   for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
     Reflect.defineProperty(error, name, { value, configurable: true, writable: true });

@@ -3,7 +3,7 @@
  * neighbours in a scan, and the scan skips the rest of a large group. So the work depends on the rows of a page, and
  * not on the number of keys.
  */
-import { visibleJson } from "../core/text/visible-text.ts";
+import { keyLabel, typedKey } from "../core/text/shown-bytes.ts";
 import { shownTuple } from "../core/text/tuple-format.ts";
 
 const ROWS_MAX = 50;
@@ -55,10 +55,9 @@ export async function readLevel<Key extends Keyed>(
   return { rows: rows.slice(0, ROWS_MAX), next: rows[ROWS_MAX]?.key ?? null };
 }
 
-/** The label of a key that is a tuple, or null. */
-export function tupleLabel(key: Uint8Array): string | null {
-  const tuple = shownTuple(key);
-  return tuple && visibleJson(tuple);
+/** The label of a key that `showKey` has written. A blank one is quoted. */
+export function labelOf(name: string): string {
+  return name.trim() === "" ? `“${name}”` : keyLabel(typedKey(name));
 }
 
 export function isGroup(row: object): row is Group {

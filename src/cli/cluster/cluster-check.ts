@@ -1,4 +1,5 @@
 /** `cluster check`: has all keys of all replicas compared, and prints the findings and the hash of the database. */
+import { keyLabel, typedKey } from "../../core/text/shown-bytes.ts";
 import type { Target } from "../../client/target.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { CheckStep, Difference } from "../../core/reports/comparison.ts";
@@ -75,6 +76,7 @@ async function nextStep(client: RespClient, cursor: string | null, progress: Pro
 
 function differenceLine({ shard, bucket, companion, firstKey, lastKey, nodes, state }: Difference): string {
   const space = companion === null ? `bucket ${bucket}` : `${companion} of bucket ${bucket}`;
-  const keys = firstKey === lastKey ? `the key ${firstKey}` : `keys from ${firstKey} to ${lastKey}`;
+  const [first, last] = [firstKey, lastKey].map((key) => keyLabel(typedKey(key)));
+  const keys = firstKey === lastKey ? `the key ${first}` : `keys from ${first} to ${last}`;
   return `shard ${shard}, ${space}: ${nodes.join(", ")} differed in ${keys}; ${OUTCOMES[state]}`;
 }

@@ -1,7 +1,8 @@
 /** A key with its value and expiry, as import, export and restore move it, and its forms as request and text. */
 import { concatBytes, utf8 } from "../../core/bytes/bytes.ts";
 import { escapeInvisible } from "../../core/text/visible-text.ts";
-import { textIn } from "../../core/text/shown-bytes.ts";
+import { quotedKey, textIn } from "../../core/text/shown-bytes.ts";
+import { shownTuple } from "../../core/text/tuple-format.ts";
 import type { RdbPart } from "../../record/rdb/value-format.ts";
 
 /** A part of a collection and its place (collection-parts.ts). A text tells why the collection ends unfinished. */
@@ -66,6 +67,7 @@ export function unescapeBytes(text: string): Uint8Array | null {
 
 /** A key for a message. */
 export function shownKey(key: Uint8Array): string {
+  if (shownTuple(key) !== null) return `key ${quotedKey(key)}`;
   return `key "${escapeBytes(key.subarray(0, SHOWN_BYTES_MAX))}${key.length > SHOWN_BYTES_MAX ? "…" : ""}"`;
 }
 

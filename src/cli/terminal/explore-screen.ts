@@ -3,7 +3,8 @@ import { bytes } from "../../client/codec.ts";
 import type { Database } from "../../client/database.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
-import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { keyLabel, showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { shownTuple } from "../../core/text/tuple-format.ts";
 import { escapeInvisible, visibleText } from "../../core/text/visible-text.ts";
 import { TYPE_VIEWS } from "../../tools/diagnostics/member-pages.ts";
 import { type KeyGroup, parentOf, type Survey, surveyKeys } from "./key-space.ts";
@@ -47,8 +48,9 @@ const HELP = {
 export function groupList(prefixBytes = 0): List<KeyGroup> {
   const names = new WeakMap<KeyGroup, string>();
   const nameOf = ({ name, kind }: KeyGroup): string =>
+    (kind === "key" ? shownTuple(name) : null) ??
     (prefixBytes > SHOWN_PREFIX_BYTES_MAX ? `…${showKey(name.subarray(prefixBytes))}` : showKey(name) || '""') +
-    (kind === "prefix" ? "*" : "");
+      (kind === "prefix" ? "*" : "");
   const atLeast = ({ isComplete }: KeyGroup): string => (isComplete ? "" : "≥ ");
   const size = (group: KeyGroup): string => atLeast(group) + showBytes(group.bytes);
   const keys = (group: KeyGroup): string =>
@@ -111,7 +113,7 @@ export class ExploreScreen implements Screen {
     const path =
       place.kind === "buckets"
         ? "buckets"
-        : `bucket ${visibleText(place.bucket)} › ${place.kind === "value" ? showKey(place.key) : `${showKey(place.survey.prefix)}*`}`;
+        : `bucket ${visibleText(place.bucket)} › ${place.kind === "value" ? keyLabel(place.key) : `${showKey(place.survey.prefix)}*`}`;
     const body =
       place.kind === "value"
         ? this.#wrapped(place)

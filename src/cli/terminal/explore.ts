@@ -2,7 +2,7 @@
 import { bytes } from "../../client/codec.ts";
 import type { Bucket, Database } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
-import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { keyLabel, showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
 import { isTerminal, printJson, printList } from "./nodes.ts";
@@ -26,7 +26,14 @@ export async function runExplore(targets: readonly Target[], options: ExploreOpt
   const bucket = database.bucket(options.bucket ?? (await defaultBucket(database)), { codec: bytes });
   if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options);
   const { prefix, from = prefix, separators, limit: entriesMax, exact: isExact } = options;
-  const survey = { prefix: typedKey(prefix), from: typedKey(from), separators, entriesMax, isExact };
+  const survey = {
+    prefix: typedKey(prefix),
+    from: typedKey(from),
+    separators,
+    entriesMax,
+    isExact,
+    splitsTuples: options.json,
+  };
   if (options.json || !isTerminal()) await printLevel(bucket, survey, options.json);
   else {
     const { showScreen } = await import("./show-screen.ts");
@@ -60,7 +67,7 @@ async function printValue(
 ): Promise<number> {
   const shown = await readShownKey(bucket, { key, cursor: from ?? null, signal: new AbortController().signal });
   if (shown === null) {
-    process.stderr.write(`envelopedb: there is no key ${showKey(key)}\n`);
+    process.stderr.write(`envelopedb: there is no key ${keyLabel(key)}\n`);
     return 1;
   }
   const more = shown.next === null ? "" : `There are more. The next page begins --from ${shown.next}\n`;

@@ -5,6 +5,7 @@
  */
 import type { Bucket, Entry } from "../../client/database.ts";
 import type { CollectionType } from "../../core/key-types.ts";
+import { shownTuple } from "../../core/text/tuple-format.ts";
 
 const GROUP_KEYS_MAX = 10_000;
 /** A scan does not tell the sizes of collections. So many are asked for at once. */
@@ -17,6 +18,8 @@ export interface Survey {
   readonly from: Uint8Array;
   /** ASCII characters; each ends a group. */
   readonly separators: string;
+  /** Whether a separator also ends a group in a tuple, where a byte may equal it by chance. */
+  readonly splitsTuples?: boolean;
   readonly entriesMax: number;
   /** Reads groups of any size to their end. */
   readonly isExact: boolean;
@@ -56,7 +59,8 @@ export async function surveyKeys(
     let group: KeyGroup | null = null;
     start = null;
     for await (const { keyBytes, value, keyType } of scan) {
-      const end = keyBytes.findIndex((byte, i) => i >= prefix.length && separators.includes(byte)) + 1;
+      const isWhole = survey.splitsTuples !== true && shownTuple(keyBytes) !== null;
+      const end = isWhole ? 0 : keyBytes.findIndex((byte, i) => i >= prefix.length && separators.includes(byte)) + 1;
       const name = end === 0 ? keyBytes : keyBytes.subarray(0, end);
       if (group === null || Buffer.compare(group.name, name) !== 0) {
         if (group !== null) group.isComplete = true;

@@ -1,4 +1,5 @@
 /** The columns of the lists of `top`, the most important first. */
+import { keyLabel, typedKey } from "../../core/text/shown-bytes.ts";
 import type { HotKey } from "../../core/reports/key-use-report.ts";
 import { showBytes, showCount, showMs, showPercent, showRate, UNKNOWN } from "../../core/text/quantities.ts";
 import { visibleText } from "../../core/text/visible-text.ts";
@@ -74,7 +75,7 @@ export function loadList(title: string): List<NamedLoad> {
 
 export function hotKeyList(): List<HotKey> {
   const columns: Column<HotKey>[] = [
-    { title: "KEY", width: 40, text: ({ key, isCut }) => (isCut ? `${key}…` : key) },
+    { title: "KEY", width: 40, text: ({ key, isCut }) => (isCut ? `${key}…` : keyLabel(typedKey(key))) },
     figure("USES", 14, (row) => row.reads + row.writes, showOps),
     figure("READS", 14, (row) => row.reads, showOps),
     figure("WRITES", 14, (row) => row.writes, showOps),

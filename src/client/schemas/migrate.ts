@@ -4,9 +4,11 @@
  */
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Bucket, MigrateOptions, Migration, MigrationProgress } from "../database.ts";
-import { InvalidArgumentError } from "../errors.ts";
-import { shownKey } from "../keys.ts";
+import type { Bucket, CallOptions, MigrateOptions, Migration, MigrationProgress } from "../database.ts";
+import { isIn } from "../find/index-membership.ts";
+import type { IndexInfo } from "../find/find-types.ts";
+import { InvalidArgumentError, ProtocolError } from "../errors.ts";
+import { quotedKey } from "../../core/text/shown-bytes.ts";
 import { checkOptions } from "../known-options.ts";
 import type { Values } from "../values.ts";
 
@@ -24,6 +26,8 @@ export async function migrate<T, Old>(
   checkOptions("migrate", options);
   if (typeof change !== "function") throw new InvalidArgumentError("migrate needs a function that gives the new value");
   const { prefix, after, onProgress, ...calling } = options;
+  const unique = await uniqueIndexesOf(stored, calling);
+  let leftCount = 0;
   const rewrite = async (key: Uint8Array): Promise<boolean> => {
     for (let attempt = 1; ; attempt++) {
       const seen = await stored.getVersioned(key, calling);
@@ -36,6 +40,7 @@ export async function migrate<T, Old>(
       if (equalBytes(encoded, seen.value)) return false;
       try {
         await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
+        if (unique.some((index) => isIn(index, key, seen.value) && !isIn(index, key, encoded))) leftCount += 1;
         return true;
       } catch (cause) {
         if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || attempt === ATTEMPTS_MAX) throw cause;
@@ -54,9 +59,20 @@ export async function migrate<T, Old>(
       if (outcome.value) changed += 1;
     }
     progress = { scanned: progress.scanned + entries.length, changed, cursor };
+    if (unique.length > 0) progress = { ...progress, leftUniqueIndex: leftCount };
     await onProgress?.(progress);
   } while (progress.cursor !== null);
   return progress;
+}
+
+async function uniqueIndexesOf(bucket: Bucket<Uint8Array>, options: CallOptions): Promise<IndexInfo[]> {
+  try {
+    return (await bucket.indexes.list(options)).filter(({ unique, state }) => unique && state !== "failed");
+  } catch (cause) {
+    // Some kinds of buckets have no indexes, and neither have the first releases.
+    if (cause instanceof InvalidArgumentError || cause instanceof ProtocolError) return [];
+    throw cause;
+  }
 }
 
 /**
@@ -76,7 +92,7 @@ function withDigitsOf(stored: Uint8Array, written: Uint8Array, key: Uint8Array):
     if (![source, ...others].some(isLong)) return token;
     if (others.length === 0) return source;
     throw new InvalidArgumentError(
-      `migrate would round ${source} and ${others[0]} to one number (key ${shownKey(key)})`,
+      `migrate would round ${source} and ${others[0]} to one number (key ${quotedKey(key)})`,
     );
   });
   return utf8(restored);

@@ -57,6 +57,11 @@ export type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T 
 export interface MigrationProgress {
   readonly scanned: number;
   readonly changed: number;
+  /**
+   * The changed values that have left a unique index, because a field is gone or has another type now. Other keys may
+   * take their values. Absent if the bucket has no unique index.
+   */
+  readonly leftUniqueIndex?: number;
   /** Pass it as `after` to continue from here. Null at the end. */
   readonly cursor: string | null;
 }

@@ -14,6 +14,7 @@
  */
 import type { SystemChange } from "../../bridge/shard-protocol.ts";
 import { text } from "../../core/bytes/bytes.ts";
+import { quotedKey } from "../../core/text/shown-bytes.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { caught, EnvelopeError } from "../../core/errors.ts";
 import { plainCommands } from "../../keys/command-keys.ts";
@@ -26,7 +27,6 @@ import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import type { BucketSchema } from "../../record/system/schema-format.ts";
 import type { Schema } from "../../json-schema/schema.ts";
 
-const SHOWN_KEY_BYTES_MAX = 128;
 const RECENT_SCHEMAS_MAX = 16;
 
 const OLDER_SCHEMA = errorResult(
@@ -125,11 +125,10 @@ export class SchemaGate {
     if (violation === null) return null;
     this.refusalCount += 1;
     const { path, message, rule, schemaPath } = violation;
-    const shownKey = JSON.stringify(text(key.subarray(0, SHOWN_KEY_BYTES_MAX)));
     const place = `rule ${rule} at ${JSON.stringify(schemaPath)}`;
     return errorResult(
       "SCHEMA_VIOLATION",
-      `version ${version} of the schema refuses the value of ${shownKey}: ${path} ${message} (${place}); nothing was done`,
+      `version ${version} of the schema refuses the value of ${quotedKey(key)}: ${path} ${message} (${place}); nothing was done`,
     );
   }
 

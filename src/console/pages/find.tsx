@@ -1,5 +1,6 @@
 /** The indexes of a bucket with the progress of their builds, and a box for queries. */
 import { supports } from "../../core/bucket-kinds.ts";
+import { labelOf } from "../key-levels.ts";
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { showCount, UNKNOWN } from "../../core/text/quantities.ts";
@@ -290,7 +291,7 @@ function keyLink(bucket: string, entry: Entry): VNode {
   const key = showKey(bytesOf(entry.key, entry.keyBase64));
   return (
     <a class="key-name" href={link("keys", { bucket, key })}>
-      <bdi>{quotedIfBlank(key)}</bdi>
+      <bdi>{labelOf(key)}</bdi>
     </a>
   );
 }

@@ -1,5 +1,6 @@
 /** The hottest keys of a bucket, and how many different keys are in use. The nodes count while this page asks. */
 import type { VNode } from "preact";
+import { labelOf } from "../key-levels.ts";
 import { useRef, useState } from "preact/hooks";
 import type { HotKey, KeyUseReport } from "../../core/reports/key-use-report.ts";
 import { showCount, showMs, showPercent, showRate } from "../../core/text/quantities.ts";
@@ -56,7 +57,7 @@ function reportView({ bucket, windowMs, operations, distinctKeys, hottest, missi
       ({ key, isCut }) => (
         <a class="key-name" href={link("keys", isCut ? { bucket, prefix: key } : { bucket, key })}>
           <bdi>
-            {key.trim() === "" ? `“${key}”` : key}
+            {labelOf(key)}
             {isCut && "…"}
           </bdi>
         </a>

@@ -1,5 +1,6 @@
 /** A bucket with integrity: the roots of its replicas and, for a ledger, the chain of blocks with their records. */
 import { isLedger, supports } from "../../core/bucket-kinds.ts";
+import { labelOf } from "../key-levels.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { ReplicaRoots } from "../../core/reports/comparison.ts";
@@ -197,7 +198,7 @@ function Records({ bucket, block, first, end }: RecordsProps): VNode {
       12,
       ({ key }) => (
         <a href={link("keys", { bucket, key })}>
-          <bdi class="key-name">{key.trim() === "" ? `“${key}”` : key}</bdi>
+          <bdi class="key-name">{labelOf(key)}</bdi>
         </a>
       ),
     ],

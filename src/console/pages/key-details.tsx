@@ -4,12 +4,11 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { CollectionType } from "../../core/key-types.ts";
 import { showBytes, showMs } from "../../core/text/quantities.ts";
-import { typedKey } from "../../core/text/shown-bytes.ts";
 import { showCollection } from "../../tools/diagnostics/member-pages.ts";
 import { link } from "../address.ts";
 import { ApiError, type Bucket, get, send } from "../api.ts";
 import { bytesOf, changeKey, type EditedKey, keyPath, readKey, type StoredValue } from "../key-api.ts";
-import { tupleLabel } from "../key-levels.ts";
+import { labelOf } from "../key-levels.ts";
 import { Button, DialogButton, Field, millisecondsOf } from "../parts/forms.tsx";
 import { Badge, Card, Time, whenLoaded } from "../parts/layout.tsx";
 import { download, editedValue, ValueFields, ValueView } from "../parts/value.tsx";
@@ -80,10 +79,6 @@ export function KeyDetails(props: DetailsProps): VNode {
       )}
     </>
   );
-}
-
-function labelOf(name: string): string {
-  return tupleLabel(typedKey(name)) ?? (name.trim() === "" ? `“${name}”` : name);
 }
 
 function Actions({ seen, onChange, onDelete, ...place }: DetailsProps & { readonly seen: StoredValue }): VNode {

@@ -6,7 +6,8 @@ import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { showCollection } from "../../tools/diagnostics/member-pages.ts";
 import { link } from "../address.ts";
 import { type ListedKey, listLevel } from "../key-api.ts";
-import { type Group, isGroup, tupleLabel } from "../key-levels.ts";
+import { type Group, isGroup } from "../key-levels.ts";
+import { shownTuple } from "../../core/text/tuple-format.ts";
 import { Button } from "../parts/forms.tsx";
 import { Card, Empty, whenLoaded } from "../parts/layout.tsx";
 import { useLoaded } from "../use-loaded.ts";
@@ -101,6 +102,6 @@ function KeyRow({ tree, parent, listed }: PlaceProps & { readonly listed: Listed
 }
 
 function Label({ name, parent }: { readonly name: Uint8Array; readonly parent: Uint8Array | null }): VNode {
-  const text = tupleLabel(name) ?? showKey(name.subarray(parent?.length ?? 0));
+  const text = shownTuple(name) ?? showKey(name.subarray(parent?.length ?? 0));
   return <bdi title={showKey(name)}>{text.trim() === "" ? <em>“{text}”</em> : text}</bdi>;
 }

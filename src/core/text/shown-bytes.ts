@@ -3,6 +3,7 @@
  * escapes of visible-text.ts, and `\xff` for bytes that are not UTF-8. Any thread, and the console.
  */
 import { isJson } from "./exact-json.ts";
+import { shownTuple } from "./tuple-format.ts";
 import { visibleJson, visibleText } from "./visible-text.ts";
 
 const SHOWN_BYTES_MAX = 64 * 1024;
@@ -10,7 +11,9 @@ const SHOWN_BYTES_MAX = 64 * 1024;
 const INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
 const INDENT_LEVELS_MAX = 20;
 const DUMP_LINE_BYTES = 16;
+const QUOTED_LENGTH_MAX = 100;
 const STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
 const ESCAPE = /(\\\\|\\x[0-9a-f]{2}|\\u\{(?:10|[0-9a-f])?[0-9a-f]{1,4}\})/;
 
 /** Splits valid JSON into strings, empty containers, punctuation and other values. */
@@ -35,6 +38,18 @@ export function showKey(key: Uint8Array): string {
   return Array.from(key, (byte) =>
     isPrintable(byte) ? visibleText(String.fromCharCode(byte)) : `\\x${hex(byte)}`,
   ).join("");
+}
+
+/** A key for people to read. Unlike the result of `showKey`, a tuple such as `["acme", 1]` cannot be typed again. */
+export function keyLabel(key: Uint8Array): string {
+  return shownTuple(key) ?? showKey(key);
+}
+
+/** Formats a key for an error message: a long one is cut, and one that is no tuple is quoted. */
+export function quotedKey(key: Uint8Array): string {
+  const cut = (whole: string) => (whole.length > QUOTED_LENGTH_MAX ? `${whole.slice(0, QUOTED_LENGTH_MAX)}…` : whole);
+  const tuple = shownTuple(key);
+  return tuple === null ? JSON.stringify(cut(LENIENT.decode(key))) : cut(tuple);
 }
 
 /** The inverse of `showKey`. A backslash that begins no escape stands for itself. */

@@ -11,6 +11,7 @@
  *
  * Runs on Bun, Node and Deno, and in the console.
  */
+import { visibleJson } from "./visible-text.ts";
 
 export type TuplePart = string | number | bigint | boolean | Uint8Array;
 
@@ -113,7 +114,7 @@ export function unpackTuple(bytes: Uint8Array): Tuple | null {
 /** A key as a tuple for people, or null. Some plain texts, such as "&", are valid tuples too, and count as text. */
 export function shownTuple(key: Uint8Array): string | null {
   const tuple = /[\p{Cc}\ufffd]/u.test(DECODER.decode(key)) ? unpackTuple(key) : null;
-  return tuple === null ? null : `[${tuple.map(shownPart).join(", ")}]`;
+  return tuple === null ? null : visibleJson(`[${tuple.map(shownPart).join(", ")}]`);
 }
 
 function shownPart(part: TuplePart): string {

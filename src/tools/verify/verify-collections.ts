@@ -7,7 +7,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { isUserBucket, pageSpaceOf } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP, stampMs, stampOf } from "../../core/stamp.ts";
-import { showKey } from "../../core/text/shown-bytes.ts";
+import { keyLabel } from "../../core/text/shown-bytes.ts";
 import { decodeHead, type Head } from "../../record/collections/head-format.ts";
 import {
   childrenIn,
@@ -44,7 +44,7 @@ export function verifyCollections(check: Check, directory: string, tree: Tree): 
       const page: PageReader = (number) => stored(pageSpaceOf(bucket), pageKey(head!.id, number));
       const fault = head === null ? "its head is invalid" : faultOf(head, byteString(keys.key), page);
       if (fault !== null && ++faultCount <= NAMED_MAX)
-        check.damage(directory, `${typeName(keys.kind)} ${showKey(keys.key)} of bucket ${bucket}: ${fault}`);
+        check.damage(directory, `${typeName(keys.kind)} ${keyLabel(keys.key)} of bucket ${bucket}: ${fault}`);
     }
     cursor.seek(bucket + 1, EMPTY_BYTES);
   }

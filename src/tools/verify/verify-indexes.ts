@@ -4,7 +4,7 @@ import { murmur3 } from "../../core/bytes/murmur3.ts";
 import { companionId, COMPANIONS, pageSpaceOf } from "../../core/companions.ts";
 import { SYSTEM_BUCKET } from "../../core/ids.ts";
 import { MAX_STAMP, stampMs, stampOf } from "../../core/stamp.ts";
-import { showKey } from "../../core/text/shown-bytes.ts";
+import { keyLabel } from "../../core/text/shown-bytes.ts";
 import { type AuditAnswer, auditStep } from "../../indexing/audit.ts";
 import { type IndexDefinition, quoted } from "../../indexing/definition.ts";
 import type { HashFields, Range, Rows, Space, Version } from "../../indexing/rows.ts";
@@ -43,7 +43,7 @@ function audit(rows: Rows, index: IndexDefinition): { readonly isSound: boolean;
   if (key === null) return { isSound: true, what: `${entries.counts.entries} entries match the values` };
   const { missing, duplicates } = values.counts;
   const counts = `${missing} entries are missing, ${entries.counts.stale} are stale, ${duplicates} keys are duplicates`;
-  return { isSound: false, what: `${counts} (first key: ${showKey(bytesOfString(key))})` };
+  return { isSound: false, what: `${counts} (first key: ${keyLabel(bytesOfString(key))})` };
 }
 
 /** The rows at the end of the tables. It walks only forward. */

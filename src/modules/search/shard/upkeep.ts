@@ -1,6 +1,6 @@
 /** Plans and applies the steps that build an index or remove garbage (indexing/upkeep-format.ts). Shard thread. */
 import { bytesOfString, byteString } from "../../../core/bytes/bytes.ts";
-import { showKey } from "../../../core/text/shown-bytes.ts";
+import { keyLabel } from "../../../core/text/shown-bytes.ts";
 import { violationIn } from "../../../indexing/audit.ts";
 import { entriesOf, partsOf } from "../../../indexing/entry-format.ts";
 import { documentAt } from "../../../indexing/hash-document.ts";
@@ -9,7 +9,7 @@ import { Budget, type Range, type Rows, restOf, type Version, walkStep } from ".
 import type { Task, UpkeepStep } from "../../../indexing/upkeep-format.ts";
 import { addEntry, type EntryChange } from "./entry-writer.ts";
 
-const SHOWN_KEY_BYTES = 48;
+const SHOWN_KEY_LENGTH = 100;
 /** A step may have a million entries. They are computed and written in portions of about this many. */
 const PORTION_ENTRIES = 4096;
 
@@ -24,7 +24,7 @@ export function nextStep(rows: Rows, revision: number, { index, walk }: Task, vi
     if (index?.state === "building") keyCount += 1;
     if (index?.state !== "checking" || why !== null) return;
     const violation = violationIn(rows, index.definition, [{ key, document: documentOf(version.value.slice()) }]);
-    const keys = violation?.keys.map((one) => showKey(bytesOfString(one.slice(0, SHOWN_KEY_BYTES))));
+    const keys = violation?.keys.map((one) => keyLabel(bytesOfString(one)).slice(0, SHOWN_KEY_LENGTH));
     if (violation !== null) why = `${violation.error.message}: ${keys?.join(" and ")}`;
   });
   return { revision, through: reached === null ? null : bytesOfString(reached), keyCount, why };
