@@ -101,6 +101,8 @@ export async function runRestore(flags: RestoreFlags): Promise<number> {
   return 0;
 }
 
+const REPLACED_PASSWORDS = "--replace has also replaced the passwords of these users with those of the backup";
+
 async function restoreInto(flags: RestoreFlags, task: Task, point: RestorePoint): Promise<void> {
   const options = { id: newBackupId(), kind: "restore", nextMs: null, targets: targetsOf(flags) } as const;
   await Run.perform(task, options, async (run) => {
@@ -112,6 +114,7 @@ async function restoreInto(flags: RestoreFlags, task: Task, point: RestorePoint)
       `restored the state of ${moment} from backup ${id}: ${run.keys} writes to ${buckets.length} buckets`,
       ...notes,
       ...(access.length === 0 ? [] : [`${access.length} users and roles restored; tokens have to be issued again`]),
+      ...(access.length === 0 || !flags.replace ? [] : [REPLACED_PASSWORDS]),
       ...(accessSkipped === 0 ? [] : [`${accessSkipped} users and roles exist already, and were left as they are`]),
     ];
     print(flags, { id, moment, writes: run.keys, ...restored }, lines.join("\n"));

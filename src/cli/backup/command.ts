@@ -61,7 +61,11 @@ export function addRestore(parent: Command, finish: Finish): void {
     .option("--to-time <time>", "continue with the archived log: 2030-01-31T12:00:00Z, or latest", pointInTime)
     .addOption(bucketOption())
     .option("--as <name>", "another name for the bucket")
-    .option("--replace", "delete the keys that the buckets have now, and overwrite users and roles", false)
+    .option(
+      "--replace",
+      "delete the keys that the buckets have now, and overwrite users, their passwords and roles",
+      false,
+    )
     .option("--force", "with --replace: delete the records of ledgers too", false)
     .option("--confirmed", "replace a quorum bucket only while all its nodes answer", false)
     .option("--no-users", "leave out users and roles");

@@ -52,6 +52,8 @@ export interface RestoreRequest extends RestoreMoment {
   readonly users: boolean;
 }
 
+const PASSWORDS_TOO = ", which also replaces the passwords of the users in the backup, unless you add --no-users";
+
 export interface Restored {
   /** Without numbered buckets that are empty. */
   readonly buckets: readonly string[];
@@ -77,15 +79,15 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   await checkMembers(run, buckets, request.confirmed === true);
   await refuseFilled(run, buckets, request);
   if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
-  const incomplete = "The restore is incomplete: run it again with --replace";
+  const isAccessRow = (row: Row): boolean => bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
+  const accessRows = isWhole && request.users ? catalog.filter(isAccessRow) : [];
+  const incomplete = `The restore is incomplete: run it again with --replace${accessRows.length > 0 ? PASSWORDS_TOO : ""}`;
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, { ...request, isWhole }), incomplete)));
   const unfinished = "All buckets are restored, but no users";
   notes.push(...(await explained(unconfirmedNotes(run, buckets, request.confirmed === true), unfinished)));
   run.task.progress.finish(run.keys);
   // The first user ends the rights of a connection without a login.
   await run.end();
-  const isAccessRow = (row: Row): boolean => bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
-  const accessRows = isWhole && request.users ? catalog.filter(isAccessRow) : [];
   const access = await explained(restoreUsers(run, accessRows, request), "All buckets are restored, but not all users");
   const shown = buckets.filter(({ name, id }) => !NUMBERED_BUCKETS.includes(name) || point.fileCount(id) > 0);
   return {

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../../src/core/random.ts";
-import { temporaryDirectory } from "../../cli/run-main.ts";
+import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
 import { newSeed } from "../../seed.ts";
 import { cli, contents, serve } from "../../cli/import/served-database.ts";
 import { fill, refusal, resultOf } from "./backup-kit.ts";
@@ -50,6 +50,9 @@ test("keys, expiry, settings, users and roles arrive in another number of shards
   for (const question of ["USER INFO root", "USER RIGHTS root", "USER LIST", "SELECT 7", "DBSIZE"]) {
     expect(await to.ask(...question.split(" "))).toEqual(await from.ask(...question.split(" ")));
   }
+  const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "root-password" };
+  const again = await runMain(["restore", place.path, "--replace", "--target", to.address], "", login);
+  expect(again.out).toContain("--replace has also replaced the passwords");
 });
 
 test("scattered changes cost little, and each backup restores after the others are pruned", async () => {
