@@ -1,5 +1,6 @@
 /** The page and its parameters are in the fragment of the address (`#/keys?bucket=users`), so every view has a link. */
 import { useEffect, useState } from "preact/hooks";
+import type { Session } from "./api.ts";
 import type { Live } from "./live.ts";
 
 export type Query = Readonly<Partial<Record<"bucket" | "prefix" | "key" | "shard" | "node", string | undefined>>>;
@@ -12,6 +13,7 @@ interface Address {
 export interface PageProps {
   readonly live: Live;
   readonly query: Query;
+  readonly session: Session;
 }
 
 export function link(page: string, query: Query = {}): string {

@@ -14,6 +14,7 @@ export interface Session {
   readonly loginRequired: boolean;
   readonly user: string | null;
   readonly grants: readonly Grant[];
+  readonly clientTls: "off" | "on" | "required";
   readonly csrfToken: string | null;
 }
 

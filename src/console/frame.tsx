@@ -123,7 +123,11 @@ export function Frame(props: FrameProps): VNode {
             )}
           </div>
         </div>
-        {Page === undefined ? <Empty>Choose a page from the menu.</Empty> : live && <Page live={live} query={query} />}
+        {Page === undefined ? (
+          <Empty>Choose a page from the menu.</Empty>
+        ) : (
+          live && <Page live={live} query={query} session={props.session} />
+        )}
         <div class="toast">
           {live && error instanceof ApiError && SILENT_STATUSES.includes(error.status) ? (
             <LostNode figures={live.figures} />

@@ -250,6 +250,7 @@ function httpSettings(settings: NodeSettings): HttpSettings {
   const ownNames = [hostname(), ...addresses.map((address) => splitAddress(address).hostname)];
   return {
     hasTls: settings.tlsHttp !== "off",
+    clientTls: settings.tlsClient,
     hosts: [...itemsOf(settings.httpHosts), ...ownNames.map((name) => name.toLowerCase())],
     corsOrigins: itemsOf(settings.httpCorsOrigins),
     sessionMs: settings.httpSessionMs,

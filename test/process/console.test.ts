@@ -46,8 +46,24 @@ async function submit(fields: Record<string, string> = {}, refusal?: RegExp): Pr
   await (refusal === undefined ? form.waitFor({ state: "detached" }) : sees(refusal, "form"));
 }
 
-/** Accessible in both themes, and no wider than a small phone. Leaves the window as it was. */
+/**
+ * Nothing is cut in a window of 1,280 pixels with a scroll bar. Exempt are texts of any length, which have a title, and
+ * the results of a query, which have a column for each field.
+ */
+async function expectFitting(): Promise<void> {
+  await page.setViewportSize({ width: 1280 - 15, height: 720 });
+  const cut = await page.evaluate(() =>
+    [...document.querySelectorAll("html, .table:not([aria-label=Results]), th, td:not(:has([title])), td.actions")]
+      .filter(({ scrollWidth, clientWidth }) => scrollWidth > clientWidth)
+      .map((one) => `${location.hash} ${one.dataset.title ?? one.ariaLabel}: ${one.textContent.slice(0, 40)}`),
+  );
+  await page.setViewportSize({ width: 1440, height: 900 });
+  expect(cut).toEqual([]);
+}
+
+/** Accessible in both themes, and fit for a laptop and a small phone. Leaves the window as it was. */
 async function expectUsable(): Promise<void> {
+  await expectFitting();
   const violations = await violationsOf(page);
   await Promise.all([page.emulateMedia({ colorScheme: "dark" }), page.setViewportSize({ width: 360, height: 740 })]);
   violations.push(...(await violationsOf(page, ["color-contrast", "scrollable-region-focusable"])));
@@ -518,6 +534,14 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await submit({ Buckets: "shop", "Key prefix": "item:" });
     const token = await page.getByLabel("New token").inputValue();
     await expectUsable();
+    for (const title of await page.locator("nav a").allInnerTexts()) {
+      await follow(title);
+      await page.getByRole("heading", { level: 1, name: title }).waitFor();
+      await takeUpdates(page, 2);
+      await expectFitting();
+    }
+    await follow("Backups");
+    await sees("ENVELOPEDB_PASSWORD");
     await click("Log out root");
     await click("Use a token");
     await submit({ Token: token });

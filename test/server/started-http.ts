@@ -20,7 +20,7 @@ export function startHttp(
   { port = 0, network = new RealNetwork(new RealClock()) as Network } = {},
 ): StartedHttp {
   const clients = startPort({}, { access });
-  const settings = { hasTls: false, hosts: [], corsOrigins: [], sessionMs: 60_000 };
+  const settings = { hasTls: false, clientTls: "off", hosts: [], corsOrigins: [], sessionMs: 60_000 };
   try {
     const http = new HttpPort({ port: clients.clientPort, settings, status } as HttpNode, HTTP_MODULES);
     const listener = network.listen(`127.0.0.1:${port}`, (connection) => http.accept(connection));

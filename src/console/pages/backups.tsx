@@ -23,14 +23,20 @@ const COLUMNS: readonly Column<BackupRun>[] = [
       </Badge>
     ),
   ],
-  ["Location", 16, ({ location, error }) => <Noted text={location} note={error} />, "wrap"],
-  ["Content", 9, ({ keys }) => showCount(keys, "key"), "number"],
+  ["Location", 10, ({ location, error }) => <Noted text={location} note={error} />, "wrap"],
+  ["Content", 8, ({ keys }) => showCount(keys, "key"), "number"],
   ["Size", 6, ({ bytes }) => showBytes(bytes), "number"],
   ["Written", 6, ({ storedBytes }) => showBytes(storedBytes), "number"],
-  ["Duration", 6, ({ startedMs, updatedMs }) => showMs(updatedMs - startedMs), "number"],
+  ["Duration", 5.5, ({ startedMs, updatedMs }) => showMs(updatedMs - startedMs), "number"],
 ];
 
-export function BackupsPage({ live: { overview } }: PageProps): VNode {
+const TLS_FLAGS = {
+  off: "",
+  on: " --tls --tls-authority ca.pem",
+  required: " --tls --tls-authority ca.pem --tls-certificate client.pem --tls-key client-key.pem",
+};
+
+export function BackupsPage({ live: { overview }, session }: PageProps): VNode {
   const target = overview.nodes.find(({ name }) => name === overview.node)?.address;
   const since = (run: BackupRun | undefined): string =>
     run === undefined ? "none" : `${showMs(Math.max(0, overview.timeMs - run.momentMs))} ago`;
@@ -59,7 +65,13 @@ export function BackupsPage({ live: { overview } }: PageProps): VNode {
             title="Take a backup"
             aside="Run this on the machine that keeps the backups. The cluster continues to serve."
           >
-            <pre class="value">envelopedb backup ./backups --every 6h --keep 7 --target {target}</pre>
+            <pre class="value">
+              envelopedb backup ./backups --every 6h --keep 7 --target {target}
+              {TLS_FLAGS[session.clientTls]}
+            </pre>
+            {session.loginRequired && (
+              <p class="muted">Set ENVELOPEDB_USER and ENVELOPEDB_PASSWORD first, or ENVELOPEDB_TOKEN.</p>
+            )}
           </Card>
           <Card title="Runs">
             <Table label="Runs" columns={COLUMNS} rows={runs} empty="This cluster has not been backed up yet." />

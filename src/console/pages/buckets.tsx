@@ -44,9 +44,9 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const columns: readonly Column<Bucket>[] = [
     ["Bucket", 7.5, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
     ["Kind", 6, (bucket) => <Badge tone={kindOf(bucket) === "plain" ? "plain" : "accent"}>{kindOf(bucket)}</Badge>],
-    ["Content", 10.5, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
-    ["Settings", 10, (bucket) => summary(false, { ...bucket }), "wrap"],
-    ["Limits", 7, (bucket) => summary(true, { ...bucket }), "wrap"],
+    ["Content", 10, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
+    ["Settings", 9.25, (bucket) => summary(false, { ...bucket }), "wrap"],
+    ["Limits", 6.75, (bucket) => summary(true, { ...bucket }), "wrap"],
     ["Shard", 5, (bucket) => <Place bucket={bucket} shardCount={growth?.shardCount} onChange={reload} />, "wrap"],
     ["Actions", 16.5, (bucket) => <Actions bucket={bucket} onChange={reload} />, "actions"],
   ];

@@ -22,23 +22,34 @@ const CHART_MINUTES = 60;
 const JUDGED_MS = 30_000;
 
 const NODE_COLUMNS: readonly Column<NodeRow>[] = [
-  ["Node", 4.5, ({ name }) => <BoldName text={name} />],
+  ["Node", 10, nodeCell, "wrap"],
   [
     "State",
-    7.75,
+    8.25,
     ({ state }) => <Badge tone={state === "up" ? "good" : isSilent(state) ? "bad" : "warn"}>{state}</Badge>,
   ],
-  ["Rack", 4.5, ({ rack }) => <Name text={rack || UNKNOWN} />],
-  ["Address", 8.5, ({ address }) => <Name text={address ?? UNKNOWN} />],
   ["Leads", 5, ({ leads }) => showCount(leads, "shard"), "number"],
   ["Lag", 5.5, ({ lagEntries }) => showCount(lagEntries, "entry", "entries"), "number"],
-  ["Round trip", 6, ({ roundTripMs }) => showMs(roundTripMs), "number"],
+  ["Round trip", 5.5, ({ roundTripMs }) => showMs(roundTripMs), "number"],
   ["Load", 6.5, ({ opsPerSecond }) => showRate(opsPerSecond), "number"],
   ["CPU", 4, ({ cpu }) => showPercent(cpu), "number"],
   ["Memory", 5.25, ({ residentBytes }) => showBytes(residentBytes), "number"],
   ["Disk free", 5.5, ({ diskFreeBytes }) => showBytes(diskFreeBytes), "number"],
   ["Uptime", 5.5, ({ uptimeMs }) => showMs(uptimeMs), "number"],
 ];
+
+function nodeCell({ name, rack, address }: NodeRow): VNode {
+  return (
+    <>
+      <div>
+        <BoldName text={name} /> <small>{rack && <Name text={rack} />}</small>
+      </div>
+      <small>
+        <Name text={address ?? UNKNOWN} />
+      </small>
+    </>
+  );
+}
 
 type MemoryRow = readonly [title: string, cell: (node: NodeFigures) => string];
 

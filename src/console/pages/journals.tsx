@@ -72,7 +72,7 @@ function Journal<Item extends Entry>({ path, columns, wordsOf, empty }: JournalP
 }
 
 const SLOW_COLUMNS: readonly Column<SlowOperation>[] = [
-  ["Operation", 25, operationCell, "wrap"],
+  ["Operation", 23, operationCell, "wrap"],
   ["Duration", 6, ({ micros }) => <b>{showMs(micros / 1000)}</b>, "number"],
   ["Stages", 15, stagesCell, "wrap"],
 ];
@@ -139,7 +139,7 @@ const fieldsOf = ({ fields }: NodeEvent): string =>
 const EVENT_COLUMNS: readonly Column<NodeEvent>[] = [
   ["Level", 5.5, ({ level }) => <Badge tone={LEVEL_TONES[level]}>{level}</Badge>],
   ["Module", 6, ({ module }) => module],
-  ["Event", 36, (event) => <Noted text={event.message} note={fieldsOf(event)} />, "wrap"],
+  ["Event", 33, (event) => <Noted text={event.message} note={fieldsOf(event)} />, "wrap"],
 ];
 
 export function EventsPage(): VNode {

@@ -71,10 +71,10 @@ function Users({ users, roles, reload }: Access): VNode {
   const columns: readonly Column<User>[] = [
     ["User", 8, ({ name }) => <BoldName text={name} />],
     ["State", 7, ({ enabled }) => <Badge tone={enabled ? "good" : "plain"}>{enabled ? "enabled" : "disabled"}</Badge>],
-    ["Roles", 9, (user) => <Name text={user.roles.join(", ") || UNKNOWN} />, "wrap"],
-    ["Grants", 15, ({ grants }) => <Grants grants={grants} />, "wrap"],
-    ["Rate limit", 7, ({ rate }) => (rate > 0 ? showRate(rate) : "none")],
-    ["Actions", 18, actions, "actions"],
+    ["Roles", 8, (user) => <Name text={user.roles.join(", ") || UNKNOWN} />, "wrap"],
+    ["Grants", 12, ({ grants }) => <Grants grants={grants} />, "wrap"],
+    ["Rate limit", 6.5, ({ rate }) => (rate > 0 ? showRate(rate) : "none")],
+    ["Actions", 19.5, actions, "actions"],
   ];
   const blank = { name: "", enabled: true, roles: users.length === 0 ? ["admin", "cluster"] : [], grants: [], rate: 0 };
   const add = (

@@ -5,7 +5,10 @@
 import type { ComponentChildren, VNode } from "preact";
 import { Empty } from "./layout.tsx";
 
-/** The width is the least one in rem; further room is shared in the same proportions. */
+/**
+ * The width is the least one in rem; further room is shared in the same proportions. A window of 1,280 pixels has room
+ * for 61 in all.
+ */
 export type Column<Row> = readonly [
   title: string,
   width: number,

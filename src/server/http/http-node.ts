@@ -29,6 +29,8 @@ export interface NodeStatus {
 
 export interface HttpSettings {
   readonly hasTls: boolean;
+  /** The setting tlsClient, which the commands that the console prints must match. */
+  readonly clientTls: "off" | "on" | "required";
   /** Names under which clients may address the node, besides IP addresses and localhost. */
   readonly hosts: readonly string[];
   /** Origins of other web pages that may call it. */

@@ -1,11 +1,12 @@
 /** Login by cookie, for pages that the node serves. */
 import { z } from "zod";
 import { utf8 } from "../../../core/bytes/bytes.ts";
-import { type Access, TOKEN_USER } from "../../access/access.ts";
+import { TOKEN_USER } from "../../access/access.ts";
 import type { ConnectionLogin } from "../../access/connection-login.ts";
 import { givenRoles } from "../../access/roles.ts";
 import type { CookieSession } from "../login/cookie-sessions.ts";
 import { logIn } from "../login/header-logins.ts";
+import type { HttpNode } from "../http-node.ts";
 import { badRequest, HttpReply, jsonReply } from "../http-reply.ts";
 import { GRANT, grantJson } from "../json-values.ts";
 import { type Route, route } from "../route.ts";
@@ -17,6 +18,7 @@ const SESSION = z
     roles: z.array(z.string()),
     grants: z.array(GRANT).describe("Including those of the roles."),
     limits: z.array(GRANT).nullable().describe("Of the token, if it allows less than its user may do."),
+    clientTls: z.enum(["off", "on", "required"]).describe("The setting tlsClient of this node."),
     csrfToken: z.string().nullable().describe("Every change with the cookie needs it as the header X-CSRF-Token."),
   })
   .meta({ id: "Session" });
@@ -26,7 +28,7 @@ export const SESSION_ROUTES: readonly Route[] = [
     summary: "The user of this request, and the user's rights",
     access: "public",
     reply: SESSION,
-    handle: ({ caller, node }) => sessionJson(node.port.access, caller.login, caller.session),
+    handle: ({ caller, node }) => sessionJson(node, caller.login, caller.session),
   }),
   route("logIn", "POST /v1/session", {
     summary: "Logs in with user and password, or with a token, and sets a cookie for this node",
@@ -45,7 +47,7 @@ export const SESSION_ROUTES: readonly Route[] = [
       const session = identity === null ? null : sessions.open(identity);
       caller.login.assume(identity);
       const cookie = { "set-cookie": sessions.cookie(session, headers.origin) };
-      return jsonReply(200, sessionJson(access, caller.login, session), cookie);
+      return jsonReply(200, sessionJson(node, caller.login, session), cookie);
     },
   }),
   route("logOut", "DELETE /v1/session", {
@@ -58,7 +60,8 @@ export const SESSION_ROUTES: readonly Route[] = [
   }),
 ];
 
-function sessionJson(access: Access, login: ConnectionLogin, session: CookieSession | null): z.infer<typeof SESSION> {
+function sessionJson(node: HttpNode, login: ConnectionLogin, session: CookieSession | null): z.infer<typeof SESSION> {
+  const { access } = node.port;
   const { name, grants, isLoggedIn } = login.principal;
   const record = access.content.users.get(name);
   return {
@@ -67,6 +70,7 @@ function sessionJson(access: Access, login: ConnectionLogin, session: CookieSess
     roles: record === undefined ? [] : [...givenRoles(record)],
     grants: grants.map(grantJson),
     limits: login.limits?.map(grantJson) ?? null,
+    clientTls: node.settings.clientTls,
     csrfToken: session?.csrfToken ?? null,
   };
 }
