@@ -104,15 +104,14 @@ function enter(directory: string, opening: Promise<OpenDatabase>): void {
   opening.then((database) => database.onClosed(leave), leave);
 }
 
-/** Adds advice to the error if the directory is in use. */
+/** Adds advice to the error if this program already uses the directory. */
 function adopted(settings: NodeSettings, environment: Environment, masterKey: Uint8Array | undefined): Claim {
   try {
     return adoptDirectory(settings, environment, masterKey);
   } catch (cause) {
-    if (!(cause instanceof EnvelopeError) || cause.code !== "DIRECTORY_IN_USE") throw cause;
-    const advice = isOpenHere(settings.data)
-      ? "this program has opened it: use that database, close it first, or open with `replace: true`"
-      : "to share the database, let one process call `db.serve`, and connect to its port from the others";
+    if (!(cause instanceof EnvelopeError) || cause.code !== "DIRECTORY_IN_USE" || !isOpenHere(settings.data))
+      throw cause;
+    const advice = "this program has opened it: use that database, close it first, or open with `replace: true`";
     throw new EnvelopeError(cause.code, `${cause.message}; ${advice}`);
   }
 }

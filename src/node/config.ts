@@ -193,15 +193,7 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
   for (const { key, elections, msMax } of OUTLASTING_ELECTIONS)
     if (!origins.has(key)) parsed[key] = Math.min(msMax, Math.max(parsed[key], elections * parsed.electionMs));
   const origin = (key: SettingName): string => origins.get(key) ?? "default";
-  const own = parsed.peers.find((peer) => peer.name === parsed.id);
-  const names = new Set(parsed.peers.map((peer) => peer.name));
-  const addresses = new Set(parsed.peers.map((peer) => peer.address));
-  if (parsed.peers.length > 0 && own === undefined) {
-    const why = `must name this node too (id ${parsed.id}, from ${origin("id")})`;
-    throw refused("peers", origin("peers"), undefined, why);
-  }
-  if (names.size < parsed.peers.length) throw refused("peers", origin("peers"), undefined, "names a node twice");
-  if (addresses.size < parsed.peers.length) throw refused("peers", origin("peers"), undefined, "has an address twice");
+  const { peer, peers } = peersOf(parsed, origin);
   if (parsed.electionMs < 2 * parsed.heartbeatMs) {
     const least = `must be at least twice heartbeatMs (${parsed.heartbeatMs}, from ${origin("heartbeatMs")})`;
     throw refused("electionMs", origin("electionMs"), parsed.electionMs, least);
@@ -213,10 +205,33 @@ function complete(written: ParsedSettings, origins: ReadonlyMap<SettingName, str
   const fault = tlsFault(parsed);
   if (fault !== null) throw refused(fault.setting, origin(fault.setting), undefined, fault.why);
   const memtableBytes = fittingMemtable(parsed, origins);
-  const peer = parsed.peer ?? own?.address ?? "127.0.0.1:9101";
-  const members = parsed.peers.length > 0 ? parsed.peers : [{ name: parsed.id, address: peer }];
   const { cores: _cores, memoryBytes: _memoryBytes, ...rest } = parsed;
-  return { ...rest, memtableBytes, requested, areShardsSaid: written.shards !== undefined, peer, peers: members };
+  return { ...rest, memtableBytes, requested, areShardsSaid: written.shards !== undefined, peer, peers };
+}
+
+/** This node's peer address, and the known nodes with this one. A later member may share the file of the first ones. */
+function peersOf(written: ParsedSettings, origin: (key: SettingName) => string): Pick<NodeSettings, "peer" | "peers"> {
+  const { id, join } = written;
+  const own = written.peers.find(({ name }) => name === id);
+  const peer = written.peer ?? own?.address ?? "127.0.0.1:9101";
+  if (own === undefined && written.peers.length > 0) {
+    const later = "unless it is a later member, which needs the setting join";
+    if (join === undefined)
+      throw refused(
+        "peers",
+        origin("peers"),
+        undefined,
+        `must name this node too (id ${id}, from ${origin("id")}), ${later}`,
+      );
+    if (written.peer === undefined || written.peers.some(({ address }) => address === peer))
+      throw refused("peer", origin("peer"), written.peer, `must be an address of ${id}, which peers does not name`);
+  }
+  const peers = own === undefined ? [...written.peers, { name: id, address: peer }] : written.peers;
+  const isRepeated = (field: "name" | "address"): boolean =>
+    new Set(peers.map((one) => one[field])).size < peers.length;
+  if (isRepeated("name")) throw refused("peers", origin("peers"), undefined, "names a node twice");
+  if (isRepeated("address")) throw refused("peers", origin("peers"), undefined, "has an address twice");
+  return { peer, peers };
 }
 
 /** The first violated rule of TLS: the wrong setting and the reason; null if there is none. */

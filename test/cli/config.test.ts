@@ -279,6 +279,14 @@ describe("settings", () => {
     }
   });
 
+  test("a node that joins may share peers, if it has an address of its own", () => {
+    const shared = { id: "n4", peers: "n1=10.0.0.1:9101", join: "10.0.0.1:9101", peer: "10.0.0.4:9101" };
+    const resolve = (changes) => () => resolveSettings({ ...NOTHING, flags: { ...shared, ...changes } });
+    expect(resolve({})().peers.map(({ address }) => address)).toEqual(["10.0.0.1:9101", "10.0.0.4:9101"]);
+    expect(resolve({ join: undefined })).toThrow("unless it is a later member, which needs the setting join");
+    for (const peer of [undefined, "10.0.0.1:9101"]) expect(resolve({ peer })).toThrow("must be an address of n4");
+  });
+
   test("a peer address of its own may differ from what the others dial", () => {
     const flags = { peers: "n1=10.0.0.1:9101", peer: "0.0.0.0:9101" };
     expect(resolveSettings({ ...NOTHING, flags })).toMatchObject({

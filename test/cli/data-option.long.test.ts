@@ -18,7 +18,12 @@ test("import, cli, export and backup work on a directory, which the program open
   expect(JSON.parse((await tool("backup", saved, "--json")).out).keys).toBe(2001);
   await using db = await open({ path });
   expect(await db.bucket("users").getMany(["u7", "more"])).toEqual([{ id: "u7" }, 1]);
-  expect((await tool("cli", "-c", "PING")).err).toMatch(/DIRECTORY_IN_USE.*--target/);
+  expect((await tool("cli", "-c", "PING")).err).toMatch(/DIRECTORY_IN_USE.*db\.serve.*--target/);
+  for (const args of [
+    ["node", "--data", path],
+    ["verify", path],
+  ])
+    expect((await runMain(args)).err).toContain("`db.serve`");
 });
 
 test("restore creates a directory, but not without a backup and not among other files", async () => {

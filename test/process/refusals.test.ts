@@ -101,9 +101,11 @@ describe("a data directory is refused", () => {
 
   test("that belongs to another cluster, by its name or its members", async () => {
     await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 belongs to another cluster/, ["--cluster", "other"]);
-    await expectRefusal(EXIT_FAILED, /FOREIGN_DIRECTORY: .*n1 belongs to another cluster \(its members: n1\)$/, [
-      ...["--peers", "n1=127.0.0.1:1,n2=127.0.0.1:2"],
-    ]);
+    await expectRefusal(
+      EXIT_FAILED,
+      /FOREIGN_DIRECTORY: .*n1 belongs to another cluster \(its members: n1\): peers names n1, n2/,
+      [...["--peers", "n1=127.0.0.1:1,n2=127.0.0.1:2"]],
+    );
     await expectWhole();
   });
 

@@ -9,10 +9,8 @@ import type { Reply } from "./reply.ts";
 import { ReplyReader } from "./reply-reader.ts";
 import { type Argument, encodeRequest } from "./request.ts";
 import { type Login, OWN_SERVERS, type Target, type TargetTls } from "../../client/target.ts";
+import { foreignProtocolIn, handshakeFault, socketFault } from "../../client/transport/connection-faults.ts";
 import { concatBytes } from "../../core/bytes/bytes.ts";
-
-/** The record type with which a TLS port answers anything that is not TLS. */
-const TLS_ALERT = 0x15;
 
 export interface ConnectionOptions {
   /** The limit for connecting, and again for the login. */
@@ -41,20 +39,20 @@ export class ServerConnection {
   readonly #options: ConnectionOptions;
   readonly #reader = new ReplyReader();
   readonly #waiting: Waiting[] = [];
+  #closeReason = "";
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   private constructor(target: Target, socket: Socket, options: ConnectionOptions) {
     this.target = target;
     this.#socket = socket;
     this.#options = options;
-    // Without setEncoding, chunks are always bytes. No Redis reply begins like a TLS alert or like HTTP.
+    // Without setEncoding, chunks are always bytes.
     socket.once("data", (chunk) => {
-      if (chunk[0] === TLS_ALERT) this.close("the port speaks TLS: connect with it (--tls)", true);
-      else if (chunk.toString("latin1", 0, 5) === "HTTP/")
-        this.close("the port speaks HTTP: use the client port", true);
+      const foreign = foreignProtocolIn(chunk as Uint8Array);
+      if (foreign !== null) this.close(foreign, true);
     });
     socket.on("data", (chunk) => this.#receive(chunk as Uint8Array));
-    socket.on("error", (error) => this.close(error.message));
+    socket.on("error", (error) => this.close(socketFault(error)));
     socket.on("close", () => this.close("the server closed the connection"));
   }
 
@@ -85,6 +83,7 @@ export class ServerConnection {
   close(reason: string, isForeign = false): void {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.#closeReason = reason;
     this.#socket.destroy();
     clearTimeout(this.#timer);
     const message = `${this.target.address}: ${reason}`;
@@ -100,7 +99,7 @@ export class ServerConnection {
     const timer = setTimeout(() => this.close("no answer"), this.#options.connectTimeoutMs);
     const reply = await this.request(["AUTH", user, password]).catch(() => null);
     clearTimeout(timer);
-    if (reply === null) throw new Error(`${address}: the connection was lost during the login`);
+    if (reply === null) throw new Error(`${address}: the connection was lost during the login: ${this.#closeReason}`);
     if (reply.kind !== "error") return;
     this.close("the login was refused");
     // A node that is starting may not have loaded the users yet.
@@ -152,7 +151,7 @@ function dial(target: Target, timeoutMs: number): Promise<Socket> {
       isReached = true;
     });
     // The listener stays after a failure, so that a late error of the socket does not end the process.
-    socket.on("error", (error) => fail(isReached ? handshakeFailure(error) : error.message));
+    socket.on("error", (error) => fail(isReached ? handshakeFault(error) : error.message));
     socket.once(target.tls === null ? "connect" : "secureConnect", () => {
       clearTimeout(timer);
       socket.removeAllListeners();
@@ -161,15 +160,13 @@ function dial(target: Target, timeoutMs: number): Promise<Socket> {
   });
 }
 
-/** A port without TLS reads the handshake as an invalid request, and closes the connection or answers in plain text. */
-function handshakeFailure({ message }: Error): string {
-  const isPlain = /ECONNRESET|EPIPE|wrong version|disconnected before secure|socket hang up/i.test(message);
-  return isPlain ? `no TLS handshake (${message}), as at a port without TLS: try it without --tls` : message;
-}
-
 /** The certificate must be signed by the authority and name the host. */
 function dialTls({ host, port }: Target, tls: TargetTls): Socket {
-  return connectTls({ host, port, minVersion: "TLSv1.3", ...pemOptions(tls) });
+  try {
+    return connectTls({ host, port, minVersion: "TLSv1.3", ...pemOptions(tls) });
+  } catch (cause) {
+    throw new Error(socketFault(cause as Error), { cause });
+  }
 }
 
 /** The files of a target by the names that node:tls and the client library use. */

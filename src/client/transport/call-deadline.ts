@@ -49,13 +49,16 @@ export class CallDeadline {
   readonly timeoutMs: number;
   /** Sent with every attempt of the call. */
   readonly traceparent: string | undefined;
+  /** The nodes that the call may use. Its error names their outage. */
+  readonly nodes: { readonly outage: string | null } | undefined;
   readonly #endsAt: number;
   #timer: ReturnType<typeof setTimeout>;
   readonly #unlisten: () => void;
   /** Runs once, at the timeout or abort. */
   onEnd: (() => void) | null = null;
 
-  constructor(timeoutMs: number, signal: AbortSignal | null, traceparent?: string) {
+  constructor(timeoutMs: number, signal: AbortSignal | null, traceparent?: string, nodes?: CallDeadline["nodes"]) {
+    this.nodes = nodes;
     this.traceparent = traceparent;
     this.signal = signal;
     this.timeoutMs = timeoutMs;

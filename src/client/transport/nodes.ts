@@ -62,6 +62,13 @@ export class Nodes {
     for (const address of settings.nodes) this.#add(address, null);
   }
 
+  /** Why no node can be reached. Null while a channel is open. */
+  get outage(): string | null {
+    if (this.#pools.some((pool) => pool.isOpen)) return null;
+    const reasons = this.#pools.map(({ failure, address }) => failure?.message ?? `${address} has not answered yet`);
+    return `no node can be reached: ${reasons.join("; ")}`;
+  }
+
   /** The pause before the next attempt, which grows with their number. */
   pauseMs(attempt: number): number {
     return this.#random.fraction() * Math.min(1_000, 25 * 2 ** attempt);
@@ -187,14 +194,12 @@ export class Nodes {
     if (this.#waiters.size === 0 || this.#pools.some((pool) => pool.isOpening || pool.isUsable)) return;
     // A probed channel may still answer.
     if (this.#pools.some((pool) => pool.isOpen)) return this.#tryLater();
-    const failures = this.#pools.map((pool) => pool.failure).filter((failure) => failure !== null);
-    const refusal = failures.find((failure) => failure.retry === "never");
+    const refusal = this.#pools.flatMap((pool) => pool.failure ?? []).find((failure) => failure.retry === "never");
     if (refusal !== undefined) {
       this.#resolveWaiters(refusal, () => true);
       return;
     }
-    const reasons = failures.map((failure) => failure.message).join("; ");
-    this.#resolveWaiters(new UnavailableError(`no node can be reached: ${reasons}`), (waiter) => waiter.isHasty);
+    this.#resolveWaiters(new UnavailableError(this.outage!), (waiter) => waiter.isHasty);
     this.#tryLater();
   }
 

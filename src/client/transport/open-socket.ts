@@ -7,6 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { EnvelopeError } from "../../core/errors.ts";
 import type { Credentials } from "../../wire/binary-messages.ts";
 import type { Channel, ChannelEvents } from "./channel.ts";
+import { handshakeFault } from "./connection-faults.ts";
 import { UnavailableError } from "../errors.ts";
 import type { Settings } from "../settings.ts";
 import { SocketChannel } from "./socket-channel.ts";
@@ -32,7 +33,7 @@ export async function openSocketChannel(settings: Settings, address: string, eve
     const unavailable = (reason: string): void => fail(new UnavailableError(`${address}: ${reason}`));
     const { connectTimeoutMs } = settings;
     const timer = setTimeout(() => unavailable(`no greeting within ${connectTimeoutMs} ms`), connectTimeoutMs);
-    socket.once("error", (error) => unavailable(error.message));
+    socket.once("error", (error) => unavailable(settings.tls === undefined ? error.message : handshakeFault(error)));
     socket.once("close", () => unavailable("the node closed the connection"));
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();

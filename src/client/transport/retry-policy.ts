@@ -73,8 +73,9 @@ export function deadlineError(deadline: CallDeadline, inDoubt: boolean, last: En
     return new CancelledError(`the call was aborted; ${fate}`, retry, deadline.signal?.reason);
   }
   const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
+  const outage = deadline.nodes?.outage ?? null;
   return new DeadlineExceededError(
-    `no answer within ${deadline.timeoutMs} ms; ${fate}${why}`,
+    `no answer within ${deadline.timeoutMs} ms; ${fate}${why}${outage === null ? "" : `; ${outage}`}`,
     retry,
     last ?? undefined,
   );

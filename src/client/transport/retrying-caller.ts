@@ -137,7 +137,7 @@ export class RetryingCaller {
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
+    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent, this.nodes);
   }
 
   /** Returns a reply of one of these types. Any other result is thrown: an error of the node or of the connection. */

@@ -29,6 +29,7 @@ import { type BinaryRequest, encodeRequest, RequestType } from "../../wire/binar
 import { COMPRESSIONS, compressedBody, expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { Channel, ChannelEvents, ReplySink } from "./channel.ts";
+import { foreignProtocolIn, socketFault } from "./connection-faults.ts";
 import { errorOf, ProtocolError } from "../errors.ts";
 import { errorFrom } from "./retry-policy.ts";
 import type { Settings } from "../settings.ts";
@@ -108,8 +109,12 @@ export class SocketChannel implements Channel {
     this.#greeting = greeting;
     this.#silenceMs = settings.silenceMs;
     // Without setEncoding, chunks are always bytes.
+    socket.once("data", (chunk) => {
+      const foreign = foreignProtocolIn(chunk as Uint8Array);
+      if (foreign !== null) this.#end(foreign);
+    });
     socket.on("data", (chunk) => this.#receive(chunk as Uint8Array));
-    socket.on("error", (error) => this.#end(error.message));
+    socket.on("error", (error) => this.#end(socketFault(error)));
     socket.on("close", () => this.#end("the node closed the connection"));
     this.#writer.raw(BINARY_MAGIC);
     this.#encode(1, helloOf(settings, credentials));

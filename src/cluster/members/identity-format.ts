@@ -93,6 +93,8 @@ const IDENTITY = mapOf(
     isFounded: orElse(anyBoolean, true),
   },
   {
+    /** The name in `clusterId`, for messages only. Absent in a node that has joined, and older builds drop it. */
+    clusterName: anyText,
     /** Ids of the quorum buckets in which the local shard has lost data. Absent until that shard has been created. */
     lackingBuckets: arrayOf(whole(1)),
     /** The number of shards that have a directory here. Absent until the node has made one for an added shard. */

@@ -71,7 +71,8 @@ export class Identity {
       refuseForeign(found, options, clusterId);
       refuseNewer(found, path);
       refuseMissingShards(disk, options.directory, found);
-      return new Identity(disk, options.directory, found);
+      const named = found.clusterId === clusterId ? { ...found, clusterName: options.clusterName } : found;
+      return new Identity(disk, options.directory, named);
     }
     if (disk.list(options.directory).some((name) => name.startsWith("shard-") || name === LOCAL_DIRECTORY)) {
       throw new EnvelopeError("MISSING_FILE", `${path} is missing although the directory holds shards`);
@@ -315,6 +316,7 @@ function minted(options: ClaimOptions, names: readonly string[], clusterId: stri
   const hasSingleDatabases = !options.areShardsSaid && members.length === 1;
   return {
     clusterId: joins ? "" : clusterId,
+    ...(!joins && { clusterName: options.clusterName }),
     branch: "",
     nodeName,
     nodeId: own,
@@ -349,7 +351,8 @@ function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: st
     if (found.nodeId === 0 && !options.joins) refuse("has not joined its cluster yet: start the node with --join");
     // Only initial members take the cluster and the number of shards from their settings.
     if (isBorn && found.clusterId !== clusterId) {
-      refuse(`belongs to another cluster (its members: ${members.map((member) => member.name).join(", ")})`);
+      const names = members.map(({ name }) => name).join(", ");
+      refuse(`belongs to another cluster (its members: ${names}): ${differenceOf(found, options)}`);
     }
   }
   const counts = [found.shardCount, ...(found.members.shards?.steps ?? []).map(({ count }) => count)];
@@ -361,6 +364,18 @@ function refuseForeign(found: NodeIdentity, options: ClaimOptions, clusterId: st
         : '"envelopedb cluster shards N" adds shards, and nothing removes them';
     refuse(`${counts.length === 1 ? "was made with" : "has"} ${count} shards, not ${options.shardCount}; ${advice}`);
   }
+}
+
+/** The id of a cluster is a hash of two settings. Says which of them is not as at its first start. */
+function differenceOf({ clusterId, clusterName, founders, members }: NodeIdentity, options: ClaimOptions): string {
+  const given = JSON.stringify(options.clusterName);
+  if (clusterName !== undefined && clusterName !== options.clusterName)
+    return `it is named ${JSON.stringify(clusterName)}, but the setting cluster is ${given}`;
+  const first = members.members.filter(({ id }) => founders.includes(id)).map(({ name }) => name);
+  const peers = options.memberNames.toSorted().join(", ");
+  if (clusterName !== undefined || clusterIdOf(options.clusterName, first.toSorted()) === clusterId)
+    return `peers names ${peers}, but must name exactly the first members, also after others have joined or left`;
+  return `it was not made with the name ${given} and the first members ${peers}; check the settings cluster and peers`;
 }
 
 /** An empty shard in the place of a lost one would vote as if it had never acknowledged anything. */

@@ -31,7 +31,8 @@ export function otherCluster({ nodeName, members }: PeerHello, own: string): str
   // The name is reserved for a node that has not connected yet, so the advice cannot cause a loss.
   const isAwaited = members.version > 0 && members.members.some((one) => one.name === own && one.incarnation === "");
   const advice = `, which has a member ${own}: if this node is to be that one, start it with an empty data directory and --join`;
-  return `${nodeName} belongs to another cluster${isAwaited ? advice : ""}`;
+  const cause = ": its settings cluster and peers differ from this node's, or one of the two was recovered or forked";
+  return `${nodeName} belongs to another cluster${isAwaited ? advice : cause}`;
 }
 
 type Shape = Pick<PeerHello, "shardCount" | "pointsPerShard" | "valueBytesMax" | "replicationFactor">;

@@ -42,6 +42,7 @@ const SHARD_FILE = "hard-state.0.meta";
 const INIT_PID = 1;
 const ATTEMPTS_MAX = 3;
 const READER = "a process that reads it";
+const SHARING = "to share an embedded database, let its program call `db.serve`, and connect to that port";
 
 /** Which thread of this process took the lock: the second line of `LOCK`. */
 interface Taker {
@@ -208,7 +209,7 @@ function processIn(path: string): string {
 
 function inUse(directory: string, path: string, owner: string, advice = ""): EnvelopeError {
   const said = `${directory} is in use by ${owner} (lock file ${path}); stop it, or use another directory${advice}`;
-  return new EnvelopeError("DIRECTORY_IN_USE", said);
+  return new EnvelopeError("DIRECTORY_IN_USE", owner === READER ? said : `${said}; ${SHARING}`);
 }
 
 function isAlive(pid: number): boolean {

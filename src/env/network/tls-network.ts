@@ -75,7 +75,7 @@ export class TlsNetwork implements Network {
         tls: { ...tlsOptions(credentials.current), ...asks },
         socket: {
           ...CALLBACKS,
-          error: (socket, error) => this.#failed(socket, error),
+          error: (socket, error) => this.#failed(addressOf(socket), error),
           open: (socket) => this.#arrived(socket, handshakes),
           handshake: (socket, isDone, problem) => {
             finished(socket);
@@ -121,7 +121,7 @@ export class TlsNetwork implements Network {
       },
       socket: {
         ...CALLBACKS,
-        error: (socket, error) => this.#failed(socket, error),
+        error: (_socket, error) => this.#failed(address, error),
         handshake: (socket, isDone, problem) => {
           const why = isOver ? "given up" : this.#serverFault(socket, isDone, problem, hostname);
           if (why !== null) {
@@ -180,8 +180,8 @@ export class TlsNetwork implements Network {
   }
 
   /** An error of an established session. Under TLS 1.3 a client that rejects our certificate reports it only now. */
-  #failed(socket: RealSocket, error: Error): void {
-    this.#options.refused(addressOf(socket), handshakeFault(error));
+  #failed(address: string, error: Error): void {
+    this.#options.refused(address, handshakeFault(error));
   }
 
   /** Why a client is rejected after its handshake; null if it is accepted. */
@@ -232,8 +232,12 @@ function outside(run: () => void): void {
   }
 }
 
-function addressOf({ remoteAddress, remotePort }: RealSocket): string {
-  return `${remoteAddress}:${remotePort}`;
+/** A socket that was reset no longer knows its peer's port, so the first answer is kept. It may lack the port too. */
+const ADDRESSES = new WeakMap<RealSocket, string>();
+
+function addressOf(socket: RealSocket): string {
+  const { remoteAddress, remotePort } = socket;
+  return ADDRESSES.getOrInsert(socket, remotePort > 0 ? `${remoteAddress}:${remotePort}` : remoteAddress);
 }
 
 /** Lets a listener replace its certificate from now on. Returns the function that closes it. */

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
-import { decodeIdentity } from "../../../src/cluster/members/identity-format.ts";
+import { decodeIdentity, encodeIdentity } from "../../../src/cluster/members/identity-format.ts";
 import { Identity } from "../../../src/cluster/members/identity.ts";
 import { crc32 } from "../../../src/core/bytes/crc32.ts";
 import { nodeId } from "../../../src/core/ids.ts";
@@ -54,9 +54,24 @@ test("a directory keeps its identity over restarts, and members are numbered by 
 test("a directory of another node, another cluster or another number of shards is refused, and the error says which", () => {
   claim();
   expect(() => claim({ nodeName: "n1" })).toThrow("belongs to node n2, not to n1");
-  expect(() => claim({ clusterName: "other" })).toThrow("belongs to another cluster");
-  expect(() => claim({ memberNames: ["n1", "n2"] })).toThrow("belongs to another cluster (its members: n1, n2, n3)");
+  expect(() => claim({ clusterName: "other" })).toThrow('it is named "test", but the setting cluster is "other"');
+  expect(() => claim({ memberNames: ["n1", "n2"] })).toThrow(
+    "belongs to another cluster (its members: n1, n2, n3): peers names n1, n2,",
+  );
   expect(() => claim({ shardCount: 3 })).toThrow(/was made with 2 shards, not 3.*"envelopedb cluster shards 3"/);
+});
+
+test("a directory of an older release learns the name of its cluster, and until then shows the given one", () => {
+  claim();
+  const path = join(directory, "node.meta");
+  const { clusterName: _, ...unnamed } = decodeIdentity(readFileSync(path), path);
+  writeFileSync(path, encodeIdentity(unnamed));
+  expect(() => claim({ clusterName: "other" })).toThrow(
+    'not made with the name "other" and the first members n1, n2, n3',
+  );
+  expect(() => claim({ memberNames: ["n2"] })).toThrow("peers names n2,");
+  claim().saveHeard(1, "ab");
+  expect(() => claim({ clusterName: "other" })).toThrow('it is named "test"');
 });
 
 test("a newer format, damage, and shards without an identity are refused", () => {
@@ -130,6 +145,7 @@ test("golden bytes of the format", () => {
     heard: [{ id: 2, incarnation }],
     features: { agreed: [], announced: [] },
     branch: "",
+    clusterName: "test",
     formerAddresses: [],
     isFounded: false,
   });

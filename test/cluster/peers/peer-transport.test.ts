@@ -505,7 +505,7 @@ test("a node that founded a cluster of its own, and is awaited in another one, i
   expect(peer.clusterId).toBe(identity.sharedId);
   expect(refused).toEqual([
     "n2 belongs to another cluster, which has a member n1: if this node is to be that one, start it with an empty data directory and --join",
-    "n2 belongs to another cluster",
+    expect.stringContaining("n2 belongs to another cluster: its settings cluster and peers differ"),
   ]);
 });
 

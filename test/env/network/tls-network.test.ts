@@ -219,6 +219,17 @@ test("who speaks no TLS, or an older one, is refused with a word for the operato
   expect(door.accepted).toEqual([]);
 });
 
+test("a failed handshake is reported with the address of a client that has reset the connection", async () => {
+  const from = Promise.withResolvers<string>();
+  const door = listen({ refused: from.resolve });
+  const plain = connectPlain(door.port, "127.0.0.1").on("error", () => undefined);
+  await new Promise((resolve) => plain.on("connect", resolve));
+  const addresses = [`127.0.0.1:${plain.localPort}`, "127.0.0.1"];
+  plain.write("PING\r\n");
+  plain.resetAndDestroy();
+  expect(addresses).toContain(await from.promise);
+});
+
 test("handshakes that do not get on are bounded in number", async () => {
   const door = listen({ handshakesMax: 2 });
   const idle = Array.from({ length: 2 }, () => connectPlain(door.port, "127.0.0.1"));
