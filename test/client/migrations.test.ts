@@ -35,10 +35,10 @@ test("a bucket that can have no index is still migrated", async () => {
 
 test("the client and the shard agree on whether a value has the field of an index", () => {
   const random = new Random(FIRST_SEED);
-  const valueOf = (depth: number): unknown => {
+  const randomValue = (depth: number): unknown => {
     const kind = depth === 0 ? 0 : random.below(4);
     if (kind === 0) return random.pick([1, "", true, false, null]);
-    const children = Array.from({ length: random.below(3) }, () => valueOf(depth - 1));
+    const children = Array.from({ length: random.below(3) }, () => randomValue(depth - 1));
     return kind === 1
       ? children
       : Object.fromEntries(children.map((child) => [random.pick(["a", "0", "length"]), child]));
@@ -49,7 +49,7 @@ test("the client and the shard agree on whether a value has the field of an inde
     const index = parseDefinition("i", {
       fields: [{ name: "f", path, type: random.pick(["string", "number", "boolean"]) }],
     });
-    const value = utf8(JSON.stringify(valueOf(4)));
+    const value = utf8(JSON.stringify(randomValue(4)));
     const hasField = documentOf(value).fewValuesOf(index.fields[0], 1000).length > 0;
     const { fields, prefix } = showDefinition(index);
     expect(isIn({ fields, prefixes: prefix }, utf8("k"), value), `seed ${FIRST_SEED}, round ${round}`).toBe(hasField);
