@@ -39,7 +39,7 @@ export async function waitForCluster(targets: readonly Target[], timeoutMs: numb
 /** Asks a cluster whose nodes may be down or starting. */
 class Probe implements Disposable {
   readonly #client: RespClient;
-  readonly #catchUp = new CatchUp();
+  #catchUp = new CatchUp();
 
   constructor(targets: readonly Target[]) {
     this.#client = new RespClient({ targets, replyTimeoutMs: REPLY_TIMEOUT_MS });
@@ -50,6 +50,8 @@ class Probe implements Disposable {
       return this.#catchUp.obstacles(await askJson<Figures>(this.#client, "REPORT", "FIGURES"));
     } catch (cause) {
       if (!(cause instanceof EnvelopeError)) throw cause;
+      // The target may be restarting, and then earlier indexes prove nothing.
+      this.#catchUp = new CatchUp();
       if (cause.retry !== "never") return [`The cluster cannot be asked: ${cause.message}`];
       if (cause.code !== "BAD_CREDENTIALS" || !mayLackUser) throw cause;
       // A new cluster refuses every login until it has created its first user, which may have happened just now.

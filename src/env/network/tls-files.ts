@@ -287,8 +287,8 @@ export class FileCredentials implements Credentials {
       const leftMs = Date.parse(one.until) - nowMs;
       if (leftMs >= NOTICE_DAYS * DAY_MS) continue;
       const fields = { path: one.path, subject: one.subject, until: one.until };
-      // Only clients can still need such an authority, and the node does not know their certificates.
-      if (others.includes(one)) this.#log.info("an authority that is only listed expires", fields);
+      // Clients may still need such an authority, but the node does not know their certificates.
+      if (others.includes(one)) this.#log.info("an authority expires that no member is known to need", fields);
       else if (leftMs <= 0) this.#log.error("a certificate has expired", fields);
       else this.#log.warn("a certificate is about to expire", fields);
     }

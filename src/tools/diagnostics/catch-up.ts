@@ -53,10 +53,9 @@ function* replicasBehind(figures: Figures, shards: readonly ShardRow[], goals: r
   for (const { name, report } of figures.nodes) {
     const isBehind = ({ shard, leader, replicas }: ShardRow): boolean => {
       const own = report?.shards[shard];
-      if (own?.leader !== leader || !own.readable) return true;
-      return (
-        replicas.some(({ node }) => node === name) && own.appliedIndex < (goals[shard] ?? Number.POSITIVE_INFINITY)
-      );
+      if (own?.readable !== true) return true;
+      if (!replicas.some(({ node }) => node === name)) return false;
+      return own.leader !== leader || own.appliedIndex < (goals[shard] ?? Number.POSITIVE_INFINITY);
     };
     const behind = shards.filter(isBehind).map(({ shard }) => shard);
     // Leaders of earlier releases do not judge the progress of a member.
