@@ -23,7 +23,7 @@ import { WEATHERS } from "../sim/weathers.ts";
 import { faultNumbers, pidList, realNumber, wholeNumber } from "./options.ts";
 import type { PromptOptions } from "./prompt/prompt.ts";
 import { addKeyOptions } from "./security/key-options.ts";
-import { addAudit, addCerts, addEncryption } from "./security/security-commands.ts";
+import { addAudit, addCerts, addEncryption, addResetPassword } from "./security/security-commands.ts";
 import { type Level, LEVELS, parseLevel, unknownLevel } from "../core/levels.ts";
 import { TOPICS } from "../core/settings/setting-table.ts";
 import { printWarning, unsetEmptyVariables, warnOfVariables } from "./surroundings.ts";
@@ -49,7 +49,7 @@ const COMMAND_GROUPS = {
   "Run and use a database:": ["node", "cluster", "cli", "explore"],
   "Load and save data:": ["import", "export", "backup", "restore"],
   "Monitor and tune:": ["doctor", "top", "config", "bench", "tune"],
-  "Security and proofs:": ["certs", "keygen", "rekey", "audit", "ledger", "trust"],
+  "Security and proofs:": ["certs", "keygen", "rekey", "reset-password", "audit", "ledger", "trust"],
   "Check and repair files:": ["verify", "salvage", "inspect"],
   "Other commands:": ["precompile", "completion", "sim", "version"],
 };
@@ -72,7 +72,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     .enablePositionalOptions();
   for (const add of [addNode, addCluster, addConfig, addPrompt, addBench]) add(program);
   for (const add of [addTerminalViews, addLedger, addEncryption]) add(program, finish);
-  for (const add of [addInspect, addVerify, addSalvage, addTrust, addSim]) add(program);
+  for (const add of [addInspect, addVerify, addSalvage, addTrust, addResetPassword, addSim]) add(program);
   for (const add of [addPrecompile, addVersion, addCompletion]) add(program);
   for (const add of [addImport, addExport, addBackup, addRestore, addCerts, addAudit, addTune]) add(program, finish);
   groupCommands(program);

@@ -23,6 +23,7 @@ import { Access } from "../server/access/access.ts";
 import { AuditLog, RecordedAct } from "../server/access/audit-log.ts";
 import { FormerRights } from "../server/access/former-rights.ts";
 import { passwordProblem } from "../server/access/user-options.ts";
+import { PendingReset } from "./pending-reset.ts";
 
 const AUDIT_FILE = "audit.log";
 const AUDIT_HEAD_FILE = "audit.head";
@@ -62,6 +63,8 @@ export class NodeAccess {
   readonly #mayBeOpen: boolean;
   readonly #fail: (reason: string) => void;
   readonly #firstUser: UserRecord | null;
+  readonly #reset: PendingReset;
+  #isFirstUserSettled = false;
   #timer: Timer | null = null;
   #emptyLooks = 0;
   /** Whether LOGIN_FILE exists. */
@@ -90,6 +93,8 @@ export class NodeAccess {
     node.coordinator.moments.guardWith(new FormerRights(this.access, node.coordinator.moments));
     this.#isRemembered = environment.disk.exists(join(settings.data, LOGIN_FILE));
     node.records.access.onChange(() => this.#rememberLogin());
+    node.records.access.onChange(() => this.#explainFirstUser());
+    this.#reset = new PendingReset(node, settings.data, audit, environment);
   }
 
   /** `addresses` are those on which the node listens. `fail` ends the node. Throws CONFIG and IO. */
@@ -123,11 +128,17 @@ export class NodeAccess {
 
   /** Starts to read the catalog. */
   start(): void {
+    this.#explainFirstUser();
+    this.#reset.start();
     this.#look();
   }
 
-  /** Whether it is known if there are users, and the configured first user has been created if there was none. */
+  /**
+   * Whether it is known if there are users, the configured first user has been created if there was none, and a pending
+   * password reset has been tried.
+   */
   get isKnown(): boolean {
+    if (this.#reset.isUntried) return false;
     return (
       this.#node.coordinator.access.isConfirmed && (this.#node.records.access.version > 0 || this.#firstUser === null)
     );
@@ -142,6 +153,7 @@ export class NodeAccess {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#reset.stop();
     await this.#audit.close();
   }
 
@@ -181,6 +193,17 @@ export class NodeAccess {
       if (!(cause instanceof EnvelopeError)) throw cause;
       log.debug("the node could not record that it requires a login, and will try again", { why: cause.message });
     }
+  }
+
+  /** Logs once why `initialUser` has no effect. Hashes are salted, so an equal one was made by this process. */
+  #explainFirstUser(): void {
+    const { content } = this.access;
+    if (this.#firstUser === null || this.#isFirstUserSettled || content.version === 0) return;
+    this.#isFirstUserSettled = true;
+    const user = this.#settings.initialUser;
+    if (content.users.get(user)?.hash === this.#firstUser.hash) return;
+    const why = "there are users already; to replace a lost password, see envelopedb reset-password --help";
+    this.#environment.log.info("the setting initialUser is ignored", { user, why });
   }
 
   /** A node with a replica of shard 0 receives changes automatically. */

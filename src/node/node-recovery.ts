@@ -11,50 +11,29 @@
  *
  * If the catalog turns out to have shards that the node had not opened, these are empty, and the steps run again.
  */
-import { raftBoot } from "../cluster/group/group-core.ts";
 import { Identity } from "../cluster/members/identity.ts";
-import type { ShardPort } from "../cluster/link/shard-port.ts";
 import { runCatching } from "../core/waiting.ts";
 import { layoutForMembers } from "../modules/quorum/node/layouts.ts";
-import type { ShardBoot, ShardReply } from "../bridge/shard-protocol.ts";
 import type { NodeSettings } from "./config.ts";
-import { assert } from "../core/assert.ts";
 import { caught, EnvelopeError } from "../core/errors.ts";
 import { logIndex, term } from "../core/ids.ts";
-import { stampMilliseconds } from "../core/stamp.ts";
 import type { Environment } from "../env/environment.ts";
-import { type Claim, type KeyedLock, lockWithKey, openCore, underLock } from "./node-core.ts";
-import { shardsOnThisThread } from "./node-shards.ts";
-import * as local from "./shard-code.ts";
+import { type Claim, openCore, underLock } from "./node-core.ts";
 import { encodeConfiguration } from "../record/configuration-format.ts";
 import { configurationEntry } from "../record/entry-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../record/system/ring-format.ts";
 import { restoreCopy, restoreRing } from "./ring-recovery.ts";
-import { type KeySettings, masterKeyOf } from "./directory-keys.ts";
+import type { KeySettings } from "./directory-keys.ts";
+import {
+  answered,
+  type HeldShard,
+  heldShards,
+  lockedDirectory,
+  type OpenedShard,
+  takeDirectory,
+  withShards,
+} from "./stopped-directory.ts";
 import { NodeQuorum } from "../modules/quorum/node.ts";
-
-const POLL_MS = 5;
-const NO_THREADS = { shard: null, compactor: null, graphs: null };
-
-/** The state of one shard in the directory. */
-export interface HeldShard {
-  readonly shard: number;
-  /** The last entry of its log. Among several survivors, the one with the largest has the most data. */
-  readonly lastIndex: number;
-  /** Time of its newest write, in milliseconds since 1970; 0 if there is none. */
-  readonly newestMs: number;
-  /** Why the node cannot continue with its replica alone; null if it can. */
-  readonly objection: string | null;
-  /** Whether a damaged part of its log is lost. */
-  readonly hasGap: boolean;
-}
-
-interface OpenedShard {
-  readonly shard: number;
-  readonly port: ShardPort;
-  readonly boot: ShardBoot;
-  readonly replies: ShardReply[];
-}
 
 /**
  * Describes the content of a directory. Changes only what every start changes. Throws DIRECTORY_IN_USE, MISSING_FILE,
@@ -144,79 +123,6 @@ export function forkDirectory(
   }
 }
 
-function lockedDirectory(directory: string, environment: Environment, key: KeySettings): KeyedLock {
-  // Locking a missing directory would create it.
-  if (!environment.disk.exists(directory))
-    throw new EnvelopeError("MISSING_FILE", `there is no directory ${directory}`);
-  return lockWithKey(directory, environment, masterKeyOf(key, directory));
-}
-
-function takeDirectory(given: NodeSettings, nodeName: string, environment: Environment): Claim {
-  const lock = lockedDirectory(given.data, environment, given);
-  try {
-    const identity = Identity.open(underLock(lock, environment).disk, given.data);
-    if (identity.nodeName !== nodeName) {
-      throw new EnvelopeError("INVALID_ARGUMENT", `${given.data} belongs to ${identity.nodeName}, not to ${nodeName}`);
-    }
-    if (!identity.isFounded || identity.shardCount === 0) {
-      throw new EnvelopeError("INVALID_ARGUMENT", `${given.data} has never taken part in a cluster: it holds nothing`);
-    }
-    const { nodeName: id, openedShardCount: shards } = identity;
-    const peers = [{ name: id, address: given.peer }];
-    const settings = { ...given, id, shards, peers, workers: 0, compactors: 0 };
-    return { settings, identity, lock, isEmbedded: false };
-  } catch (cause) {
-    lock.release();
-    throw cause;
-  }
-}
-
-/** Opens all shards, runs `work`, and closes them. */
-async function withShards<T>(
-  { settings, identity, lock }: Claim,
-  environment: Environment,
-  work: (shards: readonly OpenedShard[]) => Promise<T>,
-): Promise<T> {
-  const host = shardsOnThisThread({
-    environment: underLock(lock, environment),
-    settings,
-    identity,
-    hasPeers: true,
-    code: { ...NO_THREADS, local },
-    hold: undefined,
-  });
-  const shards: OpenedShard[] = [];
-  try {
-    for (let shard = 0; shard < identity.openedShardCount; shard++) {
-      const replies: ShardReply[] = [];
-      const port = host.open(shard, (reply) => replies.push(reply));
-      const opened = replies.find((reply) => reply.type === "opened");
-      assert(opened !== undefined, "a shard on this thread has opened when the call returns");
-      shards.push({ shard, port, boot: opened.boot, replies });
-    }
-    return await work(shards);
-  } finally {
-    for (const opened of shards) {
-      opened.port.link.send({ type: "stop", tidyUntilMs: 0 });
-      await answered(opened, environment, (reply) => reply.type === "stopped");
-    }
-    host.stop();
-  }
-}
-
-function heldShards(shards: readonly OpenedShard[], identity: Identity): readonly HeldShard[] {
-  return shards.map(({ shard, boot }) => {
-    const first = { voters: identity.firstVotersOf(shard), learners: [] };
-    const voters = raftBoot(boot, first).configurations.at(-1)?.configuration.voters ?? [];
-    const isVoter = voters.includes(identity.nodeId) && boot.lastIndex >= boot.votesFrom;
-    const objection = isVoter
-      ? null
-      : `${identity.nodeName} has no full replica of it; look at the directories of other members`;
-    const newestMs = stampMilliseconds(boot.stampHigh, boot.stampLow);
-    return { shard, lastIndex: boot.lastIndex, newestMs, objection, hasGap: boot.lostEnd !== null };
-  });
-}
-
 /** Adds this configuration to the shard's log, in a new term. */
 async function becomeOnlyVoter(opened: OpenedShard, identity: Identity, environment: Environment): Promise<void> {
   const { boot, port } = opened;
@@ -233,22 +139,6 @@ async function becomeOnlyVoter(opened: OpenedShard, identity: Identity, environm
     wantResults: false,
   });
   await answered(opened, environment, (reply) => reply.type === "persisted" && reply.lastIndex >= index);
-}
-
-/** Runs the shard until it has replied. Throws its failure. */
-async function answered(
-  { port, replies }: OpenedShard,
-  { clock }: Environment,
-  isAnswer: (reply: ShardReply) => boolean,
-): Promise<void> {
-  for (;;) {
-    port.link.flush();
-    port.link.applyCommitted();
-    if (replies.some(isAnswer)) return;
-    const failure = replies.find((reply) => reply.type === "failed");
-    if (failure !== undefined) throw new EnvelopeError(failure.code, failure.message);
-    await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
-  }
 }
 
 /**

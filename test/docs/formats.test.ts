@@ -31,6 +31,7 @@ import { EntryKind } from "../../src/record/entry-format.ts";
 import { encodeGroupHeader, GROUP_HEADER_BYTES, GroupHeader } from "../../src/engine/wal/group-format.ts";
 import { encodeResult } from "../../src/record/result-format.ts";
 import { encodeSegmentHeader } from "../../src/engine/wal/segment-format.ts";
+import { PASSWORD_RESET_FILE } from "../../src/record/system/access-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../../src/record/system/ring-format.ts";
 import { encodeGenerationPointer } from "../../src/engine/lsm/generation-format.ts";
 import { encodeFrame, encodeSnapshot, FrameKind } from "../../src/engine/manifest-format.ts";
@@ -231,6 +232,11 @@ const WRITTEN = {
   },
   "catalog.meta": {
     of: [CATALOG_COPY_FILE.encode(null)],
+    versionOf: (view) => view.getUint32(4, true),
+    headerBytes: (bytes) => bytes.length - 1,
+  },
+  "password.meta": {
+    of: [PASSWORD_RESET_FILE.encode(null)],
     versionOf: (view) => view.getUint32(4, true),
     headerBytes: (bytes) => bytes.length - 1,
   },

@@ -4,7 +4,8 @@
 import { holdProcess } from "../../env/disk/hold-process.ts";
 import { pinoLog } from "../../env/pino-log.ts";
 import { realEnvironment } from "../../env/real-environment.ts";
-import { forkDirectory, type HeldShard, lookAtDirectory, recoverDirectory } from "../../node/node-recovery.ts";
+import { forkDirectory, lookAtDirectory, recoverDirectory } from "../../node/node-recovery.ts";
+import type { HeldShard } from "../../node/stopped-directory.ts";
 import { recoverySteps } from "../../tools/diagnostics/recovery-steps.ts";
 import { RING_FILE } from "../../record/system/ring-format.ts";
 import { settingsOf } from "../node-settings.ts";

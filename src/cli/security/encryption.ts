@@ -40,10 +40,15 @@ export interface RekeyFlags extends KeySettings {
   readonly decrypt?: true;
 }
 
-export function runRekey(directory: string, flags: RekeyFlags): number {
+/** Throws unless this is a data directory whose node could read the files that the command creates. */
+export function requireOwnDirectory(directory: string, command: string): void {
   if (!hasDatabase(directory)) throw invalidArgument(`${directory} is not the data directory of a node`);
   if (process.geteuid?.() === 0 && statSync(`${directory}/node.meta`).uid !== 0)
-    throw invalidArgument(`run rekey as the user who owns ${directory}, or the node could not read the new files`);
+    throw invalidArgument(`run ${command} as the user who owns ${directory}, or the node could not read the new files`);
+}
+
+export function runRekey(directory: string, flags: RekeyFlags): number {
+  requireOwnDirectory(directory, "rekey");
   const next = { file: flags.newKeyFile, command: flags.newKeyCommand, directory };
   const masterKeys = [masterKeyOf(flags, directory), loadKey(next)].filter((key) => key !== undefined);
   const disk = new RealDisk();

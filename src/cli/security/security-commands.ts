@@ -1,5 +1,6 @@
-/** The options of the security subcommands: `certs`, `audit`, `keygen` and `rekey`. */
+/** The options of the security subcommands: `certs`, `audit`, `keygen`, `rekey` and `reset-password`. */
 import { type Command, Option } from "commander";
+import type { KeySettings } from "../../node/directory-keys.ts";
 import { nameList, wholeNumber } from "../options.ts";
 import type { CertsOptions } from "./certs.ts";
 import type { RekeyFlags } from "./encryption.ts";
@@ -43,6 +44,16 @@ export function addEncryption(parent: Command, finish: (exitCode: number) => voi
     .action(async (directory: string, flags: RekeyFlags) => {
       const { runRekey } = await import("./encryption.ts");
       finish(runRekey(directory, flags));
+    });
+}
+
+export function addResetPassword(parent: Command): void {
+  addKeyOptions(parent.command("reset-password"))
+    .description("give the administrator ENVELOPEDB_USER the password ENVELOPEDB_PASSWORD when a stopped node starts")
+    .argument("<directory>", "data directory of the node")
+    .action(async (directory: string, flags: KeySettings) => {
+      const { runResetPassword } = await import("./reset-password.ts");
+      await runResetPassword(directory, flags);
     });
 }
 

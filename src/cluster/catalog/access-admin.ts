@@ -53,6 +53,13 @@ export class AccessAdmin {
     return this.#command(CommandType.removeAccess, kind, name, encodeWhole(u32, revision));
   }
 
+  /** Reads a user from the leader of shard 0, because this node's view may be behind. */
+  *currentUser(name: string): Waiting<UserRecord | undefined> {
+    const content = new AccessContent();
+    yield* this.#readInto(content, accessKey("users", name));
+    return content.users.get(name);
+  }
+
   /** A change is visible at once on the node where it was made. */
   *#command(type: CommandType, kind: AccessKind, name: string, value: Uint8Array): Waiting {
     yield* catalogCommand(this.#access, type, utf8(accessKey(kind, name)), value);

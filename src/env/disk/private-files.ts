@@ -20,7 +20,7 @@ export const LOST_AND_FOUND = "lost+found";
 
 /** Whether a node creates files of this name in its data directory. */
 export function isNodeFile(name: string): boolean {
-  return /^(LOCK(\.\w+)*|(node|ring|catalog|keys)\.meta.*|signing\.key.*|(default-open|login-required).*|settings\.json.*|day\.figures|audit\.(head|log(\.\d+)?)|(shard|local)-\d+)$/.test(
+  return /^(LOCK(\.\w+)*|(node|ring|catalog|keys|password)\.meta.*|signing\.key.*|(default-open|login-required).*|settings\.json.*|day\.figures|audit\.(head|log(\.\d+)?)|(shard|local)-\d+)$/.test(
     name,
   );
 }

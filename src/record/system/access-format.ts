@@ -18,6 +18,7 @@ import { decodeWhole, encodeWhole, record, u32, type ValueOf } from "../../core/
 import { EnvelopeError } from "../../core/errors.ts";
 import { decodePack } from "../decode-pack.ts";
 import { anyBoolean, arrayOf, bytesOf, mapOf, type Shaped, textOf, when, whole } from "../shapes.ts";
+import { metaFile } from "./ring-format.ts";
 
 export const USER_PREFIX = "user/";
 export const ROLE_PREFIX = "role/";
@@ -81,6 +82,16 @@ const ROLE = mapOf({ grants, revision: count });
 const TOKEN_KEY = mapOf({ secret: bytesOf(32, 64), createdMs: count, retiredMs: count, revision: count });
 /** `expiresMs` is when the token would have expired. */
 const REVOCATION = mapOf({ expiresMs: count, revision: count });
+
+/** A new password that waits in a data directory. It applies only to the user with this revision and this old hash. */
+const PASSWORD_RESET = mapOf({ user: textOf(1, 64), revision: count, oldHash: passwordHash, hash: passwordHash });
+export type PasswordReset = Shaped<typeof PASSWORD_RESET>;
+export const PASSWORD_RESET_FILE = metaFile(
+  "password.meta",
+  "EVPW",
+  PASSWORD_RESET,
+  "a damaged password reset; delete this file, or run reset-password again",
+);
 
 const KINDS = {
   users: { prefix: USER_PREFIX, shape: USER, what: "a user" },

@@ -97,11 +97,22 @@ export function encodeRingPart(part: Layout | RingRecord): Uint8Array {
 export const decodeLayout = decoderOf(LAYOUT);
 export const decodeRing = decoderOf(RING);
 
-export const RING_FILE = metaFile("ring.meta", "EVPR", SAVED_RING, "a damaged ring");
-export const CATALOG_COPY_FILE = metaFile("catalog.meta", "EVPC", CATALOG_COPY, "a damaged copy of the users");
+const REFETCH = "delete this file, and the node gets its content from the cluster again";
+export const RING_FILE = metaFile("ring.meta", "EVPR", SAVED_RING, `a damaged ring; ${REFETCH}`);
+export const CATALOG_COPY_FILE = metaFile(
+  "catalog.meta",
+  "EVPC",
+  CATALOG_COPY,
+  `a damaged copy of the users; ${REFETCH}`,
+);
 
 /** A file has its magic, the u32 version 1, the CRC-32 of the rest, and a MessagePack map. */
-function metaFile<Content>(name: string, magic: string, shape: Shape<Content>, damage: string): MetaFile<Content> {
+export function metaFile<Content>(
+  name: string,
+  magic: string,
+  shape: Shape<Content>,
+  damage: string,
+): MetaFile<Content> {
   const start = concatBytes([utf8(magic), encodeWhole(u32, 1)]);
   const framed = (body: Uint8Array): Uint8Array => concatBytes([start, encodeWhole(u32, crc32(body)), body]);
   return {
@@ -112,7 +123,7 @@ function metaFile<Content>(name: string, magic: string, shape: Shape<Content>, d
       const body = file.subarray(start.length + 4);
       const content = equalBytes(file, framed(body)) ? decoderOf(shape)(body) : null;
       if (content !== null) return content;
-      throw corruption(path, 0, `${damage}; delete this file, and the node gets its content from the cluster again`);
+      throw corruption(path, 0, damage);
     },
   };
 }

@@ -10,6 +10,7 @@ import type { PartVisitor } from "../../core/reports/file-report.ts";
 import { DAY_FIGURES, MINUTE_MS } from "../../core/reports/node-figures.ts";
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import { decodeBucketEntry } from "../../record/system/catalog-format.ts";
+import { PASSWORD_RESET_FILE } from "../../record/system/access-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../../record/system/ring-format.ts";
 import { describeHardState, describeHint, describeQuarantine, describeSegment } from "./describe-log.ts";
 import { describeManifest, describeTable, describeValueSegment, nameOf } from "./describe-tables.ts";
@@ -49,6 +50,7 @@ const KINDS: readonly FileKind[] = [
   { magic: "EVPN", name: /^node\.meta(\.new)?$/, whole: describeIdentity },
   { magic: RING_FILE.magic, name: /^ring\.meta(\.new)?$/, whole: describeRing },
   { magic: CATALOG_COPY_FILE.magic, name: /^catalog\.meta(\.new)?$/, whole: describeCatalogCopy },
+  { magic: PASSWORD_RESET_FILE.magic, name: /^password\.meta(\.new)?$/, whole: describePasswordReset },
   { name: /^\d{8,}\.manifest(\.new)?$/, whole: describeManifest },
   { magic: "EVPQ", name: /\.quarantine(\.next)?$/, whole: describeQuarantine },
   { magic: "EVPD", name: /^snapshot\.meta(\.next)?$/, whole: describeSnapshot },
@@ -115,6 +117,12 @@ function describeCatalogCopy(bytes: Uint8Array, path: string, visit: PartVisitor
   visit({ kind: "catalogCopy", depth: 0, offset: 0, fields: { expectedVersion } });
   for (const { key, value } of entries)
     visit({ kind: "entry", depth: 1, offset: 0, fields: { key, valueBytes: value.length } });
+}
+
+/** The hashes are not shown. */
+function describePasswordReset(bytes: Uint8Array, path: string, visit: PartVisitor): void {
+  const { user, revision } = PASSWORD_RESET_FILE.decode(bytes, path);
+  visit({ kind: "passwordReset", depth: 0, offset: 0, fields: { user, revision } });
 }
 
 function describeDay(bytes: Uint8Array, path: string, visit: PartVisitor): void {

@@ -14,6 +14,7 @@ import { hardStatePaths } from "../../engine/wal/hard-state-file.ts";
 import { sortLogFiles } from "../../engine/wal/log-files.ts";
 import type { LogIdentity } from "../../engine/wal/log-options.ts";
 import { decodeQuarantine, quarantinedName } from "../../engine/wal/recovery/quarantine-format.ts";
+import { PASSWORD_RESET_FILE } from "../../record/system/access-format.ts";
 import { CATALOG_COPY_FILE, RING_FILE } from "../../record/system/ring-format.ts";
 import { verifyLog } from "./verify-log.ts";
 import {
@@ -54,7 +55,7 @@ const SHARD_FILE =
 /** An incomplete file of a process that has ended, or a spare file. */
 const UNFINISHED = /\.(next|new)$/;
 const NODE_FILE =
-  /^((node|ring|catalog|keys)\.meta|signing\.key|default-open|login-required|settings\.json|day\.figures|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
+  /^((node|ring|catalog|keys|password)\.meta|signing\.key|default-open|login-required|settings\.json|day\.figures|LOCK(\.pid|\.owner)?|audit\.(head|log(\.\d+)?))$/;
 
 /** Whether the directory belongs to one shard instead of a node. */
 export function isShardDirectory(disk: Disk, directory: string): boolean {
@@ -103,7 +104,7 @@ function verifyNode(check: Check, directory: string): { shardCount: number; file
   const identity = hasIdentity ? check.attempt(path, () => decodeIdentity(check.disk.readWhole(path), path)) : null;
   const own = names.filter((name) => !SHARD_NAME.test(name));
   const files = listFiles(check, directory, own, NODE_FILE);
-  for (const { name, decode } of [RING_FILE, CATALOG_COPY_FILE]) {
+  for (const { name, decode } of [RING_FILE, CATALOG_COPY_FILE, PASSWORD_RESET_FILE]) {
     const file = `${directory}/${name}`;
     if (names.includes(name)) check.attempt(file, () => decode(check.disk.readWhole(file), file));
   }
