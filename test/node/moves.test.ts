@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { RoundCopy } from "../../src/cluster/growth/round-copy.ts";
 import { Random } from "../../src/core/random.ts";
+import { StepTimer } from "../../src/shard/store/step-timer.ts";
 import { contents, serve } from "../cli/import/served-database.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { atFullScale, longTest } from "../scale.ts";
@@ -271,4 +272,28 @@ longTest("the move of an empty bucket leaves no gap in the archive, and no other
   expect(await contents(copy.database, "b")).toEqual(["k=v"]);
   expect(await server.move("b", inShard(1), { forgetPast: true })).toBeNull();
   expect(await archive()).toContain("the archive has a gap");
+});
+
+/** Ends each step of a shard as early as a slow disk can. */
+function shortSteps() {
+  const counts = new WeakMap();
+  return spyOn(StepTimer.prototype, "isOver").mockImplementation(function () {
+    return counts.set(this, (counts.get(this) ?? 0) + 1).get(this) >= 4;
+  });
+}
+
+test("the checks of a move read on after a page that a slow disk has ended early", async () => {
+  await using server = await start({ shards: 2, path: ":memory:" });
+  const { ask, growth } = server;
+  const keys = numbered(20).map((i) => `deleted ${i}`);
+  await ask("MSET", ...keys.flatMap((key) => [key, "v"]));
+  await ask("DEL", ...keys);
+  using _ = shortSteps();
+  const wasEmpty = await outcome(growth.isSpreadAndEmpty("0"));
+  // The pin of the archive and the key each come after the first page.
+  for (const _ of numbered(5)) await ask("BACKUP", "PIN", "60000");
+  await ask("BACKUP", "PIN", "60000", "KEEPLATER");
+  await ask("SET", "key", "v");
+  const refusal = await server.move("0", inShard(1)).catch(({ message }) => message);
+  expect([wasEmpty, refusal]).toEqual([true, expect.stringContaining("would get a gap")]);
 });

@@ -25,7 +25,7 @@ import { type Catalog, isCopiedToShards } from "./catalog.ts";
 import { encodeFence } from "./fence-set.ts";
 import { SettingsSpread } from "./settings-spread.ts";
 import { CAUSED } from "../../record/error-cause-format.ts";
-import { catalogCommand, catalogPage, catalogValue, type SystemAccess } from "./system-access.ts";
+import { catalogCommand, catalogKeys, catalogValue, type SystemAccess } from "./system-access.ts";
 
 const FOLLOW_PAUSE_FACTOR = 50;
 const FOLLOW_PAUSE_MS_MAX = 10_000;
@@ -182,13 +182,7 @@ export class BucketAdmin {
 
   /** Lists the keys of the catalog that begin with a prefix, and strips the prefix. */
   *#list(prefix: string): Waiting<readonly string[]> {
-    let page = yield* catalogPage(this.#access, prefix, null);
-    const pages = [page.keys];
-    while (page.next !== null) {
-      page = yield* catalogPage(this.#access, prefix, page.next);
-      pages.push(page.keys);
-    }
-    return pages.flat().map((key) => key.slice(prefix.length));
+    return (yield* catalogKeys(this.#access, prefix)).map((key) => key.slice(prefix.length));
   }
 
   /** Called regularly on the leader of shard 0: completes fences and settings that another node has begun. */

@@ -47,12 +47,26 @@ export function catalogCommand(
   return awaitedValue((done) => access.command(shard, type, key, value, done));
 }
 
-/** Reads the keys of the catalog that begin with a prefix, from behind a key on. `next` is null at their end. */
-export function catalogPage(
-  access: SystemAccess,
-  prefix: string,
-  after: Uint8Array | null,
-): Waiting<{ readonly keys: readonly string[]; readonly next: Uint8Array | null }> {
+/** Lists the keys of the catalog that begin with a prefix. */
+export function* catalogKeys(access: SystemAccess, prefix: string): Waiting<readonly string[]> {
+  const keys: string[] = [];
+  let after: Uint8Array | null = null;
+  do {
+    const page: CatalogPage = yield* catalogPage(access, prefix, after);
+    keys.push(...page.keys);
+    after = page.next;
+  } while (after !== null);
+  return keys;
+}
+
+interface CatalogPage {
+  readonly keys: readonly string[];
+  /** Null at the end. */
+  readonly next: Uint8Array | null;
+}
+
+/** Reads the keys of the catalog that begin with a prefix, from behind a key on. */
+export function catalogPage(access: SystemAccess, prefix: string, after: Uint8Array | null): Waiting<CatalogPage> {
   return awaitedValue((done) =>
     access.page(CATALOG_SHARD, after, utf8(`${prefix}*`), (result) => {
       if (result.kind === "page")

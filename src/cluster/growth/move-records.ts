@@ -5,16 +5,14 @@
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { decodeWhole, encodeWhole } from "../../core/bytes/message-fields.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import { CATALOG_SHARD } from "../../core/ids.ts";
 import type { GrowthOutcome } from "../../core/reports/growth-report.ts";
 import { shardsOf } from "../../core/token-table.ts";
 import { catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { CommandType } from "../../record/command-format.ts";
 import { ARRIVAL, arrivalKey } from "../../record/system/arrival-format.ts";
 import { decodeMoves, MOVES, MOVES_KEY, type Move, type Moves } from "../../record/system/move-format.ts";
-import { PIN_PATTERN, pinIn } from "../../record/system/pin-format.ts";
-import { awaitedValue } from "../api/request.ts";
-import { catalogCommand, catalogValue, type SystemAccess } from "../catalog/system-access.ts";
+import { PIN_PREFIX, pinIn } from "../../record/system/pin-format.ts";
+import { catalogCommand, catalogKeys, catalogValue, type SystemAccess } from "../catalog/system-access.ts";
 import type { Moments } from "../moments/moments.ts";
 
 /** A change is tried so often while others change the record. */
@@ -39,12 +37,7 @@ export class MoveRecords {
 
   /** Whether the log is archived. The archive holds pins that keep all later versions. */
   *isArchived(): Waiting<boolean> {
-    const keys = yield* awaitedValue<readonly Uint8Array[]>((done) =>
-      this.#system.page(CATALOG_SHARD, null, utf8(PIN_PATTERN), (result) => {
-        if (result.kind === "error") done(result);
-        else done(result.kind === "page" ? result.keys.map((key) => new Uint8Array(key)) : []);
-      }),
-    );
+    const keys = (yield* catalogKeys(this.#system, PIN_PREFIX)).map((key) => utf8(key));
     const values = yield* runAll(keys.map((key) => catalogValue(this.#system, key)));
     return keys.some((key, at) => pinIn(key, values[at]!)?.keepsLater === true);
   }

@@ -1,5 +1,6 @@
 /** Implements Growth: checks orders, logs them, and reports on the work of the mover. Main thread only. */
 import { encode } from "@msgpack/msgpack";
+import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { isQuorum } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
@@ -14,13 +15,13 @@ import type {
 import { shardsOf } from "../../core/token-table.ts";
 import { awaited, catching, runAll, type Waiting } from "../../core/waiting.ts";
 import { decodePack } from "../../record/decode-pack.ts";
-import { orThrow, type Result } from "../../record/result.ts";
+import type { Result } from "../../record/result.ts";
 import { bucketKey, decodeBucketEntry, NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import type { Move, Moves } from "../../record/system/move-format.ts";
 import { stallMsOf } from "../api/cluster-settings.ts";
 import { Feature } from "../api/features.ts";
 import { CallType } from "../api/operation.ts";
-import type { BucketRef } from "../api/request.ts";
+import { awaitedValue, type BucketRef } from "../api/request.ts";
 import { catalogValue } from "../catalog/system-access.ts";
 import type { KeyEstimates } from "../key-use/key-estimates.ts";
 import type { Moments } from "../moments/moments.ts";
@@ -157,9 +158,7 @@ export class NodeGrowth implements Growth {
 
   *isSpreadAndEmpty(name: string): Waiting<boolean> {
     const bucket = this.#node.catalog.ref(name);
-    if (bucket.id === 0 || bucket.shard !== null) return false;
-    const pages = (yield* this.#firstPages(bucket)).map(orThrow<Result>);
-    return pages.every((page) => page.kind === "page" && page.matchCount === 0 && page.next === null);
+    return bucket.id !== 0 && bucket.shard === null && !(yield* this.#hasKeys(bucket));
   }
 
   *gatherNew(name: string, wasEmpty: boolean): Waiting<string | null> {
@@ -278,16 +277,21 @@ export class NodeGrowth implements Growth {
       throw invalidArgument(ARCHIVE_GAP);
   }
 
-  /** It looks only at the beginning of each shard, and so may miss keys behind many deleted ones. */
   *#hasKeys(bucket: BucketRef): Waiting<boolean> {
-    return (yield* this.#firstPages(bucket)).some((page) => page.kind === "page" && page.matchCount > 0);
+    return (yield* runAll(shardsOf(bucket).map((shard) => this.#hasKeysIn(bucket, shard)))).includes(true);
   }
 
-  #firstPages(bucket: BucketRef): Waiting<readonly Result[]> {
-    const read = { type: "page", bucket: bucket.id, after: null, pattern: null, mode: "keys", ...FIRST_KEYS } as const;
-    const pageOf = (shard: number): Waiting<Result> =>
-      awaited((done) => this.#parts.dispatcher.submitOwn(shard, { kind: "read", read }, done));
-    return runAll(shardsOf(bucket).map(pageOf));
+  /** A page may end among deleted keys, and a slow disk ends it after a few. */
+  *#hasKeysIn({ id: bucket }: BucketRef, shard: number): Waiting<boolean> {
+    for (let after: Uint8Array | null = null; ; ) {
+      const read: ReadOf<"page"> = { type: "page", bucket, after, pattern: null, mode: "count", ...FIRST_KEYS };
+      const page: Result = yield* awaitedValue((done) =>
+        this.#parts.dispatcher.submitOwn(shard, { kind: "read", read }, done),
+      );
+      if (page.kind !== "page") return false;
+      if (page.matchCount > 0 || page.next === null) return page.matchCount > 0;
+      after = page.next.slice();
+    }
   }
 
   #leftBucket(bucket: BucketRef, shardCount: number): LeftBucket {

@@ -13,9 +13,7 @@ import { text, utf8 } from "../../core/bytes/bytes.ts";
 import { decodeWhole, type Field, flag, list, record, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 import { stampField, stampNumber } from "../../core/stamp.ts";
 
-const PREFIX = "pin/";
-/** Matches the keys of all durable pins. */
-export const PIN_PATTERN = `${PREFIX}*`;
+export const PIN_PREFIX = "pin/";
 export const LEASE_MS_MAX = 366 * 86_400_000;
 
 const KEEPS_LATER = 1;
@@ -59,10 +57,10 @@ export function isExempt(holder: Holder): boolean {
 }
 
 export function pinKey({ stamp, holder }: Pin): Uint8Array {
-  return utf8(`${PREFIX}${stampNumber(stamp)}/${holder}`);
+  return utf8(`${PIN_PREFIX}${stampNumber(stamp)}/${holder}`);
 }
 
 /** The pin in an entry of the system bucket; null for any other entry. */
 export function pinIn(key: Uint8Array, value: Uint8Array | null): Pin | null {
-  return value !== null && text(key).startsWith(PREFIX) ? decodeWhole(PIN, value) : null;
+  return value !== null && text(key).startsWith(PIN_PREFIX) ? decodeWhole(PIN, value) : null;
 }
