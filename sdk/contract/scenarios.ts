@@ -240,7 +240,7 @@ export const SCENARIOS: readonly Scenario[] = [
       const seconds = () => keepaliveSeconds(remotePort!, localPort!);
       // Linux shows another timer while data is not acknowledged.
       for (let look = 0; look < 100 && seconds() === null; look++) await Bun.sleep(50);
-      assert.ok((seconds() ?? Infinity) <= 15, `the next probe is due in ${seconds()} s`);
+      assert.ok((seconds() ?? Infinity) <= 4, `the next probe is due in ${seconds()} s`);
     },
   },
   {

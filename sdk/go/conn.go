@@ -27,7 +27,7 @@ const (
 )
 
 // Firewalls forget idle connections. These probes prevent that, or end the connection early.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: time.Second, Count: 10}
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: time.Second, Count: 10}
 
 type conn struct {
 	wire.Greeting

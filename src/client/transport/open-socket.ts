@@ -14,7 +14,7 @@ import { SocketChannel } from "./socket-channel.ts";
 import { OWN_SERVERS, parseTarget, type Target } from "../target.ts";
 
 /** Firewalls forget idle connections. Probes after this silence prevent that, or end the connection early. */
-const KEEPALIVE_MS = 15_000;
+const KEEPALIVE_MS = 4_000;
 
 /** Rejects with UNAVAILABLE, or with the node's answer to the greeting. */
 export async function openSocketChannel(settings: Settings, address: string, events: ChannelEvents): Promise<Channel> {

@@ -3,7 +3,7 @@
 import socket
 
 # macOS calls the first option TCP_KEEPALIVE. The times are seconds.
-_OPTIONS = {"TCP_KEEPIDLE": 15, "TCP_KEEPALIVE": 15, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 10}
+_OPTIONS = {"TCP_KEEPIDLE": 4, "TCP_KEEPALIVE": 4, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 10}
 
 
 def keep_alive(sock: socket.socket) -> None:

@@ -30,7 +30,7 @@ const PING_TICKS: u32 = 3;
 const SILENT_TICKS_MAX: u32 = 6;
 // Firewalls forget idle connections. These probes prevent that, or end the connection early.
 const KEEPALIVE: TcpKeepalive =
-    TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(1));
+    TcpKeepalive::new().with_time(Duration::from_secs(4)).with_interval(Duration::from_secs(1));
 
 pub enum Login {
     Anonymous,
