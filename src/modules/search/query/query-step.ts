@@ -40,6 +40,8 @@ interface Candidate extends Pick<Version, "stampHigh" | "stampLow"> {
   readonly key: string;
   /** The walk meets no other entry of the document before it, unless the value has changed since. */
   readonly isFirst: boolean;
+  /** The earlier entries of its batch that show their group. */
+  readonly groupedCount: number;
 }
 
 interface Batch {
@@ -129,17 +131,19 @@ class StepHits {
     return position;
   }
 
-  /** Counts a document by its only entry. False if its value has to be read. */
-  countEntry(entryKey: string): boolean {
+  /** The group of a document by its only entry. Null if its value has to be read. */
+  groupOf(entryKey: string): string | null {
     const at = this.#step.plan.grouping?.at ?? -1;
     // A field of a hash may have expired.
-    if (at < 0 || this.#step.plan.hashFields !== undefined) return false;
+    if (at < 0 || this.#step.plan.hashFields !== undefined) return null;
     let start = HEAD_BYTES;
     for (let passed = 0; passed < at; passed++) start = endOfValue(entryKey, start);
     const value = entryKey.slice(start, endOfValue(entryKey, start));
-    if (value.length > WHOLE_BYTES_MAX) return false;
-    if (value !== MISSING) this.groups!.add(value, 1);
-    return true;
+    return value.length > WHOLE_BYTES_MAX ? null : value;
+  }
+
+  countGroups(values: readonly string[]): void {
+    for (const value of values) if (value !== MISSING) this.groups!.add(value, 1);
   }
 
   #documentOf(version: Version): Document | null {
@@ -224,23 +228,26 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
   const budget = new Budget(found.entryVisitsLeft);
   const candidates: Candidate[] = [];
   const keys: Uint8Array[] = [];
+  // These count only as far as the step gets, because the next step walks the later entries again.
+  const grouped: string[] = [];
   let unusedVisits = 0;
   const reached = walkStep(rows, walk, budget, (entryKey, { value, stampHigh, stampLow }) => {
     const key = entryKey.slice(keyStartOf(value));
     const isOnly = isOnlyEntry(value);
-    if (!covers(prefixes, key) || (isOnly && found.countEntry(entryKey))) return;
+    if (!covers(prefixes, key)) return;
+    const group = isOnly ? found.groupOf(entryKey) : null;
+    if (group !== null) return void grouped.push(group);
     const isFirst = isOnly || (termBytes > 0 && !isLaterEntry(value, termBytes, plan.isReverse));
-    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow });
+    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow, groupedCount: grouped.length });
     if (keys.push(bytesOfString(key)) < wantedCount) return;
     unusedVisits = budget.left;
     budget.left = 0;
   });
   found.entryVisitsLeft = unusedVisits + budget.left;
-  if (keys.length === 0) return reached;
-  const versions = rows.values(keys);
+  const versions = keys.length === 0 ? null : rows.values(keys);
   for (let at = 0; at < candidates.length; at++) {
-    const { entryKey, key, isFirst, stampHigh, stampLow } = candidates[at]!;
-    const version = versions.next().value;
+    const { entryKey, key, isFirst, stampHigh, stampLow, groupedCount } = candidates[at]!;
+    const version = versions!.next().value;
     if (!version) continue;
     found.budget.read(version, found.weight);
     // This version has written the entry, so its value need not be parsed.
@@ -249,10 +256,12 @@ function walkBatch(rows: QueriedRows, walk: Walk, plan: Plan, found: StepHits, b
     const position =
       mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES));
     if (position !== null) found.add(position, keys[at]!, version, true);
-    // A grouping may already have counted later entries, so it finishes its batch.
-    if (!grouping && rows.isStepOver?.() === true) found.budget.left = 0;
-    if (found.budget.left <= 0) return entryKey;
+    if (rows.isStepOver?.() === true) found.budget.left = 0;
+    if (found.budget.left > 0) continue;
+    found.countGroups(grouped.slice(0, groupedCount));
+    return entryKey;
   }
+  found.countGroups(grouped);
   return reached;
 }
 

@@ -41,6 +41,12 @@ const OPERANDS = {
 class MemoryRows {
   spaces = { values: new Map(), entries: new Map() };
   readCount = 0;
+  /** The disk ends the present step after so many visits. */
+  timelyVisits = Infinity;
+
+  isStepOver() {
+    return --this.timelyVisits <= 0;
+  }
 
   put(key: string, value: unknown, stampLow = 1, isIndexed = true): void {
     const bytes = utf8(value === undefined ? "no JSON" : JSON.stringify(value));
@@ -164,12 +170,17 @@ const query = fc.record(
   { requiredKeys: ["where"] },
 );
 
+/** With "slow" instead of a number of visits, the disk ends each step. */
 function run(shards, plan, terms, visitsMax) {
+  const answer = ({ shard, step }) => {
+    shards[shard].timelyVisits = visitsMax === "slow" ? 4 : Infinity;
+    return queryStep(shards[shard], { ...step, visitsMax: visitsMax === "slow" ? 1000 : visitsMax });
+  };
   const steps = runQuery(plan, [...shards.keys()], terms);
   let next = steps.next([]);
   while (!next.done) {
     const sent = JSON.parse(JSON.stringify(next.value));
-    next = steps.next(sent.map(({ shard, step }) => queryStep(shards[shard], { ...step, visitsMax })));
+    next = steps.next(sent.map(answer));
   }
   return next.value;
 }
@@ -185,7 +196,7 @@ function rank({ where, orderBy, reverse }, value): number {
 
 test("no unnamed index changes a result: all plans agree with a filter over all documents, also beside stale entries", () => {
   const writes = fc.array(fc.tuple(fc.nat(24), document), { maxLength: 40, size: "max" });
-  const sizes = fc.record({ limit: fc.constantFrom(1, 3, 100), visitsMax: fc.constantFrom(1, 9, 1000) });
+  const sizes = fc.record({ limit: fc.constantFrom(1, 3, 100), visitsMax: fc.constantFrom(1, 9, 1000, "slow") });
   let planCount = 0;
   const property = fc.property(
     writes,
@@ -236,7 +247,7 @@ test("every plan of countBy gives the groups of a filter over all documents", ()
   const questions = fc.array(
     fc.tuple(fc.oneof(query, fc.constant({ where: {} })), fc.constantFrom("s", "n", "b", "t")),
   );
-  const property = fc.property(documents, questions, fc.constantFrom(1, 1000), (values, asked, visitsMax) => {
+  const property = fc.property(documents, questions, fc.constantFrom(1, 1000, "slow"), (values, asked, visitsMax) => {
     const shards = [new MemoryRows(), new MemoryRows()];
     for (const [n, value] of values.entries()) shards[n % 2].put(`k${n}`, value);
     for (const [options, field] of asked) {
@@ -256,6 +267,16 @@ test("every plan of countBy gives the groups of a filter over all documents", ()
     }
   });
   fc.assert(property, { seed: newSeed(), numRuns: scaled(60) });
+});
+
+test.each([40, "slow"])("countBy counts an entry once if its step of %p visits ends at an earlier value", (visits) => {
+  const rows = new MemoryRows();
+  for (let n = 0; n < 6; n++) rows.put(`k${n}`, n % 2 ? { s: "z" } : { s: ["a", "b"], text: "x".repeat(30_000) });
+  rows.put("k6", { s: "a" });
+  const { plan } = planQuery(INDEXES, { index: "index0" }, [""], [], "s").plans[0];
+  const { groups } = run([rows], plan, { after: null, limit: 0 }, visits);
+  const counts = Object.fromEntries(groups.map(([value, count]) => [JSON.parse(jsonOfValue(value)), count]));
+  expect(counts).toEqual({ a: 4, b: 3, z: 3 });
 });
 
 test("merged ranges, two terms and counts by an indexed field read few values", () => {
