@@ -4,11 +4,16 @@ import { DistantCluster, setting } from "../distant-cluster.ts";
 export const KIB = 1024;
 
 export class LaggingCluster extends DistantCluster {
-  /** The leader at the start, and the member that falls behind. */
-  readonly first = this.leader;
+  /** The leader of all shards at the start, and the member that falls behind. */
+  readonly first = this.#awaitSoleLeader();
   readonly late = this.followers[0];
   writtenBytes = 0;
   #writeCount = 0;
+
+  #awaitSoleLeader() {
+    this.until(() => this.leader?.lanes.every(({ group }) => group.accepting));
+    return this.leader;
+  }
 
   /** Writes a value to a new key after each pause, and lets that time pass. */
   write(count, byteCount, pauseMs) {
@@ -51,15 +56,15 @@ export class LaggingCluster extends DistantCluster {
   }
 }
 
-/** The late member returns over a link of 100 KB/s, and needs a snapshot of 400 KB. */
+/** The late member returns over a link of 100 KB/s, and needs a snapshot of 400 KB in each shard. */
 export function returning(shape = {}) {
   const cluster = new LaggingCluster({ sizeFactor: 2, logRetainBytes: 64 * KIB, ...shape });
   const { first, late, wire } = cluster;
   late.kill();
-  cluster.write(50, 8 * KIB, 5);
+  cluster.write(50 * first.lanes.length, 8 * KIB, 5);
   cluster.settle(2_000);
   wire.narrow(first.name, late.name, 100);
   cluster.start(late.name);
-  cluster.until(() => cluster.fetchCount > 0);
+  cluster.until(() => cluster.fetchCount >= first.lanes.length);
   return cluster;
 }

@@ -52,14 +52,31 @@ test("the kept log takes at most half of the free space, and the leader is named
   expect(leastBytes).toBeGreaterThanOrEqual(roomBytes / 2);
 });
 
-test("the kept log gives way when other files fill the disk", () => {
+test("the kept logs of all shards together take at most half of the free space", () => {
+  const cluster = returning({ shardCount: 3, leaderPriorities: { n1: 2 } });
+  const { disk } = cluster.first;
+  const roomBytes = 30 * SEGMENT_BYTES;
+  disk.leaveRoom(roomBytes);
+  let leastBytes = roomBytes;
+  for (let i = 0; i < 45; i++) {
+    cluster.write(20, 10, 6);
+    leastBytes = Math.min(leastBytes, disk.freeBytes(""));
+  }
+  expect(leastBytes).toBeWithin(roomBytes / 2, (3 * roomBytes) / 4);
+});
+
+test("the kept log of an idle shard gives way when other files fill the disk", () => {
   const cluster = returning();
   cluster.wire.narrow(cluster.first.name, cluster.late.name, 10);
   cluster.write(400, 10, 12);
   const keptBytes = cluster.logBytes;
+  // The shard comes to rest, and then takes only about one step a second.
+  cluster.settle(5_000);
   cluster.first.disk.leaveRoom(3 * SEGMENT_BYTES);
+  cluster.settle(2_000);
+  expect(cluster.first.disk.freeBytes("")).toBeGreaterThan(keptBytes / 2);
   cluster.write(40, 10, 12);
-  expect([cluster.logBytes < keptBytes / 2, cluster.errors, cluster.leader]).toEqual([true, [], cluster.first]);
+  expect([cluster.errors, cluster.leader]).toEqual([[], cluster.first]);
 });
 
 test("a full disk is named, and so is one that has no room for the snapshot", () => {
@@ -75,6 +92,13 @@ test("a full disk is named, and so is one that has no room for the snapshot", ()
   tight.start(tight.late.name);
   tight.settle(35_000);
   expect([tight.late.lanes[0].group.hasRoom, tight.causes]).toEqual([true, ["room", "room"]]);
+});
+
+test("a disk that is too slow for the writes is named", () => {
+  const cluster = new LaggingCluster();
+  cluster.late.disk.slowSyncs({ min: 60_000, max: 60_000 });
+  cluster.write(72, 10, 500);
+  expect(cluster.causes).toEqual(["disk", "disk"]);
 });
 
 test("the MTU is suspected if a member keeps reconnecting and stores nothing", () => {
