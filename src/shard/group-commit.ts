@@ -15,7 +15,7 @@ import type { Log } from "../engine/wal/log.ts";
 import { OS_DECIDES, SYNC } from "../core/durability.ts";
 import { entryDurability, entryIndex } from "../record/entry-format.ts";
 
-/** Time between two attempts while the disk is full. */
+/** Time between two looks at the free space while the disk is full, or the log is kept for a member. */
 const ROOM_RETRY_MS = 100;
 /** Time after the last request in which the next one is likely, so that other work waits. */
 const BUSY_MS = 20;
@@ -80,8 +80,9 @@ export class GroupCommit {
   /** Milliseconds until something must be written without a request. */
   get dueInMs(): number {
     const untilProof = this.#log.idleProofDue ? this.#idleProofMs : Number.POSITIVE_INFINITY;
-    // Entries that are still staged after a turn had no room.
-    const untilRoom = this.#log.writable && !this.#log.hasStaged ? Number.POSITIVE_INFINITY : ROOM_RETRY_MS;
+    // Entries that are still staged after a turn had no room. A kept log must give way when other shards need room.
+    const watchesRoom = !this.#log.writable || this.#log.hasStaged || this.#log.isKeeping;
+    const untilRoom = watchesRoom ? ROOM_RETRY_MS : Number.POSITIVE_INFINITY;
     return Math.min(untilProof, untilRoom, this.#untilSecureMs);
   }
 

@@ -89,6 +89,11 @@ export class LogUpkeep {
     return this.#room.isTight || this.#isWriteRefused;
   }
 
+  /** Whether entries are kept for a member that catches up. */
+  get isKeeping(): boolean {
+    return this.#keptIndex > 0;
+  }
+
   /** Notes whether a write into the active segment has found room. */
   noteWrite(hasFoundRoom: boolean): void {
     this.#isWriteRefused = !hasFoundRoom;
@@ -120,7 +125,7 @@ export class LogUpkeep {
    */
   step(active: Segment, syncedPosition: number, isBusy: boolean): boolean {
     // Entries that are kept for a member must give way before anything else lacks room.
-    if (this.#keptIndex > 0) this.#room.look();
+    if (this.isKeeping) this.#room.look();
     else this.#room.lookSeldom(this.#hasNext);
     if (!this.#room.suffices(this.#hasNext) && this.dropSpare()) return true;
     const released = this.#releasable(syncedPosition);

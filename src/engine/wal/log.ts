@@ -349,6 +349,10 @@ export class Log {
     this.#upkeep.keep(index, keeperCount);
   }
 
+  get isKeeping(): boolean {
+    return this.#upkeep.isKeeping;
+  }
+
   hasSegment(segmentId: number): boolean {
     return this.#segments.some(({ id }) => id === segmentId);
   }

@@ -70,10 +70,10 @@ test("the kept log of an idle shard gives way when other files fill the disk", (
   cluster.wire.narrow(cluster.first.name, cluster.late.name, 10);
   cluster.write(400, 10, 12);
   const keptBytes = cluster.logBytes;
-  // The shard comes to rest, and then takes only about one step a second.
-  cluster.settle(5_000);
+  // The shard comes to rest, and no request wakes it for the next seconds.
+  cluster.settle(6_000);
   cluster.first.disk.leaveRoom(3 * SEGMENT_BYTES);
-  cluster.settle(2_000);
+  cluster.settle(300);
   expect(cluster.first.disk.freeBytes("")).toBeGreaterThan(keptBytes / 2);
   cluster.write(40, 10, 12);
   expect([cluster.errors, cluster.leader]).toEqual([[], cluster.first]);
