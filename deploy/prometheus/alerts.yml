@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.peer }} is far behind in shard {{ $labels.shard }}"
-          description: Check its disk and network. Do not restart other members now.
+          description: Run envelopedb doctor for its progress or the likely cause. Do not restart other members now.
       - alert: EnvelopeDBDamage
         expr: envelopedb_quarantined_files > 0
         for: 10m
