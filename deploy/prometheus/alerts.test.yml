@@ -54,6 +54,14 @@ tests:
         exp_samples: [{ labels: '{alertname="EnvelopeDBReplicaLags", instance="bad"}', value: 1 }]
   - interval: 1m
     input_series:
+      - { series: 'envelopedb_peer_stuck{instance="bad", peer="n3", cause="room"}', values: 1+0x30 }
+      - { series: 'envelopedb_peer_stuck{instance="good", peer="n3", cause="room"}', values: _x24 1 stale }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBReplicaStuck", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
       - { series: 'envelopedb_quarantined_files{instance="bad"}', values: 1+0x30 }
       - { series: 'envelopedb_quarantined_files{instance="good"}', values: 0+0x30 }
     promql_expr_test:

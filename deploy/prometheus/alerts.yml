@@ -50,6 +50,14 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} is far behind in shard {{ $labels.shard }}"
           description: Run envelopedb doctor for its progress or the likely cause. Do not restart other members now.
+      - alert: EnvelopeDBReplicaStuck
+        expr: envelopedb_peer_stuck == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.peer }} does not catch up (cause: {{ $labels.cause }})"
+          description: Run envelopedb doctor for the remedy. Do not restart other members now.
       - alert: EnvelopeDBDamage
         expr: envelopedb_quarantined_files > 0
         for: 10m

@@ -18,7 +18,7 @@ import { threadTimes } from "../env/threads/system-thread.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownMemory } from "./own-memory.ts";
-import { LOCAL_SHARD } from "../core/ids.ts";
+import { LOCAL_SHARD, nodeId } from "../core/ids.ts";
 
 /** The addresses and the certificate of the open ports. */
 export interface PortState {
@@ -68,9 +68,10 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     connections: connectionFigures(port),
     electionMs: core.settings.electionMs,
     leaderPriority: core.settings.leaderPriority,
-    peers: peers.map(({ name, connected, roundTripMs }) => ({
+    peers: peers.map(({ id, name, connected, roundTripMs }) => ({
       name,
       connected,
+      isHeard: core.node.questions.hears(nodeId(id)),
       ...(roundTripMs !== undefined && { roundTripMs }),
     })),
     ...(stalls.length > 0 && { stalls }),

@@ -78,6 +78,22 @@ test("a shard without room that is sent entries all the time says so once a seco
   expect([said > 0, said <= 4]).toEqual([true, true]);
 });
 
+test("a shard without room for its tables says so once a minute", () => {
+  const disk = new SimDisk(1, { capacityBytes: 1 << 28, sync: null });
+  const lines: string[] = [];
+  const log = { ...SILENT, warn: (message) => lines.push(message) };
+  using harness = new ShardHarness({ disk, directory: "/data", log });
+  harness.run(put("k", "x".repeat(10_000)));
+  disk.leaveRoom(0);
+  harness.send({ type: "flush", requestId: 1 });
+  for (let second = 0; second < 90; second++) {
+    harness.shard.turn();
+    harness.settle();
+    harness.clock.nowMs += 1000;
+  }
+  expect(lines.filter((line) => line.startsWith("no room for tables")).length).toBe(2);
+});
+
 test("a full disk that copies blocks when they are written again stops no shard, and loses nothing acknowledged", () => {
   const disk = new SimDisk(1, { capacityBytes: 1 << 28, sync: null, copiesOnWrite: true });
   using harness = new ShardHarness({ disk, directory: "/data" });

@@ -5,6 +5,7 @@
 import { EnvelopeError, type ErrorCode, isErrorCode } from "../../core/errors.ts";
 import { visibleJson, visibleLines } from "../../core/text/visible-text.ts";
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
+import { contactFindings, isHeldBack, lateMembers } from "../../tools/diagnostics/contact.ts";
 import { growthText, stallText } from "../../tools/diagnostics/growth-text.ts";
 import { MEMBERS_ADVICE } from "../../tools/diagnostics/notices.ts";
 import { stalledMove, startOrRemove } from "../../tools/diagnostics/quorum-findings.ts";
@@ -52,26 +53,44 @@ type Row = Readonly<Partial<Record<Field, string>>>;
 interface ClusterView {
   readonly members: readonly Row[];
   readonly shards: readonly Row[];
+  readonly figures: Figures;
   readonly ring: RingView | null;
   /** Null unless a growth or a move is under way. */
   readonly growth: GrowthProgress | null;
 }
 
-/** Prints members and shards. Returns 1 if a shard has no leader, a member is not connected, or a replica differs. */
+/** Prints members and shards. Returns 1 if a shard has no leader, a member is not well, or a replica differs. */
 export async function clusterStatus(targets: readonly Target[], isJson: boolean): Promise<number> {
   using client = await connectForAdmin(targets);
   const members = rowsOf(await answer(client, ["MEMBER", "LIST"]));
   const shards = rowsOf(await answer(client, ["MEMBER", "SHARDS"]));
+  const figures = await askFigures(client);
   // Without a leader of shard 0, the question about growth would only wait for its timeout.
   const view = {
     members,
     shards,
-    ring: await askRing(client),
+    figures,
+    ring: ringOf(figures),
     growth: shards[0]?.leader ? await askGrowth(client) : null,
   };
   process.stdout.write(`${isJson ? visibleJson(JSON.stringify(asObject(view))) : asTables(view)}\n`);
-  const isWell = view.members.every((member) => member.connected === "1" && !member.lag_cause);
+  const isWell =
+    !lacksContact(figures) && view.members.every((member) => member.connected === "1" && !member.lag_cause);
   return isWell && view.shards.every((shard) => shard.leader && !shard.differing) ? 0 : 1;
+}
+
+/** Figures need large packets, so they test the links of an idle cluster too. One missed answer may be chance. */
+async function askFigures(client: RespClient): Promise<Figures> {
+  const figures = await askJson<Figures>(client, "REPORT", "FIGURES");
+  return figures.nodes.some(({ problem }) => problem === "timeout")
+    ? askJson<Figures>(client, "REPORT", "FIGURES")
+    : figures;
+}
+
+function lacksContact(figures: Figures): boolean {
+  // A blocked connection may have been closed since the list of members was read.
+  const isClosed = figures.nodes.some(({ problem }) => problem === "unreachable");
+  return isClosed || [...contactFindings(figures)].some(({ severity }) => severity === "error");
 }
 
 /** Asks the other members only if this one has a quorum bucket. */
@@ -116,7 +135,7 @@ function ringParagraphs(ring: RingView): readonly string[] {
   ];
 }
 
-function asTables({ members, shards, ring, growth }: ClusterView): string {
+function asTables({ members, shards, figures, ring, growth }: ClusterView): string {
   const memberCells = members.map((member) => {
     const { name, id, peer, rack, state, suspicion, leading } = member;
     const roundTrip = member.round_trip_ms ? `${member.round_trip_ms} ms` : "";
@@ -133,11 +152,15 @@ function asTables({ members, shards, ring, growth }: ClusterView): string {
   const replaced = members.filter((member) => member.replaced).map(({ name = "" }) => replacementText(name, shards));
   const priorities = members.flatMap(({ name, leader_priority: priority }) => (priority ? `${name} ${priority}` : []));
   const stalls = members.flatMap(({ stall }) => stall ?? []);
-  const lags = members.flatMap(({ lag, lag_advice: advice }) => (lag ? [advice ? `${lag}\n${advice}` : lag] : []));
+  const links = [...contactFindings(figures), ...lateMembers(figures)];
+  const lags = members
+    .filter(({ name = "" }) => !isHeldBack(figures, name))
+    .flatMap(({ lag, lag_advice: advice }) => (lag ? [advice ? `${lag}\n${advice}` : lag] : []));
   return [
     memberTable,
     shardTable,
     ...replaced,
+    ...links.map(({ message, advice }) => visibleLines(`${message}\n${advice}`)),
     ...lags.map((lag) => visibleLines(lag)),
     ...(stalls.length === 0 ? [] : [visibleLines([...stalls, MEMBERS_ADVICE].join("\n"))]),
     ...work,
@@ -156,7 +179,8 @@ function replacementText(name: string, shards: readonly Row[]): string {
 }
 
 /** Uses the names of /status, and null for missing values. */
-function asObject({ members, shards, ring, growth }: ClusterView): object {
+function asObject({ members, shards, figures, ring, growth }: ClusterView): object {
+  const findings = [...contactFindings(figures)];
   return {
     members: members.map((member) => ({
       name: member.name,
@@ -182,6 +206,7 @@ function asObject({ members, shards, ring, growth }: ClusterView): object {
       learners: wordList(shard.learners),
       ...(shard.differing ? { differing: wordList(shard.differing) } : {}),
     })),
+    ...(findings.length === 0 ? {} : { findings }),
     ...(ring === null ? {} : { ring: { epoch: ring.epoch, phase: ring.phase, holders: ring.holders } }),
     ...(growth === null ? {} : { growth }),
   };

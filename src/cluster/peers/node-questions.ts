@@ -20,6 +20,8 @@ import type { PeerCall, PeerCalls } from "./peer-calls.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
 const ANSWER_MS_MAX = 1_000;
+/** Less than the whole wait, because bytes that were sent before an answer still arrive after the question. */
+const HEARD_SHARE = 3 / 4;
 
 type Message = readonly [id: number, unknown, unknown];
 
@@ -73,6 +75,13 @@ export class NodeQuestions {
     return ANSWER_MS_MAX * this.#node.times.timeoutFactor;
   }
 
+  /** Whether bytes of a peer have arrived lately. A sound link carries several probes in that time (distances.ts). */
+  hears(peer: NodeId): boolean {
+    const { transport, environment } = this.#node;
+    const silentMs = environment.clock.monotonicMs() - transport.heardMs(peer);
+    return transport.connected(peer) && silentMs < HEARD_SHARE * this.answerMsMax;
+  }
+
   /** `answer` must check its argument, and return a plain value other than null. */
   serve(topic: string, answer: (argument: unknown) => unknown): void {
     this.serveLater(topic, (argument, done) => done(answer(argument)));
@@ -119,7 +128,7 @@ export class NodeQuestions {
     const question = [++this.#lastId, topic, argument] as const;
     const isOver = (waitedMs: number): boolean => waitedMs > waitMsMax;
     peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
-      if (answer === null) return done(failure("timeout"));
+      if (answer === null) return done({ ...failure("timeout"), isHeard: this.hears(node) });
       const roundTripMs = clock.monotonicMs() - sentMs;
       done(outcomeOf(answer[2], roundTripMs, Math.round(Number(answer[1]) + roundTripMs / 2 - clock.wallMs())));
     });

@@ -1,6 +1,9 @@
 /** The progress of a member that is behind, as the leaders of its shards report it, and its words for operators. */
 import { showBytes, showCount } from "../text/quantities.ts";
 
+export const MTU_ADVICE =
+  "Compare the MTU of the machines with that of the path, and let ICMP pass. To test: ping -M do -s 1472 HOST";
+
 /** The likely reasons why a member does not catch up. */
 const CAUSES = {
   room: {
@@ -13,12 +16,12 @@ const CAUSES = {
   },
   bandwidth: {
     phrase: "the writes exceed the bandwidth of its link",
-    advice: "Check the bandwidth and the packet loss of its link, or write less until it has caught up.",
+    advice:
+      "Check the bandwidth and the packet loss of its link and of its leader's, or write less until it has caught up.",
   },
   mtu: {
     phrase: "it keeps reconnecting, so its link probably drops packets above a certain size (MTU)",
-    advice:
-      "Compare the MTU of the machines with that of the path, and let ICMP pass. To test: ping -M do -s 1472 HOST",
+    advice: MTU_ADVICE,
   },
   leader: {
     phrase: "the leader's disk cannot provide a snapshot and the log after it",

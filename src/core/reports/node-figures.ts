@@ -35,6 +35,8 @@ export interface MemberReport<Report> {
   readonly report: Report | null;
   /** `outdated`: its release does not know the question. */
   readonly problem: "unreachable" | "timeout" | "outdated" | null;
+  /** Set after a timeout: whether other bytes of the member have just arrived. Older releases do not report it. */
+  readonly isHeard?: boolean;
   readonly roundTripMs: number;
   /** How far its wall clock is ahead of that of the gathering node, within half the round trip. */
   readonly clockAheadMs: number;
@@ -101,7 +103,13 @@ export interface NodeFigures {
   readonly electionMs?: number;
   readonly leaderPriority?: number;
   /** The other members. A round trip is absent while it is not known. */
-  readonly peers: readonly { readonly name: string; readonly connected: boolean; readonly roundTripMs?: number }[];
+  readonly peers: readonly {
+    readonly name: string;
+    readonly connected: boolean;
+    /** Whether its bytes have just arrived. Older releases do not report it. */
+    readonly isHeard?: boolean;
+    readonly roundTripMs?: number;
+  }[];
   /** The members whose removal or whose new replicas make no progress, each with a sentence. Absent without any. */
   readonly stalls?: readonly { readonly name: string; readonly stall: string }[];
   /** The members that are behind. Absent without any. */

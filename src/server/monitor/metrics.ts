@@ -95,6 +95,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["disk_free_bytes", "Free space of the file system with the data.", (n) => n.disk?.freeBytes],
   ["disk_size_bytes", "Size of the file system with the data.", (n) => n.disk?.totalBytes],
   ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
+  ["peer_stuck", "1 while the member does not catch up. The cause is room, disk, bandwidth, mtu or leader.", (n) => n.lagging?.flatMap(({ name, cause }) => (cause === undefined ? [] : [[{ peer: name, cause }, 1] as const]))],
   ["peer_round_trip_seconds", "The round trip from this node to the member.", (n) => n.peers.flatMap(({ name, roundTripMs }) => (roundTripMs === undefined ? [] : [[{ peer: name }, roundTripMs / 1000] as const]))],
   ["clock_behind_seconds", "How far the wall clock is behind the time of the cluster.", (n) => (n.figures["clock_behind_ms"] ?? 0) / 1000],
   ["certificate_expiry_timestamp_seconds", "The earliest end of a certificate that the node depends on, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],

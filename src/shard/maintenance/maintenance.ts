@@ -34,6 +34,7 @@ import type { VersionStore } from "../store/version-store.ts";
 import { Reclaimer } from "./reclaimer.ts";
 
 const DISK_FULL_RETRY_MS = 1000;
+const DISK_FULL_WARNING_MS = 60_000;
 /** Steps of a flush that the writer waits for, before requests have their turn. */
 const STALLED_STEPS = 64;
 /** A memtable filled to this part is nearly full: long versions wait unless another one is free. */
@@ -115,6 +116,7 @@ export class Maintenance {
   /** When the first version came into the active memtable; null while it is empty. */
   #activeSinceMs: number | null = null;
   #retryAtMs = 0;
+  #warnAtMs = 0;
   /** The flush that was last tried found no room. */
   #isFlushStuck = false;
   readonly #debtBytesMax: number;
@@ -569,8 +571,11 @@ export class Maintenance {
       if (!isDiskFull(cause)) throw cause;
       this.#abandonFlush();
       if (this.#compactions.yieldRoom(cause)) return true;
+      const nowMs = this.#clock.monotonicMs();
+      this.#retryAtMs = nowMs + DISK_FULL_RETRY_MS;
+      if (nowMs < this.#warnAtMs) return false;
+      this.#warnAtMs = nowMs + DISK_FULL_WARNING_MS;
       this.#log.warn("no room for tables; trying again", { error: cause.message, retryMs: DISK_FULL_RETRY_MS });
-      this.#retryAtMs = this.#clock.monotonicMs() + DISK_FULL_RETRY_MS;
       return false;
     }
   }

@@ -4,6 +4,7 @@ import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { busyThreads, emptyNodes } from "./capacity-findings.ts";
+import { contactFindings, contactOf, cutPeers } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
@@ -39,6 +40,8 @@ interface Evidence {
   readonly nodes: readonly (NodeFigures & { readonly name: string })[];
   readonly shards: readonly ShardRow[];
   readonly orphans: readonly number[];
+  /** Whether one of the orphans has no majority of replicas that may be running. */
+  readonly lacksMajority: boolean;
   readonly ring: RingView | null;
 }
 
@@ -65,13 +68,14 @@ export function diagnose(earlier: Figures | null, figures: Figures): readonly Ch
   const ring = ringOf(figures);
   const shards = shardRows(figures);
   const orphans = orphansOf(shards, nodes);
-  const evidence = { earlier, figures, nodes, shards, orphans, ring };
+  const lacksMajority = shards.some((row) => orphans.includes(row.shard) && !mayElect(figures, row));
+  const evidence = { earlier, figures, nodes, shards, orphans, lacksMajority, ring };
   const drops = dropFindings(figures);
   const distances = distanceFindings(figures);
   const checks = {
     ...CHECKS,
     ...(distances.length > 0 && { distance: () => distances }),
-    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, orphans.length > 0) }),
+    ...(ring !== null && { "quorum-buckets": () => quorumFindings(figures, ring, lacksMajority) }),
     ...(drops.length > 0 && { "dropped-buckets": () => drops }),
     ...(nodes.some((node) => node.encryption !== undefined) && { encryption }),
   };
@@ -97,15 +101,19 @@ function orphansOf(shards: Evidence["shards"], nodes: Evidence["nodes"]): readon
   return shards.filter(isOrphan).map(({ shard }) => shard);
 }
 
-const CONNECTED_BUT_SILENT =
-  "It is connected, so it may be paused or overloaded, or its link drops large packets (MTU). Run doctor again.";
+function mayElect(figures: Figures, { shard, replicas }: ShardRow): boolean {
+  const learners = figures.nodes.flatMap(({ report }) => report?.shards[shard]?.learners ?? []);
+  const voters = replicas.filter(({ node }) => !learners.includes(node));
+  const absentCount = voters.filter(({ node }) => contactOf(figures, node) === "absent").length;
+  // A node without a replica may know no voters.
+  if (voters.length === 0) return figures.nodes.every(({ name }) => contactOf(figures, name) !== "absent");
+  return 2 * absentCount < voters.length;
+}
 
-function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding> {
-  for (const { name, state } of figures.nodes.filter(({ problem }) => isSilent(problem))) {
+function* members({ figures, ring, lacksMajority }: Evidence): Iterable<Finding> {
+  for (const { name, state } of figures.nodes.filter(({ name }) => contactOf(figures, name) === "absent")) {
     const silent = (advice: string): Finding => error(name, `${name} does not answer.`, advice);
-    const links = nodes.flatMap(({ peers }) => peers.filter((peer) => peer.name === name));
-    if (orphans.length > 0) yield silent(START_OR_RECOVER);
-    else if (links.length > 0 && links.every(({ connected }) => connected)) yield silent(CONNECTED_BUT_SILENT);
+    if (lacksMajority) yield silent(START_OR_RECOVER);
     else if (ring?.holders.some((holder) => holder.name === name)) yield silent(startOrRemove(name));
     else if (state === "leaving")
       yield warning(
@@ -118,25 +126,21 @@ function* members({ figures, nodes, ring, orphans }: Evidence): Iterable<Finding
         `Start it, or check the network. ${IF_REFUSED} If it is gone for good: envelopedb cluster remove ${name}`,
       );
   }
-  for (const { name, peers } of nodes) {
-    const lost = peers.filter((peer) => !peer.connected && nodes.some((node) => node.name === peer.name));
-    for (const peer of lost)
-      yield warning(name, `${name} cannot reach ${peer.name}.`, "Check firewalls and peer addresses between the two.");
-  }
+  yield* contactFindings(figures);
 }
 
 const AWAIT_ELECTION =
-  "All members answer, so an election may be under way. Run doctor again. If the shards stay without a leader, read the logs of their replicas.";
+  "so an election may be under way. Run doctor again. If the shards stay without a leader, read the logs of their replicas.";
 
-function* replication({ figures, shards, nodes, ring, orphans }: Evidence): Iterable<Finding> {
+function* replication({ figures, shards, nodes, ring, orphans, lacksMajority }: Evidence): Iterable<Finding> {
   yield* differences(nodes);
   if (orphans.length > 0) {
     const doAllAnswer = figures.nodes.every(({ problem }) => !isSilent(problem));
     yield error(
       null,
       `There is no leader of shard ${orphans.join(", ")}.`,
-      doAllAnswer
-        ? AWAIT_ELECTION
+      !lacksMajority
+        ? `${doAllAnswer ? "All members answer" : "A majority of their replicas is connected"}, ${AWAIT_ELECTION}`
         : [
             "Bring back a majority of their replicas. If those are lost, see envelopedb cluster recover --help",
             ...recoverySteps(ring !== null),
@@ -322,10 +326,15 @@ function* versions({ figures }: Evidence): Iterable<Finding> {
   );
 }
 
-function* leaderBalance({ nodes, shards }: Evidence): Iterable<Finding> {
+/** A node with a bad disk, a cut link or a lag should lead less than the others. */
+function* leaderBalance({ figures, nodes, shards }: Evidence): Iterable<Finding> {
   const led = Map.groupBy(shards, ({ leader }) => leader);
   const countOf = (node: string): number => led.get(node)?.length ?? 0;
-  const priorities = new Map(nodes.map((node) => [node.name, leaderPriorityOf(node)]));
+  const isFit = (node: Evidence["nodes"][number]): boolean =>
+    storesOf(node).every(({ disk }) => disk === "well") &&
+    cutPeers(figures, node.name).length === 0 &&
+    !laggingIn(figures).some(({ name }) => name === node.name);
+  const priorities = new Map(nodes.filter(isFit).map((node) => [node.name, leaderPriorityOf(node)]));
   for (const [name, priority] of priorities) {
     const followers = (led.get(name) ?? []).flatMap(({ replicas }) =>
       replicas.filter(({ node, role }) => role === "follower" && priorities.get(node) === priority),

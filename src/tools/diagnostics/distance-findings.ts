@@ -17,5 +17,11 @@ export function distanceFindings({ nodes }: Figures): readonly Finding[] {
   if (longest === undefined) return [];
   const { name, peer, roundTripMs, electionMs, advisedMs } = longest;
   const message = `The round trip from ${name} to ${peer} takes ${showMs(roundTripMs)}, which is too long for an electionMs of ${electionMs}.`;
-  return [warning(name, message, `A failover may take long or not end. Set electionMs = ${advisedMs} on every node.`)];
+  return [
+    warning(
+      name,
+      message,
+      `A failover may take long or not end. Set electionMs = ${advisedMs} on every node. If the two are near each other, check the bandwidth of their link instead.`,
+    ),
+  ];
 }

@@ -8,6 +8,7 @@ import {
   storesOf,
 } from "../../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../../core/text/quantities.ts";
+import { isHeldBack, lateMembers } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
 import { stallText } from "./growth-text.ts";
 import { sumOf } from "../../core/reports/latencies.ts";
@@ -59,6 +60,7 @@ export function noticesIn(earlier: Figures | null, figures: Figures): readonly N
     ...starved,
     ...shortMemory(figures),
     ...stalledMembers(figures),
+    ...Array.from(lateMembers(figures), (late): Notice => ({ topic: "progress", ...late })),
     ...advancingMembers(figures),
     ...heldSpace(figures),
   ];
@@ -87,7 +89,7 @@ function stalledMembers(figures: Figures): readonly Notice[] {
 function advancingMembers(figures: Figures): readonly Notice[] {
   const advice = "Restart no other node until it has caught up.";
   return laggingIn(figures)
-    .filter(({ cause }) => cause === undefined)
+    .filter(({ name, cause }) => cause === undefined && !isHeldBack(figures, name))
     .map(({ name, message }) => ({ topic: "progress", node: name, message, advice }));
 }
 

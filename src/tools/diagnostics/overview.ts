@@ -11,6 +11,7 @@ import {
 } from "../../core/reports/node-figures.ts";
 import { showCount } from "../../core/text/quantities.ts";
 import { perSecond, quantileMs, sumOf } from "../../core/reports/latencies.ts";
+import { contactOf } from "./contact.ts";
 import { type Figures, figuresOf, largest, type ShardRow, shardRows } from "./shard-rows.ts";
 import { wasStarved } from "./starvation.ts";
 
@@ -179,19 +180,25 @@ export function isSilent(state: string | null): boolean {
 }
 
 function healthOf(
-  { nodes }: Figures,
+  figures: Figures,
   intervals: readonly (Interval | null)[],
   shards: readonly ShardRow[],
 ): Pick<Overview, "health" | "reasons"> {
-  const faults = [...new Set(nodes.flatMap((member, i) => [...faultsOf(member, intervals[i]?.before)]))];
+  const faults = [
+    ...new Set(figures.nodes.flatMap((member, i) => [...faultsOf(figures, member, intervals[i]?.before)])),
+  ];
   if (shards.length === 0) return { health: "unavailable", reasons: ["no shard is known", ...faults] };
   const orphans = shards.filter(({ leader }) => leader === null).map(({ shard }) => shard);
   if (orphans.length === 0) return { health: faults.length > 0 ? "degraded" : "healthy", reasons: faults };
   return { health: "unavailable", reasons: [`no leader of shard ${orphans.join(", ")}`, ...faults] };
 }
 
-function* faultsOf({ name, problem, report }: MemberReport<NodeFigures>, before?: NodeFigures): Iterable<string> {
-  if (isSilent(problem)) yield `${name} does not answer`;
+function* faultsOf(
+  figures: Figures,
+  { name, problem, report }: MemberReport<NodeFigures>,
+  before?: NodeFigures,
+): Iterable<string> {
+  if (isSilent(problem) && contactOf(figures, name) !== "late") yield `${name} does not answer`;
   if (report === null) return;
   const stores = storesOf(report);
   for (const { disk } of stores) {

@@ -52,10 +52,14 @@ export function largest(values: readonly (number | null)[]): number | null {
 }
 
 export function shardRows(figures: Figures): readonly ShardRow[] {
+  const isLedUnseen = ({ readable, leader }: ShardFigures): boolean =>
+    readable && figuresOf(figures, leader ?? "") === null;
   return (figuresOf(figures, figures.node)?.shards ?? []).map((own) => {
     const views = figures.nodes.flatMap(({ report }) => report?.shards[own.shard] ?? []);
     // A deposed leader may not know of the newer term yet.
-    const [view = own] = views.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
+    const [leading] = views.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term);
+    // If the figures of the leader are missing, its followers know it.
+    const view = leading ?? [own, ...views].find((one) => isLedUnseen(one) && one.term >= own.term) ?? own;
     const { shard, term, writable, commitIndex } = view;
     const replicas = [...view.voters, ...view.learners]
       .sort()

@@ -387,3 +387,62 @@ test.each([
   );
   expect(new CatchUp().obstacles(now)).toContainEqual(obstacle);
 });
+
+/** The figures of n3 do not arrive at n1. Each state is that of a node's link to n3. */
+function withoutThird(ofFirst: string, ofSecond: string, leaders = NAMES) {
+  const now = figuresAt(1000, leaders);
+  for (const [i, state] of [ofFirst, ofSecond].entries())
+    now.nodes[i].report.peers = [{ name: "n3", connected: state !== "down", isHeard: state === "heard" }];
+  const problem =
+    ofFirst === "down" ? { problem: "unreachable" } : { problem: "timeout", isHeard: ofFirst === "heard" };
+  Object.assign(now.nodes[2], { report: null, ...problem });
+  // A node without contact has lost its leader.
+  for (const shard of now.nodes[0].report.shards)
+    if (shard.leader === "n3" && ofFirst !== "heard") Object.assign(shard, { leader: null, readable: false });
+  return now;
+}
+const noticeTexts = (now): string[] => noticesIn(null, now).map(({ message, advice }) => `${message} ${advice}`);
+const behind = (name: string, shard: number) => [{ name, ...lagReportOf(name, [{ shard, node: 0, entries: 11 }]) }];
+
+test("a leader whose large report is dropped still leads, and the MTU is named", () => {
+  expect(findingsOf(withoutThird("quiet", "heard"))).toEqual([expect.stringMatching(/^members: n3 runs.*MTU.*ping/)]);
+});
+
+test("recovery is advised only if a shard has lost its majority", () => {
+  const now = withoutThird("down", "down");
+  Object.assign(now.nodes[1].report.shards[2], { leader: null, readable: false });
+  expect(findingsOf(now).join()).toMatch(/no leader of shard 2/);
+  expect(findingsOf(now).join()).not.toMatch(/recover|cannot bring back/);
+  Object.assign(now.nodes[1], { report: null, problem: "unreachable" });
+  expect(findingsOf(now).join()).toMatch(/cluster recover/);
+});
+
+test.each(["heard", "quiet"])("a member that advances without figures is no finding (%s)", (ofFirst) => {
+  const now = withoutThird(ofFirst, "heard", ["n1", "n2"]);
+  now.nodes[0].report.lagging = behind("n3", 0);
+  expect([findingsOf(now), overviewOf(null, now).health]).toEqual([[], "healthy"]);
+  expect(noticeTexts(now)).toEqual([
+    expect.stringMatching(/^n3 .*bandwidth/),
+    expect.stringMatching(/^n3 is catching/),
+  ]);
+});
+
+test("a leader with a full link is named instead of the follower that waits for it", () => {
+  const slow = figuresAt(1000);
+  slow.nodes[2].roundTripMs = 400;
+  for (const now of [withoutThird("heard", "heard"), slow]) {
+    now.nodes[0].report.lagging = behind("n2", 2);
+    expect([findingsOf(now), noticeTexts(now)]).toEqual([[], [expect.stringMatching(/^n3 .*shard 2.*bandwidth/)]]);
+  }
+});
+
+test("a member behind one cut link is not called dead, and no end of the cut is offered a shard", () => {
+  const now = withoutThird("down", "heard", ["n2", "n2", "n2"]);
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^members: n1 cannot reach n3/)]);
+});
+
+test("a node with a full disk does not count for the balance of leaders", () => {
+  const now = figuresAt(1000, ["n2", "n2", "n3"]);
+  now.nodes[0].report.shards[0].disk = "full";
+  expect(findingsOf(now)).toEqual([expect.stringMatching(/^disk-space: /)]);
+});

@@ -123,6 +123,7 @@ function ofAllNodes(report: z.ZodType): z.ZodType {
     state: z.enum(["member", "leaving"]),
     report: report.nullable(),
     problem: z.enum(["unreachable", "timeout", "outdated"]).nullable().describe("Why there is no report."),
+    isHeard: z.boolean().optional().describe("After a timeout: whether other bytes of the node still arrive."),
     roundTripMs: z.number(),
     clockAheadMs: z.number(),
   });
