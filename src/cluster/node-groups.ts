@@ -25,6 +25,7 @@ import type { Members } from "./members/members.ts";
 import type { GroupAims } from "./members/placement.ts";
 import type { NodeRecords } from "./node-records.ts";
 import { Distances } from "./peers/distances.ts";
+import { LinkWidths } from "./peers/link-widths.ts";
 import { Heartbeats } from "./peers/heartbeats.ts";
 import { LinkWatch } from "./peers/link-watch.ts";
 import type { NodeQuestions } from "./peers/node-questions.ts";
@@ -83,6 +84,7 @@ export class NodeGroups implements Subsystem {
   readonly links: LinkWatch;
   readonly leaders: LeaderKeeper;
   readonly distances: Distances;
+  readonly widths: LinkWidths;
   readonly logLimits: LogLimits;
   /** A node ignores Raft's messages until its cluster is founded. */
   readonly frames: Frames = {
@@ -122,8 +124,9 @@ export class NodeGroups implements Subsystem {
     this.logLimits = new LogLimits(node.features.unloggedValueBytesMax);
     this.heartbeats = new Heartbeats(identity.nodeId, transport, (shard, message) => lanes[shard]?.group.step(message));
     this.links = new LinkWatch(node);
-    this.leaders = new LeaderKeeper(node, this.links);
     this.distances = new Distances(node, this.links);
+    this.widths = new LinkWidths(node.questions, this.links, this.distances);
+    this.leaders = new LeaderKeeper(node, this.links, this.widths);
     serveLockCalls(this.calls);
     peerCalls.serve(SNAPSHOT_CALL, (ask, from, answer) =>
       lanes[from.shard]?.group.catchUp?.snapshotAsked(from.node, ask, answer),

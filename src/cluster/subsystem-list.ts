@@ -20,6 +20,7 @@ export function listSubsystems(node: NodeParts, coordinator: NodeCoordinator): r
     commits,
     node.time,
     node.groups.links,
+    node.groups.widths,
     node.groups,
     node.groups.leaders,
     new LagWatch(node),

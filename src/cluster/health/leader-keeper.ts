@@ -16,6 +16,7 @@ import {
 } from "../members/leader-choice.ts";
 import type { Members } from "../members/members.ts";
 import type { LinkReport, LinkWatch } from "../peers/link-watch.ts";
+import type { LinkWidths } from "../peers/link-widths.ts";
 import type { Lane } from "../routing/lane.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
 import { GOSSIP_MS } from "./gossip.ts";
@@ -37,6 +38,7 @@ interface KeeperHost {
 export class LeaderKeeper implements Subsystem {
   readonly #node: KeeperHost;
   readonly #links: LinkWatch;
+  readonly #widths: LinkWidths;
   /** The shards that this node led a period ago, as they were then. */
   #marks: readonly { readonly group: ShardGroup; readonly term: number; readonly commitIndex: number }[] = [];
   /** The periods for which each member still counts as late. */
@@ -44,8 +46,9 @@ export class LeaderKeeper implements Subsystem {
   /** For each shard, the writes that had ended without an answer a period ago. */
   #unknownCounts: readonly number[] = [];
 
-  constructor(node: KeeperHost, links: LinkWatch) {
+  constructor(node: KeeperHost, links: LinkWatch, widths: LinkWidths) {
     this.#links = links;
+    this.#widths = widths;
     this.#node = node;
   }
 
@@ -90,7 +93,7 @@ export class LeaderKeeper implements Subsystem {
         priority: leaderPriorityOf(report),
         leading: report.leads.length,
         cloggedPeers: report.clogged ?? [],
-        wasClogged: this.#links.wasClogged(node),
+        hasWideLink: this.#widths.isWider(node) && !this.#links.wasClogged(node),
       };
     });
   }
@@ -164,6 +167,8 @@ export class LeaderKeeper implements Subsystem {
       const { voters } = group.configuration;
       const suffers = cloggedPeers.includes(leader) && voters.includes(identity.nodeId);
       if (suffers) standings ??= this.standings;
+      for (const { node, cloggedPeers: theirs } of suffers ? standings! : [])
+        if (theirs.includes(leader) && !this.#links.wasClogged(node)) this.#widths.compare(node, leader);
       succession.depose(suffers && mayDepose(leader, voters, standings!) ? leader : NO_NODE);
     }
   }

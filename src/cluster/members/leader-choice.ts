@@ -38,8 +38,8 @@ export interface Standing extends LinkCounts {
   readonly leading: number;
   /** The members to which its links are clogged. */
   readonly cloggedPeers: readonly number[];
-  /** Its link to this node has been clogged lately. */
-  readonly wasClogged: boolean;
+  /** Its link to this node has not been clogged lately, and has proved much wider than one that is. */
+  readonly hasWideLink: boolean;
 }
 
 export interface OwnStanding extends LinkCounts {
@@ -124,13 +124,12 @@ function fromCutLinks(own: OwnStanding, { shard, readyVoters }: Led, others: rea
 
 /**
  * Whether a follower whose link to its leader is clogged should help to elect another one. That needs a majority that
- * suffers from the same leader. An idle link says nothing about its bandwidth, so the lead would circle among nodes
- * whose links are all narrow. Therefore a voter does not count if its link to this node has been clogged too.
+ * suffers from the same leader, and has wider links within itself. Otherwise the next leader would serve no better.
  */
 export function mayDepose(leader: NodeId, voters: readonly NodeId[], others: readonly Standing[]): boolean {
   const allies = others.filter(
-    ({ node, canVote, cloggedPeers, wasClogged }) =>
-      voters.includes(node) && canVote && cloggedPeers.includes(leader) && !wasClogged,
+    ({ node, canVote, cloggedPeers, hasWideLink }) =>
+      voters.includes(node) && canVote && cloggedPeers.includes(leader) && hasWideLink,
   );
   return allies.length + 1 >= majorityOf(voters.length);
 }

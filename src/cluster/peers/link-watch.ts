@@ -46,6 +46,10 @@ class WatchedLink {
   workedTicks = 0;
   /** `workedTicks` when the newest answered probe was sent, or when the connection began. */
   answeredTicks = 0;
+  /** The link's traffic at that time. Only later bytes can be in the way of the next probe. */
+  answeredBytes = 0;
+  /** The traffic in both directions while the link last lagged. */
+  cloggedBytesPerTick = 0;
   readonly #limits: Limits;
   #heardMs = -1;
   #silentTicks = 0;
@@ -104,10 +108,12 @@ class WatchedLink {
    * The lag falls whenever a long frame has passed, so a clog outlasts it. It is remembered while any link of this node
    * is clogged, because the load may only have moved there with the lead.
    */
-  tickClog(isAnyClogged: boolean): void {
+  tickClog(isAnyClogged: boolean, trafficBytes: number): void {
     const { periodTicks, clogTicks } = this.#limits;
     const lagTicksMax = this.#suspicionTicks > 0 ? clogTicks / 2 : clogTicks;
-    const isLagging = !this.#isFailing && this.workedTicks - this.answeredTicks >= lagTicksMax;
+    const lagTicks = this.workedTicks - this.answeredTicks;
+    const isLagging = !this.#isFailing && lagTicks >= lagTicksMax;
+    if (isLagging) this.cloggedBytesPerTick = (trafficBytes - this.answeredBytes) / lagTicks;
     this.#suspicionTicks = Math.max(0, this.#suspicionTicks - 1);
     this.#clogTicks = isLagging ? clogTicks : Math.max(0, this.#clogTicks - 1);
     if (this.isClogged) this.#clogMemoryTicks = DOUBT_PERIODS_MAX * periodTicks;
@@ -138,7 +144,7 @@ interface LinkHost {
   readonly settings: Pick<ClusterSettings, "requestTimeoutMs">;
   readonly times: RaftTimes;
   readonly members: Pick<Members, "list" | "get" | "onChange">;
-  readonly transport: Pick<PeerTransport, "connected" | "heardMs">;
+  readonly transport: Pick<PeerTransport, "connected" | "heardMs" | "trafficBytes">;
 }
 
 export class LinkWatch implements Subsystem {
@@ -179,6 +185,10 @@ export class LinkWatch implements Subsystem {
     return this.#links.get(peer)?.wasClogged === true;
   }
 
+  cloggedBytesPerPeriod(peer: NodeId): number {
+    return Math.ceil((this.#links.get(peer)?.cloggedBytesPerTick ?? 0) * this.#limits.periodTicks);
+  }
+
   tick({ number }: { readonly number: number }): void {
     const { members, identity, transport } = this.#node;
     const clogged: NodeId[] = [];
@@ -187,7 +197,7 @@ export class LinkWatch implements Subsystem {
       if (id === identity.nodeId) continue;
       const link = this.#linkTo(id);
       link.tickContact(number, transport.connected(id), transport.heardMs(id));
-      link.tickClog(this.cloggedPeers.length > 0);
+      link.tickClog(this.cloggedPeers.length > 0, transport.trafficBytes(id));
       if (link.isCut) this.cutCount += 1;
       if (link.isClogged) clogged.push(id);
     }
@@ -196,8 +206,7 @@ export class LinkWatch implements Subsystem {
 
   /** The probes of a broken connection are never answered. */
   lost(peer: NodeId): void {
-    const link = this.#links.get(peer);
-    if (link !== undefined) link.answeredTicks = link.workedTicks;
+    if (this.#links.has(peer)) this.beginProbe(peer)();
   }
 
   /** Another node has a clogged link to this member. */
@@ -214,8 +223,11 @@ export class LinkWatch implements Subsystem {
   beginProbe(peer: NodeId): () => void {
     const link = this.#linkTo(peer);
     const sentTicks = link.workedTicks;
+    const sentBytes = this.#node.transport.trafficBytes(peer);
     return () => {
-      link.answeredTicks = Math.max(link.answeredTicks, sentTicks);
+      if (sentTicks < link.answeredTicks) return;
+      link.answeredTicks = sentTicks;
+      link.answeredBytes = sentBytes;
     };
   }
 

@@ -106,6 +106,20 @@ longTest.each([
   expect(cluster.termCount > termCount).toBe(callerCount > 0);
 });
 
+longTest.each([
+  ["the leader", ["n1"]],
+  ["a follower", ["n2"]],
+  ["both followers", ["n2", "n3"]],
+])("large values through %s cause no election if all links are equally narrow", (_, writers) => {
+  const cluster = new Cluster().lead("n1").spread(40, TRICKLE_BYTES_PER_MS / 125);
+  const { termCount } = cluster;
+  const byteCount = writers[0] === "n1" ? LARGE_BYTES : 0.55 * LARGE_BYTES;
+  for (const name of writers) cluster.repeat(cluster.nodes[name], 1, 0, (i) => setting(`large${i}`, byteCount));
+  cluster.repeat(cluster.nodes.n2, 1, 100, () => setting("small"));
+  cluster.settle(40_000);
+  expect([cluster.errors.length > 0, cluster.termCount]).toEqual([true, termCount]);
+});
+
 longTest("the lead does not circle if all links are clogged", () => {
   const cluster = new Cluster().lead("n1");
   const { termCount } = cluster;
@@ -117,7 +131,7 @@ longTest("the lead does not circle if all links are clogged", () => {
   };
   write();
   cluster.settle(200_000);
-  expect(cluster.termCount).toBeLessThanOrEqual(termCount + 1);
+  expect(cluster.termCount).toBe(termCount);
 });
 
 test("a follower whose own link is clogged keeps its leader", () => {

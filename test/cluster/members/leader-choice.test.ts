@@ -88,9 +88,10 @@ test("a bad disk counts before bad links, which choose among the successors", ()
 });
 
 test("a leader is deposed only by a majority that suffers from it, and has better links", () => {
-  const may = (other, voters = everybody) => mayDepose(2, voters, [{ ...SOUND, node: 3, cloggedPeers: [2], ...other }]);
+  const may = (other, voters = everybody) =>
+    mayDepose(2, voters, [{ ...SOUND, node: 3, cloggedPeers: [2], hasWideLink: true, ...other }]);
   expect(may({})).toBe(true);
-  expect([{ cloggedPeers: [] }, { canVote: false }, { wasClogged: true }].map((other) => may(other))).not.toContain(
+  expect([{ cloggedPeers: [] }, { canVote: false }, { hasWideLink: false }].map((other) => may(other))).not.toContain(
     true,
   );
   expect([may({}, [1, 2, 4]), may({}, [1, 2, 3, 4, 5])]).toEqual([false, false]);
