@@ -26,7 +26,8 @@ export function addTune(parent: Command, finish: (exitCode: number) => void): vo
         await runTune({
           ...options,
           config: homePath(options.config),
-          hasTarget: command.getOptionValueSource("target") !== "default",
+          // Growth cannot be undone, and ENVELOPEDB_TARGET may name another database than the settings do.
+          hasTarget: command.getOptionValueSource("target") === "cli",
         }),
       );
     });

@@ -25,7 +25,11 @@ test("it prints the command, grows with --apply, and never tries fewer shards", 
   expect(await tune("--apply", "--dry-run")).toEqual([2, 1]);
   expect(await tune()).toEqual([0, 1]);
   expect(log.mock.calls.join()).toContain("cluster shards 2");
-  expect(await tune("--apply")).toEqual([0, 2]);
+  // The settings name the database. A variable may be left from work on another one.
+  await using other = await serve({ path: ":memory:", shards: 1 });
+  process.env["ENVELOPEDB_TARGET"] = other.address;
+  const applied = await tune("--apply").finally(() => delete process.env["ENVELOPEDB_TARGET"]);
+  expect([applied, (await other.database.growth.status()).shardCount]).toEqual([[0, 2], 1]);
   expect(readFileSync(file, "utf8")).not.toMatch(/^shards/m);
   trials.mockClear();
   expect(await tune("--apply")).toEqual([0, 2]);
