@@ -66,6 +66,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     residentBytes: process.memoryUsage.rss(),
     ...ownMemory(core, port),
     connections: connectionFigures(port),
+    replicationFactor: core.node.members.catalogList.replicationFactor ?? core.settings.replicationFactor,
     electionMs: core.settings.electionMs,
     leaderPriority: core.settings.leaderPriority,
     peers: peers.map(({ id, name, connected, roundTripMs }) => ({

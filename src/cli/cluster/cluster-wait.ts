@@ -9,6 +9,7 @@ import { RespClient } from "../resp/resp-client.ts";
 import { askJson } from "./cluster-admin.ts";
 
 const EXIT_TIMEOUT = 4;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 const POLL_MS = 250;
 const REPLY_TIMEOUT_MS = 10_000;
 /** The least time between two lines of progress. */
@@ -18,22 +19,32 @@ const PROGRESS_MS = 2_000;
 export async function waitForCluster(targets: readonly Target[], timeoutMs: number): Promise<number> {
   using probe = new Probe(targets);
   const endMs = performance.now() + timeoutMs;
+  let text = "The cluster has not answered.";
   let told = { text: "", ms: Number.NEGATIVE_INFINITY };
-  for (let obstacles = await probe.obstacles(); obstacles.length > 0; obstacles = await probe.obstacles()) {
-    const text = visibleLines(obstacles.join(" "));
-    const ms = performance.now();
-    if (ms >= endMs) {
-      process.stderr.write(`Timed out after ${showMs(timeoutMs)}, so stop no node: ${text}\n`);
-      return EXIT_TIMEOUT;
+  do {
+    const { promise: timeout, resolve } = Promise.withResolvers<null>();
+    // With the timeout 0 the cluster is asked once.
+    using _timer =
+      timeoutMs === 0
+        ? null
+        : setTimeout(resolve, Math.min(Math.max(1, endMs - performance.now()), TIMER_MS_MAX), null);
+    const obstacles = await Promise.race([probe.obstacles(), timeout]);
+    if (obstacles === null) break;
+    if (obstacles.length === 0) {
+      process.stdout.write("Every member is up and has caught up.\n");
+      return 0;
     }
+    text = visibleLines(obstacles.join(" "));
+    const ms = performance.now();
+    if (ms >= endMs) break;
     if (text !== told.text && ms - told.ms >= PROGRESS_MS) {
       process.stderr.write(`Waiting: ${text}\n`);
       told = { text, ms };
     }
     await Bun.sleep(POLL_MS);
-  }
-  process.stdout.write("Every member is up and has caught up.\n");
-  return 0;
+  } while (performance.now() < endMs);
+  process.stderr.write(`Timed out after ${showMs(timeoutMs)}, so stop no node: ${text}\n`);
+  return EXIT_TIMEOUT;
 }
 
 /** Asks a cluster whose nodes may be down or starting. */

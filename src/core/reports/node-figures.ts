@@ -99,6 +99,8 @@ export interface NodeFigures {
   readonly memoryBytes: Partial<MemoryFigures["memoryBytes"]>;
   readonly memoryUse?: MemoryFigures["memoryUse"];
   readonly connections: ConnectionFigures;
+  /** The number of replicas that each shard should have. Older releases do not report it. */
+  readonly replicationFactor?: number;
   /** These two are settings. Older releases do not report them. */
   readonly electionMs?: number;
   readonly leaderPriority?: number;

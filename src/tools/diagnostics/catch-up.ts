@@ -25,7 +25,11 @@ export class CatchUp {
       Math.max(...figures.nodes.map(({ report }) => report?.shards[shard]?.commitIndex ?? 0)),
     );
     this.#commits = [...this.#commits, commits].slice(-REPORTS_BEHIND_MAX);
-    return [...replicasBehind(figures, shards, this.#commits[0]!), ...ownersBehind(figures)];
+    return [
+      ...replicasBehind(figures, shards, this.#commits[0]!),
+      ...incomplete(figures, shards),
+      ...ownersBehind(figures),
+    ];
   }
 }
 
@@ -46,6 +50,15 @@ function* absences({ nodes }: Figures): Iterable<string> {
 function unserved(shards: readonly ShardRow[]): readonly string[] {
   const numbers = shards.filter(({ leader, writable }) => leader === null || !writable).map(({ shard }) => shard);
   return numbers.length === 0 ? [] : [`No leader accepts writes in ${showShards(numbers)}.`];
+}
+
+/** A member that replaces a lost one has no vote at first, so stopping another one could cost the majority. */
+function incomplete({ nodes }: Figures, shards: readonly ShardRow[]): readonly string[] {
+  const wanted = Math.min(nodes.length, Math.max(...nodes.map(({ report }) => report?.replicationFactor ?? 0)));
+  const isIncomplete = ({ replicas }: ShardRow): boolean =>
+    replicas.length < wanted || replicas.some(({ role }) => role === "learner" || role === "unknown");
+  const numbers = shards.filter(isIncomplete).map(({ shard }) => shard);
+  return numbers.length === 0 ? [] : [`Replicas are still being added or removed in ${showShards(numbers)}.`];
 }
 
 function* replicasBehind(figures: Figures, shards: readonly ShardRow[], goals: readonly number[]): Iterable<string> {

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../../src/client.ts";
-import { freePorts } from "../../process/free-ports.ts";
 import { open } from "../../../src/embedded.ts";
-import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
+import { freePorts } from "../../process/free-ports.ts";
 import { until } from "../../until.ts";
 import { runMain, spawnMain, temporaryDirectory } from "../run-main.ts";
+import { follow, freeBasePort, isListening } from "./followed-cluster.ts";
 
 /** Shared machines stall for longer than a usual election timeout. */
 const PATIENT = { ENVELOPEDB_ELECTION_MS: "1500", ENVELOPEDB_HEARTBEAT_MS: "150" };
@@ -180,4 +180,12 @@ test("variables give the target and TLS, flags and --data override them, and clu
   await fails(login, 4, "no first user yet");
   await runMain(["cli", "--target", client, "-c", "USER ADD root PASSWORD the-password ROLES cluster"]);
   await fails(login, 1, "WRONGPASS");
+});
+
+test("the timeout of cluster wait ends a request that gets no answer", async () => {
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  expect(await runMain(["cluster", "wait", "--timeout", "1s", "--target", `127.0.0.1:${silent.port}`])).toMatchObject({
+    code: 4,
+    err: expect.stringMatching(/^Timed out .*: The cluster has not answered.\n$/),
+  });
 });

@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { TopScreen } from "../../../src/cli/terminal/top-screen.ts";
 import { ElectionCounts } from "../../../src/cluster/group/group-state.ts";
 import { withSample } from "../../../src/console/live.ts";
+import { lagReportOf } from "../../../src/core/reports/lag-report.ts";
 import { LATENCY_BOUNDS_MS, STORAGE_FIGURES } from "../../../src/core/reports/node-figures.ts";
 import { CatchUp } from "../../../src/tools/diagnostics/catch-up.ts";
 import { diagnose } from "../../../src/tools/diagnostics/diagnosis.ts";
 import { growthText } from "../../../src/tools/diagnostics/growth-text.ts";
 import { noticesIn } from "../../../src/tools/diagnostics/notices.ts";
-import { lagReportOf } from "../../../src/core/reports/lag-report.ts";
 import { overviewOf } from "../../../src/tools/diagnostics/overview.ts";
 
 const NAMES = ["n1", "n2", "n3"];
@@ -349,6 +349,7 @@ function progressAt(commitIndex: number, appliedIndex = commitIndex) {
   const figures = figuresAt(1);
   for (const { report } of figures.nodes)
     for (const shard of report.shards) Object.assign(shard, { writable: true, commitIndex, appliedIndex: commitIndex });
+  figures.nodes[0].report.replicationFactor = 5;
   figures.nodes[0].report.shards[1].commitIndex -= 1;
   Object.assign(figures.nodes[2].report.shards[1], { appliedIndex });
   return figures;
@@ -368,6 +369,9 @@ test.each([
   ["report", { peers: [{ name: "n3", connected: false }] }, "n2 cannot reach n3."],
   ["shard", { disk: "full" }, "The disk of n2 is full."],
   ["shard", { writable: false }, "No leader accepts writes in shard 1."],
+  ["shard", { voters: ["n1", "n2"], learners: ["n3"] }, "Replicas are still being added or removed in shard 1."],
+  ["shard", { voters: ["n1", "n2"] }, "Replicas are still being added or removed in shard 1."],
+  ["shard", { voters: ["n1", "n2", "gone"] }, "Replicas are still being added or removed in shard 1."],
   ["followed", { leader: null }, "n2 has not caught up in shard 0."],
   ["quorum", { isStarting: true }, "n2 does not serve quorum buckets yet."],
   ["quorum", { hints: [{ node: "n3", count: 2, bytes: 9 }] }, "n3 has yet to receive 2 hints of quorum buckets."],
