@@ -14,7 +14,9 @@ import { PASSWORD_RESET_FILE, type PasswordReset } from "../record/system/access
 import { type AuditLog, NOT_RECORDED, RecordedAct } from "../server/access/audit-log.ts";
 
 const RETRY_MS = 1_000;
-const OUTDATED = "the user has changed since this directory last saw it; stop the node and run reset-password again";
+const OUTDATED = "the user has changed since this directory last saw it";
+const OTHER_CLUSTER = "the directory was recovered or forked after the command";
+const ADVICE = "let the node catch up, stop it, and run reset-password again";
 
 export class PendingReset {
   readonly #node: ClusterNode;
@@ -66,12 +68,13 @@ export class PendingReset {
     });
   }
 
-  *#attempt({ user: name, revision, oldHash, hash }: PasswordReset): Waiting {
+  *#attempt({ sharedId, user: name, revision, oldHash, hash }: PasswordReset): Waiting {
     const { access } = this.#node.coordinator;
     const user = yield* access.currentUser(name);
     if (this.#isStopped) return;
     this.#act ??= yield* this.#record(name);
-    const isDue = user?.revision === revision && user.hash === oldHash;
+    const isOwn = sharedId === this.#node.identity.sharedId;
+    const isDue = isOwn && user?.revision === revision && user.hash === oldHash;
     if (isDue && !this.#isStopped) {
       const { formerHash: _, ...rest } = user;
       yield* access.change("users", name, revision, { ...rest, hash });
@@ -79,11 +82,12 @@ export class PendingReset {
     if (this.#isStopped) return;
     // The user has the new hash already after a crash, or after an attempt with an unknown outcome.
     const isApplied = isDue || user?.hash === hash;
-    this.#act.end(isDue ? null : isApplied ? "done earlier" : OUTDATED);
+    const why = isOwn ? OUTDATED : OTHER_CLUSTER;
+    this.#act.end(isDue ? null : isApplied ? "done earlier" : why);
     const { disk, log } = this.#environment;
     disk.remove(join(this.#directory, PASSWORD_RESET_FILE.name));
     if (isApplied) log.warn("the password has been reset", { user: name });
-    else log.warn("the password reset is ignored", { user: name, why: OUTDATED });
+    else log.warn("the password reset is ignored", { user: name, why, advice: ADVICE });
   }
 
   *#record(name: string): Waiting<RecordedAct> {

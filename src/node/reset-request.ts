@@ -35,7 +35,7 @@ export async function requestReset(
   const lock = lockWithKey(settings.data, environment, masterKey);
   try {
     const identity = Identity.open(underLock(lock, environment).disk, settings.data);
-    identity.saveFile(PASSWORD_RESET_FILE, { user: name, revision, oldHash, hash });
+    identity.saveFile(PASSWORD_RESET_FILE, { sharedId: identity.sharedId, user: name, revision, oldHash, hash });
   } finally {
     lock.release();
   }

@@ -10,6 +10,7 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import { open } from "../../src/embedded.ts";
 import { pinoLog } from "../../src/env/pino-log.ts";
 import { realEnvironment } from "../../src/env/real-environment.ts";
+import { forkDirectory, recoverDirectory } from "../../src/node/node-recovery.ts";
 import { requestReset } from "../../src/node/reset-request.ts";
 import { runMain, temporaryDirectory } from "../cli/run-main.ts";
 import { longTest } from "../scale.ts";
@@ -101,6 +102,30 @@ longTest("a file that returns after a crash applies once, even if the old hash h
   expect(existsSync(file)).toBe(false);
 });
 
+longTest.each(["fork", "recover"])("a copy does not repeat a waiting reset after cluster %s", async (way) => {
+  using scratch = temporaryDirectory();
+  const { path } = scratch;
+  await served(path, [ADD_ROOT]);
+  await reset(path);
+  const environment = realEnvironment(pinoLog("error", {}));
+  if (way === "fork") forkDirectory(path, "staging", environment);
+  else await recoverDirectory(settingsOf({ flags: { data: path }, configFile: null }), "n1", environment);
+  const { replies, log } = await served(path, [NEW, LOST]);
+  expect(replies).toEqual(["WRONGPASS", "OK"]);
+  expect(log).toMatch(/the password reset is ignored.*recovered or forked/);
+});
+
+longTest("a file that returns does not change a new user of the same name", async () => {
+  using scratch = temporaryDirectory();
+  const { path } = scratch;
+  await served(path, [ADD_ROOT, LOST, "USER ADD ann PASSWORD ann-secret ROLES admin,cluster"]);
+  await reset(path);
+  const bytes = readFileSync(join(path, "password.meta"));
+  expect((await served(path, ["AUTH ann ann-secret", "USER DEL root", ADD_ROOT])).replies).toEqual(["OK", "OK", "OK"]);
+  writeFileSync(join(path, "password.meta"), bytes);
+  expect((await served(path, [NEW, LOST])).replies).toEqual(["WRONGPASS", "OK"]);
+});
+
 longTest("a backup does not contain a waiting reset", async () => {
   using scratch = temporaryDirectory();
   const [path, saved, copy] = ["db", "saved", "copy"].map((name) => join(scratch.path, name));
@@ -179,6 +204,8 @@ longTest("an encrypted directory needs its key, and encrypts the reset", async (
   expect(existsSync(join(path, "password.meta"))).toBe(false);
   expect(await run("--encryption-key-file", right)).toMatchObject({ code: 0 });
   expect(readFileSync(join(path, "password.meta")).includes("argon2")).toBe(false);
+  const rekey = ["rekey", path, "--encryption-key-file", right, "--new-data-key"];
+  expect(await runMain(rekey)).toMatchObject({ code: 0, err: "" });
   expect((await served(path, [NEW], { encryptionKey })).replies).toEqual(["OK"]);
 });
 

@@ -28,5 +28,6 @@ export async function runResetPassword(directory: string, keys: KeySettings): Pr
   } finally {
     release();
   }
-  process.stdout.write(`Start the node. It gives ${login.user} the new password once it reaches a majority.\n`);
+  const next = `Start the node. It gives ${login.user} the new password once it reaches a majority.`;
+  process.stdout.write(`${next}\nIf it logs "the password reset is ignored", it was behind: repeat these steps.\n`);
 }

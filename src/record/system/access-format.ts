@@ -83,8 +83,14 @@ const TOKEN_KEY = mapOf({ secret: bytesOf(32, 64), createdMs: count, retiredMs: 
 /** `expiresMs` is when the token would have expired. */
 const REVOCATION = mapOf({ expiresMs: count, revision: count });
 
-/** A new password that waits in a data directory. It applies only to the user with this revision and this old hash. */
-const PASSWORD_RESET = mapOf({ user: textOf(1, 64), revision: count, oldHash: passwordHash, hash: passwordHash });
+/** A new password that waits in a data directory. It applies only in this cluster, to this state of the user. */
+const PASSWORD_RESET = mapOf({
+  sharedId: textOf(1, 128),
+  user: textOf(1, 64),
+  revision: count,
+  oldHash: passwordHash,
+  hash: passwordHash,
+});
 export type PasswordReset = Shaped<typeof PASSWORD_RESET>;
 export const PASSWORD_RESET_FILE = metaFile(
   "password.meta",

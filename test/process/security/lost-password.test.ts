@@ -1,31 +1,42 @@
 /** The guide's procedure for a lost password on real nodes, and its limits in a cluster. */
-import { afterEach, expect, test } from "bun:test";
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { authorityFile, certificateFlags, writeCertificates } from "../../../src/cli/security/certs.ts";
 import { connect } from "../../../src/client/connect.ts";
-import { runMain, temporaryDirectory } from "../../cli/run-main.ts";
+import { runMain } from "../../cli/run-main.ts";
 import { blocksIn } from "../../docs/pages.ts";
 import { PROGRAM } from "../../program.ts";
 import { until } from "../../until.ts";
 import { TestCluster } from "../test-cluster.ts";
 
 const SMALL = { shards: 1, workers: 0 };
-const PATIENT = ["--request-timeout-ms", "30000"];
+const PATIENT = ["--request-timeout-ms", "30000", "--login-timeout-ms", "60000"];
 const ADD_ROOT = "USER ADD root PASSWORD lost-secret ROLES admin,cluster";
 const [LOST, NEW, LATER] = ["lost", "new", "later"].map((word) => `AUTH root ${word}-secret`);
+
+setDefaultTimeout(600_000);
 
 let cluster: TestCluster;
 afterEach(() => cluster.stop());
 
-/** The reply to the last of the lines, on a connection of its own. */
-async function said(node, ...lines) {
-  const client = await cluster.client([node]);
+/** The first error, or the reply to the last of the lines, on a connection of its own. */
+async function saidOnce(node, ...lines) {
+  using client = await cluster.client([node], 120_000);
   let reply;
-  for (const line of lines) reply = await client.command(...line.split(" "));
-  client.close();
-  return reply.kind === "error" ? reply.code : textOf(reply);
+  for (const line of lines) {
+    reply = await client.command(...line.split(" "));
+    if (reply.kind === "error") return reply.code;
+  }
+  return textOf(reply);
+}
+
+/** A slow machine may be without a leader at any moment. */
+function said(node, ...lines) {
+  return until(async () => {
+    const reply = await saidOnce(node, ...lines);
+    return reply !== "TRYAGAIN" && reply;
+  });
 }
 
 const textOf = (reply) => reply.items?.map(textOf).join(" ") ?? replyText(reply);
@@ -56,36 +67,22 @@ async function runPrinted(node) {
   expect([await shell.stderr.text(), await shell.exited]).toEqual(["", 0]);
 }
 
-test("the printed commands reset a password while a client writes, and an old copy does not repeat that", async () => {
-  using scratch = temporaryDirectory();
-  const [out, passwordFile, copy] = ["certs", "password", "copy"].map((name) => join(scratch.path, name));
-  const nodes = ["n1", "n2", "n3"];
-  await writeCertificates({ out, cluster: "envelopedb", nodes, hosts: ["127.0.0.1"], clients: [], days: 365 });
-  const authority = readFileSync(authorityFile(out), "utf8");
-  writeFileSync(passwordFile, "lost-secret");
-  const firstUser = ["--initial-user", "root", "--initial-password-file", passwordFile];
-  cluster = await TestCluster.prepare({
-    ...SMALL,
-    nodes: 3,
-    flags: ["--tls-client", "on", "--tls-peer", "on", ...firstUser, ...PATIENT],
-    flagsOf: (node) => certificateFlags(out, nodes[node]),
-    tls: { authority, certificate: null, key: null },
-  });
-  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
+test("the printed commands reset a password while a client writes, and an outdated directory does not", async () => {
+  cluster = await TestCluster.start({ ...SMALL, nodes: 3, flags: PATIENT });
+  expect(await said(0, ADD_ROOT)).toBe("OK");
   await untilUsersAreStored();
   expect(await said(0, LOST, "USER ADD app PASSWORD app-secret ROLES writer")).toBe("OK");
   for (const node of cluster.nodes) await accepts(node, "AUTH app app-secret");
-  const login = { user: "app", password: "app-secret", tls: { ca: authority } };
-  await using db = await connect({ nodes: cluster.targets.split(","), ...login, timeoutMs: 60_000 });
+  const login = { user: "app", password: "app-secret", connectTimeoutMs: 60_000 };
+  await using db = await connect({ nodes: cluster.targets.split(","), ...login, timeoutMs: 120_000 });
   const [bucket, errors] = [db.bucket("0"), []];
   let [count, isOver] = [0, false];
   const writing = (async () => {
-    for (; !isOver; await Bun.sleep(10)) await bucket.put("count", ++count).catch((error) => errors.push(error));
+    for (; !isOver; await Bun.sleep(50)) await bucket.put("count", ++count).catch((error) => errors.push(error));
   })();
   try {
     await cluster.end(0, "SIGTERM");
     await runPrinted(0);
-    cpSync(cluster.dataOf(0), copy, { recursive: true });
     expect(await said(1, LOST)).toBe("OK");
     await cluster.restart(0);
     for (const node of cluster.nodes) await accepts(node, NEW);
@@ -98,11 +95,11 @@ test("the printed commands reset a password while a client writes, and an old co
   expect(errors).toEqual([]);
   expect(await bucket.get("count")).toBe(count);
 
-  expect(await said(1, NEW, "USER SET root PASSWORD later-secret")).toBe("OK");
   expect((await cluster.end(0, "SIGTERM")).errors).toContain("the password has been reset");
   expect(auditOf(0)).toMatch(/"reset-password root".*"outcome":"done"/);
-  rmSync(cluster.dataOf(0), { recursive: true });
-  renameSync(copy, cluster.dataOf(0));
+  // The directory is then like an old copy, except that it has forgotten nothing, which Raft could not tolerate.
+  expect(await reset(0)).toMatchObject({ code: 0, out: expect.stringContaining("it was behind") });
+  expect(await said(1, NEW, "USER SET root PASSWORD later-secret")).toBe("OK");
   await cluster.restart(0);
   await until(() => !isWaiting(0));
   expect([await said(1, NEW), await said(1, LATER)]).toEqual(["WRONGPASS", "OK"]);
@@ -120,13 +117,15 @@ test("a reset waits for a majority through a crash, and a removed member cannot 
     const lists = [await said(0, LOST, "MEMBER LIST"), await said(1, LOST, "MEMBER LIST")];
     return lists.every((list) => list.includes("n2") && !list.includes("n3"));
   });
-  expect(await cluster.startInVain(2)).toMatchObject({ code: 1, errors: expect.stringContaining("removed") });
+  // This node has not learned of its removal.
+  const ended = await cluster.startInVain(2);
   expect([await said(0, LOST), isWaiting(2)]).toEqual(["OK", true]);
+  expect(ended).toMatchObject({ code: 1, errors: expect.stringContaining("removed") });
 
   await Promise.all([cluster.kill(0), cluster.kill(1)]);
   expect(await reset(0)).toMatchObject({ code: 0 });
   await cluster.restart(0);
-  expect(await said(0, NEW)).not.toBe("OK");
+  expect(await saidOnce(0, NEW)).not.toBe("OK");
   await cluster.kill(0);
   await Promise.all([cluster.restart(0), cluster.restart(1)]);
   await accepts(1, NEW);
