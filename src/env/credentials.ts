@@ -19,11 +19,17 @@ export interface CertificateNames {
 }
 
 /** The state of a node's certificate, as /status reports it. */
+/** Authorities by the hashes of their keys: the one that has signed a node's certificate, and those that it trusts. */
+export interface AuthorityIds {
+  readonly needed: string;
+  readonly trusted: readonly string[];
+}
+
 export interface CertificateStatus {
   readonly path: string;
   /** When the certificate in use expires, as an ISO time. */
   readonly until: string;
-  /** The first to expire among that certificate, its chain, and the authorities of the peers. */
+  /** The first to expire among that certificate, its chain, and the authorities of peers and clients. */
   readonly earliest: NeededCertificate;
   /** Why the material in the files is not in use; null if it is. */
   readonly refusal: string | null;

@@ -4,12 +4,12 @@
  */
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { RefusalLog } from "../cluster/members/peer-refusals.ts";
-import type { NodeSettings } from "./config.ts";
 import { namesNode, nodeHost } from "../core/address.ts";
 import type { CertificateNames, CertificateStatus } from "../env/credentials.ts";
 import type { Environment } from "../env/environment.ts";
-import type { Network } from "../env/network.ts";
 import type { TlsNetworkOptions } from "../env/network/tls-network.ts";
+import type { Network } from "../env/network.ts";
+import type { NodeSettings } from "./config.ts";
 
 const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 /** Limit of simultaneous handshakes of a port; it is lower if there are few file descriptors. */
@@ -30,7 +30,7 @@ export interface NodeNetworks {
   readonly renewCertificates: (() => void) | null;
   /** State of the certificate in use; null if there is none. */
   certificate(): CertificateStatus | null;
-  /** Tells the peers which authority this node needs, and learns theirs. */
+  /** Tells the peers which authorities this node needs and trusts, and learns theirs. */
   shareAuthority(node: ClusterNode): void;
   /** `run` is called for each connection that TLS has rejected, with the port. */
   onRefused(run: (port: string, from: string, why: string) => void): void;
@@ -63,7 +63,11 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     const { objection = () => null, ...rest } = options;
     const refusals = new RefusalLog(clock, log, port, (from, why) => onRefused?.(port, from, why));
     const refused = (from: string, why: string): void => refusals.note(from, why);
-    return new TlsNetwork(clock, { credentials, checksHost: false, handshakesMax, refused, objection, ...rest });
+    const given = { credentials, checksHost: false, handshakesMax, refused, objection, ...rest };
+    return new TlsNetwork(
+      clock,
+      port === "peer" ? given : { ...given, admitted: (one) => credentials.noteClient(one) },
+    );
   };
   const callers = { on: tlsAuthority === undefined ? "unasked" : "optional", required: "required" } as const;
   const httpCallers = tlsHttp === "required" ? "required" : "unasked";
@@ -81,12 +85,12 @@ export function openNetworks(settings: NodeSettings, environment: Environment, d
     certificate: () => credentials.status,
     shareAuthority: ({ health, coordinator }) => {
       const tell = (): void => {
-        health.authorityId = credentials.authorityId;
+        health.authorityIds = credentials.authorityIds;
       };
       tell();
       credentials.onChange(tell);
-      credentials.peerAuthorityIds = () =>
-        coordinator.members.list().flatMap(({ name, report }) => (name === id ? [] : (report?.authorityId ?? [])));
+      credentials.peers = () =>
+        coordinator.members.list().flatMap(({ name, report }) => (name === id ? [] : [report?.authorityIds ?? null]));
     },
     onRefused: (run) => {
       onRefused = run;

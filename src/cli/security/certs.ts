@@ -18,14 +18,22 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
+import { nodeHost } from "../../core/address.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { showCount } from "../../core/text/quantities.ts";
-import { nodeHost } from "../../core/address.ts";
-import { certificatesIn, commonNameOf, holdsTogether, isForBothSides } from "../../env/network/certificate-check.ts";
-import { type Authority, type Certificate, createAuthority, openAuthority } from "./certificate-authority.ts";
-import { readPem } from "../target-options.ts";
+import {
+  certificatesIn,
+  commonNameOf,
+  endMsOf,
+  holdsTogether,
+  isForBothSides,
+} from "../../env/network/certificate-check.ts";
 import { typedCommand } from "../own-command.ts";
+import { printWarning } from "../surroundings.ts";
+import { readPem } from "../target-options.ts";
+import { type Authority, type Certificate, createAuthority, openAuthority } from "./certificate-authority.ts";
 
+const DAY_MS = 86_400_000;
 const AUTHORITY = "ca";
 const AUTHORITY_DAYS = 3_650;
 const OWNER_ONLY = 0o600;
@@ -61,7 +69,7 @@ export async function writeCertificates(options: CertsOptions): Promise<void> {
   if (taken !== undefined) {
     throw new EnvelopeError("CONFIG", `${taken} is there already, and is not overwritten; --renew renews certificates`);
   }
-  const authority = await authorityIn(out, cluster);
+  const authority = await authorityIn(out, cluster, days);
   for (const node of nodes) {
     const own = nodeHost(node, cluster);
     const request = { commonName: own, hosts: [own, ...hosts], days, fromMs: Date.now() };
@@ -80,7 +88,7 @@ export async function writeCertificates(options: CertsOptions): Promise<void> {
  */
 export async function runRenewal(given: Partial<CertsOptions> & Pick<CertsOptions, "out" | "days">): Promise<number> {
   const { out, cluster, nodes, hosts, clients, days } = given;
-  const authority = await existingAuthority(out);
+  const authority = await existingAuthority(out, days);
   const names = (nodes ?? clients) === undefined ? issuedNames(out) : [...(nodes ?? []), ...(clients ?? [])];
   if (names.length === 0) throw new EnvelopeError("CONFIG", `there is no certificate to renew in ${out}`);
   const renewed = new Map<string, string>();
@@ -138,9 +146,9 @@ export function authorityFile(out: string): string {
   return certificateFiles(out, AUTHORITY).certificate;
 }
 
-async function authorityIn(out: string, cluster: string): Promise<Authority> {
+async function authorityIn(out: string, cluster: string, days: number): Promise<Authority> {
   const { certificate, key } = certificateFiles(out, AUTHORITY);
-  if (existsSync(certificate) || existsSync(key)) return existingAuthority(out);
+  if (existsSync(certificate) || existsSync(key)) return existingAuthority(out, days);
   // The time tells an authority from its successor in messages.
   const name = `EnvelopeDB authority of ${cluster} ${new Date().toISOString().slice(0, -5)}Z`;
   const authority = await createAuthority(name, AUTHORITY_DAYS, Date.now());
@@ -148,14 +156,20 @@ async function authorityIn(out: string, cluster: string): Promise<Authority> {
   return authority;
 }
 
-/** While the authority changes, its file lists two. The one whose key is in the directory signs. */
-function existingAuthority(out: string): Promise<Authority> {
+/** While the authority changes, its file lists two. The one whose key is in the directory signs, for `days`. */
+function existingAuthority(out: string, days: number): Promise<Authority> {
   const files = certificateFiles(out, AUTHORITY);
   const listed = certificatesIn(read(files.certificate), files.certificate);
   const key = read(files.key);
-  const own = listed.find((one) => holdsTogether(one, key, files.key));
+  const own = listed.toSorted((a, b) => endMsOf(b) - endMsOf(a)).find((one) => holdsTogether(one, key, files.key));
   if (own === undefined)
     throw new EnvelopeError("CONFIG", `${files.key} is not the key of an authority in ${files.certificate}`);
+  if (endMsOf(own) < Date.now() + days * DAY_MS) {
+    const advice = "see Changing the authority in docs/guide/security.md";
+    printWarning(
+      `the authority in ${files.certificate} ends on ${own.validTo}, before the new certificates; ${advice}`,
+    );
+  }
   return openAuthority({ certificate: own.toString(), key });
 }
 

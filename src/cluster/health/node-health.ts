@@ -81,7 +81,7 @@ export class NodeHealth implements Subsystem {
   clientPort = 0;
   loginFrom = 0;
   /** The field of this node's report about its certificate; null without TLS. */
-  authorityId: string | null = null;
+  authorityIds: NonNullable<OwnReport["authorityIds"]> | null = null;
   /** The fields of this node's report about its port for Redis Cluster. */
   redisCluster: Pick<OwnReport, "redisClusterAddress" | "redisClusterPort"> = {};
   /** These two are fields of this node's report too (master-name.ts). */
@@ -337,7 +337,7 @@ export class NodeHealth implements Subsystem {
       aheadMs: this.#time.aheadMs,
       stampMs: this.#newestStampMs,
       nodesAhead: [...this.#nodesAhead],
-      ...(this.authorityId === null ? {} : { authorityId: this.authorityId }),
+      ...(this.authorityIds === null ? {} : { authorityIds: this.authorityIds }),
       ...(this.master === null ? {} : { master: this.master }),
       ...(this.isStopping ? { isStopping: true } : {}),
       ...(roots === undefined ? {} : { roots }),

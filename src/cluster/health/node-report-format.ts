@@ -26,6 +26,7 @@ const CAUSE_LENGTH_MAX = 32;
 const AUTHORITY_ID_LENGTH_MAX = 64;
 const ROOTS_BYTES_MAX = 16 * 1024;
 const count = whole();
+const authorityId = textOf(1, AUTHORITY_ID_LENGTH_MAX);
 const nodeIds = arrayOf(whole(1, NODE_ID_MAX));
 
 /** A shard that a node leads, and the members of its group. Older builds do not report the commit index. */
@@ -77,8 +78,8 @@ const REPORT = mapOf(
     impaired: nodeIds,
     clogged: nodeIds,
     leaderPriority: count,
-    /** Identifies the authority of its certificate (env/network/tls-files.ts); absent without TLS. */
-    authorityId: textOf(1, AUTHORITY_ID_LENGTH_MAX),
+    /** See `AuthorityIds` in env/credentials.ts; absent without TLS. */
+    authorityIds: mapOf({ needed: authorityId, trusted: arrayOf(authorityId) }),
     /** The versions of the users and of the cluster's settings that it knows (catalog-relay.ts). */
     usersVersion: count,
     settingsRevision: count,

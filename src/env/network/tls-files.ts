@@ -10,6 +10,8 @@ import { createSecureContext } from "node:tls";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { NeededCertificate } from "../../core/reports/node-figures.ts";
 import type { Clock, Timer } from "../clock.ts";
+import type { AuthorityIds, CertificateNames, CertificateStatus, Credentials, TlsMaterial } from "../credentials.ts";
+import type { Logger } from "../environment.ts";
 import {
   certificatesIn,
   chainOf,
@@ -23,15 +25,17 @@ import {
   keyIdOf,
   untimeliness,
 } from "./certificate-check.ts";
-import type { CertificateNames, CertificateStatus, Credentials, TlsMaterial } from "../credentials.ts";
-import type { Logger } from "../environment.ts";
 
 const LOOK_MS = 5_000;
 const DAY_MS = 86_400_000;
 /** Warnings begin this long before a certificate expires, once a day. */
 const NOTICE_DAYS = 30;
-/** A certificate that arrives together with its authority waits this long, so that all nodes have the authority. */
+/** A certificate that arrives together with its authority waits until all peers trust that, or at most this long. */
 const HEAD_START_MS = 300_000;
+/** A node tells its peers of this many authorities, those that end last. */
+const TOLD_AUTHORITIES_MAX = 8;
+/** The authorities of this many clients are remembered, those that have connected last. */
+const CLIENTS_MAX = 1_000;
 /** Permissions of the group and of all others. */
 const OTHERS_MODE = 0o077;
 
@@ -54,15 +58,18 @@ export interface CertificateRules {
 interface Contents {
   /** From the node's own certificate up to its root. */
   readonly chain: readonly NeededCertificate[];
-  /** The id of that root. */
-  readonly authorityId: string;
+  readonly ids: AuthorityIds;
+  /** The content of the authority file. */
+  readonly listed: readonly X509Certificate[];
   /** The authorities by their ids. Of several with one key, the one that ends last counts. */
   readonly authorities: ReadonlyMap<string, NeededCertificate>;
 }
 
 export class FileCredentials implements Credentials {
-  /** Returns the `authorityId` of each peer that has reported one. */
-  peerAuthorityIds: () => readonly string[] = () => [];
+  /** Returns the `authorityIds` of each peer, or null for one that has not reported them. */
+  peers: () => readonly (AuthorityIds | null)[] = () => [null];
+  /** The last certificate of each client by its subject, with the ids of the authorities that it needs. */
+  readonly #clients = new Map<string, { readonly fingerprint: string; readonly ids: readonly string[] }>();
   readonly #paths: TlsPaths;
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -111,15 +118,28 @@ export class FileCredentials implements Credentials {
     return { path, until, earliest, refusal: this.#refusal };
   }
 
-  /** Identifies the authority that peers need in order to trust this node. */
-  get authorityId(): string {
-    return this.#contents.authorityId;
+  get authorityIds(): AuthorityIds {
+    return this.#contents.ids;
+  }
+
+  /** The issuer of an accepted certificate may be known only to its client. Then any listed authority may be needed. */
+  noteClient(certificate: X509Certificate): void {
+    const { subject, fingerprint256: fingerprint } = certificate;
+    let client = this.#clients.get(subject);
+    if (client?.fingerprint !== fingerprint) {
+      const above = chainOf([certificate], this.#contents.listed).slice(1);
+      client = { fingerprint, ids: above.length > 0 ? above.map(keyIdOf) : [...this.#contents.authorities.keys()] };
+    }
+    this.#clients.delete(subject);
+    this.#clients.set(subject, client);
+    if (this.#clients.size > CLIENTS_MAX) this.#clients.delete(this.#clients.keys().next().value!);
   }
 
   get #needed(): readonly NeededCertificate[] {
-    const { chain, authorities } = this.#contents;
-    const ofPeers = this.#rules.isForPeers ? this.peerAuthorityIds() : [];
-    const otherIds = [...new Set(ofPeers)].filter((id) => id !== this.authorityId);
+    const { chain, authorities, ids } = this.#contents;
+    const ofPeers = this.#rules.isForPeers ? this.peers().flatMap((peer) => peer?.needed ?? []) : [];
+    const ofClients = [...this.#clients.values()].flatMap((client) => client.ids);
+    const otherIds = [...new Set([...ofPeers, ...ofClients])].filter((id) => id !== ids.needed);
     return [...chain, ...otherIds.flatMap((id) => authorities.get(id) ?? [])];
   }
 
@@ -148,7 +168,7 @@ export class FileCredentials implements Credentials {
   }
 
   get #waitText(): string {
-    const wait = `it is taken ${HEAD_START_MS / 60_000} minutes after that, when all nodes should have it`;
+    const wait = `it is taken when all nodes have that authority, or after ${HEAD_START_MS / 60_000} minutes`;
     return `tlsCertificate ${this.#paths.certificate} is of an authority that is new in tlsAuthority; ${wait}`;
   }
 
@@ -245,7 +265,10 @@ export class FileCredentials implements Credentials {
    */
   #isKnownToPeers(read: TlsMaterial): boolean {
     if (!this.#rules.isForPeers || !this.#isInForce || this.#headStart === null) return true;
-    return this.#clock.monotonicMs() >= this.#headStart.endMs || this.#isTrusted(read, this.#headStart.former);
+    if (this.#clock.monotonicMs() >= this.#headStart.endMs || this.#isTrusted(read, this.#headStart.former))
+      return true;
+    const { needed } = contentsOf(read, this.#paths).ids;
+    return this.peers().every((peer) => peer?.trusted.includes(needed) === true);
   }
 
   /** Whether peers trust the certificate in use. If they do not, a replacement cannot cut anything off. */
@@ -287,8 +310,9 @@ export class FileCredentials implements Credentials {
       const leftMs = Date.parse(one.until) - nowMs;
       if (leftMs >= NOTICE_DAYS * DAY_MS) continue;
       const fields = { path: one.path, subject: one.subject, until: one.until };
-      // Clients may still need such an authority, but the node does not know their certificates.
-      if (others.includes(one)) this.#log.info("an authority expires that no member is known to need", fields);
+      // The node knows only the clients that have connected since its start.
+      if (others.includes(one))
+        this.#log.info("an authority expires that no member or client is known to need", fields);
       else if (leftMs <= 0) this.#log.error("a certificate has expired", fields);
       else this.#log.warn("a certificate is about to expire", fields);
     }
@@ -306,11 +330,9 @@ function contentsOf({ certificate, authority }: TlsMaterial, paths: TlsPaths): C
   });
   const chain = chainOf(own, listed);
   const byEnd = listed.toSorted((a, b) => endMsOf(a) - endMsOf(b));
-  return {
-    chain: chain.map(describe),
-    authorityId: keyIdOf(chain.at(-1)!),
-    authorities: new Map(byEnd.map((one) => [keyIdOf(one), describe(one)])),
-  };
+  const authorities = new Map(byEnd.map((one) => [keyIdOf(one), describe(one)]));
+  const ids = { needed: keyIdOf(chain.at(-1)!), trusted: [...authorities.keys()].slice(-TOLD_AUTHORITIES_MAX) };
+  return { chain: chain.map(describe), ids, listed, authorities };
 }
 
 /** Throws CONFIG. */

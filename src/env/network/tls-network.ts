@@ -11,19 +11,21 @@
  *
  * `refused` gets the reason why a connection was rejected, in words for operators. Main thread only.
  */
+
+import type { X509Certificate } from "node:crypto";
 import { constants } from "node:crypto";
 import { checkServerIdentity, Server } from "node:tls";
 import type { SocketListener, TLSOptions } from "bun";
-import { hostsOf } from "./certificate-check.ts";
-import type { Clock, Timer } from "../clock.ts";
-import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.ts";
-import { dialHost } from "./dial-host.ts";
-import { lengthenQueue } from "./listen-queue.ts";
-import type { Accept, Listener, Network } from "../network.ts";
-import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
-import { errnoOf } from "../system-error.ts";
 import { splitAddress } from "../../core/address.ts";
 import { messageOf } from "../../core/errors.ts";
+import type { Clock, Timer } from "../clock.ts";
+import type { CertificateNames, Credentials, TlsMaterial } from "../credentials.ts";
+import type { Accept, Listener, Network } from "../network.ts";
+import { errnoOf } from "../system-error.ts";
+import { hostsOf } from "./certificate-check.ts";
+import { dialHost } from "./dial-host.ts";
+import { lengthenQueue } from "./listen-queue.ts";
+import { cannotListen, RealConnection, type RealSocket, throwOutside } from "./real-connection.ts";
 
 const HANDSHAKE_MS_MAX = 5000;
 /** The number of TLS 1.3 in the protocol; node:tls calls it TLSv1.3. */
@@ -45,6 +47,8 @@ export interface TlsNetworkOptions {
   /** Handshakes of one listener at once; further connections are closed. */
   readonly handshakesMax: number;
   readonly refused: (remoteAddress: string, why: string) => void;
+  /** Gets the certificate of each accepted client that has presented one. */
+  readonly admitted?: (certificate: X509Certificate) => void;
   /** The protocols that a listener offers by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
 }
@@ -163,6 +167,7 @@ export class TlsNetwork implements Network {
     const names = isDone && this.#options.callers !== "unasked" ? namesOf(socket) : null;
     const why = isDone ? this.#clientFault(names, problem) : handshakeFault(problem);
     if (why === null) {
+      if (names !== null) this.#options.admitted?.(socket.getPeerX509Certificate());
       this.#begin(socket, names, accept);
       return;
     }

@@ -4,8 +4,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { appendFileSync, chmodSync, copyFileSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { writeCertificates } from "../../../src/cli/security/certs.ts";
-import { runMain, temporaryDirectory } from "../run-main.ts";
 import { longTest } from "../../scale.ts";
+import { runMain, temporaryDirectory } from "../run-main.ts";
 
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const CLIENT = "1.3.6.1.5.5.7.3.2";
@@ -101,5 +101,10 @@ longTest(
     }
     expect((await renew("--nodes", "n2", "--hosts", "new.example")).out).toMatch(/^renewed \S+n2.pem for 365 days\n$/);
     expect(facts("n2").subjectAltName).toBe("DNS:n2.orders, DNS:new.example");
+    // The authority lasts ten years.
+    expect(await renew("--nodes", "n2", "--days", "3650")).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/the authority in \S+ca.pem ends on .* before the new certificates/),
+    });
   },
 );

@@ -1,5 +1,6 @@
 /** When changed certificate files are used, when they are refused, and the log messages about them. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -300,6 +301,41 @@ test("a certificate that arrives after its authority is used at once, and no pro
   expect(lines.filter((line) => !line.startsWith("info"))).toEqual([]);
 });
 
+test("a certificate that is found together with its authority waits only until all peers trust that", async () => {
+  put(peer);
+  const credentials = open(undefined, true);
+  const next = await issuePeer(foreign);
+  const before = credentials.authorityIds;
+  write("ca.pem", authority.certificate + foreign.certificate);
+  put(next);
+  for (const other of [null, before]) {
+    credentials.peers = () => [credentials.authorityIds, other];
+    look();
+    expect(credentials.current.certificate).toBe(peer.certificate);
+  }
+  credentials.peers = () => [credentials.authorityIds, credentials.authorityIds];
+  look();
+  expect(credentials.current.certificate).toBe(next.certificate);
+});
+
+test("an authority counts while the last certificate of a client is of it", async () => {
+  const ofClients = await createAuthority("clients", 10, NOW_MS);
+  write("ca.pem", ofClients.certificate + authority.certificate);
+  put(peer);
+  const credentials = open(undefined, true);
+  const admit = async (by) => credentials.noteClient(new X509Certificate((await issuePeer(by)).certificate));
+  await admit(ofClients);
+  expect(credentials.status.earliest).toMatchObject({ kind: "authority", subject: "CN=clients" });
+  nowMs += DAY_MS;
+  look();
+  expect(lines.at(-1)).toMatch(/^warn a certificate is about to expire.*CN=clients/);
+  await admit(authority);
+  expect(credentials.status.earliest.kind).toBe("own");
+  // The issuer of this one stands for an intermediate certificate that only the client has.
+  await admit(foreign);
+  expect(credentials.status.earliest.subject).toBe("CN=clients");
+});
+
 test("an authority counts while this node or a peer has a certificate of it, and not while it is only listed", async () => {
   const old = await createAuthority("old", 10, NOW_MS);
   write("ca.pem", old.certificate + authority.certificate);
@@ -311,7 +347,7 @@ test("an authority counts while this node or a peer has a certificate of it, and
 
   put(peer);
   const credentials = open(undefined, true);
-  credentials.peerAuthorityIds = () => [lagging.authorityId];
+  credentials.peers = () => [lagging.authorityIds];
   expect(credentials.status.earliest).toEqual(ofOld);
   lagging.look();
   nowMs += 11 * DAY_MS;

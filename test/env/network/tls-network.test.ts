@@ -4,9 +4,9 @@ import { connect as connectPlain } from "node:net";
 import { connect } from "node:tls";
 import { type Certificate, createAuthority } from "../../../src/cli/security/certificate-authority.ts";
 import { type Credentials, fixedCredentials, type TlsMaterial } from "../../../src/env/credentials.ts";
+import { NO_TLS, TlsNetwork, type TlsNetworkOptions } from "../../../src/env/network/tls-network.ts";
 import type { Connection, ConnectionHandler, Listener } from "../../../src/env/network.ts";
 import { RealClock } from "../../../src/env/real-clock.ts";
-import { NO_TLS, TlsNetwork, type TlsNetworkOptions } from "../../../src/env/network/tls-network.ts";
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.now();
@@ -129,6 +129,14 @@ function ask(network: TlsNetwork, address: string): Promise<string> {
     );
   });
 }
+
+test("a listener reports the certificates of accepted clients only", async () => {
+  const subjects: string[] = [];
+  const address = `127.0.0.1:${listen({ admitted: ({ subject }) => subjects.push(subject) }).port}`;
+  expect(await ask(dialing(await issue("stranger", undefined, foreign)), address)).not.toBe("hello");
+  expect(await ask(dialing(caller), address)).toBe("hello");
+  expect(subjects).toEqual(["CN=caller"]);
+});
 
 test("both ends learn whose certificate the other has", async () => {
   const door = listen();
