@@ -137,6 +137,7 @@ longTest("a backup does not contain a waiting reset", async () => {
   }
   expect(existsSync(join(path, "password.meta"))).toBe(true);
   expect(await runMain(["restore", saved, "--data", copy])).toMatchObject({ code: 0 });
+  expect(existsSync(join(copy, "password.meta"))).toBe(false);
   expect((await served(copy, [NEW, LOST])).replies).toEqual(["WRONGPASS", "OK"]);
   await expect(runMain(["reset-password", saved], "", LOGIN)).resolves.toMatchObject({
     code: 2,
