@@ -133,7 +133,7 @@ async function startWarm(
   // replace `process.env.NODE_ENV` by its value at the time of the build.
   const { NODE_ENV } = process.env;
   const warmsUp = settings.warmUp ?? (!IS_NATIVE && NODE_ENV !== "test");
-  return await startNode(settings, environment, warmsUp ? { prepare } : {}).finally(endSpareThreads);
+  return await startNode(settings, environment, warmsUp ? { prepare, stop } : { stop }).finally(endSpareThreads);
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

@@ -70,10 +70,11 @@ export async function claimDirectory(
   given: NodeSettings,
   environment: Environment,
   beforeJoin: () => Promise<void>,
+  stop?: AbortSignal,
 ): Promise<Claim> {
   const lock = lockedDirectory(given, environment, masterKeyOf(given, given.data));
   try {
-    const identity = await memberOf(given, underLock(lock, environment), beforeJoin);
+    const identity = await memberOf(given, underLock(lock, environment), beforeJoin, stop);
     return { settings: settingsForShards(given, identity.openedShardCount), identity, lock, isEmbedded: false };
   } catch (cause) {
     lock.release();
@@ -398,6 +399,7 @@ async function memberOf(
   settings: NodeSettings,
   environment: Environment,
   beforeJoin: () => Promise<void>,
+  stop: AbortSignal | undefined,
 ): Promise<Identity> {
   const { join, joinTimeoutMs, requestTimeoutMs, rack, valueBytesMax, electionMs, replicationFactor } = settings;
   const identity = claimedBy(settings, environment, false);
@@ -409,7 +411,7 @@ async function memberOf(
   const shared = { valueBytesMax, electionMs, replicationFactor };
   const request = { name, incarnation, peerAddress, rack, ...shared };
   // A member answers after its own request has been answered and the new list has arrived.
-  const options = { seed: join, answerMs: 2 * requestTimeoutMs + JOIN_SLACK_MS, giveUpMs: joinTimeoutMs };
+  const options = { seed: join, answerMs: 2 * requestTimeoutMs + JOIN_SLACK_MS, giveUpMs: joinTimeoutMs, stop };
   const outcome = await new Promise<Membership | EnvelopeError>((resolve) => {
     new Joiner(environment, request, options, resolve);
   });

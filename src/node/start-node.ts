@@ -37,6 +37,8 @@ export interface RunningNode {
 }
 
 interface StartOptions {
+  /** Ends the wait of a node that is joining. */
+  readonly stop?: AbortSignal;
   /** Runs before the shards open, with the settings and the number of members that follow from the directory. */
   readonly prepare?: (settings: NodeSettings, memberCount: number) => Promise<void>;
   /** The workers that the node shares with other scratch nodes. */
@@ -51,7 +53,7 @@ interface StartOptions {
 export async function startNode(
   given: NodeSettings,
   outside: Environment,
-  { prepare, group }: StartOptions = {},
+  { prepare, group, stop }: StartOptions = {},
 ): Promise<RunningNode> {
   const logs = new NodeLogs(outside.log, given);
   const environment = { ...outside, log: logs.of("node") };
@@ -61,7 +63,7 @@ export async function startNode(
   using forHttp = new ReservingNetwork(opened.http, outside.clock);
   const networks = { ...opened, client: forClients, peer: forPeers, http: forHttp };
   const peerEnvironment = { ...environment, network: networks.peer };
-  const claim = await claimDirectory(given, peerEnvironment, async () => {
+  const beforeJoin = async (): Promise<void> => {
     forPeers.reserve(given.peer);
     forClients.reserve(given.client);
     forHttp.reserve(given.http);
@@ -69,7 +71,8 @@ export async function startNode(
     await firstUserOf(given);
     // Only the cluster knows the number of shards, so this checks the least need.
     connectionsWithin({ ...given, shards: 1, connectionsMax: 1 }, 1, networks.handshakesMax, environment.log);
-  });
+  };
+  const claim = await claimDirectory(given, peerEnvironment, beforeJoin, stop);
   const { settings, identity } = claim;
   const memberCount = identity.members.members.length;
   if (settings.join !== undefined && identity.founders.length > 0) warnOfJoin(settings.join, identity, environment);

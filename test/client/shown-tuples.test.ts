@@ -2,7 +2,12 @@
 import { expect, test } from "bun:test";
 import { groupList } from "../../src/cli/terminal/explore-screen.ts";
 import { surveyKeys } from "../../src/cli/terminal/key-space.ts";
+import { Random } from "../../src/core/random.ts";
+import { packTuple, shownTuple, typedTuple } from "../../src/core/text/tuple-format.ts";
 import { bytes, open } from "../../src/embedded.ts";
+import { runMain } from "../cli/run-main.ts";
+import { longTest } from "../scale.ts";
+import { FIRST_SEED } from "../seed.ts";
 
 test("conflicts, duplicates and refusals of a schema show a tuple key as a tuple", async () => {
   await using db = await open({ path: ":memory:", shards: 1 });
@@ -30,4 +35,28 @@ test("explore lists a tuple key whole, although it contains a separator", async 
   expect(lines.slice(1).map(([{ text }]) => text)).toEqual(
     ['["a:\\u202e", 1] ', "b:* "].map((name) => expect.stringContaining(name)),
   );
+});
+
+test("a shown tuple can be typed again, and other text is no tuple", () => {
+  const random = new Random(FIRST_SEED);
+  const parts = ["", 'a, "b"]\\', "\u202e\n", 1.5, -1e21, Infinity, -7n, true, Uint8Array.of(0, 255), new Uint8Array()];
+  for (let round = 0; round < 300; round++) {
+    const key = packTuple(["k", ...Array.from({ length: random.below(4) }, () => random.pick(parts))]);
+    expect(typedTuple(shownTuple(key)), `seed ${FIRST_SEED}`).toEqual(key);
+  }
+  expect(["[]", "[a]", '["a]', "[null]", "[[1]]", '"a"', "[{}]"].map(typedTuple)).toEqual(Array(7).fill(null));
+});
+
+longTest("explore finds a tuple key as it shows it", async () => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const { client } = await db.serve({ client: "127.0.0.1:0" });
+  await db.bucket("0").putMany([
+    [["acme", 1], "tuple"],
+    [["acme", 2], "hidden"],
+    ['["acme", 2]', "text"],
+  ]);
+  const explore = async (...flags) => (await runMain(["explore", "--target", client, ...flags])).out;
+  expect(await explore("--key", '["acme",1]')).toContain("tuple");
+  expect(await explore("--key", '["acme", 2]')).toContain("text");
+  expect(await explore("--prefix", '["acme"]')).toContain('["acme", 1]');
 });

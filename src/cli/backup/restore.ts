@@ -52,7 +52,7 @@ export interface RestoreRequest extends RestoreMoment {
   readonly users: boolean;
 }
 
-const PASSWORDS_TOO = ", which also replaces the passwords of the users in the backup, unless you add --no-users";
+const PASSWORDS_TOO = "; --replace also replaces the passwords of the saved users, unless you add --no-users";
 
 export interface Restored {
   /** Without numbered buckets that are empty. */
@@ -77,11 +77,12 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   await checkFiles(run, point, buckets);
   if (point.hasCollections) await requireCollections(run);
   await checkMembers(run, buckets, request.confirmed === true);
-  await refuseFilled(run, buckets, request);
-  if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
   const isAccessRow = (row: Row): boolean => bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
   const accessRows = isWhole && request.users ? catalog.filter(isAccessRow) : [];
-  const incomplete = `The restore is incomplete: run it again with --replace${accessRows.length > 0 ? PASSWORDS_TOO : ""}`;
+  const ofPasswords = accessRows.length > 0 ? PASSWORDS_TOO : "";
+  await refuseFilled(run, buckets, request, ofPasswords);
+  if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
+  const incomplete = `The restore is incomplete: run it again with --replace${ofPasswords}`;
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, { ...request, isWhole }), incomplete)));
   const unfinished = "All buckets are restored, but no users";
   notes.push(...(await explained(unconfirmedNotes(run, buckets, request.confirmed === true), unfinished)));
@@ -162,7 +163,12 @@ async function requireCollections({ link }: Run): Promise<void> {
     );
 }
 
-async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], request: RestoreRequest): Promise<void> {
+async function refuseFilled(
+  { link }: Run,
+  buckets: readonly SavedBucket[],
+  request: RestoreRequest,
+  ofPasswords: string,
+): Promise<void> {
   if (request.replace && request.force === true) return;
   const present = await bucketNames(link);
   for (const { name } of buckets) {
@@ -170,7 +176,7 @@ async function refuseFilled({ link }: Run, buckets: readonly SavedBucket[], requ
     const isKept = await isLedger(link, name);
     if ((request.replace && !isKept) || !(await hasKeys(link, name))) continue;
     const replacing = isKept ? "it is a ledger, which only --replace --force deletes" : "--replace deletes them first";
-    const advice = `${replacing}; --bucket NAME --as OTHER restores beside them`;
+    const advice = `${replacing}; --bucket NAME --as OTHER restores beside them${ofPasswords}`;
     throw new EnvelopeError("BUCKET_EXISTS", `bucket ${name} has keys, so nothing was restored: ${advice}`);
   }
 }

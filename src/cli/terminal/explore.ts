@@ -3,6 +3,7 @@ import { bytes } from "../../client/codec.ts";
 import type { Bucket, Database } from "../../client/database.ts";
 import type { Target } from "../../client/target.ts";
 import { keyLabel, showKey, typedKey } from "../../core/text/shown-bytes.ts";
+import { typedTuple } from "../../core/text/tuple-format.ts";
 import { ExploreScreen, groupList } from "./explore-screen.ts";
 import { type KeyGroup, type Survey, surveyKeys } from "./key-space.ts";
 import { isTerminal, printJson, printList } from "./nodes.ts";
@@ -24,16 +25,11 @@ export interface ExploreOptions {
 export async function runExplore(targets: readonly Target[], options: ExploreOptions): Promise<number> {
   await using database = await connect({ ...connectOptions(targets), exactlyOnce: false });
   const bucket = database.bucket(options.bucket ?? (await defaultBucket(database)), { codec: bytes });
-  if (options.key !== undefined) return await printValue(bucket, typedKey(options.key), options);
-  const { prefix, from = prefix, separators, limit: entriesMax, exact: isExact } = options;
-  const survey = {
-    prefix: typedKey(prefix),
-    from: typedKey(from),
-    separators,
-    entriesMax,
-    isExact,
-    splitsTuples: options.json,
-  };
+  if (options.key !== undefined) return await printValue(bucket, await keyMeant(bucket, options.key, options), options);
+  const { separators, limit: entriesMax, exact: isExact } = options;
+  const prefix = await keyMeant(bucket, options.prefix, options);
+  const from = options.from === undefined ? prefix : typedKey(options.from);
+  const survey = { prefix, from, separators, entriesMax, isExact, splitsTuples: options.json };
   if (options.json || !isTerminal()) await printLevel(bucket, survey, options.json);
   else {
     const { showScreen } = await import("./show-screen.ts");
@@ -42,6 +38,14 @@ export async function runExplore(targets: readonly Target[], options: ExploreOpt
     screen.stop();
   }
   return 0;
+}
+
+/** A text such as `["acme", 1]` means that tuple, unless a key begins with this very text. JSON has no tuples. */
+async function keyMeant(bucket: Bucket<Uint8Array>, typed: string, { json }: ExploreOptions): Promise<Uint8Array> {
+  const [literal, tuple] = [typedKey(typed), json ? null : typedTuple(typed)];
+  if (tuple === null) return literal;
+  const { entries } = await bucket.scanPage({ prefix: literal, limit: 1, keysOnly: true });
+  return entries.length > 0 ? literal : tuple;
 }
 
 /** 0, or the first one for a user who does not see it. */

@@ -16,6 +16,8 @@ import { decodeJoinAnswer, encodeJoin, type JoinRequest, type Membership } from 
 
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 2_000;
+/** The beginning of an error of RESP or HTTP. */
+const CLIENT_REPLY = /^(-[A-Z]{3}|HTTP\/)/;
 
 export interface JoinerOptions {
   /** The peer port of a member. */
@@ -24,6 +26,8 @@ export interface JoinerOptions {
   readonly answerMs: number;
   /** Time after which it gives up. */
   readonly giveUpMs: number;
+  /** It gives up at once when the node is asked to stop. */
+  readonly stop?: AbortSignal | undefined;
 }
 
 export class Joiner {
@@ -48,10 +52,14 @@ export class Joiner {
     this.#options = options;
     this.#done = done;
     this.#deadlineMs = environment.clock.monotonicMs() + options.giveUpMs;
+    const stopped = new EnvelopeError("SHUTTING_DOWN", "the node was stopped before it had joined; nothing is lost");
+    options.stop?.addEventListener("abort", () => this.#conclude(stopped), { once: true });
+    if (options.stop?.aborted === true) this.#conclude(stopped);
     this.#ask();
   }
 
   #ask(): void {
+    if (this.#isDone) return;
     this.#environment.network.dial(
       this.#options.seed,
       (connection) => this.#opened(connection),
@@ -78,10 +86,13 @@ export class Joiner {
     return {
       onData: (bytes) => {
         const failure = caught(() => reader.push(bytes, (frame) => end(() => this.#answered(frame))));
-        if (failure instanceof EnvelopeError) end(() => this.#failed(failure.message));
+        if (!(failure instanceof EnvelopeError)) return;
+        const port = `${this.#options.seed} is a port for clients; join needs the peer address of a member`;
+        const isForClients = CLIENT_REPLY.test(text(bytes.subarray(0, 5)));
+        end(() => (isForClients ? this.#conclude(new EnvelopeError("CONFIG", port)) : this.#failed(failure.message)));
       },
       onDrain: () => undefined,
-      onClose: () => end(() => this.#failed("it closed the connection")),
+      onClose: () => end(() => this.#failed("it closed the connection, as it does if only one side has tlsPeer")),
     };
   }
 

@@ -40,7 +40,7 @@ export function showKey(key: Uint8Array): string {
   ).join("");
 }
 
-/** A key for people to read. Unlike the result of `showKey`, a tuple such as `["acme", 1]` cannot be typed again. */
+/** A key for people to read: a tuple as `["acme", 1]`, and any other as `showKey` writes it. */
 export function keyLabel(key: Uint8Array): string {
   return shownTuple(key) ?? showKey(key);
 }

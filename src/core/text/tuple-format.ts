@@ -11,6 +11,7 @@
  *
  * Runs on Bun, Node and Deno, and in the console.
  */
+import { parseIfJson } from "./exact-json.ts";
 import { visibleJson } from "./visible-text.ts";
 
 export type TuplePart = string | number | bigint | boolean | Uint8Array;
@@ -120,4 +121,21 @@ export function shownTuple(key: Uint8Array): string | null {
 function shownPart(part: TuplePart): string {
   if (part instanceof Uint8Array) return `bytes(${part.join(" ")})`;
   return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
+}
+
+/** The inverse of `shownTuple`, in which blanks between the parts do not matter. Null for any other text. */
+export function typedTuple(typed: string): Uint8Array | null {
+  const parts = /^\[(.*)\]$/s
+    .exec(typed)?.[1]
+    ?.match(/"(?:[^"\\]|\\.)*"|[^\s,][^,]*/gs)
+    ?.map(typedPart);
+  const key = parts === undefined ? "" : packTuple(parts as Tuple);
+  return typeof key === "string" ? null : key;
+}
+
+function typedPart(typed: string): unknown {
+  const text = typed.trim();
+  if (/^-?\d+n$/.test(text)) return BigInt(text.slice(0, -1));
+  if (/^bytes\([\d ]*\)$/.test(text)) return Uint8Array.from(text.match(/\d+/g) ?? [], Number);
+  return /^-?Infinity$/.test(text) ? Number(text) : parseIfJson(text);
 }

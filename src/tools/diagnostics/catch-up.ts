@@ -37,7 +37,9 @@ function* absences({ nodes }: Figures): Iterable<string> {
   const answers = (name: string): boolean => nodes.some((node) => node.name === name && node.report !== null);
   for (const { name, report, problem } of nodes) {
     if (report === null) {
-      yield problem === "outdated" ? `${name} is too old to report its state.` : `${name} does not answer.`;
+      yield problem === "outdated"
+        ? `${name} is starting, or is too old to report its state.`
+        : `${name} does not answer.`;
       continue;
     }
     for (const peer of report.peers)

@@ -51,8 +51,9 @@ test("keys, expiry, settings, users and roles arrive in another number of shards
     expect(await to.ask(...question.split(" "))).toEqual(await from.ask(...question.split(" ")));
   }
   const login = { ENVELOPEDB_USER: "root", ENVELOPEDB_PASSWORD: "root-password" };
-  const again = await runMain(["restore", place.path, "--replace", "--target", to.address], "", login);
-  expect(again.out).toContain("--replace has also replaced the passwords");
+  const again = (...flags) => runMain(["restore", place.path, ...flags, "--target", to.address], "", login);
+  expect((await again()).err).toContain("--replace also replaces the passwords");
+  expect((await again("--replace")).out).toContain("--replace has also replaced the passwords");
 });
 
 test("scattered changes cost little, and each backup restores after the others are pruned", async () => {
