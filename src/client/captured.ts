@@ -9,10 +9,20 @@ type Copies = Map<object, unknown>;
 /** Returns a deep copy. If reading the argument throws, it is returned unchanged, and the call reports that later. */
 export function captured<Value>(value: Value): Value {
   try {
-    return copyOf(value, null) as Value;
+    return withHiddenFields(value, copyOf(value, null)) as Value;
   } catch {
     return value;
   }
+}
+
+/** An option that is not enumerable may narrow a call that deletes, so the copy must not lose it. */
+function withHiddenFields(value: unknown, copy: unknown): unknown {
+  if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value)) return copy;
+  for (const name of Object.getOwnPropertyNames(value)) {
+    if (Object.hasOwn(copy as object, name)) continue;
+    Object.defineProperty(copy, name, { value: copyOf((value as Record<string, unknown>)[name], null) });
+  }
+  return copy;
 }
 
 function copyOf(value: unknown, known: Copies | null): unknown {

@@ -22,3 +22,17 @@ test("clear works in state and quorum buckets, and a ledger refuses it", async (
   await db.bucket("ledger").add("a", 1);
   await expect(db.bucket("ledger").clear({ prefix: "a" })).rejects.toMatchObject({ code: "APPEND_ONLY" });
 });
+
+test("an option that narrows a call is not lost if it is not enumerable", async () => {
+  await using db = await open({ path: ":memory:", shards: 1 });
+  const bucket = db.bucket("0");
+  await bucket.putMany(["a", "b"].map((key) => [key, 1]));
+  const hidden = (name: string, value: unknown, object = {}) => Object.defineProperty(object, name, { value });
+  for (const name of ["prefix", "start", "end"]) {
+    for (const object of [{}, Object.create(null)])
+      await expect(bucket.clear(hidden(name, "b", object))).rejects.toThrow("nothing was deleted");
+  }
+  expect(await bucket.migrate(() => 2, hidden("prefix", "b"))).toMatchObject({ changed: 1 });
+  await expect(bucket.delete("a", hidden("ifValue", 2))).rejects.toMatchObject({ code: "CONFLICT" });
+  expect(await bucket.getMany(["a", "b"])).toEqual([1, 2]);
+});
