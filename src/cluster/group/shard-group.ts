@@ -222,6 +222,7 @@ export class ShardGroup extends GroupState {
       voters: this.configuration.voters,
       readyVoters: this.members?.lastingVoters ?? [],
       obstacle,
+      feedsMember: (this.catchUp?.lags.keptIndex ?? 0) > 0,
     };
   }
 

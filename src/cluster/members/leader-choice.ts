@@ -58,6 +58,8 @@ export interface Led {
   /** The other voters that have caught up and will stay. */
   readonly readyVoters: readonly NodeId[];
   readonly obstacle: Obstacle | null;
+  /** A member catches up from this node's snapshot and the log behind it. With another leader it would begin again. */
+  readonly feedsMember: boolean;
 }
 
 export interface HandOver {
@@ -76,10 +78,10 @@ export function nextHandOvers(
 ): readonly HandOver[] {
   const urgent = led.flatMap((one) => fromObstacle(one, others) ?? fromCutLinks(own, one, others) ?? []);
   if (urgent.length > 0 || !isBalancing) return urgent;
-  const choices = led.map(({ shard, readyVoters }) => ({
-    shard,
-    candidates: steadiest(readyAmong(readyVoters, others)).filter((other) => steadiestFirst(other, own) <= 0),
-  }));
+  const choices = led.map(({ shard, readyVoters, feedsMember }) => {
+    const ready = feedsMember ? [] : readyAmong(readyVoters, others);
+    return { shard, candidates: steadiest(ready).filter((other) => steadiestFirst(other, own) <= 0) };
+  });
   const preferred = toPreferred(own, choices);
   return preferred.length > 0 ? preferred : toEqual(own, choices);
 }

@@ -125,3 +125,14 @@ test("a member that was down for long is not blamed for that time", () => {
   cluster.settle(2_000);
   expect(cluster.lags.map(({ message }) => message.includes("is catching up"))).toEqual([true, true]);
 });
+
+test("leaders are spread only after the snapshots, which a new leader would begin again", () => {
+  const cluster = returning({ shardCount: 2 });
+  const { first, late, wire } = cluster;
+  const third = cluster.running.find((node) => node !== first && node !== late);
+  for (const { name } of [first, third]) wire.narrow(name, late.name, 30);
+  first.running.settings.leaderPriority = 0;
+  for (let second = 0; second < 15; second++) cluster.write(2, 10, 500);
+  expect([cluster.fetchCount, cluster.leader.name]).toEqual([2, first.name]);
+  cluster.until(() => cluster.leader !== undefined && cluster.leader !== first, 60_000);
+});
