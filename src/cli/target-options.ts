@@ -70,6 +70,8 @@ export function targetsOf(flags: TargetFlags): readonly Target[] {
     certificate: readPem(tlsCertificate),
     key: readPem(tlsKey),
   };
+  if (secured.authority && !secured.authority.includes("CERTIFICATE-----"))
+    throw new EnvelopeError("CONFIG", `the authority ${tlsAuthority} contains no certificate in PEM`);
   return target.map((each) => ({ ...each, tls: secured }));
 }
 

@@ -148,7 +148,14 @@ export function authorityFile(out: string): string {
 
 async function authorityIn(out: string, cluster: string, days: number): Promise<Authority> {
   const { certificate, key } = certificateFiles(out, AUTHORITY);
-  if (existsSync(certificate) || existsSync(key)) return existingAuthority(out, days);
+  if (existsSync(certificate) || existsSync(key)) {
+    const authority = await existingAuthority(out, days);
+    const [, own = cluster] =
+      /authority of (\S+)/.exec(certificatesIn(authority.certificate, certificate)[0].subject) ?? [];
+    if (own !== cluster)
+      printWarning(`the authority in ${out} was made for the cluster ${own}, whose nodes need --cluster ${own}`);
+    return authority;
+  }
   // The time tells an authority from its successor in messages.
   const name = `EnvelopeDB authority of ${cluster} ${new Date().toISOString().slice(0, -5)}Z`;
   const authority = await createAuthority(name, AUTHORITY_DAYS, Date.now());
@@ -195,17 +202,19 @@ function create(path: string, text: string): void {
   }
 }
 
-function advice({ out, nodes, clients }: CertsOptions): string {
+function advice({ out, cluster, nodes, clients }: CertsOptions): string {
+  const head = `certificates in ${out}; ${join(out, "ca-key.pem")} signs and renews them: keep it off the nodes\n`;
+  if (nodes.length + clients.length === 0) return head;
   const ports = "--tls-client on --tls-peer on --tls-http on";
   const each = nodes.map(
-    (node) => `  ${typedCommand(`node --id ${node} … ${certificateFlags(out, node).join(" ")} ${ports}`)}\n`,
+    (node) =>
+      `  ${typedCommand(`node --id ${node} --cluster ${cluster} … ${certificateFlags(out, node).join(" ")} ${ports}`)}\n`,
   );
   const ca = authorityFile(out);
   const shown = clients.map((client) => certificateFiles(out, client));
   const [first] = shown;
   const pair = first === undefined ? "" : ` --tls-certificate ${first.certificate} --tls-key ${first.key}`;
-  return `certificates in ${out}; ${join(out, "ca-key.pem")} signs for all of them: keep it elsewhere
-
+  return `${head}
 nodes:
 ${each.join("")}
 clients (their certificate is needed with --tls-client required):

@@ -22,9 +22,9 @@ export async function runResetPassword(directory: string, keys: KeySettings): Pr
     await requestReset(settings, login.user, utf8(login.password), environment);
   } catch (cause) {
     if (!(cause instanceof EnvelopeError)) throw cause;
-    const isInUse = cause.code === "DIRECTORY_IN_USE";
-    const advice = isInUse ? "; stop the node first" : keyAdvice(cause, environment.disk, directory, keys);
-    throw new EnvelopeError(cause.code, cause.message + advice);
+    if (cause.code === "DIRECTORY_IN_USE")
+      throw new EnvelopeError(cause.code, `${directory} is in use; stop the node first`);
+    throw new EnvelopeError(cause.code, cause.message + keyAdvice(cause, environment.disk, directory, keys));
   } finally {
     release();
   }

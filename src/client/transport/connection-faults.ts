@@ -10,7 +10,7 @@ const TLS_ALERT = 0x15;
 const REMEDIES: readonly (readonly [pattern: RegExp, remedy: string])[] = [
   [
     /certificate.required/i,
-    "the port needs a client certificate (--tls-certificate and --tls-key, or tls.cert and tls.key)",
+    "the port is for peers, or needs a client certificate (--tls-certificate and --tls-key, or tls.cert and tls.key)",
   ],
   [
     /self.signed|unable to (verify|get)|unknown.?issuer/i,

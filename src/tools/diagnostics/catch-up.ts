@@ -46,6 +46,9 @@ function* absences({ nodes }: Figures): Iterable<string> {
       if (!peer.connected && answers(peer.name)) yield `${name} cannot reach ${peer.name}.`;
     const unfit = storesOf(report).find(({ disk }) => disk === "full" || disk === "hung");
     if (unfit !== undefined) yield `The disk of ${name} is ${unfit.disk}.`;
+    // Open connections outlive a certificate, but a node that restarts needs new ones.
+    if ((report.certificateExpiryMs ?? Number.POSITIVE_INFINITY) <= report.timeMs)
+      yield `A certificate that ${name} depends on has expired; envelopedb doctor names it.`;
   }
 }
 

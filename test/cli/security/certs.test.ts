@@ -108,3 +108,14 @@ longTest(
     });
   },
 );
+
+longTest("a forgotten --cluster, and a key in the place of an authority, are named", async () => {
+  using directory = temporaryDirectory();
+  const out = directory.path;
+  await writeCertificates({ out, cluster: "orders", nodes: [], hosts: [], clients: [], days: 1 });
+  const add = (...flags) => runMain(["certs", "--out", out, "--clients", "", ...flags]);
+  expect((await add("--nodes", "n4")).err).toContain("need --cluster orders");
+  expect(await add("--nodes", "n5", "--cluster", "orders")).toMatchObject({ code: 0, err: "" });
+  const asked = await runMain(["doctor", "--target", "127.0.0.1:1", "--tls-authority", join(out, "ca-key.pem")]);
+  expect(asked.err).toContain("contains no certificate");
+});

@@ -450,3 +450,12 @@ test("a node with a full disk does not count for the balance of leaders", () => 
   now.nodes[0].report.shards[0].disk = "full";
   expect(findingsOf(now)).toEqual([expect.stringMatching(/^disk-space: /)]);
 });
+
+test("no node may stop while a certificate has expired", () => {
+  const figures = progressAt(100);
+  const { report } = figures.nodes[2];
+  Object.assign(report, { timeMs: 1_000, certificateExpiryMs: 1_001 });
+  expect(new CatchUp().obstacles(figures)).toEqual([]);
+  report.timeMs = 1_001;
+  expect(new CatchUp().obstacles(figures)).toEqual([expect.stringContaining("that n3 depends on has expired")]);
+});
