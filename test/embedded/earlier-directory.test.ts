@@ -5,8 +5,9 @@
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { temporaryDirectory } from "../cli/run-main.ts";
 import { cli, contents, serve } from "../cli/import/served-database.ts";
+import { temporaryDirectory } from "../cli/run-main.ts";
+import { LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
 import { longTest } from "../scale.ts";
 
 const WRITTEN = ["{log}", "{table}"].flatMap((tag) =>
@@ -18,7 +19,7 @@ test("a directory from before commits over shards keeps its keys, and takes the 
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-2613755.tar.gz")).bytes()).extract(path);
   {
-    await using server = await serve({ path });
+    await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
     expect(await contents(server.database, "0")).toEqual(WRITTEN);
     expect(await contents(server.database, "emptied")).toEqual(["after=1"]);
     expect(await server.ask("BUCKET", "ALTER", "0", "HISTORY", "1h", "CHANGES", "1h")).toBe("OK");
@@ -26,7 +27,7 @@ test("a directory from before commits over shards keeps its keys, and takes the 
     expect(await server.ask("MERGE")).toBe("OK");
   }
   expect(await cli("verify", path)).toMatchObject({ code: 0 });
-  await using reopened = await serve({ path });
+  await using reopened = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   expect(await contents(reopened.database, "0")).toEqual(["a=1", "b=2", "c=3", "d=4", ...WRITTEN]);
 });
 
@@ -35,7 +36,7 @@ test("a directory from before placements keeps its databases spread, and its buc
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-102c98d.tar.gz")).bytes()).extract(path);
-  await using server = await serve({ path });
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   const { database } = server;
   expect(await server.ask("MGET", ..."abcdefgh")).toEqual([..."12345678"]);
   expect(await contents(database, "kept")).toEqual(["k=1"]);
@@ -50,11 +51,11 @@ longTest("a directory from before collections keeps its strings, and takes colle
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-63f224b5.tar.gz")).bytes()).extract(path);
   {
-    await using server = await serve({ path });
+    await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
     expect(await server.ask("RPUSH", "list", ...new Array(100).fill("e".repeat(100)))).toBe("100");
     expect(await server.ask("MERGE")).toBe("OK");
   }
-  await using reopened = await serve({ path });
+  await using reopened = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   const head = `\x01${"\0".repeat(40)}`;
   expect(await reopened.ask("MGET", "table:a", "table:b", "log:a", "log:b")).toEqual([head, "2", head, "2"]);
   expect(await reopened.ask("LINDEX", "list", "99")).toBe("e".repeat(100));
@@ -65,7 +66,7 @@ longTest("an index from before stray entries keeps working, and gets them when i
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-f2535a4.tar.gz")).bytes()).extract(path);
-  await using server = await serve({ path });
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   const bucket = server.database.bucket("0");
   const sorted = async (scan) => (await bucket.find({ orderBy: "n", scan })).entries.map(({ key }) => key).join("");
   await bucket.indexes.create("n", { fields: { n: "number" } });
@@ -82,7 +83,7 @@ longTest("sorted sets from before bulk trees open from tables and log, and can b
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-ada229a1.tar.gz")).bytes()).extract(path);
   const members = Array.from({ length: 3000 }, (_, i) => `m${i}`);
   {
-    await using server = await serve({ path });
+    await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
     for (const key of ["table", "table-copy", "log", "log-copy"]) {
       expect(await server.ask("ZRANGE", key, "0", "-1")).toEqual(members.slice(100));
       expect(await server.ask("ZREMRANGEBYSCORE", key, "0", "2899")).toBe("2800");
@@ -98,7 +99,7 @@ test("a directory from before close records opens, and MERGE frees what has expi
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-de06d418.tar.gz")).bytes()).extract(path);
-  await using server = await serve({ path });
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   expect(await server.ask("INFO", "shards")).toMatch(/,table_bytes=\d{6},/);
   expect(await server.ask("MERGE")).toBe("OK");
   expect(await server.ask("INFO", "shards")).toMatch(/,table_bytes=\d{3,4},/);
@@ -109,7 +110,7 @@ test("an index from before stored wildcards still equals its definition, and fin
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-e245df96.tar.gz")).bytes()).extract(path);
-  await using server = await serve({ path });
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   const bucket = server.database.bucket("0");
   await bucket.indexes.create("byTag", { fields: { tag: { type: "string", path: "$.tags[*]" } } });
   expect((await bucket.find({ index: "byTag", where: { tag: "b" } })).entries).toMatchObject([{ key: "kept" }]);
@@ -120,7 +121,7 @@ test("a log from before series opens with the writes of its shared commits", asy
   using directory = temporaryDirectory();
   const { path } = directory;
   await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-85815bf6.tar.gz")).bytes()).extract(path);
-  await using server = await serve({ path });
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
   expect(await contents(server.database, "one")).toEqual(["joined=ab", "n=2"]);
   expect(await contents(server.database, "spread")).toEqual(["a=1", "b=2", "c=3", "d=4"]);
 });

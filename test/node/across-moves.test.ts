@@ -1,5 +1,6 @@
 /** Requests that begin before a move of their bucket, and end after it. */
 import { expect, spyOn, test } from "bun:test";
+import { connect } from "../../src/client.ts";
 import { Feature } from "../../src/cluster/api/features.ts";
 import { CallType } from "../../src/cluster/api/operation.ts";
 import { waiterOf } from "../../src/cluster/api/request.ts";
@@ -7,21 +8,20 @@ import { Write } from "../../src/cluster/api/write.ts";
 import { MergeQueue } from "../../src/cluster/commit/merge-queue.ts";
 import { MoveLock } from "../../src/cluster/growth/move-lock.ts";
 import { MoveRecords } from "../../src/cluster/growth/move-records.ts";
-import { Lane } from "../../src/cluster/routing/lane.ts";
 import { Router } from "../../src/cluster/router.ts";
-import { connect } from "../../src/client.ts";
+import { Lane } from "../../src/cluster/routing/lane.ts";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { encodeWhole } from "../../src/core/bytes/message-fields.ts";
 import { open } from "../../src/embedded.ts";
-import { CommandType, rangeOf } from "../../src/record/command-format.ts";
-import { ScriptQueue } from "../../src/modules/scripts/ports/script-queue.ts";
 import { scriptSettingsOf } from "../../src/modules/scripts/ports/remote-queue.ts";
 import { SCRIPT_CALL } from "../../src/modules/scripts/ports/script-call-format.ts";
+import { ScriptQueue } from "../../src/modules/scripts/ports/script-queue.ts";
+import { CommandType, rangeOf } from "../../src/record/command-format.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
+import { longTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { outcome, serveGrowing } from "./growing-database.ts";
-import { longTest } from "../scale.ts";
 
 const SPREAD = { kind: "spread" };
 const inShard = (shard: number) => ({ kind: "shard", shard });
@@ -210,7 +210,7 @@ longTest.each(["planned", "sent"])(
     });
     for (const [name] of pairs) await ask("SADD", name, ...members);
     const [inTransaction, inScript] = pairs.map((pair) => pair.join(" "));
-    const transaction = await server.peer("BEGIN", `RENAME ${inTransaction}`);
+    const transaction = await server.peer("BEGIN TIMEOUT 600000", `RENAME ${inTransaction}`);
     using commits =
       stage === "planned"
         ? holding(Router.prototype, "transact", (_o, _b, { operations }) =>

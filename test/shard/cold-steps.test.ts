@@ -6,6 +6,7 @@ import { connect } from "../../src/client.ts";
 import { open } from "../../src/embedded.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 import { Shard } from "../../src/shard/shard.ts";
+import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../long-timeouts.ts";
 import { longTest } from "../scale.ts";
 import { until } from "../until.ts";
 import { PageCacheModel } from "./announce/page-cache-model.ts";
@@ -17,7 +18,7 @@ const WAITS_MAX = 16;
 const TOP = temporaryDirectory();
 const KEYS = Array.from({ length: COUNT }, (_, i) => `key ${1000 + i}`);
 const documentOf = (n: number) => ({ n, text: "x".repeat(15_000) });
-const OPTIONS = { shards: 1, workers: 0, scrubBytesPerSecond: 0 };
+const OPTIONS = { shards: 1, workers: 0, scrubBytesPerSecond: 0, ...LONG_OPEN_TIMEOUTS };
 let watchToken: string;
 let copyCount = 0;
 
@@ -52,8 +53,11 @@ async function expectShortSteps(work): Promise<void> {
   });
   const local = stack.use(await open(directory, { ...OPTIONS, requestTimeoutMs: 600_000 }));
   const { client } = await local.serve({ client: "127.0.0.1:0" });
-  const db = stack.use(await connect(`envelopedb://${client}`));
-  const redis = stack.adopt(new RedisClient(`redis://${client}`), (one) => one.close());
+  const db = stack.use(await connect(`envelopedb://${client}`, LONG_CONNECT_TIMEOUTS));
+  const redis = stack.adopt(
+    new RedisClient(`redis://${client}`, { connectionTimeout: LONG_CONNECT_TIMEOUTS.connectTimeoutMs }),
+    (one) => one.close(),
+  );
   await redis.connect();
   let mostWaits = 0;
   let isForgetful = false;

@@ -7,10 +7,10 @@ import { createShardMemory } from "../../src/bridge/shard-memory.ts";
 import { ByteReader } from "../../src/core/bytes/byte-reader.ts";
 import { EnvelopeError } from "../../src/core/errors.ts";
 import { BlockCache } from "../../src/engine/sstable/block-cache.ts";
-import type { DataKey } from "../../src/env/disk.ts";
 import type { BackgroundSync } from "../../src/env/disk/background-sync.ts";
 import { OverlappedSyncs } from "../../src/env/disk/overlapped-syncs.ts";
 import { RealDisk } from "../../src/env/disk/real-disk.ts";
+import type { DataKey } from "../../src/env/disk.ts";
 import { withDataKey } from "../../src/env/encryption/encrypted-disk.ts";
 import { runWorker } from "../../src/shard/worker-loop.ts";
 import { encodeEntry, KIB, put, SILENT, Stamps, TestClock, temporaryDirectory, testOptions } from "./shard-harness.ts";
@@ -161,7 +161,8 @@ onLinux("during a slow sync the other shards work, and its own shard takes its r
     },
     wait(timeoutMs) {
       expect(++waitCount).toBeLessThan(100_000);
-      if (waitCount > 1) return Bun.sleepSync(timeoutMs);
+      // The runtime does not sleep for less than a millisecond.
+      if (waitCount > 1) return Bun.sleepSync(Math.ceil(timeoutMs));
       for (const shard of [0, 1]) {
         worker.append(shard);
         worker.stop(shard);

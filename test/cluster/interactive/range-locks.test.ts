@@ -4,6 +4,7 @@ import { connect, type Database, type ScanOptions } from "../../../src/client.ts
 import { Feature } from "../../../src/cluster/api/features.ts";
 import { FeatureAgreement } from "../../../src/cluster/members/feature-agreement.ts";
 import { open } from "../../../src/embedded.ts";
+import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 import { textClient } from "./text-client.ts";
@@ -20,16 +21,12 @@ async function newBucket(db: Database): Promise<string> {
 async function insertFreeKeys(db: Database, name: string, count: number): Promise<number> {
   let attemptCount = 0;
   const insert = (_: unknown, number: number) =>
-    db.transaction(
-      async (tx) => {
-        attemptCount += 1;
-        const seats = tx.bucket(name);
-        const taken = await Array.fromAsync(seats.scan({ prefix: "seat/" }));
-        await seats.put(`seat/${number}`, taken.length);
-      },
-      // The transactions commit one after the other, which on a starved machine outlasts the default timeout.
-      { timeoutMs: 120_000 },
-    );
+    db.transaction(async (tx) => {
+      attemptCount += 1;
+      const seats = tx.bucket(name);
+      const taken = await Array.fromAsync(seats.scan({ prefix: "seat/" }));
+      await seats.put(`seat/${number}`, taken.length);
+    });
   await Promise.all(Array.from({ length: count }, insert));
   // Each transaction has seen all that committed before it.
   const seen = await Array.fromAsync(db.bucket<number>(name).scan(), ({ value }) => value);
@@ -71,9 +68,9 @@ describe.each([1, 4])("%d shards", (shards) => {
   const write = (name: string, key: string) => client.transaction((tx) => tx.bucket(name).put(key, true));
 
   beforeAll(async () => {
-    host = await open({ path: ":memory:", shards });
+    host = await open({ path: ":memory:", shards, ...LONG_OPEN_TIMEOUTS });
     address = (await host.serve({ client: "127.0.0.1:0" })).client;
-    client = await connect({ nodes: [address] });
+    client = await connect({ nodes: [address], ...LONG_CONNECT_TIMEOUTS });
   });
   afterAll(async () => {
     await client.close();
@@ -132,7 +129,7 @@ describe.each([1, 4])("%d shards", (shards) => {
 });
 
 longTest("a user locks only ranges in which it may write every key", async () => {
-  await using host = await open({ path: ":memory:", shards: 1 });
+  await using host = await open({ path: ":memory:", shards: 1, ...LONG_OPEN_TIMEOUTS });
   const name = await newBucket(host);
   const { client: address } = await host.serve({ client: "127.0.0.1:0" });
   const login = "AUTH root a-long-password";
@@ -144,7 +141,12 @@ longTest("a user locks only ranges in which it may write every key", async () =>
     "USER ADD ann PASSWORD ann-long-password ROLES own",
   ])
     expect(await admin(line)).toBe("OK");
-  await using ann = await connect({ nodes: [address], user: "ann", password: "ann-long-password" });
+  await using ann = await connect({
+    nodes: [address],
+    user: "ann",
+    password: "ann-long-password",
+    ...LONG_CONNECT_TIMEOUTS,
+  });
   expect(await insertFreeKeys(ann, name, 30)).toBeLessThanOrEqual(120);
   for (const [scan, lockCount] of [
     [{ prefix: "other/" }, 0],

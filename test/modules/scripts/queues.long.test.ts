@@ -91,7 +91,8 @@ test.each([
   ["selects another bucket", "redis.call('select', 15) return redis.call('exists', 'k')"],
 ])("a script that %s after it has become slow gets its reply", async (_, end) => {
   await using served = await open({ path: ":memory:", shards: 1 });
-  const client = new Redis((await served.serve({ client: "127.0.0.1:0", scriptStallMs: 1 })).client);
+  const ports = await served.serve({ client: "127.0.0.1:0", scriptTimeMs: 30_000, scriptStallMs: 1 });
+  const client = new Redis(ports.client);
   clients.push(client);
   expect(await client.eval(`for i = 1, 2e6 do end ${end}`, 0)).toBe(0);
   client.disconnect();

@@ -4,6 +4,7 @@ import { connect as connectClient, type Database, text } from "../../../src/clie
 import { Random } from "../../../src/core/random.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
+import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";
 import { SCALE, scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "../../server/resp/counted-node.ts";
@@ -122,11 +123,12 @@ test.skipIf(REDIS_SERVER === null).each(CASES)(
     const redis = await startRedis();
     onTestFinished(() => redis.stop());
     // A client that has left the shared queue soon returns.
-    const cluster = await TestCluster.start({ nodes, shards, flags: ["--script-stall-ms", "10"] });
+    const flags = ["--script-stall-ms", "10", "--request-timeout-ms", `${LONG_OPEN_TIMEOUTS.requestTimeoutMs}`];
+    const cluster = await TestCluster.start({ nodes, shards, flags });
     onTestFinished(() => cluster.stop());
     const port = cluster.clientPorts[((await cluster.leader()) + distance) % nodes]!;
     using singly = new RespPeer(port);
-    await using db = await connectClient({ nodes: cluster.targets.split(","), timeoutMs: 50_000 });
+    await using db = await connectClient({ nodes: cluster.targets.split(","), ...LONG_CONNECT_TIMEOUTS });
     const hasChanges = command.includes("CHANGES");
     expect(await singly.ask(command)).toMatch(/^(OK|PONG)$/);
     await singly.ask("BUCKET ALTER 2 CHANGES 1h", "SELECT 2");
@@ -143,10 +145,12 @@ test.skipIf(REDIS_SERVER === null).each(CASES)(
     }
     if (hasChanges) expect(await watches[0]()).toEqual(await watches[1]());
   },
+  // Thousands of commands wait for three nodes, one after the other.
+  600_000,
 );
 
 test("indexes follow the scripts of a pipeline that rewrite a few keys of several shards", async () => {
-  await using server = await serve({ shards: 4 });
+  await using server = await serve({ shards: 4, ...LONG_OPEN_TIMEOUTS });
   const bucket = server.database.bucket("0");
   await server.ask(..."FT.CREATE hashes PREFIX 1 h SCHEMA n NUMERIC".split(" "));
   await server.ask(..."FT.CREATE documents ON JSON PREFIX 1 d SCHEMA $.n AS n NUMERIC".split(" "));

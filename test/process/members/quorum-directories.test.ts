@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { prepareDirectory } from "../../../src/cli/cluster/cluster-layout.ts";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { RealDisk } from "../../../src/env/disk/real-disk.ts";
+import { nullOn } from "../../../src/env/system-error.ts";
 import { inspectFile } from "../../../src/tools/verify/inspect.ts";
 import { verifyDirectory } from "../../../src/tools/verify/verify.ts";
 import { runMain } from "../../cli/run-main.ts";
+import { until } from "../../until.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
-import { until } from "../../until.ts";
 
 const RELEASE = "102c98d";
 const SMALL = { shards: 1, flags: ["--election-ms", "300", "--heartbeat-ms", "50", "--segment-bytes", "1MiB"] };
@@ -124,7 +125,9 @@ test("in a small plan the local shard shares a worker, also after kills and orde
   cluster = await TestCluster.start({ nodes: 1, ...SMALL, flags: [...SMALL.flags, "--memory-bytes", "512MiB"] });
   const workerCount = () => {
     const tasks = `/proc/${cluster.pid(0)}/task`;
-    return readdirSync(tasks).filter((id) => /^shard/.test(readFileSync(join(tasks, id, "comm"), "latin1"))).length;
+    // A thread may end after it has been listed.
+    const nameOf = (id: string) => nullOn("any", () => readFileSync(join(tasks, id, "comm"), "latin1"));
+    return readdirSync(tasks).filter((id) => nameOf(id)?.startsWith("shard")).length;
   };
   expect(await said("BUCKET CREATE carts CONSISTENCY quorum", "USE carts", "SET k 0")).toEqual(["OK", "OK", "OK"]);
   for (const [i, signal] of ["SIGKILL", "SIGTERM"].entries()) {

@@ -16,8 +16,7 @@ test.if(SHOWS_KEEPALIVE).each([
     const port = Number(address.split(":").at(-1));
     const socket = connect(port, "127.0.0.1");
     await once(socket, "connect");
-    await until(() => keepaliveSeconds(port, socket.localPort) !== null);
-    expect(keepaliveSeconds(port, socket.localPort)).toBeWithin(seconds - 30, seconds + 1);
+    expect(await until(() => keepaliveSeconds(port, socket.localPort))).toBeWithin(seconds - 30, seconds + 1);
     socket.destroy();
   }
 });
