@@ -14,6 +14,8 @@ import { SCRIPT_CALL } from "../../../src/modules/scripts/ports/script-call-form
 import { CommandType } from "../../../src/record/command-format.ts";
 import { OK } from "../../../src/record/result.ts";
 import { RESULT } from "../../../src/record/result-format.ts";
+import { serve } from "../../cli/import/served-database.ts";
+import { temporaryDirectory } from "../../cli/run-main.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
 const path = mkdtempSync(join(tmpdir(), "edb-lanes-"));
@@ -72,6 +74,21 @@ test("undeclared keys in tables are found, also if one names the next, and a wro
   expect(await client.eval(halts, 0)).toBe("passed");
   await client.eval(adds, 0);
   expect(await client.mget("cold", "wrong")).toEqual(["ab", null]);
+});
+
+test("a MULTI whose script reads too much from tables gets that error, and no conflict", async () => {
+  using directory = temporaryDirectory();
+  const options = { path: directory.path, valueBytesMax: 16_384 };
+  {
+    await using writer = await serve(options);
+    await Promise.all(Array.from({ length: 8 }, (_, i) => writer.ask("SET", `long:${i}`, "x".repeat(16_000))));
+    await writer.ask("FLUSH");
+  }
+  await using reader = await serve(options);
+  await reader.ask("MULTI");
+  await reader.ask("GET", "other");
+  await reader.ask("EVAL", "for i = 0, 7 do redis.call('get', 'long:' .. i) end", "0");
+  expect(await reader.ask("EXEC")).toEqual(expect.stringContaining("a script reads at most"));
 });
 
 test("a script that fails does not fail the scripts of others in its batch", async () => {

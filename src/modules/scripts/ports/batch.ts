@@ -183,17 +183,17 @@ export class Batch implements Stage {
     return SLOW_SHARE * this.scheduler.host.settings.scriptStallMs;
   }
 
-  /** The keys of a MULTI with scripts were declared, so only a locked batch can miss one. */
+  /** Even a declared key can be missing, if the fetch for the whole batch has failed. */
   *#operation(job: Job, operation: TransactionOperation): Waiting<Result> {
     const { view, scheduler } = this;
     scheduler.start();
     const result = view.execute(job.bucket, operation);
     this.#spentMs += scheduler.stop();
-    if (result === null && (view.missing.length === 0 || isJoined(job))) {
+    if (result === null) {
       yield* view.fetchMissing();
       if (view.failure === null) return yield* this.#operation(job, operation);
     }
-    view.failure ??= result === null ? CONFLICT : view.workspace.excess;
+    view.failure ??= view.workspace.excess;
     return result ?? CONFLICT;
   }
 
