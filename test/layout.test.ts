@@ -96,7 +96,7 @@ const SUBFOLDERS = listsOf({
   "modules/integrity": "shard node ports",
   "modules/quorum": "node",
   "modules/schemas": "ports",
-  "modules/scripts": "lua ports",
+  "modules/scripts": "lua node ports",
   "modules/scripts/lua": "library",
   "modules/search": "query vectors shard ports",
   record: "collections rdb ledger strings system",

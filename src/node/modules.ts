@@ -6,6 +6,7 @@ import type { NodeModule } from "../cluster/node-module.ts";
 import { SEARCH } from "../modules/search/node.ts";
 import { FIND_HANDLERS } from "../modules/search/ports/binary.ts";
 import type { RequestHandlers } from "../server/binary/module-requests.ts";
+import { LIBRARIES } from "../modules/scripts/node/library-catalog.ts";
 import { SCRIPTS } from "../modules/scripts/node.ts";
 import { QUORUM } from "../modules/quorum/node.ts";
 import { INTEGRITY } from "../modules/integrity/node.ts";
@@ -15,6 +16,6 @@ import { SCHEMA_HANDLERS } from "../modules/schemas/ports/binary.ts";
 import { CACHE } from "../modules/cache/node.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
-export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS, CACHE];
+export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS, CACHE, LIBRARIES];
 
 export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS, ...INTEGRITY_HANDLERS, ...SCHEMA_HANDLERS };

@@ -155,6 +155,8 @@ export const SystemCommand = {
   changeMoves: 51,
   /** In the system bucket of a move's target: a step of the arrival of a bucket (arrival-format.ts). */
   arrive: 52,
+  /** Catalog (shard 0): replaces the libraries of functions (library-format.ts). Result: ok, or CONFLICT. */
+  changeLibraries: 125,
 } as const;
 
 /** The commands of the session bucket. */
@@ -180,7 +182,7 @@ export const NamedKeyCommand = {
 } as const;
 
 /** Other commands on keys take a number from this range and state it only in their row. `Cause` begins at 126. */
-export const ROW_NUMBERS = { first: 64, last: 125 } as const;
+export const ROW_NUMBERS = { first: 64, last: 124 } as const;
 
 export const CommandType = {
   ...NamedKeyCommand,

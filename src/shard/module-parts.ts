@@ -16,7 +16,14 @@ import type { Scrubbed } from "./repair/scrubber.ts";
 import { type Announcement, together } from "../engine/cold-reads.ts";
 
 /** The log commands that modules apply. node/shard-modules.ts does not compile unless each has its function. */
-const MODULE_COMMANDS = ["indexStep", "checkUnique", "prove", "changeKeyList", "changeSchema"] as const;
+const MODULE_COMMANDS = [
+  "indexStep",
+  "checkUnique",
+  "prove",
+  "changeKeyList",
+  "changeSchema",
+  "changeLibraries",
+] as const;
 export type ModuleCommand = (typeof MODULE_COMMANDS)[number];
 
 /** Applies the present command. Null if it found no room: the next call continues. */

@@ -1,7 +1,7 @@
 /**
  * Restores into a running database through ordinary commands, so the numbers of shards and nodes do not matter. Nothing
  * is changed before every needed file has been checked. Then, for each bucket: empty it, load it, apply its settings,
- * and build its indexes. Users come last.
+ * and build its indexes. Libraries of functions and users come last.
  */
 import { isQuorum, kindName } from "../../core/bucket-kinds.ts";
 import type { Row } from "../../core/reports/backup-row-format.ts";
@@ -13,6 +13,8 @@ import { shownKey } from "../export/key-entry.ts";
 import { KeyLink } from "../load/key-link.ts";
 import { Rounds } from "../load/rounds.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
+import { LIBRARIES_KEY } from "../../record/system/library-format.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import { SAVED_HEAD_BYTES } from "../../record/ledger/ledger-format.ts";
 import { joinRows } from "../../tools/backup/parts.ts";
 import type { RestoreMoment, RestorePoint } from "./restore-point.ts";
@@ -77,13 +79,17 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   await checkFiles(run, point, buckets);
   if (point.hasCollections) await requireCollections(run);
   await checkMembers(run, buckets, request.confirmed === true);
-  const isAccessRow = (row: Row): boolean => bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
+  const libraries = catalog.find(({ key }) => text(key) === LIBRARIES_KEY);
+  const isAccessRow = (row: Row): boolean =>
+    row !== libraries && bucketOfRow(row) === null && seedOfSchemaRow(row) === null;
   const accessRows = isWhole && request.users ? catalog.filter(isAccessRow) : [];
   const ofPasswords = accessRows.length > 0 ? PASSWORDS_TOO : "";
   await refuseFilled(run, buckets, request, ofPasswords);
   if (!request.replace) notes.push(...(await changedKinds(run, buckets)));
   const incomplete = `The restore is incomplete: run it again with --replace${ofPasswords}`;
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, { ...request, isWhole }), incomplete)));
+  if (isWhole && libraries?.value)
+    notes.push(await explained(restoreLibraries(run, libraries.value, request), incomplete));
   const unfinished = "All buckets are restored, but no users";
   notes.push(...(await explained(unconfirmedNotes(run, buckets, request.confirmed === true), unfinished)));
   run.task.progress.finish(run.keys);
@@ -259,6 +265,17 @@ async function load(run: Run, point: RestorePoint, { name: bucket, id }: SavedBu
     }
     await rounds.drained();
     if (refusals[0] !== undefined) throw new EnvelopeError("IO", refusals[0]);
+  }
+}
+
+/** Returns a note for the user. A conflict of names leaves the present libraries as they are. */
+async function restoreLibraries({ link }: Run, payload: Uint8Array, { replace }: RestoreRequest): Promise<string> {
+  try {
+    await link.change(null, ["FUNCTION", "RESTORE", payload, replace ? "REPLACE" : "APPEND"]);
+    return "the libraries of functions are restored";
+  } catch (cause) {
+    if (!(cause instanceof EnvelopeError && cause.message.includes("already exists"))) throw cause;
+    return `no library of functions was restored: ${cause.message}`;
   }
 }
 

@@ -137,6 +137,8 @@ export const Feature = {
   withdrawals: 130,
   /** The name of a lock of an interactive transaction may stand for a range of keys. */
   rangeLocks: 131,
+  /** Libraries of functions are an entry of the catalog, and a forwarded script may be a function. */
+  functions: 140,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

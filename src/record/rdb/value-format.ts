@@ -39,6 +39,8 @@ const FOOTER_BYTES = 10;
 /** The bytes that a word counts towards the size of a part, besides its own. */
 const WORD_BYTES = 16;
 const PLAIN_NODE = 1;
+/** In a payload of FUNCTION DUMP, this byte and a string stand for each library. */
+const LIBRARY = 245;
 
 // biome-ignore format: a list
 const Type = {
@@ -206,6 +208,27 @@ export function loggedPayload(payload: Uint8Array): Uint8Array {
 export function encodePayload(part: RdbPart): Uint8Array {
   if (hasExpiringFields(part)) return withFooter(encodeExpiringHash(part), EXPIRING_VERSION);
   return withFooter(encodeValue(part), OWN_VERSION);
+}
+
+/** The payload of FUNCTION DUMP. */
+export function encodeLibraries(sources: readonly string[]): Uint8Array {
+  return withFooter(sources.map((source) => String.fromCharCode(LIBRARY) + encodeString(source)).join(""), OWN_VERSION);
+}
+
+/** The sources in a payload of FUNCTION DUMP. Throws if it is damaged, or if it or they exceed `bytesMax`. */
+export function librariesIn(payload: Uint8Array, bytesMax: number): string[] {
+  if (payload.length > bytesMax) throw new EnvelopeError("TOO_LARGE", `the payload has more than ${bytesMax} bytes`);
+  if (!isKnownVersion(versionOf(payload)) || !hasChecksum(payload))
+    throw new EnvelopeError("INVALID_ARGUMENT", "DUMP payload version or checksum are wrong");
+  const body = payload.subarray(0, -FOOTER_BYTES);
+  const input = inputOf(body, bytesMax);
+  input.unpackedBytesLeft = bytesMax;
+  const sources: string[] = [];
+  while (input.offset < body.length) {
+    if (input.u8() !== LIBRARY) throw new EnvelopeError("INVALID_ARGUMENT", "given type is not a function");
+    sources.push(input.string());
+  }
+  return sources;
 }
 
 function withFooter(body: string, version: number): Uint8Array {

@@ -10,7 +10,7 @@ import type { Principal } from "../access/principal.ts";
 import type { NodeQuestions } from "../../cluster/peers/node-questions.ts";
 import { assert } from "../../core/assert.ts";
 
-/** Only a `ScriptStore` makes one. */
+/** A script or a function of a library. Only modules/scripts/ makes one. */
 export interface Script {
   readonly sha: string;
   readonly source: string;
@@ -18,10 +18,12 @@ export interface Script {
   readonly flags: readonly string[] | null;
 }
 
-/** One EVAL. */
+/** One EVAL or FCALL. */
 export interface Invocation {
   readonly kind: "script";
+  /** For FCALL, the name of the function. */
   readonly sha: string;
+  readonly isCall?: boolean;
   /** Null: this node does not have it. */
   script: Script | null;
   readonly bucket: string;

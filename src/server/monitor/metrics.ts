@@ -63,6 +63,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["receipt_gaps_total", "Writes whose outcome is unknown because the new leader lacked receipts.", (n) => n.figures["receipt_gaps"]],
   ["operations_resent_total", "Operations that a lost leader had not executed, and that were sent again.", (n) => n.figures["operations_resent"]],
   ["scripts_run_by_leader_total", "Scripts of this node's clients that another node has executed.", (n) => n.figures["scripts_run_by_leader"]],
+  ["function_calls_total", "FCALL and FCALL_RO commands of this node's clients.", (n) => n.figures["function_calls"]],
   ["script_lanes_scattered_total", "How often a client has had to leave a shared queue of scripts.", (n) => n.figures["script_lanes_scattered"]],
   ["schema_refusals_total", "Writes that this node has refused because of a schema.", (n) => n.figures["schema_refusals"]],
   ["compared_bytes_total", "Keys and values whose replicas this node has had compared.", (n) => n.figures["compared_bytes"]],

@@ -1,7 +1,7 @@
 /**
  * Answers the reads of backups and of the archive, one bounded page each. The archive gets the last version of a key in
- * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, schemas, users and
- * roles are read: the keys that sign tokens never leave the cluster. Shard thread.
+ * each millisecond, which is all that a point in time can select. Of the system bucket only buckets, schemas, users,
+ * roles and libraries are read: the keys that sign tokens never leave the cluster. Shard thread.
  */
 import type { ReadOf } from "../../bridge/read-request-format.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
@@ -40,7 +40,7 @@ import type { StepTimer } from "../store/step-timer.ts";
 const MOVES_MAX = 4096;
 /** A longer page is for a long link, and may take one move for so many of its bytes. */
 const BYTES_PER_MOVE = 64;
-const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
+const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\/|^functions$/;
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 const NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");

@@ -23,6 +23,7 @@ import {
 } from "../../record/system/catalog-format.ts";
 import { SETTINGS_KEY } from "../../record/system/cluster-settings-format.ts";
 import { KEY_LIST_KEY } from "../../record/system/key-list-format.ts";
+import { LIBRARIES_KEY } from "../../record/system/library-format.ts";
 import { LIMITS_KEY } from "../../record/system/limits-format.ts";
 import { CENSUS_KEY, encodeCensus, encodeMemberRecord, MEMBER_PREFIX } from "../../record/system/member-format.ts";
 import { encodeRingPart, RING_KEY } from "../../record/system/ring-format.ts";
@@ -39,6 +40,7 @@ const COPIED = {
   [QUOTA_PREFIX]: "the quotas of dropped buckets",
   [SETTINGS_KEY]: "the settings that were changed at run time",
   [KEY_LIST_KEY]: "the list of signing keys",
+  [LIBRARIES_KEY]: "the libraries of functions",
 };
 
 export class SystemRecords {

@@ -14,6 +14,7 @@ import { MATH } from "./library/math.ts";
 import { STRING } from "./library/string.ts";
 import { STRUCT } from "./library/struct.ts";
 import { TABLE } from "./library/table.ts";
+import type { LuaTable } from "./table.ts";
 import type { Value } from "./values.ts";
 
 const LIBRARIES = {
@@ -33,14 +34,19 @@ export function newEnvironment(hostLibraries: Readonly<Record<string, Library>>)
     libraryTable(library),
   ]);
   const globals = libraryTable({ ...BASE, ...Object.fromEntries(tables) });
-  globals.metatable = libraryTable({
+  globals.metatable = missingGlobals();
+  const environment = { globals, stringMetatable: libraryTable({ __index: globals.get("string") }) };
+  setGlobal(environment, "_G", globals);
+  return environment;
+}
+
+/** The metatable that makes reading an absent name an error. */
+export function missingGlobals(): LuaTable {
+  return libraryTable({
     __index(args) {
       throw new LuaError(`Script attempted to access nonexistent global variable '${stringAt(args, 1)}'`);
     },
   });
-  const environment = { globals, stringMetatable: libraryTable({ __index: globals.get("string") }) };
-  setGlobal(environment, "_G", globals);
-  return environment;
 }
 
 export function setGlobal({ globals }: Environment, name: string, value: Value): void {

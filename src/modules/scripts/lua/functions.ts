@@ -80,6 +80,8 @@ export class Native extends SmallObject {
 export class Cell extends SmallObject {
   readonly type = "cell";
   value: Value;
+  /** Set for the variables of a loaded library. */
+  isReadOnly = false;
 
   constructor(value: Value) {
     super();

@@ -9,6 +9,7 @@ import { concatenated, modulo, operate, power } from "./operators.ts";
 import { LuaTable } from "./table.ts";
 import { isTrue, type Value } from "./values.ts";
 
+const READ_ONLY_VARIABLE = "Attempt to modify a variable of a loaded library: keep state in keys";
 const LOOP_PARTS = ["initial value", "limit", "step"];
 
 /** The machine's ways to change the current frame. */
@@ -39,6 +40,7 @@ export function interpret(frame: LuaFrame, machine: Control): void {
         registers[a] = (registers[b] as Cell).value;
         continue;
       case 3 satisfies Ops["setCell"]:
+        if ((registers[a] as Cell).isReadOnly) throw new LuaError(READ_ONLY_VARIABLE);
         (registers[a] as Cell).value = registers[b];
         continue;
       case 4 satisfies Ops["globals"]:

@@ -55,6 +55,11 @@ export abstract class Machine implements Program, Control {
   protected abstract main(): Task;
   protected abstract shouldPause(): boolean;
 
+  /** The objects that the owner keeps alive for the program. */
+  protected roots(): LuaObject[] {
+    return [];
+  }
+
   /** Starts or continues the program. */
   run(): Stop {
     meter.steps = CHECKPOINT_STEPS;
@@ -125,7 +130,7 @@ export abstract class Machine implements Program, Control {
   }
 
   #measure(top: Frame): void {
-    this.#census ??= census([new Stack(top), this.environment.globals], this.#bytesMax);
+    this.#census ??= census([new Stack(top), this.environment.globals, ...this.roots()], this.#bytesMax);
     const { done, value } = this.#census.next();
     if (done !== true) return;
     if (value >= this.#bytesMax) throw outOfMemory();

@@ -219,7 +219,7 @@ export class Batch implements Stage {
       view.failure ??= stop instanceof Halt ? stopped(stop.reason, IN_PARTS) : this.#overrun(spentMs, sharedMs);
       if (view.failure === null && stop !== "waiting") yield* this.#checkStaleGuesses();
       // One long step may be a pause of the process.
-      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run);
+      if (view.failure === null && ++pauseCount > 1 && ageMs > this.#slowMs) this.#becomeSlow(run, startedMs);
       if (view.failure === null) yield* this.#suspend(run, stop === "waiting" ? run.awaited : null);
     }
     return view.failure;
@@ -245,10 +245,10 @@ export class Batch implements Stage {
     if (this.#quietSliceCount >= QUIET_SLICES_MAX) yield* this.view.checkGuesses();
   }
 
-  #becomeSlow({ caller }: ScriptRun): void {
+  #becomeSlow({ caller, invocation }: ScriptRun, startedMs: number): void {
     if (this.results.length > 0 || caller.forwarded !== undefined) this.view.failure = DELAYS_OTHERS;
     else if (this.#slow === null) {
-      this.#slow = { user: caller.login.principal.name, isKilled: false };
+      this.#slow = { user: caller.login.principal.name, invocation, startedMs, isKilled: false };
       this.#onSlow();
     }
   }

@@ -19,7 +19,7 @@ const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 /** The memory of an entry besides its text and instructions. */
 const ENTRY_BYTES = 1024;
 const FIRST_LINE_BYTES_MAX = 1024;
-const FLAGS = new Set(["", "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
+export const FLAGS = new Set(["", "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
 
 /** All scripts of a node come from its cache, so each is one of these. */
 export interface CompiledScript extends Script {
@@ -180,7 +180,7 @@ function flagsIn(line: string): readonly string[] | string {
   return unknown === undefined ? flags : `ERR Unexpected flag in script shebang: ${unknown}`;
 }
 
-type Topic = `script.${"load" | "source" | "exists" | "flush" | "forget" | "kill"}`;
+export type Topic = `script.${"load" | "source" | "exists" | "flush" | "forget" | "kill"}` | "function.kill";
 
 /** Requests about scripts to all nodes, this one included. Until `join`, this node is the only one. */
 export class Topics {

@@ -27,6 +27,8 @@ import {
   type Script,
   type ScriptStore,
 } from "../../../server/command-api/scripting.ts";
+import type { Functions } from "./functions.ts";
+import { isFunction } from "./library.ts";
 import { ABANDONED } from "./script-queue.ts";
 import { scriptSettingsOf } from "./remote-queue.ts";
 import type { ScriptHost } from "./scheduler.ts";
@@ -41,8 +43,14 @@ const NOTED_READ_BYTES_MAX = 512;
 const JOINED = { isJoined: true, isAlone: false } as const;
 const MALFORMED = errorResult("PROTOCOL", "a call with scripts does not parse");
 
+/** The scripts and functions of this node. */
+interface Known {
+  readonly cache: ScriptStore;
+  readonly functions: Functions;
+}
+
 /** The jobs of a call, which answer it when all have finished. If there are none, the call has been answered. */
-export function forwardedJobs(call: ScriptCall, host: ScriptHost, cache: ScriptStore): readonly Job[] {
+export function forwardedJobs(call: ScriptCall, host: ScriptHost, { cache, functions }: Known): readonly Job[] {
   const sent = decodeWhole(SCRIPT_CALL, call.body);
   const isValid = sent?.jobs.every(
     ({ script, user }) => (script === null || script < sent.scripts.length) && user < sent.users.length,
@@ -55,6 +63,7 @@ export function forwardedJobs(call: ScriptCall, host: ScriptHost, cache: ScriptS
     (user) => new ForwardedCaller(mayRun, principalOf(user), REPLY_BYTES_MAX / sent.jobs.length),
   );
   const scripts = sent.scripts.map(({ sha, source }, place) => {
+    if (sha.includes(":")) return functions.withSha(sha);
     const user = callers[sent.jobs.find(({ script }) => script === place)?.user ?? 0]!.login.principal.name;
     const script = source === null ? cache.find(sha) : cache.add(source, user);
     return typeof script === "string" ? null : script;
@@ -81,7 +90,8 @@ export function isLongRead(job: Job, result: Result): boolean {
 
 function invocationOf(sent: Extract<SentJob, { script: number }>, script: Script, bucket: string): Invocation {
   const { keys, args, isReadOnly, isResp3 } = sent;
-  return { kind: "script", sha: script.sha, script, bucket, keys, args, isReadOnly, version: isResp3 ? 3 : 2 };
+  const isCall = isFunction(script);
+  return { kind: "script", sha: script.sha, isCall, script, bucket, keys, args, isReadOnly, version: isResp3 ? 3 : 2 };
 }
 
 /** Collects the replies of a call's jobs for its notes and its answer. */

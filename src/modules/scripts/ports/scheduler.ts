@@ -15,6 +15,7 @@ import { MicroClock } from "../../../server/port/micro-clock.ts";
 import { WorkTimer } from "../../../server/port/work-timer.ts";
 import type { CommandPort } from "../../../server/command-api/command-client.ts";
 import type { CommandTable } from "../../../server/command-api/command-table.ts";
+import type { Invocation } from "../../../server/command-api/scripting.ts";
 import type { ScanCursors } from "../../../server/command-api/scan-cursors.ts";
 import type { ClientPortSettings } from "../../../server/port/settings.ts";
 
@@ -54,6 +55,9 @@ const UNCOUNTED_MS = 0.1;
 /** A job that has become slow. */
 export interface SlowJob {
   readonly user: string;
+  /** The script that has made it slow, and its start. */
+  readonly invocation: Invocation;
+  readonly startedMs: number;
   isKilled: boolean;
 }
 

@@ -82,7 +82,7 @@ export const SCRIPT_CALL = record({
   bucket: words,
   /** The settings that decide the outcome of a script. A leader with other settings executes nothing. */
   scriptSettings: words,
-  /** The source is left out if the leader got it before. */
+  /** The source is left out if the leader got it before. A function has an empty one (library.ts). */
   scripts: list(record({ sha: characters, source: nullable(characters) }), 5),
   /** Null is the user of an open node. `limits` are those of the token with which the user has logged in. */
   users: list(nullable(record({ name: words, grants: GRANTS, limits: nullable(GRANTS) })), 1),

@@ -12,6 +12,7 @@ import { StringBuilder, typeOf, type Value } from "../lua/values.ts";
 import { NO_SCRIPT } from "../../../server/command-api/texts.ts";
 import { bytesOf, errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
+import { isFunction } from "./library.ts";
 import { REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
@@ -21,6 +22,7 @@ import type { CompiledScript } from "./cache.ts";
 /** The number of effects is limited, because they all run in one turn. */
 const EFFECTS_MAX = 10_000;
 const WAIT: Request = { kind: "wait" };
+const NO_FUNCTION = "ERR Function not found";
 const MAY_WRITE = errorLine("ERR Can not execute a script with write flag using *_ro command.");
 
 let sandbox: Environment | null = null;
@@ -38,13 +40,13 @@ export interface Stage {
 export class ScriptRun extends Machine implements ScriptProgram {
   readonly client: ScriptClient;
   readonly caller: Caller;
+  readonly invocation: Invocation;
   readonly isReadOnly: boolean;
   /** Encoded, once it is done. */
   reply = "";
   /** The work for which the script is waiting. */
   awaited: Waiting | null = null;
   readonly #stage: Stage;
-  readonly #invocation: Invocation;
   readonly #keys: LuaTable;
   readonly #args: LuaTable;
 
@@ -57,14 +59,15 @@ export class ScriptRun extends Machine implements ScriptProgram {
     this.isReadOnly = invocation.isReadOnly || invocation.script?.flags?.includes("no-writes") === true;
     this.#stage = stage;
     if (invocation.earlierEffects !== undefined) stage.effects.push(...invocation.earlierEffects);
-    this.#invocation = invocation;
+    this.invocation = invocation;
     this.#keys = new LuaTable(invocation.keys.slice());
     this.#args = new LuaTable(invocation.args.slice());
   }
 
   override run(): Stop {
-    setGlobal(this.environment, "KEYS", this.#keys);
-    setGlobal(this.environment, "ARGV", this.#args);
+    const { isCall = false } = this.invocation;
+    setGlobal(this.environment, "KEYS", isCall ? undefined : this.#keys);
+    setGlobal(this.environment, "ARGV", isCall ? undefined : this.#args);
     return super.run();
   }
 
@@ -81,7 +84,7 @@ export class ScriptRun extends Machine implements ScriptProgram {
 
   log(message: string): void {
     this.#stage.scheduler.logged.write({
-      script: this.#invocation.sha,
+      script: this.invocation.sha,
       user: this.caller.login.principal.name,
       text: text(bytesOf(message)),
     });
@@ -92,11 +95,14 @@ export class ScriptRun extends Machine implements ScriptProgram {
   }
 
   protected *main(): Task {
-    const { script, isReadOnly, version } = this.#invocation;
-    if (script === null) return this.#end(errorLine(NO_SCRIPT));
+    const { script, isCall, isReadOnly, version } = this.invocation;
+    if (script === null) return this.#end(errorLine(isCall === true ? NO_FUNCTION : NO_SCRIPT));
     if (isReadOnly && script.flags?.includes("no-writes") === false) return this.#end(MAY_WRITE);
     try {
-      const value = (yield calling(new Closure((script as CompiledScript).main)))[0];
+      const call = isFunction(script)
+        ? calling(script.callback, this.#keys, this.#args)
+        : calling(new Closure((script as CompiledScript).main));
+      const value = (yield call)[0];
       const encoder = new ReplyEncoder(version, this.client.version);
       const short = encoder.short(value);
       if (short !== null) return this.#end(short);
@@ -124,11 +130,12 @@ export class ScriptRun extends Machine implements ScriptProgram {
   }
 }
 
-function errorText({ value, place }: LuaError, { sha }: Script): string {
+function errorText({ value, place }: LuaError, script: Script): string {
+  const name = isFunction(script) ? script.name : script.sha;
   const error = value as Value;
   const plain = toText(error) ?? (typeof error === "boolean" ? error : typeOf(error));
   const message = error instanceof LuaTable ? (toText(error.get("err")) ?? "ERR unknown error") : `ERR ${plain}`;
-  return place === null ? message : `${oneLine(message)} script: ${sha}, on @${place.chunk}:${place.line}.`;
+  return place === null ? message : `${oneLine(message)} script: ${name}, on @${place.chunk}:${place.line}.`;
 }
 
 /** Valkey calls the same table `server`. */

@@ -5,11 +5,13 @@
  */
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import type { NodeQuestions } from "../../../cluster/peers/node-questions.ts";
-import { run, type Waiting } from "../../../core/waiting.ts";
-import type { Result } from "../../../record/result.ts";
-import { ScriptCache, Topics } from "./cache.ts";
-import { type ScriptHost, ScriptScheduler } from "./scheduler.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { catching, run, type Waiting } from "../../../core/waiting.ts";
+import { errorResult, type Result } from "../../../record/result.ts";
+import { ScriptCache, type Topic, Topics } from "./cache.ts";
+import { type ScriptHost, ScriptScheduler, type SlowJob } from "./scheduler.ts";
 import { forwardedJobs } from "./forwarded-scripts.ts";
+import { Functions } from "./functions.ts";
 import { DirectQueue } from "./direct-queue.ts";
 import { keyQueueName } from "./job-keys.ts";
 import { JobGathering } from "./job-gathering.ts";
@@ -39,6 +41,7 @@ const QUEUES = { together: JobQueue, away: RemoteQueue, byKey: JobQueue, own: Jo
 export class Scripts implements Scripting, QueueOwner {
   readonly #topics = new Topics();
   readonly cache = new ScriptCache(this.#topics);
+  readonly functions: Functions;
   readonly #scheduler: ScriptScheduler;
   readonly #queues = new Map<string, ScriptQueue>();
   readonly #callers = new WeakMap<Caller, CallerState>();
@@ -47,11 +50,20 @@ export class Scripts implements Scripting, QueueOwner {
 
   constructor(host: ScriptHost) {
     this.#scheduler = new ScriptScheduler(host);
-    this.#topics.serve("script.kill", (user) => {
-      const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
-      for (const job of jobs) job.isKilled = true;
-      return jobs.length;
-    });
+    this.functions = new Functions(host);
+    for (const topic of ["script.kill", "function.kill"] as const) {
+      this.#topics.serve(topic, (user) => {
+        const jobs = this.slowJobs(user, topic === "function.kill");
+        for (const job of jobs) job.isKilled = true;
+        return jobs.length;
+      });
+    }
+  }
+
+  /** The slow jobs of this node and of this user, or with null of all users. */
+  slowJobs(user: unknown, areCalls: boolean): SlowJob[] {
+    const jobs = [...this.#scheduler.slowJobs].filter((job) => user === null || job.user === user);
+    return jobs.filter(({ invocation }) => !areCalls || invocation.isCall === true);
   }
 
   nextTime(): number {
@@ -67,7 +79,7 @@ export class Scripts implements Scripting, QueueOwner {
   receiveForwarded(): void {
     const { host } = this.#scheduler;
     host.coordinator.partOf(ScriptRoutes).onCall = (call) => {
-      for (const job of forwardedJobs(call, host, this.cache)) this.submit(job);
+      for (const job of forwardedJobs(call, host, this)) this.submit(job);
     };
   }
 
@@ -86,8 +98,8 @@ export class Scripts implements Scripting, QueueOwner {
     return this.#stateOf(caller).byteCount;
   }
 
-  kill(user: string | null, done: (count: number) => void): void {
-    this.#topics.ask<number>("script.kill", user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
+  kill(user: string | null, done: (count: number) => void, topic: Topic = "script.kill"): void {
+    this.#topics.ask<number>(topic, user, (counts) => done(counts.reduce((sum, count) => sum + count, 0)));
   }
 
   /** A job with conditions would be alone in its batch, and another bucket may lie in a shard that is down. */
@@ -137,13 +149,20 @@ export class Scripts implements Scripting, QueueOwner {
     const state = this.#stateOf(job.caller);
     const asked = new Set<string>();
     state.isFetching = true;
+    const calls = job.steps.filter((step): step is Invocation => step.kind === "script" && step.isCall === true);
+    const libraries = calls.some(lacksScript) ? yield* catching(this.functions.fetch(job.caller)) : null;
+    // All calls of a transaction use the same version of a library.
+    if (libraries !== null) for (const call of calls) call.script = this.functions.named(call.sha);
     for (const step of job.steps.filter(lacksScript)) {
+      if (step.isCall === true) continue;
       if (!asked.has(step.sha)) yield (resume) => this.cache.fetch(step.sha, job.caller.login.principal.name, resume);
       step.script = this.cache.find(step.sha);
       asked.add(step.sha);
     }
     state.isFetching = false;
-    this.#begin(job);
+    if (!(libraries instanceof EnvelopeError)) return this.#begin(job);
+    state.byteCount -= job.byteCount;
+    job.finish(errorResult(libraries.code, libraries.message));
   }
 
   #begin(job: Job): void {

@@ -1,0 +1,63 @@
+/**
+ * Reads and changes the libraries in the catalog (record/system/library-format.ts). A node may use what it has read for
+ * the time of a lease. A change is answered only when every member has given up its lease, or when the leases of the
+ * silent ones have run out. So no call that begins after the answer runs the old code. Main thread only.
+ */
+import { Feature } from "../../../cluster/api/features.ts";
+import { catalogCommand, catalogValue } from "../../../cluster/catalog/system-access.ts";
+import type { ModuleHost, NodeModule, NodePart } from "../../../cluster/node-module.ts";
+import { EMPTY_BYTES, text, utf8 } from "../../../core/bytes/bytes.ts";
+import { invalidArgument } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import { LIBRARIES_HASH_KEY, LIBRARIES_KEY, librariesHash } from "../../../record/system/library-format.ts";
+
+/** All releases must agree on it. */
+export const LEASE_MS = 1_000;
+/** A change waits this much longer, because clocks differ in speed. */
+const DRIFT_MS = 50;
+const TOPIC = "libraries";
+const NOT_UPGRADED = invalidArgument("nodes of an older version have no functions: upgrade them first");
+
+export const LIBRARIES: NodeModule = { start: (host) => new LibraryCatalog(host) };
+
+export class LibraryCatalog implements NodePart {
+  readonly counts = { function_calls: 0 };
+  /** Ends this node's lease. ports/functions.ts sets it. */
+  onChange = (): void => undefined;
+  readonly #host: ModuleHost;
+
+  constructor(host: ModuleHost) {
+    this.#host = host;
+    host.node.questions.serve(TOPIC, () => {
+      this.onChange();
+      return true;
+    });
+  }
+
+  figures(): Readonly<Record<string, number>> {
+    return this.counts;
+  }
+
+  /** Reads the payload, which is empty without libraries. Null if it still has the known hash. */
+  *read(knownHash: string): Waiting<Uint8Array | null> {
+    const { dispatcher } = this.#host;
+    const hash = yield* catalogValue(dispatcher, utf8(LIBRARIES_HASH_KEY));
+    if (hash !== null && text(hash) === knownHash) return null;
+    return (yield* catalogValue(dispatcher, utf8(LIBRARIES_KEY))) ?? EMPTY_BYTES;
+  }
+
+  /** Throws CONFLICT unless the stored payload has the known hash. */
+  *replace(knownHash: string, payload: Uint8Array): Waiting {
+    const { dispatcher, node } = this.#host;
+    // Clients flush the functions before they begin, also during an upgrade.
+    if (payload.length === 0 && knownHash === librariesHash(null)) return;
+    if (!node.features.isAgreed(Feature.functions)) throw NOT_UPGRADED;
+    yield* catalogCommand(dispatcher, CommandType.changeLibraries, utf8(knownHash), payload);
+    const { clock } = node.environment;
+    const endMs = clock.monotonicMs() + LEASE_MS + DRIFT_MS;
+    const members = yield* node.questions.survey(TOPIC);
+    if (members.some(({ report }) => report === null))
+      yield (resume) => void clock.after(Math.max(0, endMs - clock.monotonicMs()), resume);
+  }
+}
