@@ -141,7 +141,10 @@ test("a damaged call of a follower is answered once, or gives jobs with known sc
     const body = whole.slice(0, round % 10 === 9 ? random.below(whole.length) : whole.length);
     if (round > 0) body[random.below(whole.length)] = random.pick([0, 1, 2, 255]);
     let answerCount = 0;
-    const jobs = forwardedJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, cache);
+    const jobs = forwardedJobs({ body, shard: 0, isCurrent: () => true, answer: () => answerCount++ }, host, {
+      cache,
+      functions: { withSha: () => null },
+    });
     if (round === 0) expect(jobs[1].steps[0]).toMatchObject({ keys: job.keys, args: job.args, version: 3 });
     if (round === 0) expect(jobs[2].steps).toEqual(operations);
     for (const { caller, steps, finish } of jobs) {
@@ -177,7 +180,7 @@ test.each([false, true])("guests that wait long are returned at once, unless the
     isCurrent: () => true,
     answer: (all) => answers.push(all.results[0].kind),
   };
-  const [job] = forwardedJobs(call, host, new ScriptCache(new Topics()));
+  const [job] = forwardedJobs(call, host, { cache: new ScriptCache(new Topics()) });
   const result = { kind: "results", results: [{ kind: "ok" }] };
   if (commits) job.noteOf(new Map([[job, result]]));
   expire();
@@ -194,7 +197,7 @@ test("a long read whose batch wrote nothing is in the notes until one of them is
   const scriptSettings = scriptSettingsOf(host);
   const body = encodeWhole(SCRIPT_CALL, { bucket: "b", scriptSettings, scripts: [], jobs, users: [null] });
   const call = { body, shard: 0, receipt: {}, isCurrent: () => true };
-  const [read, write] = forwardedJobs(call, host, new ScriptCache(new Topics()));
+  const [read, write] = forwardedJobs(call, host, { cache: new ScriptCache(new Topics()) });
   const long = { kind: "results", results: [{ kind: "bytes", bytes: new Uint8Array(1000) }] };
   read.finish(long);
   const note = () => write.noteOf(new Map([[write, { kind: "results", results: [OK] }]]));

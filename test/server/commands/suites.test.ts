@@ -8,9 +8,6 @@ afterAll(() => server.stop());
 const ask = (line) => exchange(server.port, command(...line.split(" ")));
 
 test.each([
-  ["FUNCTION FLUSH", "+OK\r\n"],
-  ["FUNCTION FLUSH ASYNC", "+OK\r\n"],
-  ["FUNCTION LIST", "*0\r\n"],
   ["SCRIPT FLUSH", "+OK\r\n"],
   ["SCRIPT EXISTS a b", "*2\r\n:0\r\n:0\r\n"],
   ["SCRIPT FLUSH NEVER", "-ERR SCRIPT FLUSH only support SYNC|ASYNC option\r\n"],
@@ -28,10 +25,6 @@ test("tuning that is accepted is told again; what would be a lie is refused by n
   expect(await ask("CONFIG SET appendonly no")).toContain("'appendonly'");
   expect(await ask("CONFIG SET maxmemory plenty")).toContain("'maxmemory'");
   expect(await ask("CONFIG GET maxmemory")).toEndWith("$1\r\n0\r\n");
-});
-
-test("functions are not loaded without a word", async () => {
-  expect(await ask("FUNCTION LOAD x")).toStartWith("-ERR functions are not supported");
 });
 
 test("a save is as recent as the last answer", async () => {

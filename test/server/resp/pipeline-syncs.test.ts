@@ -26,6 +26,8 @@ const ARGUMENTS: Record<string, string> = {
   eval_ro: `${SCRIPT} 0`,
   evalsha: `${SHA} 1 written`,
   evalsha_ro: `${SHA} 1 written`,
+  fcall: "f 1 written",
+  fcall_ro: "f 1 written",
   geosearch: "#a FROMLONLAT 1 1 BYRADIUS 1 km",
   geosearchstore: "#a #b FROMLONLAT 1 1 BYRADIUS 1 km",
   msetex: "2 #a 1 #b 2",
@@ -78,6 +80,8 @@ const PORTIONS = [...Map.groupBy(SAMPLES, (_, i) => Math.floor(i / COMMANDS_PER_
 async function expectSharedSyncs(write: string, samples: readonly string[][]): Promise<void> {
   await using node = await countedNode();
   await node.peer.ask(`SCRIPT LOAD ${SCRIPT}`);
+  const registration = "{function_name='f',callback=function(k)return(redis.call('get',k[1]))end,flags={'no-writes'}}";
+  await node.peer.ask(`FUNCTION LOAD #!lua\tname=l\nredis.register_function${registration}`);
   const faults: string[] = [];
   for (const sample of samples) {
     const commands = times(PAIRS, () => [write, ...sample]);

@@ -23,14 +23,14 @@ export const LIBRARIES: NodeModule = { start: (host) => new LibraryCatalog(host)
 
 export class LibraryCatalog implements NodePart {
   readonly counts = { function_calls: 0 };
-  /** Ends this node's lease. ports/functions.ts sets it. */
-  onChange = (): void => undefined;
+  /** Each of these ends the lease of a copy on this node. */
+  readonly onChange: (() => void)[] = [];
   readonly #host: ModuleHost;
 
   constructor(host: ModuleHost) {
     this.#host = host;
     host.node.questions.serve(TOPIC, () => {
-      this.onChange();
+      for (const endLease of this.onChange) endLease();
       return true;
     });
   }

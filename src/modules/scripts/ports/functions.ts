@@ -40,20 +40,21 @@ export class Functions {
     this.#host = host;
   }
 
-  get #catalog(): LibraryCatalog {
+  /** From the first call on, this node learns of changes at once, so it has the functions that followers forward. */
+  follow(): LibraryCatalog {
     if (this.#part !== null) return this.#part;
     this.#part = this.#host.coordinator.partOf(LibraryCatalog);
-    this.#part.onChange = () => {
+    this.#part.onChange.push(() => {
       this.#changeCount += 1;
       this.#readMs = Number.NEGATIVE_INFINITY;
       this.#readSoon();
-    };
+    });
     return this.#part;
   }
 
   /** The function for a client's call, or null if the call has to wait for `fetch`. */
   forCall(client: object, name: string): LibraryFunction | null {
-    this.#catalog.counts.function_calls += 1;
+    this.follow().counts.function_calls += 1;
     const ageMs = this.#host.clock.monotonicMs() - this.#readMs;
     if (ageMs >= LEASE_MS || this.#turns.has(client)) return null;
     if (ageMs > LEASE_MS / 2) this.#readSoon();
@@ -98,7 +99,7 @@ export class Functions {
         checkTogether(added);
       }
       checkTogether([...kept, ...added]);
-      const error = yield* catching(this.#catalog.replace(hash, payload), "CONFLICT");
+      const error = yield* catching(this.follow().replace(hash, payload), "CONFLICT");
       if (error === undefined) return;
       if (conflictCount === CONFLICTS_MAX) throw error;
     }
@@ -149,7 +150,7 @@ export class Functions {
   *#read(): Waiting {
     const { clock, log } = this.#host;
     const [beganMs, changeCount] = [clock.monotonicMs(), this.#changeCount];
-    const payload = yield* this.#catalog.read(this.#hash);
+    const payload = yield* this.follow().read(this.#hash);
     if (payload !== null) {
       const libraries: Library[] = [];
       for (const source of payload.length === 0 ? [] : librariesIn(payload, LIBRARIES_BYTES_MAX)) {

@@ -122,7 +122,7 @@ class Loader extends Machine {
     if (this.functions.size === FUNCTIONS_MAX) throw new Halt(`it has more than ${FUNCTIONS_MAX} functions`);
     const sha = `${this.#sha}:${name}`;
     this.functions.set(name.toLowerCase(), { sha, source: "", name, description, flags, callback });
-    this.kept.push(name, description, callback);
+    this.kept.push(name, description ?? "", callback);
   }
 
   protected override roots(): LuaObject[] {

@@ -78,6 +78,7 @@ export class Scripts implements Scripting, QueueOwner {
   /** Takes the scripts that followers send to this node. */
   receiveForwarded(): void {
     const { host } = this.#scheduler;
+    this.functions.follow();
     host.coordinator.partOf(ScriptRoutes).onCall = (call) => {
       for (const job of forwardedJobs(call, host, this)) this.submit(job);
     };
