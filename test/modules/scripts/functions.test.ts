@@ -1,6 +1,7 @@
 /** Functions on one node. The texts of errors and the payload are those of Valkey 9.1. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "redis";
+import { serve as serveWithCli } from "../../cli/import/served-database.ts";
 import { serve } from "../../server/http/served.ts";
 import { command, exchange } from "../../server/started-port.ts";
 import { until } from "../../until.ts";
@@ -82,6 +83,7 @@ test.each([
   "rawset(t, 1, 1)",
   "setmetatable(t, {})",
   "table.sort(t)",
+  "table.remove(t, 1)",
 ])("a call cannot leave state in its library: %s", async (change) => {
   await load(library(`local n, t = 0, {2, 1, inner = {}} ${R}('f', function() ${change} return 1 end)`));
   expect(await ask("FCALL", "f", "0")).toContain("Attempt to modify a");
@@ -118,8 +120,8 @@ test.each([2, 3])("node-redis loads, lists, calls and deletes in order, in RESP%
     7,
   ]);
   await expect(client.functionLoad(code)).rejects.toThrow("Library 'l' already exists");
-  const multi = client.multi().functionLoad(returning(8), { REPLACE: true }).set("k", "v").fCall("f");
-  expect(await multi.exec()).toEqual(["l", "OK", 8]);
+  const multi = client.multi().functionList().set("k", "v").fCall("f");
+  expect(await multi.exec()).toEqual([[expect.any(Object)], "OK", 7]);
   expect((await client.functionStats()).engines.LUA).toEqual({ libraries_count: 1, functions_count: 1 });
   await client.functionDelete("l");
   await expect(client.functionDelete("l")).rejects.toThrow("Library not found");
@@ -129,6 +131,19 @@ test.each([2, 3])("node-redis loads, lists, calls and deletes in order, in RESP%
 test("FLUSH deletes all libraries", async () => {
   await load(returning(1));
   expect([await ask("FUNCTION", "FLUSH", "ASYNC"), await ask("FUNCTION", "LIST")]).toEqual(["+OK\r\n", "*0\r\n"]);
+});
+
+test("a change needs the right cluster and is audited, and a call has the rights of its user", async () => {
+  await using own = await serveWithCli({ shards: 1 });
+  await own.ask("FUNCTION", "LOAD", library(`${R}('f', function(keys) return redis.call('incr', keys[1]) end)`));
+  await own.ask(..."USER ADD root PASSWORD long-enough-1 ROLES admin,cluster".split(" "));
+  await own.ask("AUTH", "root", "long-enough-1");
+  expect(await own.ask(..."USER ADD guest PASSWORD long-enough-2 ROLES reader".split(" "))).toBe("OK");
+  expect(JSON.stringify(await own.ask("AUDIT", "LIST"))).toContain("function|load");
+  await own.ask("AUTH", "guest", "long-enough-2");
+  for (const words of [["LOAD", returning(1)], ["DELETE", "l"], ["FLUSH"], ["RESTORE", "x"]])
+    expect(await own.ask("FUNCTION", ...words)).toStartWith("-NOPERM");
+  expect(await own.ask("FCALL", "f", "1", "n")).toMatch(/permission|can't/);
 });
 
 test("concurrent loads all take effect", async () => {

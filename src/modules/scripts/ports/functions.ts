@@ -105,7 +105,7 @@ export class Functions {
     }
   }
 
-  /** A pipeline or a MULTI starts several commands at once, and each must see the effect of those before it. */
+  /** A pipeline starts several commands at once, and each must see the effect of those before it. */
   *#inTurn<Value>(client: object, byteCount: number, work: Waiting<Value>): Waiting<Value> {
     const isFirst = !this.#turns.has(client);
     const turns = this.#turns.getOrInsert(client, { next: [], byteCount: 0 });

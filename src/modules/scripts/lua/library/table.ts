@@ -30,6 +30,7 @@ export const TABLE: Library = {
     const { length, array } = table;
     const place = integerAt(args, 1, length);
     if (place < 1 || place > length) return NO_VALUES;
+    table.checkWritable();
     const value = array[place - 1];
     spend(length - place);
     for (let i = place; i < length; i++) array[i - 1] = array[i];
@@ -82,6 +83,7 @@ function* insertAt(table: LuaTable, place: number, value: Value): Task {
  */
 function* sort(args: Args): Task {
   const { array, length } = tableAt(args, 0);
+  if (length > 1) tableAt(args, 0).checkWritable();
   const order = args[1] === undefined ? undefined : functionAt(args, 1);
   function* isLess(i: number, j: number): Task<boolean> {
     const x = array[i];
