@@ -17,6 +17,8 @@ const WIDE_BYTES = 70_000;
 export const DATA_BYTES = WIDE_COUNT * WIDE_BYTES;
 export const LONG: Uint8Array = Buffer.from(JSON.stringify({ n: 1, text: "".padEnd(DATA_BYTES, "a long value ") }));
 export const SCRIPT = "return redis.call('lrange', KEYS[1], 0, -1)";
+const LIBRARY = `#!lua name=l
+redis.register_function{function_name='f', flags={'no-writes'}, callback=function(KEYS) ${SCRIPT} end}`;
 const WRITTEN_AT_ONCE = 5_000;
 
 export interface Shape {
@@ -59,6 +61,7 @@ export function argumentsFor(word: string, shape: Shape): Argument[] {
   if (word in LISTS) return shape.names.flatMap((_, i) => LISTS[word](shape, i));
   if (word === "$long") return [LONG];
   if (word === "$script") return [SCRIPT];
+  if (word === "$library") return [LIBRARY];
   if (word === "$range") return ["@v:[VECTOR_RANGE inf $v]", "PARAMS", "2", "v", new Uint8Array(8)];
   if (word === "$short") return ["ab".repeat(500)];
   const texts = { $name: shape.names[0], $value: shape.values[0], $count: shape.names.length, $bucket: shape.bucket };

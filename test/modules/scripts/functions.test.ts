@@ -2,6 +2,7 @@
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "redis";
 import { serve as serveWithCli } from "../../cli/import/served-database.ts";
+import { temporaryDirectory } from "../../cli/run-main.ts";
 import { serve } from "../../server/http/served.ts";
 import { command, exchange } from "../../server/started-port.ts";
 import { until } from "../../until.ts";
@@ -134,12 +135,13 @@ test("FLUSH deletes all libraries", async () => {
 });
 
 test("a change needs the right cluster and is audited, and a call has the rights of its user", async () => {
-  await using own = await serveWithCli({ shards: 1 });
+  using place = temporaryDirectory();
+  await using own = await serveWithCli({ shards: 1, path: place.path });
   await own.ask("FUNCTION", "LOAD", library(`${R}('f', function(keys) return redis.call('incr', keys[1]) end)`));
   await own.ask(..."USER ADD root PASSWORD long-enough-1 ROLES admin,cluster".split(" "));
   await own.ask("AUTH", "root", "long-enough-1");
   expect(await own.ask(..."USER ADD guest PASSWORD long-enough-2 ROLES reader".split(" "))).toBe("OK");
-  expect(JSON.stringify(await own.ask("AUDIT", "LIST"))).toContain("function|load");
+  expect(await Bun.file(`${place.path}/audit.log`).text()).toMatch(/function\|load.*"library":"l"/);
   await own.ask("AUTH", "guest", "long-enough-2");
   for (const words of [["LOAD", returning(1)], ["DELETE", "l"], ["FLUSH"], ["RESTORE", "x"]])
     expect(await own.ask("FUNCTION", ...words)).toStartWith("-NOPERM");
