@@ -185,6 +185,12 @@ export class LinkWatch implements Subsystem {
     return this.#links.get(peer)?.wasClogged === true;
   }
 
+  /** Whether a probe has waited for a period now. A link still counts as clogged for a while after it has drained. */
+  isBackedUp(peer: NodeId): boolean {
+    const link = this.#links.get(peer);
+    return link !== undefined && link.workedTicks - link.answeredTicks >= this.#limits.periodTicks;
+  }
+
   cloggedBytesPerPeriod(peer: NodeId): number {
     return Math.ceil((this.#links.get(peer)?.cloggedBytesPerTick ?? 0) * this.#limits.periodTicks);
   }

@@ -46,10 +46,10 @@ export class LinkWidths implements Subsystem {
     return this.#trials.get(peer)?.isWider === true;
   }
 
-  /** Call this at every tick for as long as the result matters. */
+  /** Call this at every tick while the result matters. A trial counts only if the clogged link is full throughout. */
   compare(peer: NodeId, clogged: NodeId): void {
     const trial = this.#trials.getOrInsertComputed(peer, () => ({ isWider: false, pausePeriods: 1, dueMs: 0 }));
-    if (trial.isWider || this.#nowMs < trial.dueMs) return;
+    if (trial.isWider || this.#nowMs < trial.dueMs || !this.#links.isBackedUp(clogged)) return;
     const { periodMs } = this.#links;
     trial.dueMs = this.#nowMs + trial.pausePeriods * periodMs;
     trial.pausePeriods = Math.min(2 * trial.pausePeriods, PAUSE_PERIODS_MAX);
@@ -57,7 +57,7 @@ export class LinkWidths implements Subsystem {
     const padding = new Uint8Array(Math.min(PADDING_BYTES_MAX, periodBytes));
     const msMax = (periodMs * padding.length) / periodBytes / WIDER_FACTOR + (this.#distances.roundTripMs(peer) ?? 0);
     this.#questions.ask(peer, PADDED_TOPIC, padding, ({ problem, roundTripMs }) => {
-      trial.isWider ||= problem === null && roundTripMs <= msMax;
+      trial.isWider ||= problem === null && roundTripMs <= msMax && this.#links.isBackedUp(clogged);
     });
   }
 }

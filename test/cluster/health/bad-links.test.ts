@@ -120,6 +120,15 @@ longTest.each([
   expect([cluster.errors.length > 0, cluster.termCount]).toEqual([true, termCount]);
 });
 
+longTest.each([5_300, 5_900, 6_500, 7_500])("links that all widen after %d ms of a clog cause no election", (ms) => {
+  const cluster = new Cluster().lead("n1").spread(40, TRICKLE_BYTES_PER_MS / 125);
+  const { termCount } = cluster;
+  cluster.send(cluster.nodes.n1, setting("large", 0.9 * LARGE_BYTES));
+  cluster.settle(ms);
+  cluster.spread(40).settle(10_000);
+  expect(cluster.termCount).toBe(termCount);
+});
+
 longTest("the lead does not circle if all links are clogged", () => {
   const cluster = new Cluster().lead("n1");
   const { termCount } = cluster;
