@@ -27,6 +27,7 @@ import type { NodeComparisons } from "./compare/node-comparisons.ts";
 import type { Growth } from "./growth/growth.ts";
 import type { Exclusion } from "./health/exclusion.ts";
 import type { MasterName } from "./health/master-name.ts";
+import type { ReplicaGoal } from "./health/replica-wait.ts";
 import type { MemberStatus, ShardStatus } from "./health/status.ts";
 import type { Interactive } from "./interactive/interactive.ts";
 import type { CacheSizes } from "./key-use/cache-sizes.ts";
@@ -183,6 +184,8 @@ export interface Members {
   setReplicas(count: number): Waiting;
   /** Makes the members sweep their quorum buckets now. It returns within a second, before the sweeps end. */
   repair(): Waiting<RepairStart>;
+  /** Returns how many replicas besides one have all acknowledged writes. It never waits for one that is absent. */
+  awaitReplicas(goal: ReplicaGoal): Waiting<number>;
 }
 
 /** This node and its shards. */

@@ -1,5 +1,6 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
 import { isQuorum } from "../core/bucket-kinds.ts";
+import { ReplicaWait } from "./health/replica-wait.ts";
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
 import { CATALOG_SHARD } from "../core/ids.ts";
@@ -203,6 +204,7 @@ function bucketsOf(
 
 /** `node.membership` is made after the coordinator, so each call looks it up. */
 function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
+  const replicas = new ReplicaWait(node);
   return {
     list: () => node.health.members(),
     get ownPlace() {
@@ -216,6 +218,7 @@ function membersOf(node: NodeParts, inRing: RingBuckets | null): Members {
     *repair() {
       return inRing === null ? { members: [] } : yield* inRing.repair();
     },
+    awaitReplicas: (goal) => replicas.wait(goal),
     setReplicas: (count) => node.membership.admin.setReplicas(count),
   };
 }

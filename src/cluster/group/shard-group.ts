@@ -214,6 +214,12 @@ export class ShardGroup extends GroupState {
     );
   }
 
+  /** Leader only: the last entry that a member is known to have on its disk. */
+  storedIndexOf(member: NodeId): number {
+    const { raft } = this.core!;
+    return raft.progressOf(member)?.matchIndex ?? raft.persistedIndex;
+  }
+
   /** The shard as the choice of its leader sees it, while this node leads. */
   get led(): Led {
     const obstacle = this.isLeaving ? "stopping" : (this.succession?.obstacle ?? null);

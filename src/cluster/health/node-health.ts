@@ -421,7 +421,10 @@ export class NodeHealth implements Subsystem {
         ...(roundTripMs !== null && { roundTripMs: Math.round(roundTripMs * 100) / 100 }),
         ...(this.#node.members.catalogList.placement?.absent.includes(id) === true && { isReplaced: true }),
         ...(this.stalls.has(id) && { stall: this.stalls.get(id)! }),
-        ...(lags.length > 0 && { lag: lagReportOf(name, lags) }),
+        ...(lags.length > 0 && {
+          lag: lagReportOf(name, lags),
+          lagEntries: lags.reduce((sum, { entries }) => sum + entries, 0),
+        }),
         suspicion: Math.round(this.#gossip.suspicionOf(id) * 10) / 10,
         // Roots are only for those who may read their buckets.
         report: report?.roots === undefined ? report : ({ ...report, roots: undefined } as MemberStatus["report"]),

@@ -26,6 +26,8 @@ export interface MemberStatus {
   readonly stall?: string;
   /** Set while it is behind in a shard. */
   readonly lag?: LagReport;
+  /** The committed entries that it then lacks in all shards. */
+  readonly lagEntries?: number;
   /** The suspicion φ that the member has failed (failure-detector.ts). From 8 on it counts as failed. */
   readonly suspicion: number;
   /** Its latest report; null if none has arrived. */

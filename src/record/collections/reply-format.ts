@@ -39,6 +39,24 @@ export function isFormed(reply: readonly Reply[] | FormedReply): reply is Formed
   return !Array.isArray(reply);
 }
 
+const STORED = Symbol("stored reply");
+type Compound = (readonly Reply[] | FormedReply) & { readonly [STORED]?: Reply };
+
+/**
+ * Marks a reply that earlier releases gave in other words. Replicas of all releases must refuse the same commands for
+ * the size of their replies, and keep the same bytes in sessions. So both go by `stored`, which is never sent.
+ */
+export function withStored(reply: readonly Reply[] | FormedReply, stored: Reply): Reply {
+  return Object.assign(reply, { [STORED]: stored });
+}
+
+/** The reply as a session keeps it. */
+export function storedReply(reply: Reply): Reply {
+  if (typeof reply !== "object" || reply === null) return reply;
+  const stored = (reply as Compound)[STORED];
+  return stored ?? (isFormed(reply) ? formed(reply.form, reply.items.map(storedReply)) : reply.map(storedReply));
+}
+
 export const OK_REPLY = formed("status", ["OK"]);
 export const NULL_ARRAY = formed("nullArray", []);
 
@@ -84,8 +102,10 @@ export function decodeReply(from: ByteReader, depth = 0): Reply {
 /** An estimate of the encoded length. */
 export function replyBytes(reply: Reply): number {
   if (typeof reply === "string") return ITEM_BYTES + reply.length;
+  if (typeof reply !== "object" || reply === null) return ITEM_BYTES;
+  const stored = (reply as Compound)[STORED];
+  if (stored !== undefined) return replyBytes(stored);
   let byteCount = ITEM_BYTES;
-  if (typeof reply === "object" && reply !== null)
-    for (const item of isFormed(reply) ? reply.items : reply) byteCount += replyBytes(item);
+  for (const item of isFormed(reply) ? reply.items : reply) byteCount += replyBytes(item);
   return byteCount;
 }

@@ -12,6 +12,7 @@
  * after twice the lifetime of its session, so every result that an open session may ask for again still exists.
  */
 import { readU32, viewOf } from "../../core/bytes/bytes.ts";
+import { storedReply } from "../collections/reply-format.ts";
 import { ByteReader } from "../../core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { encodeWhole, record, u32 } from "../../core/bytes/message-fields.ts";
@@ -87,8 +88,14 @@ const writer = new ByteWriter();
 export function encodeKeptResult({ sequence, result }: KeptResult): Uint8Array {
   writer.reset(2 * RESULT_BYTES_MAX);
   writer.u32(sequence);
-  encodeResult(result, writer);
+  encodeResult(hasReply(result) ? withStoredReplies(result) : result, writer);
   return writer.bytes.slice(0, writer.length);
+}
+
+function withStoredReplies(result: Result): Result {
+  if (result.kind === "results") return { ...result, results: result.results.map(withStoredReplies) };
+  if (result.kind === "written") return { ...result, result: withStoredReplies(result.result) };
+  return result.kind === "reply" ? { ...result, reply: storedReply(result.reply) } : result;
 }
 
 export function keptSequence(value: Uint8Array): number {

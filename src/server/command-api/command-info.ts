@@ -62,8 +62,8 @@ export interface CommandFacts {
    * need this if the order within each shard is not sufficient.
    */
   readonly exclusive?: boolean;
-  /** An exclusive command that MULTI may queue, because it then runs as a script. */
-  readonly isQueuedAsScript?: boolean;
+  /** Whether MULTI may queue an exclusive command, because it then runs as a script, or is answered at once. */
+  readonly isQueued?: (request: RequestArguments) => boolean;
   /**
    * A command that is not on keys waits for earlier scripts and messages, unless it only reads, only publishes, or is
    * local to the connection (resp/pipeline-order.ts).

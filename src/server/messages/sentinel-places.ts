@@ -41,6 +41,15 @@ export function replicasOf(coordinator: Coordinator, localHost: string | undefin
 }
 
 /**
+ * Grows with every write, as in Redis, but counts the entries of the logs. For a member that has been behind for some
+ * seconds, it is less by the entries that the member lacks.
+ */
+export function replicationOffset({ status, members }: Coordinator, member?: string): number {
+  const offset = status.shards().reduce((sum, { commitIndex }) => sum + commitIndex, 0);
+  return Math.max(0, offset - (members.list().find(({ name }) => name === member)?.lagEntries ?? 0));
+}
+
+/**
  * A member that listens on all interfaces is named by the host that its peers dial, so that all nodes spell it alike.
  * If it has no peers or runs on this machine, it is named by `localHost`, at which the client has reached this node.
  */

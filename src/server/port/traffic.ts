@@ -3,6 +3,9 @@ import type { Result } from "../../record/result.ts";
 
 /** Only DEBUG ERROR can produce more distinct words than this. */
 const ERROR_WORDS_MAX = 128;
+const SAMPLE_MS_MIN = 1_000;
+
+type Counts = readonly [commands: number, receivedBytes: number, sentBytes: number];
 
 export class Traffic {
   readonly startedMs: number;
@@ -26,9 +29,22 @@ export class Traffic {
   /** All connections of the HTTP port, and those of them that count towards `connectionsMax`. */
   httpConnectionCount = 0;
   otherConnectionCount = 0;
+  #sample: { readonly ms: number; readonly counts: Counts; readonly rates: Counts };
 
   constructor(startedMs: number) {
     this.startedMs = startedMs;
+    this.#sample = { ms: startedMs, counts: [0, 0, 0], rates: [0, 0, 0] };
+  }
+
+  /** The rates per second since the previous sample. Within a second of that one, it returns the same again. */
+  sampleRates(nowMs: number, commandCount: number): Counts {
+    const { ms, counts: earlier, rates } = this.#sample;
+    if (nowMs - ms < SAMPLE_MS_MIN) return rates;
+    const counts = [commandCount, this.receivedBytes, this.sentBytes] as const;
+    // A reset may have lowered the counters.
+    const rate = (at: 0 | 1 | 2): number => (1000 * Math.max(0, counts[at] - earlier[at])) / (nowMs - ms);
+    this.#sample = { ms: nowMs, counts, rates: [rate(0), rate(1), rate(2)] };
+    return this.#sample.rates;
   }
 
   /** Takes the result of a read of one key. As in Redis, a key of the wrong type is a hit. */

@@ -101,7 +101,7 @@ export class CommandQueue implements QueuedCommands {
   }
 
   #problemWith(entry: CommandInfo, request: RequestArguments): string | null {
-    if (entry.exclusive && !entry.selectsBucket && !entry.isQueuedAsScript)
+    if (entry.exclusive && !entry.selectsBucket && entry.isQueued?.(request) !== true)
       return `ERR Command not allowed inside a transaction: '${entry.name}' is about more than keys of one shard`;
     if (entry.name === "read") this.#pastKeyCount += pastKeyCount(request);
     if (this.#pastKeyCount > PAST_KEYS_MAX) return MANY_PAST_KEYS;

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { open } from "../../../src/embedded.ts";
+import { withShortestDoubles } from "../../process/differential/comparison.ts";
 import { CASES, RECORDED_PATH, repliesOf } from "./cases.ts";
 
 const ADD = "return redis.call('append', KEYS[1], ARGV[1])";
@@ -34,7 +35,9 @@ async function repliesTo(commands): Promise<unknown[]> {
 
 test("the language, the libraries and the conversions give the bytes that Redis gave", async () => {
   const named = (replies: string[][]) => Object.fromEntries(CASES.map((script, i) => [script, replies[i]]));
-  expect(named(await repliesOf(client.options.port))).toEqual(named(await Bun.file(RECORDED_PATH).json()));
+  expect(named(await repliesOf(client.options.port))).toEqual(
+    named((await Bun.file(RECORDED_PATH).json()).map((replies) => replies.map(withShortestDoubles))),
+  );
 });
 
 test("a pipeline keeps its order, also on undeclared keys", async () => {

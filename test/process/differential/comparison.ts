@@ -2,6 +2,8 @@
  * Whether two replies to the same command are the same. Byte for byte, but for what must differ between two servers: the
  * time that passes, the order of keys in a hash table, and what a server says about itself.
  */
+import { doubleText } from "../../../src/core/text/scores.ts";
+import { storedScoreText } from "../../../src/keys/collections/sorted-sets/scores.ts";
 import { hasWord, isIntended, withoutNegativeZero } from "./intended-differences.ts";
 import { partsOf } from "./reply-frames.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
@@ -59,13 +61,21 @@ const SUBCOMMANDS: Readonly<Record<string, Same>> = {
 
 /** `queued`: the steps since MULTI. */
 export function isSame(step: Step, redis: Uint8Array, ours: Uint8Array, queued: readonly Step[] = []): boolean {
-  const theirs = DECODER.decode(redis);
-  const mine = DECODER.decode(ours);
+  const [theirs, mine] = [redis, ours].map((reply) => withShortestDoubles(DECODER.decode(reply)));
   if (theirs === mine) return true;
   if (nameOf(step) === "exec") return sameParts(queued, partsOf(redis), partsOf(ours));
   if (wordAt(step, 1) === "help" && sameKind(theirs, mine)) return true;
   const same = SUBCOMMANDS[`${nameOf(step)} ${wordAt(step, 1)}`] ?? COMPARISONS[nameOf(step)];
   return (same?.(theirs, mine, step) ?? false) || isIntended(step, theirs, mine);
+}
+
+/** Redis 7.0 writes a double with 17 digits. This gives it the text of later versions. */
+export function withShortestDoubles(reply: string): string {
+  return reply.replace(/(\$\d+\r\n|,)(-?\d[\d.]*(?:e[-+]\d+)?)(?=\r\n)/g, (whole, head, text) => {
+    const shortest = doubleText(Number(text));
+    if (text !== storedScoreText(Number(text))) return whole;
+    return head === "," ? `,${shortest}` : `$${shortest.length}\r\n${shortest}`;
+  });
 }
 
 function within(tolerance: number): Same {
@@ -135,7 +145,10 @@ function sameParts(queued: readonly Step[], redis: Uint8Array[] | null, ours: Ui
 
 /** HELLO without the number of the connection and the version. */
 function withoutOwn(reply: string): string {
-  return reply.replace(/(\$2\r\nid\r\n:)\d+/, "$1").replace(/(\$7\r\nversion\r\n)\$\d+\r\n[\d.]+/, "$1");
+  return reply
+    .replace(/(\$2\r\nid\r\n:)\d+/, "$1")
+    .replace(/(\$7\r\nversion\r\n)\$\d+\r\n[\d.]+/, "$1")
+    .replace(/(\$7\r\nmodules\r\n).*/s, "$1");
 }
 
 function integerOf(reply: string): number | null {

@@ -112,14 +112,23 @@ test("DEBUG is refused in Redis's words unless the settings allow it; SLEEP hold
   open.stop();
 });
 
-test("WAIT says how many others surely have every answered write: a majority of the voters, less one", async () => {
+test("WAIT counts a majority less one at once, and further replicas only up to the number asked for", async () => {
   const server = startPort();
   expect(await say(server, "WAIT", "2", "0")).toBe(":0\r\n");
   const [status] = server.coordinator.shards();
   if (status === undefined) throw new Error("there is no shard");
-  server.coordinator.shards = () => [{ ...status, voters: ["n1", "n2", "n3"] }];
-  expect(await say(server, "WAIT", "2", "0")).toBe(":1\r\n");
-  expect(await say(server, "WAITAOF", "1", "1", "0")).toBe("*2\r\n:1\r\n:1\r\n");
+  server.coordinator.shards = () => [{ ...status, voters: ["n1", "n2", "n3", "n4", "n5"] }];
+  const goals = [];
+  server.coordinator.members.awaitReplicas = function* ({ count, timeoutMs }) {
+    goals.push([count, timeoutMs]);
+    yield (resume) => queueMicrotask(resume);
+    return timeoutMs === 0 ? 4 : 0;
+  };
+  expect(await say(server, "WAIT", "1", "0")).toBe(":2\r\n");
+  expect(await say(server, "WAIT", "3", "0")).toBe(":3\r\n");
+  expect(await say(server, "WAIT", "3", "7")).toBe(":2\r\n");
+  expect(await say(server, "WAITAOF", "1", "9", "0")).toBe("*2\r\n:1\r\n:4\r\n");
+  expect(goals).toEqual([[3, 0], [3, 7], [9, 0]]);
   server.stop();
 });
 

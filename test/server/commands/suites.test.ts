@@ -36,6 +36,7 @@ test("INFO says that there is no cluster mode, and each field once", async () =>
   const text = await ask("INFO everything");
   expect(text).toContain("cluster_enabled:0\r\n");
   expect(text).toContain("connected_slaves:0\r\n");
-  const names = [...text.matchAll(/^(\w+):/gm)].map(([, name]) => name);
+  const names = [...text.matchAll(/^(\w+):/gm)].map(([, name]) => name).filter((name) => name !== "module");
+  expect(text.match(/^module:name=\w+/gm)).toEqual(["module:name=search", "module:name=ReJSON"]);
   expect(names).toEqual([...new Set(names)]);
 });

@@ -56,7 +56,7 @@ test("an empty transaction, one that is discarded, and what there is not without
 });
 
 test("an error while queueing spoils the transaction, and the next one is as new", async () => {
-  for (const wrong of ["SET w1", "NONSENSE", "RANDOMKEY", "FLUSHDB", "BEGIN"]) {
+  for (const wrong of ["SET w1", "NONSENSE", "ROLE LIST", "FLUSHDB", "BEGIN"]) {
     const said = await lines("MULTI", "SET w1 1", wrong, "EXEC", "GET w1", "MULTI", "EXEC");
     expect(said).toMatch(/^\+OK\r\n\+QUEUED\r\n-ERR [^\r]*\r\n/);
     expect(said).toEndWith(`${ABORTED}$-1\r\n+OK\r\n*0\r\n`);
@@ -65,7 +65,7 @@ test("an error while queueing spoils the transaction, and the next one is as new
     "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command\r\n" +
       "-ERR EXEC without MULTI\r\n",
   );
-  expect(await lines("MULTI", "RANDOMKEY", "DISCARD")).toContain("not allowed inside a transaction: 'randomkey'");
+  expect(await lines("MULTI", "FLUSHDB", "DISCARD")).toContain("not allowed inside a transaction: 'flushdb'");
 });
 
 longTest("too many commands, or too many bytes, are refused while they are queued", async () => {

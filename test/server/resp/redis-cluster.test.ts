@@ -34,7 +34,8 @@ beforeEach(() => {
   members = [1, 2, 3].map(memberOf);
   const voters = ["n1", "n2", "n3"];
   coordinator.members.list = () => members;
-  coordinator.shards = () => leaders.map((leader, shard) => ({ shard, leader, voters, term: 1, readable: !!leader }));
+  coordinator.shards = () =>
+    leaders.map((leader, shard) => ({ shard, leader, voters, term: 1, commitIndex: 2, readable: !!leader }));
   coordinator.buckets.ref("0").hasSlots = true;
   started = startPort({ tlsClient: "off" }, { coordinator });
   const { clientPort } = started;
@@ -210,7 +211,7 @@ test("a node outside its cluster gives no slots, no address and not the role of 
   using plain = new RespPeer(started.port);
   for (const { id, report } of members) report.clientAddress = `10.0.0.${id}:9001`;
   expect(await plain.ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")).toBe("10.0.0.1 9001");
-  expect(await plain.ask("ROLE")).toBe("master 0 10.0.0.2 9001 0 10.0.0.3 9001 0");
+  expect(await plain.ask("ROLE")).toBe("master 6 10.0.0.2 9001 6 10.0.0.3 9001 6");
   expect(await plain.ask("INFO replication")).toContain("slave1:ip=10.0.0.3,port=9001,state=online");
   await peer.ask("SSUBSCRIBE foo");
   started.coordinator.exclusion.reason = "n2 refuses it";

@@ -1,6 +1,6 @@
 /** The commands that add, read, remove and pop single members of a sorted set. */
 import { COMPARISONS_FEATURE } from "../../strings/comparisons.ts";
-import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
+import { formed, NULL_ARRAY, type Reply, withStored } from "../../../record/collections/reply-format.ts";
 import { decodeScore, decodeScored, type Scored } from "../../../record/collections/sorted-set-format.ts";
 import { VersionKind } from "../../../record/version.ts";
 import { countAfterKey, countedKeys, countOption, SYNTAX, wordAt, wrongArity } from "../arguments.ts";
@@ -8,7 +8,8 @@ import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { multiPopOf, popCountOf, timeoutMsOf } from "../popping.ts";
 import { sampleReply, scannedTree, scanReply, findMembers } from "../sampling.ts";
-import { doubleOf, scoreReply, scoreText } from "./scores.ts";
+import { doubleText } from "../../../core/text/scores.ts";
+import { doubleOf, scoreReply, storedScoreText } from "./scores.ts";
 import { findSortedSet, flatScored, SortedSet } from "./sorted-set.ts";
 
 /** An older member may have logged NOSCORES in a transaction, and there it must remain a syntax error. */
@@ -201,14 +202,18 @@ function withLoggedNoScores(args: Args): Args {
   return logged;
 }
 
-/** As in Redis, a small set comes in its order, and its whole scores up to 2^62 have no exponent. */
+/** As in Redis, a small set comes in its order. */
 function scan(keys: Keyspace, args: Args): Reply {
   const places = new Set(placesOfNoScores(args).filter((at) => args[at] === LOGGED_NO_SCORES));
   const others = args.filter((_, at) => !places.has(at));
   const tree = scannedTree(keys, args, VersionKind.zset);
   const [cursor, found] = scanReply(tree, others, ({ key, value }) => [value + key]);
   const isWhole = (score: number) => tree!.count <= SMALL_MEMBERS_MAX && score % 1 === 0 && Math.abs(score) <= 2 ** 62;
-  const textOf = (score: number): string => (isWhole(score) ? String(BigInt(score)) : scoreText(score));
+  const storedText = (score: number): string => (isWhole(score) ? String(BigInt(score)) : storedScoreText(score));
   const members = found.sort().map(decodeScored);
-  return [cursor, members.flatMap(({ member, score }) => (places.size > 0 ? [member] : [member, textOf(score)]))];
+  const replyWith = (textOf: (score: number) => string): Reply[] => [
+    cursor,
+    members.flatMap(({ member, score }) => (places.size > 0 ? [member] : [member, textOf(score)])),
+  ];
+  return withStored(replyWith(doubleText), replyWith(storedText));
 }

@@ -1,5 +1,6 @@
-/** Scores as text: read as C's `strtod` reads them, and written as `%.17g`, which is how Redis 7.0 does both. */
-import { formed, type Reply } from "../../../record/collections/reply-format.ts";
+/** Scores as text: read as C's `strtod` reads them, and written as Redis 7.2 does. */
+import { doubleText } from "../../../core/text/scores.ts";
+import { formed, type Reply, withStored } from "../../../record/collections/reply-format.ts";
 import { refusal } from "../command.ts";
 
 const DECIMAL = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i;
@@ -27,9 +28,10 @@ export function doubleOf(text: string, message = "value is not a valid float"): 
   return value;
 }
 
-export function scoreText(score: number): string {
+/** `%.17g`, which was the text of a score up to release 0.5.0. See `withStored`. */
+export function storedScoreText(score: number): string {
   if (Number.isSafeInteger(score)) return Object.is(score, -0) ? "-0" : String(score);
-  if (score < 0) return `-${scoreText(-score)}`;
+  if (score < 0) return `-${storedScoreText(-score)}`;
   if (score === Number.POSITIVE_INFINITY) return "inf";
   const [mantissa = "", power = ""] = roundedToEven(score, (more) => score.toExponential(DIGITS - 1 + more)).split("e");
   const exponent = Number(power);
@@ -40,7 +42,9 @@ export function scoreText(score: number): string {
 }
 
 export function scoreReply(score: number | null): Reply {
-  return score === null ? null : formed("double", [scoreText(score)]);
+  if (score === null) return null;
+  const reply = formed("double", [doubleText(score)]);
+  return Number.isSafeInteger(score) ? reply : withStored(reply, formed("double", [storedScoreText(score)]));
 }
 
 /** `%f` with so many decimals. */

@@ -4,13 +4,13 @@ import { byteString, writeLatin1 } from "../../../core/bytes/bytes.ts";
 import type { Task } from "../lua/functions.ts";
 import { shapeOf } from "../lua/library/table.ts";
 import { allocate, STRING_BYTES, spend } from "../lua/meter.ts";
-import { numberText, toInt64 } from "../lua/numbers.ts";
+import { toInt64 } from "../lua/numbers.ts";
 import { LuaTable } from "../lua/table.ts";
 import type { StringBuilder, Value } from "../lua/values.ts";
 import { isFormed, type Reply } from "../../../record/collections/reply-format.ts";
 import type { RespVersion } from "../../../wire/resp-writer.ts";
 import { slabBytes } from "../../../core/bytes/slab-bytes.ts";
-import { scoreOfText } from "../../../core/text/scores.ts";
+import { doubleText, scoreOfText } from "../../../core/text/scores.ts";
 
 const DEPTH_MAX = 1000;
 const SHORT_ITEMS_MAX = 16;
@@ -19,8 +19,6 @@ const LINE_BYTES_MAX = 64 * 1024;
 const CR = 0x0d;
 /** A verbatim string begins with three letters for its format, and a colon. */
 const FORMAT_LENGTH = 3;
-/** Enough to read a double back exactly. */
-export const EXACT_DIGITS = 17;
 
 export function errorTable(text: string): LuaTable {
   allocate(text.length);
@@ -172,7 +170,7 @@ export class ReplyEncoder {
     const status = table.get("ok");
     if (typeof status === "string") return `+${oneLine(status)}\r\n`;
     const double = table.get("double");
-    if (typeof double === "number") return this.#typed(",", numberText(double, EXACT_DIGITS));
+    if (typeof double === "number") return this.#typed(",", doubleText(double));
     const big = table.get("big_number");
     if (typeof big === "string") return this.#typed("(", oneLine(big));
     const verbatim = table.get("verbatim_string");

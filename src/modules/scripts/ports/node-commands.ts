@@ -14,6 +14,7 @@ import { LuaTable } from "../lua/table.ts";
 import type { Value } from "../lua/values.ts";
 import { typeName } from "../../../record/version.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
+import { certainReplicas, localCopies, waitProblem } from "../../../server/commands/admin/server.ts";
 import { lengthProblem } from "../../../server/commands/connection/pubsub.ts";
 import { scanCursor, scanOptions, scanPage } from "../../../server/commands/keys/scan.ts";
 import { NOT_AN_INTEGER, noPermission, wrongArity, NO_SUCH_DATABASE } from "../../../server/command-api/texts.ts";
@@ -39,6 +40,8 @@ export const NODE_COMMANDS = new Map<string, Command<Value>>([
   ["echo", (_, request) => luaString(request.view(1))],
   ["time", time],
   ["select", select],
+  ["wait", wait],
+  ["waitaof", wait],
   ["publish", (program, request) => publish(program, request, false)],
   ["spublish", (program, request) => publish(program, request, true)],
 ]);
@@ -60,6 +63,17 @@ function ping(_: ScriptProgram, request: RequestArguments): Value {
 function time({ client }: ScriptProgram): Value {
   client.timeMicros ??= client.view.nextTime();
   return new LuaTable(timeTexts(client.timeMicros));
+}
+
+/** WAIT and WAITAOF do not wait in a script. */
+function wait({ client }: ScriptProgram, request: RequestArguments): Value {
+  const problem = waitProblem(request);
+  if (problem !== null) return errorTable(problem);
+  const { coordinator } = client.host;
+  const count = certainReplicas(coordinator);
+  return request.count === 3
+    ? count
+    : new LuaTable([localCopies(coordinator.buckets.ref(client.bucketName), count), count]);
 }
 
 function select({ client, caller }: ScriptProgram, request: RequestArguments): Value {

@@ -18,7 +18,8 @@ import { chosenSubcommand, type CommandEntry, type KeyHandler } from "../../../s
 import { COMMANDS_ON_KEYS } from "../../../server/commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../../../server/commands/keys/gather.ts";
 import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../../../server/command-api/texts.ts";
-import { errorTable, EXACT_DIGITS } from "./conversions.ts";
+import { doubleText } from "../../../core/text/scores.ts";
+import { errorTable } from "./conversions.ts";
 import { NODE_COMMANDS, WAITING_COMMANDS } from "./node-commands.ts";
 import { sortByPatterns } from "./pattern-sort.ts";
 import type { ScriptProgram } from "./script-client.ts";
@@ -152,7 +153,7 @@ function commandIn({ client, caller }: ScriptProgram, args: Args): CommandEntry 
   REQUEST.count = 0;
   for (let i = 0; i < args.length; i++) {
     const arg = args[i];
-    const text = typeof arg === "number" ? numberText(arg, EXACT_DIGITS) : arg;
+    const text = typeof arg === "number" ? argumentText(arg) : arg;
     if (typeof text !== "string") return "ERR Lua redis lib command arguments must be strings or integers";
     if (text.length > client.limits.valueBytesMax) return VALUE_TOO_LARGE;
     texts[i] = text;
@@ -204,4 +205,9 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
   const isShort = REQUEST.ends[REQUEST.count - 1]! <= keyBytesMax;
   const byteCount = isShort || entry.keys[0] === 0 ? 0 : longKey(entry, REQUEST, keyBytesMax);
   return byteCount === 0 ? null : keyTooLarge(byteCount, keyBytesMax);
+}
+
+/** Adding 0 turns -0 into 0, which commands take as an integer. */
+function argumentText(value: number): string {
+  return Number.isNaN(value) ? numberText(value) : doubleText(value + 0);
 }

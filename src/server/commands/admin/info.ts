@@ -13,14 +13,14 @@ import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { LOGIN } from "../../command-api/command-rights.ts";
 import type { CommandPort, ReportingClient } from "../../command-api/command-client.ts";
 import { command, type CommandEntry } from "../../command-api/command-table.ts";
-import { REDIS_VERSION } from "../connection/connection.ts";
+import { MODULES, REDIS_VERSION } from "../connection/connection.ts";
 import { verbatim, replyLater } from "../../command-api/replies.ts";
 import { catching, run, type Waiting } from "../../../core/waiting.ts";
 import { countBucket } from "../../scan/key-walk.ts";
 import { numberedBucket } from "../../access/bucket-name.ts";
 import { memorySettings } from "./live-settings.ts";
 import { portOf } from "../../access/access.ts";
-import { replicasOf } from "../../messages/sentinel-places.ts";
+import { replicasOf, replicationOffset } from "../../messages/sentinel-places.ts";
 
 // biome-ignore format: a table
 export const INFO_COMMANDS: readonly CommandEntry[] = [
@@ -40,6 +40,8 @@ const SECTIONS: Readonly<Record<string, (port: CommandPort, client: ReportingCli
   Stats: statsFields,
   Replication: replicationFields,
   CPU: cpuFields,
+  Modules: () =>
+    MODULES.map(({ name, ver }) => ["module", `name=${name},ver=${ver},api=1,filters=0,usedby=[],using=[],options=[]`]),
   Errorstats: errorFields,
   Cluster: (_, client) => [["cluster_enabled", Number(client.isClusterClient)]],
   EnvelopeDB: envelopeFields,
@@ -151,6 +153,7 @@ function memoryFields(port: CommandPort, { bucketName }: ReportingClient): Field
     ["used_memory_heap", heapUsed],
     ["mem_clients_normal", port.memory.bytes],
     ["active_defrag_running", 0],
+    ["lazyfree_pending_objects", 0],
     ["used_memory_scripts", port.scripts.cache.byteCount],
     ["number_of_cached_scripts", port.scripts.cache.count],
     ["maxmemory", bytes],
@@ -180,24 +183,32 @@ function sizeText(byteCount: number): string {
 
 /** Every answered write is saved. */
 function persistenceFields(port: CommandPort): Fields {
+  const isWritable = port.coordinator.status.shards().every(({ disk }) => disk !== "full" && disk !== "hung");
   return [
     ["loading", 0],
+    ["async_loading", 0],
     ["rdb_changes_since_last_save", 0],
     ["rdb_bgsave_in_progress", 0],
     ["rdb_last_save_time", Math.floor(port.coordinator.wallMs() / 1000)],
     ["rdb_last_bgsave_status", "ok"],
+    ["rdb_last_bgsave_time_sec", -1],
     ["rdb_current_bgsave_time_sec", -1],
     ["aof_enabled", 1],
     ["aof_rewrite_scheduled", 0],
+    ["aof_last_rewrite_time_sec", -1],
     ["aof_current_rewrite_time_sec", -1],
     ["aof_rewrite_in_progress", 0],
     ["aof_last_bgrewrite_status", "ok"],
-    ["aof_last_write_status", "ok"],
+    ["aof_last_write_status", isWritable ? "ok" : "err"],
   ];
 }
 
 function statsFields(port: CommandPort): Fields {
+  const [commands, received, sent] = port.traffic.sampleRates(port.clock.monotonicMs(), port.commandCount);
   return [
+    ["instantaneous_ops_per_sec", Math.round(commands)],
+    ["instantaneous_input_kbps", (received / 1024).toFixed(2)],
+    ["instantaneous_output_kbps", (sent / 1024).toFixed(2)],
     ["total_connections_received", port.traffic.acceptedCount],
     ["rejected_connections", port.traffic.refusedCount],
     ["evicted_clients", port.memory.cutOffCount],
@@ -205,6 +216,7 @@ function statsFields(port: CommandPort): Fields {
     ["keyspace_hits", port.traffic.hitCount],
     ["keyspace_misses", port.traffic.missCount],
     ["latest_fork_usec", 0],
+    ["total_forks", 0],
     ["pubsub_channels", port.messaging.channels.topics.channel.size],
     ["pubsub_patterns", port.messaging.channels.topics.pattern.size],
     ["pubsubshard_channels", port.messaging.channels.topics.sharded.size],
@@ -214,6 +226,7 @@ function statsFields(port: CommandPort): Fields {
     ["slow_readers_closed", port.traffic.slowReaderCount],
     ["total_commands_processed", port.commandCount],
     ["refused_logins", port.access.refusedCount],
+    ["acl_access_denied_auth", port.access.refusedCount],
     ["audit_lines_lost", port.access.audit?.lostCount ?? 0],
     ["total_error_replies", port.traffic.errorCount],
     ["total_net_input_bytes", port.traffic.receivedBytes],
@@ -225,7 +238,10 @@ function statsFields(port: CommandPort): Fields {
  * Every node takes every command, so to a Redis client each looks like a primary. A node outside its cluster looks like
  * a replica without one.
  */
-function replicationFields({ coordinator }: CommandPort, { isClusterClient, localHost }: ReportingClient): Fields {
+function replicationFields(
+  { coordinator, control }: CommandPort,
+  { isClusterClient, localHost }: ReportingClient,
+): Fields {
   if (coordinator.exclusion.reason !== null) return DETACHED_FIELDS;
   // The replicas on the port for Redis Cluster are those of CLUSTER REPLICAS.
   const replicas = isClusterClient ? [] : replicasOf(coordinator, localHost);
@@ -236,10 +252,16 @@ function replicationFields({ coordinator }: CommandPort, { isClusterClient, loca
     ["role", "master"],
     ["connected_slaves", others.length],
     ...replicas.map(
-      ({ host, port }, at) => [`slave${at}`, `ip=${host},port=${port},state=online,offset=0,lag=0`] as const,
+      ({ host: ip, port, name }, at) =>
+        [
+          `slave${at}`,
+          pairsText({ ip, port, state: "online", offset: replicationOffset(coordinator, name), lag: 0 }),
+        ] as const,
     ),
-    // Grows with every write, as in Redis, but in entries of the logs.
-    ["master_repl_offset", coordinator.status.shards().reduce((sum, { commitIndex }) => sum + commitIndex, 0)],
+    ["master_failover_state", "no-failover"],
+    ["master_replid", Bun.SHA1.hash(control.databaseId(), "hex")],
+    ["master_repl_offset", replicationOffset(coordinator)],
+    ["second_repl_offset", -1],
   ];
 }
 

@@ -1,27 +1,26 @@
 /** Redis's commands about the server: replication, saving, shutdown. */
+import type { BucketRef } from "../../../cluster/api/request.ts";
+import type { Coordinator } from "../../../cluster/coordinator.ts";
 import { SYNC } from "../../../core/durability.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { AUDITED, CLUSTER, LOGIN } from "../../command-api/command-rights.ts";
 import type { ConnectedClient } from "../../command-api/command-client.ts";
 import { command, type CommandEntry, containerCommand, subcommand } from "../../command-api/command-table.ts";
 import { NOT_AN_INTEGER, SYNTAX } from "../../command-api/texts.ts";
-import { reply, status, verbatim } from "../../command-api/replies.ts";
+import { MODULES } from "../connection/connection.ts";
+import { replyOutcome } from "../../admin/login-actor.ts";
+import { reply, type ReplyValue, status, verbatim } from "../../command-api/replies.ts";
 
 const SHUTDOWN_FLAGS: ReadonlySet<string> = new Set(["nosave", "save", "now", "force", "abort"]);
-/** Libraries look for these names before they use FT.* and JSON.*. The versions are those of Redis Stack 7.4. */
-const MODULES = [
-  { name: "search", ver: 21_000, path: "", args: [] },
-  { name: "ReJSON", ver: 20_800, path: "", args: [] },
-];
 
 // biome-ignore format: a table
 export const SERVER_COMMANDS: readonly CommandEntry[] = [
   // Several of these are exclusive, because they concern or end all earlier commands.
-  command("wait <replicas> <timeout-ms>", 3, "How many other nodes surely have what was written before", wait,
-    { rights: LOGIN, flags: "noscript @connection", exclusive: true, docs: "generic 3.0.0 O(1)",
+  command("wait <replicas> <timeout-ms>", 3, "Waits until other nodes have what was written before", wait,
+    { rights: LOGIN, flags: "@connection", exclusive: true, isQueued: () => true, docs: "generic 3.0.0 O(1)",
       tips: "request_policy:all_shards response_policy:agg_min" }),
   command("waitaof <local> <replicas> <timeout-ms>", 4, "Whether it is on this disk, and on how many others", waitaof,
-    { rights: LOGIN, flags: "loading stale", exclusive: true }),
+    { rights: LOGIN, flags: "loading stale", exclusive: true, isQueued: () => true }),
   command("lastsave", 1, "Now: every answered write is saved",
     (client) => reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
     { rights: LOGIN, flags: "loading stale fast @admin @dangerous", docs: "server 1.0.0 O(1)",
@@ -68,23 +67,47 @@ function monitor(client: ConnectedClient): void {
   client.port.messaging.monitors.clients.add(client);
 }
 
-/** WAIT numreplicas timeout. It never waits, because a write is answered only when a majority has it. */
+/** WAIT numreplicas timeout. */
 function wait(client: ConnectedClient, request: RequestArguments): void {
-  const problem = (request.integer(1) === null ? NOT_AN_INTEGER : null) ?? timeoutProblem(request, 2);
+  const problem = waitProblem(request);
   if (problem !== null) client.replyError(problem);
-  else reply(client, certainReplicas(client));
+  else replyWithReplicas(client, request, (count) => count);
 }
 
-/** WAITAOF numlocal numreplicas timeout. */
+/** WAITAOF numlocal numreplicas timeout. A replica confirms an entry only when it is on its disk. */
 function waitaof(client: ConnectedClient, request: RequestArguments): void {
+  const problem = waitProblem(request);
+  if (problem !== null) client.replyError(problem);
+  else replyWithReplicas(client, request, (count) => [localCopies(client.session.bucket, count), count]);
+}
+
+/** The error in the arguments of WAIT or WAITAOF, or null. */
+export function waitProblem(request: RequestArguments): string | null {
+  if (request.count === 3) return (request.integer(1) === null ? NOT_AN_INTEGER : null) ?? timeoutProblem(request, 2);
   const [local, others] = [request.integer(1), request.integer(2)];
   const isOutside = local === null || others === null || local < 0n || local > 1n || others < 0n;
-  const problem = timeoutProblem(request, 3) ?? (isOutside ? "ERR value is out of range, must be positive" : null);
-  if (problem !== null) return client.replyError(problem);
-  const replicas = certainReplicas(client);
-  // A single node may answer before the data is on disk; with other members it never does.
-  const isOnDisk = replicas > 0 || client.session.bucket.settings.durability === SYNC;
-  reply(client, [isOnDisk ? 1 : 0, replicas]);
+  return timeoutProblem(request, 3) ?? (isOutside ? "ERR value is out of range, must be positive" : null);
+}
+
+/** A single node may answer before the data is on disk; with other members it never does. */
+export function localCopies({ settings }: BucketRef, replicaCount: number): number {
+  return replicaCount > 0 || settings.durability === SYNC ? 1 : 0;
+}
+
+/** A write is answered only when a majority has it, so only a higher number needs a wait. A transaction never waits. */
+function replyWithReplicas(
+  client: ConnectedClient,
+  request: RequestArguments,
+  shape: (count: number) => ReplyValue,
+): void {
+  const { coordinator, transactions, session } = client;
+  const [count, timeoutMs] = [Number(request.integer(request.count - 2)), Number(request.integer(request.count - 1))];
+  const certain = certainReplicas(coordinator);
+  // The logs say nothing about the replicas of a quorum bucket.
+  const mayWait = !transactions.isGathering && session.bucket.settings.consistency !== "quorum";
+  if (count <= certain || certain === 0 || !mayWait) return reply(client, shape(certain));
+  const waiting = coordinator.members.awaitReplicas({ count, timeoutMs, isAbandoned: () => client.isGone });
+  replyOutcome(client, waiting, (reached) => shape(Math.max(certain, Math.min(count, reached))));
 }
 
 function timeoutProblem(request: RequestArguments, index: number): string | null {
@@ -97,8 +120,8 @@ function timeoutProblem(request: RequestArguments, index: number): string | null
  * Number of other nodes that certainly have every answered write: the majority of the least replicated shard, minus
  * one.
  */
-function certainReplicas(client: ConnectedClient): number {
-  const counts = client.coordinator.status.shards().map(({ voters }) => Math.floor(voters.length / 2));
+export function certainReplicas({ status }: Coordinator): number {
+  const counts = status.shards().map(({ voters }) => Math.floor(voters.length / 2));
   return counts.length === 0 ? 0 : Math.min(...counts);
 }
 

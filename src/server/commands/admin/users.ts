@@ -19,7 +19,7 @@ import { AUDITED, CLUSTER, LOGIN, OWN_USER } from "../../command-api/command-rig
 import { ROLE_AUDIT, USER_AUDIT } from "../../access/act-details.ts";
 import { hashesOf } from "../../access/password-checks.ts";
 import { ANYBODY } from "../../access/principal.ts";
-import { replicasOf } from "../../messages/sentinel-places.ts";
+import { replicasOf, replicationOffset } from "../../messages/sentinel-places.ts";
 import type { ConnectedClient } from "../../command-api/command-client.ts";
 import {
   command,
@@ -85,7 +85,7 @@ export const USER_COMMANDS: readonly CommandEntry[] = [
   command("role [<subcommand> ...] (ROLE HELP lists them)", -1,
     "The role of this node; with arguments, manages roles of users", role,
     { rights: CLUSTER, flags: "fast loading noscript stale @admin @dangerous", exclusive: true, forms: ROLE_FORMS,
-      docs: "server 2.8.12 O(1)" }),
+      isQueued: (request) => request.count === 1, docs: "server 2.8.12 O(1)" }),
 ];
 
 function list(client: ConnectedClient, request: RequestArguments): void {
@@ -119,7 +119,14 @@ function newPassword(request: RequestArguments): Parsed<UserOptions> {
 function replicationRole({ coordinator, isClusterClient, localHost }: ConnectedClient): ReplyValue {
   if (coordinator.exclusion.reason !== null) return ["slave", "", 0, "connect", -1];
   const replicas = isClusterClient ? [] : replicasOf(coordinator, localHost);
-  return ["master", 0, replicas.map(({ host, port }) => [host, port, "0"])];
+  // As in Redis, the offset begins only with a replica.
+  if (replicas.length === 0) return ["master", 0, []];
+  const offsetOf = (name: string): string => String(replicationOffset(coordinator, name));
+  return [
+    "master",
+    replicationOffset(coordinator),
+    replicas.map(({ host, port, name }) => [host, port, offsetOf(name)]),
+  ];
 }
 
 function role(client: ConnectedClient, request: RequestArguments): void {

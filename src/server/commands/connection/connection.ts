@@ -10,6 +10,11 @@ import { reply, status } from "../../command-api/replies.ts";
 
 /** The version of Redis that clients see, because some choose features by it. */
 export const REDIS_VERSION = "7.4.0";
+/** Libraries look for these names before they use FT.* and JSON.*. The versions are those of Redis Stack 7.4. */
+export const MODULES = [
+  { name: "search", ver: 21_000, path: "", args: [] },
+  { name: "ReJSON", ver: 20_800, path: "", args: [] },
+];
 const PONG = status("PONG");
 
 // biome-ignore format: a table

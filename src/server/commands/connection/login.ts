@@ -18,7 +18,7 @@ import type { ConnectedClient } from "../../command-api/command-client.ts";
 import { command, type CommandEntry } from "../../command-api/command-table.ts";
 import { errorReply, SYNTAX, WRONG_PASSWORD } from "../../command-api/texts.ts";
 import { nameProblem } from "./client.ts";
-import { REDIS_VERSION } from "./connection.ts";
+import { MODULES, REDIS_VERSION } from "./connection.ts";
 import { reply, replyLater, type ReplyMap, replyWhenDone } from "../../command-api/replies.ts";
 import { ANYBODY } from "../../access/principal.ts";
 
@@ -132,7 +132,7 @@ function helloReply({ id, session, isClusterClient, coordinator }: ConnectedClie
   const proto = session.version;
   const mode = isClusterClient ? "cluster" : "standalone";
   const role = coordinator.exclusion.reason === null ? "master" : "replica";
-  return { server: "redis", version: REDIS_VERSION, proto, id, mode, role, modules: [] };
+  return { server: "redis", version: REDIS_VERSION, proto, id, mode, role, modules: MODULES };
 }
 
 /**

@@ -29,16 +29,16 @@ export const SCAN_COMMANDS: readonly CommandEntry[] = [
   command("scan <cursor> [MATCH <pattern>] [COUNT <count>] [TYPE <type>] [PARTITION <0-63>]", -2,
     "A page of keys, and the cursor of the next", orInScript(scan),
     { rights: { kind: "pattern", at: 0 }, flags: "readonly @keyspace", exclusive: true, timedAs: "read",
-      isQueuedAsScript: true, docs: "generic 2.8.0 O(1)", tips: "nondeterministic_output request_policy:special" }),
+      isQueued: () => true, docs: "generic 2.8.0 O(1)", tips: "nondeterministic_output request_policy:special" }),
   command("keys <pattern>", 2, "All keys that match a pattern", orInScript(keys),
     { rights: { kind: "pattern", at: 1 }, flags: "readonly @keyspace @dangerous", exclusive: true, timedAs: "read",
-      isQueuedAsScript: true, docs: "generic 1.0.0 O(N)", tips: "request_policy:all_shards nondeterministic_output_order" }),
+      isQueued: () => true, docs: "generic 1.0.0 O(N)", tips: "request_policy:all_shards nondeterministic_output_order" }),
   command("dbsize", 1, "How many keys there are, counted", orInScript(dbsize),
     { rights: onBucket("countKeys"), flags: "readonly fast @keyspace", exclusive: true, timedAs: "read",
-      isQueuedAsScript: true, docs: "server 1.0.0 O(1)", tips: "request_policy:all_shards response_policy:agg_sum" }),
-  command("randomkey", 1, "A random key", randomKey,
+      isQueued: () => true, docs: "server 1.0.0 O(1)", tips: "request_policy:all_shards response_policy:agg_sum" }),
+  command("randomkey", 1, "A random key", orInScript(randomKey),
     { rights: onBucket("scan"), flags: "readonly @keyspace", exclusive: true, timedAs: "read",
-      docs: "generic 1.0.0 O(1)", tips: "request_policy:all_shards nondeterministic_output" }),
+      isQueued: () => true, docs: "generic 1.0.0 O(1)", tips: "request_policy:all_shards nondeterministic_output" }),
 ];
 
 /** The memory of a kept key besides its bytes. */
