@@ -31,6 +31,8 @@ import { COUNTER_WRITES } from "./strings/counters.ts";
 import { VALUE_READS, VALUE_WRITES } from "./strings/values.ts";
 import { FIELD_EXPIRY_FEATURE } from "../record/collections/field-expiry-format.ts";
 import { decodeCall, laterFeatureOf } from "./collections/commands.ts";
+import { JSON_EDIT_CALLS, JSON_EDIT_WRITES } from "./json/edits.ts";
+import { JSON_MATCH_READS } from "./json/matches.ts";
 import { JSON_UPDATE_WRITES } from "./json/updates.ts";
 
 const WRITES = [
@@ -46,9 +48,10 @@ const WRITES = [
   ...MERGE_WRITES,
   ...JSON_WRITES,
   ...JSON_UPDATE_WRITES,
+  ...JSON_EDIT_WRITES,
   ...COLLECTION_WRITES,
 ];
-const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
+const READS = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS, ...JSON_MATCH_READS];
 
 const WRITES_BY_NUMBER = byNumber(WRITES);
 const READS_BY_NUMBER = byNumber(READS);
@@ -57,7 +60,7 @@ const READS_BY_NUMBER = byNumber(READS);
 export type NamedRow = ReadRow | (WriteRow & { readonly call: Call<Uint8Array> });
 
 export const NAMED_ROWS = new Map<string, NamedRow>();
-for (const row of [...WRITES, ...READS]) {
+for (const row of [...WRITES, ...JSON_EDIT_CALLS, ...READS]) {
   if (row.call === null) continue;
   const name = row.call.syntax.split(" ")[0]!;
   assert(!NAMED_ROWS.has(name), "a name has one row");

@@ -2,10 +2,11 @@
  * The state that a command reads and writes: that of the shard (command-context.ts), or that of a transaction in
  * progress (transaction-context.ts). A write returns false if there is no room; then nothing was written. Any thread.
  */
-import { type CommandReader, MODIFIER_PERSIST } from "../record/command-format.ts";
+
 import type { Patch } from "../record/collections/patch-format.ts";
+import { type CommandReader, MODIFIER_PERSIST } from "../record/command-format.ts";
+import { type ErrorResult, errorResult, type Result } from "../record/result.ts";
 import type { KeyVersions } from "./collections/versions.ts";
-import { type ErrorResult, errorResult } from "../record/result.ts";
 
 /**
  * A version that was found: its value lies at [valueStart, valueEnd) of `valueBytes`, whose reading may throw
@@ -62,6 +63,11 @@ export interface SeveralKeysContext extends KeyContext, Omit<KeyVersions, "defau
   /** Writes the version of the command's key under another key, too. `isMove`: the caller then removes the first. */
   copyTo(key: Uint8Array, isMove: boolean): void;
   patch(patch: Patch): void;
+  /**
+   * Runs one of several consecutive operations that take effect only together. Each may `put` its own key. An error
+   * undoes the earlier ones, and is also the result of the later ones.
+   */
+  allOrNone(isFirst: boolean, operation: () => Result): Result;
 }
 
 /** The expiry that a bucket's `defaultTtl` gives at this time. 0 means none, for both. */

@@ -4,22 +4,29 @@
  * A transaction may write at most `valueBytesMax` bytes. That limit is the same on every replica, and every memtable
  * has room for it. Any thread.
  */
-import { bytesOfString, byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { byteString, bytesOfString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
+import { keyExpiryOf, withKeyExpiry } from "../record/collections/field-expiry-format.ts";
 import { collectionBytes } from "../record/collections/head-format.ts";
 import type { Patch } from "../record/collections/patch-format.ts";
 import { CommandReader, CommandType, copyOf } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
-import type { VersionResult } from "../record/result.ts";
+import type { Result, VersionResult } from "../record/result.ts";
 import { isCollection, isVisible, typeName, VersionKind } from "../record/version.ts";
 import { ChangingValue } from "./changing-value.ts";
-import { writeRow } from "./command-table.ts";
 import { Collection, countedBytes } from "./collections/collection.ts";
 import { COPYING, Keyspace } from "./collections/keyspace.ts";
-import { type KeyVersion, type StoredCollection, storedCollection } from "./collections/versions.ts";
-import { type FoundValue, type KeyContext, Refusal, type SeveralKeysContext, WRONG_TYPE } from "./key-context.ts";
-import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
-import { keyExpiryOf, withKeyExpiry } from "../record/collections/field-expiry-format.ts";
 import type { LeafSpan } from "./collections/leaf-span.ts";
+import { notIn, type OnlyStrings } from "./collections/only-strings.ts";
+import { type KeyVersion, type StoredCollection, storedCollection } from "./collections/versions.ts";
+import { writeRow } from "./command-table.ts";
+import {
+  type FoundValue,
+  type KeyContext,
+  Refusal,
+  refused,
+  type SeveralKeysContext,
+  WRONG_TYPE,
+} from "./key-context.ts";
 
 /** Bytes counted for a changed key besides key and value. A memtable needs less. */
 export const KEY_OVERHEAD_BYTES = 256;
@@ -72,6 +79,13 @@ export interface PendingVersion {
   readonly byteCount: number;
 }
 
+/** What undoes the operations of `allOrNone`: the pending versions of their keys and the count of bytes before them. */
+interface Undo {
+  readonly versions: Map<string, PendingVersion | undefined>;
+  readonly byteCount: number;
+  error: Result | null;
+}
+
 export class TransactionContext implements SeveralKeysContext, FoundValue {
   /** The operation that is being executed. */
   readonly command: CommandReader;
@@ -84,6 +98,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   byteCount = 0;
 
   #seedCount = 0;
+  #undo: Undo | null = null;
 
   constructor(outer: KeyState, command = new CommandReader()) {
     this.command = command;
@@ -157,6 +172,7 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
   /** Forgets the pending versions, which the outer state has taken over. */
   clear(): void {
     this.versions.clear();
+    this.#undo = null;
     this.#found = null;
     this.byteCount = 0;
   }
@@ -244,6 +260,27 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     const string = kind === VersionKind.value ? ChangingValue.of(value, 0, value.length) : null;
     const version = isCollection(kind) ? { kind, head: value, pages, pageBytes } : string;
     this.#change(null, version, this.command.expiryMs, cause, events);
+  }
+
+  allOrNone(isFirst: boolean, operation: () => Result): Result {
+    if (isFirst || this.#undo === null) this.#undo = { versions: new Map(), byteCount: this.byteCount, error: null };
+    const undo = this.#undo;
+    if (undo.error !== null) return undo.error;
+    const ownName = this.#commandName();
+    undo.versions.getOrInsert(ownName, this.versions.get(ownName));
+    try {
+      const result = operation();
+      if (result.kind !== "error") return result;
+      undo.error = result;
+    } catch (cause) {
+      undo.error = refused(cause);
+    }
+    for (const [name, version] of undo.versions) {
+      if (version === undefined) this.versions.delete(name);
+      else this.versions.set(name, version);
+    }
+    this.byteCount = undo.byteCount;
+    return undo.error;
   }
 
   // ── for commands on collections: see KeyVersions ──

@@ -176,7 +176,7 @@ export const NamedKeyCommand = {
   put: 1, delete: 2, conditionalPut: 5, increment: 6, append: 7, expire: 8, persist: 9, getDelete: 10, getExpire: 11,
   setRange: 23, setBit: 24, incrementFloat: 25, rename: 27, copy: 28, bitField: 35, combineBits: 36, noteExpiry: 48,
   addRecord: 64, restoreRecord: 65, merge: 66, jsonSet: 70, jsonDelete: 71, jsonIncrement: 72,
-  jsonAppend: 73, putIfEqual: 78, deleteIfEqual: 79, incrementExpiring: 77,
+  jsonAppend: 73, jsonEdit: 74, jsonShrink: 75, jsonSetAll: 76, putIfEqual: 78, deleteIfEqual: 79, incrementExpiring: 77,
   growCollection: 80, changeCollection: 81, combineCollections: 82, patch: 83, restoreCollection: 84,
   evict: 100,
 } as const;

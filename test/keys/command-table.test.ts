@@ -29,7 +29,9 @@ test(`a write stays within the growth, expiry and proof of its row (seed ${SEED}
     const value = parsedCall(call, VALUE_BYTES_MAX);
     if (!(value instanceof Uint8Array)) continue;
     const row = NAMED_ROWS.get(call.name);
-    const old = [null, utf8("12"), utf8("some text"), utf8("[0.1,[]]"), call.arguments[0] ?? null][random.below(5)];
+    const old = [null, utf8("12"), utf8("some text"), utf8('[0.1,[],true,""]'), call.arguments[0] ?? null][
+      random.below(5)
+    ];
     const workspace = new Workspace(1000, 2 * VALUE_BYTES_MAX, () => true);
     workspace.load("b", key, old && versionOf(old));
     const command = { type: row.number, modifiers: 0, expiryMs: 0 };

@@ -2,10 +2,11 @@
  * The largest example of each RESP command, by its claim (claims.ts). Commands before a semicolon only prepare it.
  * stored-data.ts describes the keys and the words with a dollar sign. An example that would destroy a key uses a copy.
  */
+
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 import type { CommandInfo } from "../../src/server/command-api/command-info.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import type { Examples } from "./claims.ts";
-import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 export const COMMANDS: readonly CommandInfo[] = commandTable(PORT_MODULES).entries;
 
@@ -70,6 +71,7 @@ const SMALL = list(`
 
 const READS = list(`
   GET long, GETRANGE long 0 -1, SUBSTR long 0 -1, JGET long text, JSON.GET long, JSON.MGET $keys $, MGET $keys
+  JSON.TYPE long, JSON.OBJKEYS long, JSON.OBJLEN long, JSON.STRLEN long text, JSON.ARRLEN long $.*, JSON.ARRINDEX long $.* 1
   DUMP hash, DUMP long, VERSIONS long, KEYS *, SCAN 0 COUNT 100000, BEGIN; RANGE doc: LIMIT 10000
   READ AT linearizable GET long, MULTI; GET long; EXEC
   HGET hash $name, HMGET hash $names, HKEYS hash, HVALS hash, HGETALL hash, HRANDFIELD hash -$count WITHVALUES
@@ -111,6 +113,7 @@ const WORK = [
   ...onCopy(
     "long",
     `APPEND copy a, SETRANGE copy 1 a, SETBIT copy 7 1, BITFIELD copy SET u8 0 1, JSON.SET copy $.n 2, JSON.DEL copy $.n
+    JSON.MSET copy $.n 2
     JSON.FORGET copy $.n, EXPIRE copy 999, PEXPIRE copy 999999, EXPIREAT copy 9999999999, PEXPIREAT copy 9999999999999
     RENAME copy renamed, DEL renamed; RENAMENX copy renamed, MOVE copy 3`,
   ),
@@ -136,6 +139,12 @@ const TAKES = [
   ...onCopy(
     "long",
     "JSON.NUMINCRBY copy $.n 1, JSON.SET copy $.n []; JSON.ARRAPPEND copy $.n 1, GETDEL copy, GETEX copy EX 999, GETSET copy a, SET copy a GET, SET copy a IFEQ $long GET",
+  ),
+  ...onCopy(
+    "long",
+    `JSON.MERGE copy $.n 2, JSON.NUMMULTBY copy $.n 2, JSON.CLEAR copy $.n, JSON.STRAPPEND copy text "a"
+    JSON.SET copy $.n true; JSON.TOGGLE copy $.n, JSON.SET copy $.n []; JSON.ARRINSERT copy $.n 0 1
+    JSON.SET copy $.n [1]; JSON.ARRPOP copy $.n, JSON.SET copy $.n [1]; JSON.ARRTRIM copy $.n 1 0`,
   ),
   ...onCopy(
     "list",

@@ -1,15 +1,15 @@
 /** Quorum buckets through every port of one node. test/process/ports/quorum-levels.test.ts has several nodes. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { settingsOf } from "../../src/client/settings.ts";
+import { openSocketChannel } from "../../src/client/transport/open-socket.ts";
+import { RetryingCaller } from "../../src/client/transport/retrying-caller.ts";
 import { connect, type Database } from "../../src/client.ts";
 import { COMMANDS_ON_KEYS } from "../../src/server/commands.ts";
-import { RetryingCaller } from "../../src/client/transport/retrying-caller.ts";
-import { openSocketChannel } from "../../src/client/transport/open-socket.ts";
-import { settingsOf } from "../../src/client/settings.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
-import { requester, basic, linesOf, type Served, serve, until } from "./http/served.ts";
 import { longTest } from "../scale.ts";
+import { basic, linesOf, requester, type Served, serve, until } from "./http/served.ts";
 
 const REFUSED = "needs one order of writes, which a quorum bucket does not have; use ";
 const UNKNOWN_LEVEL = 'unknown level "two"; a level is one, quorum, local_quorum or all';
@@ -58,6 +58,9 @@ const RESP_REFUSALS = [
   ["XGROUP CREATE n g 0 MKSTREAM", "XGROUP"],
   ["JSON.SET k $.a 2", "JSON.SET"], ["JSON.DEL k $.a", "JSON.DEL"], ["JSON.FORGET k $.a", "JSON.FORGET"],
   ["JSON.NUMINCRBY k $.a 2", "JSON.NUMINCRBY"], ["JSON.ARRAPPEND k $.a 2", "JSON.ARRAPPEND"],
+  ...["MERGE k $ 1", "CLEAR k", "TOGGLE k $", "NUMMULTBY k $ 2", "STRAPPEND k 1", "ARRINSERT k $ 0 1", "ARRPOP k", "ARRTRIM k $ 0 0"]
+    .map((command) => [`JSON.${command}`, `JSON.${command.split(" ")[0]}`]),
+  ["JSON.MSET k $ 1 n $ 2", "JSON.MSET"],
   ["SET k 2 IFEQ 1", "IFEQ"], ["DELIFEQ k 1", "DELIFEQ"],
   ["SET n 2 NX", "NX"], ["SET k 2 GET", "GET"], ["SET k 2 KEEPTTL", "KEEPTTL"],
   ["MULTI; SET k 2; EXEC", "MULTI"], ["MULTI; MSET k 2 n 2; EXEC", "MULTI"], ["BEGIN; SET k 2; COMMIT", "BEGIN"],

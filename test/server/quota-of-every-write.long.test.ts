@@ -3,10 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { encodeRequest } from "../../src/cli/resp/request.ts";
 import { open } from "../../src/embedded.ts";
 import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../src/keys/collections/commands.ts";
+import { PORT_MODULES } from "../../src/node/port-modules.ts";
 import { Crc64 } from "../../src/record/rdb/rdb-input.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
-import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 const ROOM_BYTES = 40_000;
 const ROUNDS = 60;
@@ -14,7 +14,12 @@ const each = (count, make) => Array.from({ length: count }, (_, i) => make(i));
 const words = (count, make) => each(count, make).join(" ");
 const all = (names, rest) => names.split(" ").map((name) => `${name} ${rest}`);
 const STOCK = [
-  ...["set text 1", 'set json {"a":1,"list":[]}', "pfadd sketch a", `mset ${words(ROUNDS, (i) => `n${i} 1e4000`)}`],
+  ...[
+    "set text 1",
+    'set json {"a":1,"list":[],"text":"","long":[1,2,3]}',
+    "pfadd sketch a",
+    `mset ${words(ROUNDS, (i) => `n${i} 1e4000`)}`,
+  ],
   ...[`hset hash ${words(ROUNDS, (i) => `${i} 1e4000`)}`, `rpush list ${words(ROUNDS, String)}`],
   ...[`sadd set ${words(200, String)}`, `geoadd zset ${words(ROUNDS, (i) => `1 1 ${i}`)}`],
   ...[
@@ -40,6 +45,10 @@ const GROWING = [
     "bitop not LONG text",
     "json.set LONG $ 1",
     "json.arrappend json $.list QUOTED",
+    "json.arrinsert json $.list 0 QUOTED",
+    "json.strappend json $.text QUOTED",
+    "json.merge json $.n% QUOTED",
+    "json.mset LONG $ 1 json $.a 2",
     "incrbyfloat n% 0",
     "hincrbyfloat hash % 0",
     "hsetex hash ex 900 fields 1 LONG 1",
@@ -64,6 +73,7 @@ const FREE = [
   ...all("getdel getex del unlink persist", "text"),
   ...all("expire pexpire expireat pexpireat", "text 9000000000000"),
   ...all("json.del json.forget", "json $.a"),
+  ...["json.arrpop json $.long", "json.arrtrim json $.long 0 0", "json.clear json $.long"],
   ...all("lpop rpop blpop brpop", "list 1"),
   ...all("zrem zpopmin zpopmax bzpopmin bzpopmax", "zset 1"),
   ...all("zremrangebyrank zremrangebyscore", "zset 0 1"),
@@ -90,7 +100,15 @@ const EXPIRING = [
   "hgetex long ex 900 fields 1 LONG",
 ];
 /** These need a ledger or a backup, or store a fixed amount. */
-const OTHERS = ["add", "restorerecord", "restorecollection", "xsetid", "json.numincrby"];
+const OTHERS = [
+  "add",
+  "restorerecord",
+  "restorecollection",
+  "xsetid",
+  "json.numincrby",
+  "json.nummultby",
+  "json.toggle",
+];
 
 /** A string of 5,281 bytes in LZF: one literal, and twenty references that repeat it 264 times. */
 function compressed() {

@@ -18,7 +18,7 @@ import {
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
-import { JSON_FEATURE } from "../../keys/json/documents.ts";
+import { JSON_EDITS_FEATURE, JSON_FEATURE } from "../../keys/json/documents.ts";
 import { JSON_UPDATES_FEATURE } from "../../keys/json/updates.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
@@ -107,6 +107,8 @@ export const Feature = {
   fieldExpiry: FIELD_EXPIRY_FEATURE,
   /** JSON.NUMINCRBY and JSON.ARRAPPEND. */
   jsonUpdates: JSON_UPDATES_FEATURE,
+  /** JSON.MSET, JSON.MERGE and the other commands that edit JSON values. */
+  jsonEdits: JSON_EDITS_FEATURE,
   /** Index fields of the type `words`, and the condition `search`. */
   words: 60,
   /** Index fields of the type `searchable`, and searches by their rules. */

@@ -7,10 +7,10 @@
  *   variants("kind", { id: u64 }, { open: [0, { … }], … })           common fields, u8 code, fields of the variant
  */
 import { assert } from "../assert.ts";
+import { EnvelopeError } from "../errors.ts";
+import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../ids.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { type LogIndex, logIndex, type NodeId, nodeId, type Term, term } from "../ids.ts";
-import { EnvelopeError } from "../errors.ts";
 
 export interface Field<Value> {
   write(value: Value, into: ByteWriter): void;
@@ -34,8 +34,10 @@ export interface VariantField<Value> extends Field<Value> {
 }
 
 const u16: Field<number> = { write: (value, into) => into.u16(value), read: (from) => from.u16() };
+export const u8: Field<number> = { write: (value, into) => into.u8(value), read: (from) => from.u8() };
 export const u32: Field<number> = { write: (value, into) => into.u32(value), read: (from) => from.u32() };
 export const u64: Field<number> = { write: (value, into) => into.u64(value), read: (from) => from.u64() };
+export const i64: Field<bigint> = { write: (value, into) => into.i64(value), read: (from) => from.i64() };
 export const flag: Field<boolean> = { write: (value, into) => into.u8(value ? 1 : 0), read: (from) => from.flag() };
 export const blob: Field<Uint8Array> = { write: (value, into) => into.blob(value), read: (from) => from.blob() };
 export const words: Field<string> = { write: (value, into) => into.text(value), read: (from) => from.text() };

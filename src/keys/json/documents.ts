@@ -1,18 +1,28 @@
 /**
- * JSON.SET, JSON.DEL and JSON.GET on string values, with the answers and error texts of RedisJSON. The values of the
- * commands in the log:
+ * JSON.SET, JSON.MSET, JSON.DEL and JSON.GET on string values, with the answers and error texts of RedisJSON. The
+ * values of the commands in the log:
  *
  *   json.set   u8 1 if the path may have several matches, u32 MODIFIER_NX, MODIFIER_XX or 0, blob path, the JSON text
+ *   json.mset  one command for each triple, as json.set. All but the first have the modifier MODIFIER_XX.
  *   json.del   the path
  *
  * Any thread.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { concatBytes, EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import {
+  COMMA,
+  isSpace,
+  jsonProblem,
+  type Layout,
+  OPEN_BRACE,
+  skipSpace,
+  writeJson,
+} from "../../core/bytes/json-text.ts";
 import { blob, decodeWhole, encodeWhole, flag, record, rest, u32 } from "../../core/bytes/message-fields.ts";
 import { caught, EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { type ByteRange, CommandType, MODIFIER_NX, MODIFIER_XX } from "../../record/command-format.ts";
-import { errorResult, type ErrorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { type ErrorResult, errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import {
   type CommandWords,
@@ -25,24 +35,16 @@ import {
   VALUE_TOO_LONG,
   type WriteRow,
 } from "../command.ts";
-import type { KeyContext } from "../key-context.ts";
-import {
-  COMMA,
-  isSpace,
-  jsonProblem,
-  type Layout,
-  OPEN_BRACE,
-  skipSpace,
-  writeJson,
-} from "../../core/bytes/json-text.ts";
-import { isDefinite, parseQuery, type PathQuery, PathSearch, type JsonSpan } from "./path-query.ts";
+import type { KeyContext, SeveralKeysContext } from "../key-context.ts";
+import { isDefinite, type JsonSpan, type PathQuery, PathSearch, parseQuery } from "./path-query.ts";
 
 export const JSON_FEATURE = 28;
+export const JSON_EDITS_FEATURE = 144;
 
 /** Quotas are charged before the matches are known. So several matches may add only this much more than one. */
 const SPREAD_BYTES_MAX = 64 * 1024;
 /** An answer may be this much longer than its document, through its layout and through matches that overlap. */
-const ANSWER_GROWTH_BYTES_MAX = 16 * 1024 * 1024;
+export const ANSWER_GROWTH_BYTES_MAX = 16 * 1024 * 1024;
 const LAYOUT_BYTES_MAX = 64;
 const KEPT_BYTES = 64 * 1024;
 
@@ -55,8 +57,12 @@ const COMPACT: Layout = { indent: EMPTY_BYTES, newline: EMPTY_BYTES, space: EMPT
 const WRITER = new ByteWriter();
 
 const NOT_AT_ROOT = errorResult("NO_KEY", "new objects must be created at the root");
+const NO_PARENT = invalid("the parent of a path does not exist or is not an object");
 const SPREAD_TOO_FAR = errorResult("TOO_LARGE", `several matches may lengthen a value by ${SPREAD_BYTES_MAX} bytes`);
-const LONG_ANSWER = new EnvelopeError("TOO_LARGE", `the answer exceeds the value by ${ANSWER_GROWTH_BYTES_MAX} bytes`);
+export const LONG_ANSWER = new EnvelopeError(
+  "TOO_LARGE",
+  `the answer exceeds the value by ${ANSWER_GROWTH_BYTES_MAX} bytes`,
+);
 
 // Both answers show which fields exist, so the commands need the right `read` too.
 // biome-ignore format: a table
@@ -66,6 +72,10 @@ export const JSON_WRITES: readonly WriteRow[] = [
     reads: "value", growth: "appends", extraGrowth: spreadBytes, copied: "whole", expiry: "kept", event: "set",
     answersValue: NEVER, provesWrite: ({ kind }) => kind === "ok", apply: (context) => orError(() => applySet(context)),
     call: { syntax: "json.set <key> <path> <json> [NX|XX]", arity: -4, parse: (words) => orError(() => parseSet(words)) } },
+  // Result: ok, or the error that has undone the whole JSON.MSET.
+  { number: CommandType.jsonSetAll, place: "transaction", feature: JSON_EDITS_FEATURE, keys: "own",
+    rights: Right.read | Right.write, reads: "value", growth: "appends", extraGrowth: spreadBytes, copied: "whole",
+    expiry: "kept", event: "set", answersValue: NEVER, provesWrite: NEVER, apply: applyTriple, call: null },
   // Result: the number of removed values.
   { number: CommandType.jsonDelete, place: "keys", feature: JSON_FEATURE, keys: "own", rights: Right.read | Right.write,
     reads: "value", growth: "none", copied: "whole", expiry: "kept", event: "set", answersValue: NEVER,
@@ -119,7 +129,19 @@ function applySet(context: KeyContext): Result | null {
   const command = decodeWhole(SET, value);
   if (command === null) return SYNTAX_ERROR;
   const { condition, path, json } = command;
-  const { segments } = parseQuery(text(path));
+  return setPath(context, parseQuery(text(path)), json, condition);
+}
+
+/** A triple that sets nothing is an error, because the others must not take effect without it. */
+function applyTriple(context: SeveralKeysContext): Result {
+  return context.allOrNone((context.command.modifiers & MODIFIER_XX) === 0, () => {
+    const result = orError(() => applySet(context));
+    return result === null || result.kind === "nil" ? NO_PARENT : result;
+  });
+}
+
+export function setPath(context: KeyContext, path: PathQuery, json: Uint8Array, condition: number): Result | null {
+  const { segments } = path;
   const isPresent = context.isPresent();
   const expiryMs = isPresent ? context.store.expiryMs : context.defaultExpiryMs;
   if (segments.length === 0) {
@@ -149,10 +171,11 @@ export function putEdited(
   document: Uint8Array,
   edits: readonly Edit[],
   result: Result,
+  matchCount = edits.length,
 ): Result | null {
   const addedBytes = edits.reduce((sum, edit) => sum + edit.json.length - (edit.end - edit.start), 0);
   if (document.length + addedBytes > context.valueBytesMax) return VALUE_TOO_LONG;
-  if (edits.length > 1 && addedBytes > SPREAD_BYTES_MAX) return SPREAD_TOO_FAR;
+  if (matchCount > 1 && addedBytes > SPREAD_BYTES_MAX) return SPREAD_TOO_FAR;
   const pieces = edits.flatMap((edit, i) => [document.subarray(edits[i - 1]?.end ?? 0, edit.start), edit.json]);
   // The check refuses a result that is nested too deeply.
   const changed = checked(concatBytes([...pieces, document.subarray(edits.at(-1)!.end)]));
@@ -203,8 +226,8 @@ function put(context: KeyContext, value: Uint8Array, expiryMs: number, result: R
 }
 
 /** The places that lie in no other, each once and in the order of the document. */
-function outermost(places: readonly JsonSpan[]): readonly JsonSpan[] {
-  const kept: JsonSpan[] = [];
+export function outermost<Place extends Pick<JsonSpan, "start" | "end">>(places: readonly Place[]): readonly Place[] {
+  const kept: Place[] = [];
   for (const place of places.toSorted((a, b) => a.start - b.start))
     if (place.start >= (kept.at(-1)?.end ?? 0)) kept.push(place);
   return kept;
@@ -214,6 +237,13 @@ export function trimmedEnd(bytes: Uint8Array, end: number): number {
   let at = end;
   while (isSpace(bytes[at - 1]!)) at--;
   return at;
+}
+
+/** A JSON text without white space. */
+export function compact(json: Uint8Array): Uint8Array {
+  WRITER.reset(KEPT_BYTES);
+  writeJson(json, COMPACT, WRITER, json.length);
+  return WRITER.copy();
 }
 
 function parseGet(words: CommandWords): ReadFunction | ErrorResult {

@@ -5,9 +5,9 @@
  * Paths are logged as text, so the meaning of an accepted path and the limits here must never change. Any thread.
  */
 import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
+import { BACKSLASH, childrenOf, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "../../core/bytes/json-text.ts";
 import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
-import { BACKSLASH, childrenOf, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "../../core/bytes/json-text.ts";
 
 const PATH_LENGTH_MAX = 4096;
 const MATCHES_MAX = 100_000;
@@ -133,7 +133,7 @@ export class PathSearch {
   #select(parent: JsonSpan, segment: Segment, withHidden: boolean, found: JsonSpan[]): void {
     const opening = this.#bytes[parent.start];
     if (opening !== OPEN_BRACE && opening !== OPEN_BRACKET) return;
-    const members = this.#membersOf(parent);
+    const members = this.membersOf(parent);
     for (const selector of segment.selectors) {
       this.#spend(members.length * MEMBER_BYTES);
       const chosen = opening === OPEN_BRACE ? this.#ofObject(members, selector) : ofArray(members, selector);
@@ -143,7 +143,7 @@ export class PathSearch {
     if (segment.isDeep) for (const member of members) this.#select(member, segment, withHidden, found);
   }
 
-  #membersOf({ start: opening, end: after }: JsonSpan): JsonSpan[] {
+  membersOf({ start: opening, end: after }: JsonSpan): JsonSpan[] {
     const bytes = this.#bytes;
     const members: JsonSpan[] = [];
     this.#spend(after - opening);

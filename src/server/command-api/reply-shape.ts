@@ -9,8 +9,8 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { I64_MAX, I64_MIN } from "../../core/text/integer.ts";
 import { WRONG_TYPE } from "../../keys/key-context.ts";
 import { isFormed, type Reply, replyBytes } from "../../record/collections/reply-format.ts";
-import { typeName } from "../../record/version.ts";
 import { type Result, ValueInPlace, type VersionResult } from "../../record/result.ts";
+import { typeName } from "../../record/version.ts";
 import type { RespWriter } from "../../wire/resp-writer.ts";
 import { errorReply } from "./texts.ts";
 
@@ -31,6 +31,8 @@ export const ReplyShape = {
   allOrNone: 9,
   /** A JSON number, or a JSON array of numbers and nulls. RESP2 gets this text, and RESP3 an array. */
   numbers: 10,
+  /** The result of a transaction's last operation. */
+  last: 11,
 } as const;
 export type ReplyShape = (typeof ReplyShape)[keyof typeof ReplyShape];
 
@@ -88,6 +90,7 @@ export function isNoError(shape: number, code: ErrorCode): boolean {
 
 function writeResults(reply: RespWriter, shape: number, results: readonly Result[], nowMs: number): void {
   if (shape === ReplyShape.allOrNone) return reply.integer(1);
+  if (shape === ReplyShape.last) return writeResult(reply, ReplyShape.plain, results.at(-1)!, nowMs);
   if (shape !== ReplyShape.only) reply.array(results.length);
   for (const result of results) writeResult(reply, ReplyShape.plain, result, nowMs);
 }

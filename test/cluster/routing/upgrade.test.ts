@@ -79,3 +79,13 @@ test("an increment with an expiry waits for all members", () => {
   const types = [CommandType.increment, CommandType.incrementExpiring];
   expect(types.map((type) => isCommandAgreed(type, features))).toEqual([true, false]);
 });
+
+test.each(["jsonEdit", "jsonShrink", "jsonSetAll"])("%s is refused until all members know it", (name) => {
+  const features = { isAgreed: (feature) => feature !== Feature.jsonEdits, peerHas: () => true };
+  const router = routerOver([new LeadingGroup()], undefined, features);
+  const write = { kind: "write", type: CommandType[name], modifiers: 0, key: utf8("k"), value: utf8(""), expiryMs: 0 };
+  const results = [];
+  const waiter = { resolve: (_, result) => results.push(result) };
+  router.transact(router.newOrdering(), router.bucket("0"), { conditions: [], operations: [write] }, waiter, 0);
+  expect([results, isCommandAgreed(write.type, features)]).toEqual([[NOT_UPGRADED_FOR_COMMAND], false]);
+});

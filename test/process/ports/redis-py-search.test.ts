@@ -1,12 +1,7 @@
 /** The search calls of redis-py, if Python has it. */
 import { expect, test } from "bun:test";
 import { serve } from "../../server/http/served.ts";
-
-/** `.ci/install-tools` puts the library into a Python at the end of the path. */
-const python = (process.env.PATH ?? "")
-  .split(":")
-  .map((directory) => Bun.which("python3", { PATH: directory }))
-  .find((one) => one !== null && Bun.spawnSync([one, "-c", "import redis.commands.search.index_definition"]).success);
+import { python } from "./redis-py.ts";
 
 test.skipIf(python === undefined)("redis-py creates, searches and drops an index", async () => {
   const served = await serve();

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
-import { until } from "../../until.ts";
 import { longTest } from "../../scale.ts";
+import { until } from "../../until.ts";
 
 const FAR_MS = "4000000000000";
 
@@ -116,6 +116,11 @@ longTest(
       "HGETDEL # FIELDS 1 a": "b",
       "JSON.NUMINCRBY # $ 1": "b",
       "JSON.ARRAPPEND # $ 1": "b",
+      "JSON.ARRPOP #": "b",
+      "JSON.MERGE # $ 1": "b",
+      "JSON.MSET b $ 1 # $ 1": "b",
+      "JSON.TYPE #": "rb",
+      "JSON.OBJKEYS #": "rb",
     };
     for (const [line, keys] of Object.entries(expected)) expect(await allowedKeys(line), line).toBe(keys);
     for (const line of ["DBSIZE", "KEYS *"]) expect(await user.ask("MULTI", line, "EXEC")).toStartWith("EXECABORT");

@@ -1,7 +1,9 @@
 /** The JSON commands through node-redis, scripts and REST, on a node with four shards. */
 import { afterAll, expect, test } from "bun:test";
 import { createClient } from "redis";
+import { until } from "../../until.ts";
 import { serve } from "../http/served.ts";
+import { useJsonCalls } from "./json-calls.ts";
 
 const served = await serve();
 afterAll(() => served.database.close());
@@ -47,4 +49,83 @@ test("REST calls them by name", async () => {
   await call("json.set", "$", '{"id":9007199254740993}');
   await call("json.set", "$.n", "1");
   expect((await served.ask("GET /v1/buckets/1/keys/k")).text).toBe('{"id":9007199254740993,"n":1}');
+});
+
+test.each([2, 3])("the other json calls of node-redis work in RESP%d", (RESP) => useJsonCalls(served.client, RESP));
+
+const words = (line: string) => line.split(" ");
+const SCRIPT = "local reply = redis.pcall(unpack(ARGV)) return reply.err or reply.ok";
+/** The ways to send a command. Each returns its reply or the text of its error. */
+const WAYS = {
+  alone: (send, command) => send(command),
+  "in a pipeline": async (send, command) =>
+    (await Promise.all([send(words("EVAL return(1) 0")), send(command), send(words("INCR other"))]))[1],
+  "in MULTI": async (send, command) => {
+    const [, , , [, reply]] = await Promise.all([["MULTI"], words("INCR other"), command, ["EXEC"]].map(send));
+    return reply.message ?? reply;
+  },
+  "in BEGIN": async (send, command) => (await Promise.all([["BEGIN"], command, ["COMMIT"]].map(send)))[1],
+  "in a script": (send, command) => send(["EVAL", SCRIPT, "0", ...command]),
+};
+
+test.each(Object.keys(WAYS).flatMap((way) => ["single", "spread"].map((placement) => [way, placement])))(
+  "JSON.MSET %s sets all values or none, with the placement %s",
+  async (way, placement) => {
+    const redis = await createClient({ url: `redis://${served.client}`, RESP: 2 }).connect();
+    const send = (command) => redis.sendCommand(command).catch(({ message }) => message);
+    const bucket = `${way.replaceAll(" ", "-").toLowerCase()}-${placement}`;
+    const keys = words("a b c d e f");
+    const setAll = (triple, rest) => WAYS[way](send, words(`JSON.MSET ${keys.map(triple).join(" ")} ${rest}`));
+    for (const line of [`BUCKET CREATE ${bucket} PLACEMENT ${placement}`, `USE ${bucket}`, "SET text x", "SADD set x"])
+      await send(words(line));
+    expect(await setAll((key) => `${key} $ {"n":0}`, "a $.n 1")).toBe("OK");
+    await redis.expire("a", 900);
+    const before = await redis.mGet([...keys, "new"]);
+    expect(before).toEqual(['{"n":1}', ...Array(5).fill('{"n":0}'), null]);
+    const failures = {
+      "none $.n 1": "at the root",
+      "a $.x.y 1": "parent of a path",
+      "text $.n 1": "NOTJSON",
+      "set $ 1": "WRONGTYPE",
+      "a $[ 1": "invalid JSONPath",
+      "a $ {": "not JSON",
+    };
+    for (const [triple, error] of Object.entries(failures)) {
+      expect(await setAll((key) => `${key} $.n 2`, `new $ 1 ${triple} b $.n 3`)).toContain(error);
+      expect(await redis.mGet([...keys, "new"])).toEqual(before);
+    }
+    expect(await setAll((key) => `${key} $.n 4`, "a $ 5")).toBe("OK");
+    expect([await redis.mGet(["a", "f"]), await redis.persist("a")]).toEqual([["5", '{"n":4}'], 1]);
+    redis.destroy();
+  },
+);
+
+test("a JSON.MSET that fails keeps the earlier writes of its transaction", async () => {
+  const redis = await createClient({ url: `redis://${served.client}` }).connect();
+  const lines = ["MULTI", "JSON.MSET m $ [1]", "JSON.MSET m $[0] 2 m $[5] 2", "JSON.MSET n $ 3", "EXEC"];
+  await Promise.all(lines.map((line) => redis.sendCommand(words(line))));
+  expect(await redis.mGet(["m", "n"])).toEqual(["[1]", "3"]);
+  redis.destroy();
+});
+
+test("schemas, indexes and keyspace notifications follow the edits", async () => {
+  const redis = await createClient({ url: `redis://${served.client}`, RESP: 2 }).connect();
+  const send = (line) => redis.sendCommand(words(line)).catch(({ message }) => message);
+  const listener = await redis.duplicate().connect();
+  const events: string[] = [];
+  await send("BUCKET CREATE checked PLACEMENT spread");
+  await send("USE checked");
+  await send('BUCKET SCHEMA ADD checked {"required":["n"],"properties":{"n":{"maximum":9},"l":{"minItems":1}}}');
+  await send("FT.CREATE numbers ON JSON SCHEMA $.n AS n NUMERIC");
+  await send('JSON.MSET a $ {"n":2,"l":[1]} b $ {"n":3}');
+  await send("CONFIG SET notify-keyspace-events KA");
+  await listener.pSubscribe("__keyspace@*__:[ab]", (event, channel) => events.push(`${event} ${channel.at(-1)}`));
+  for (const line of ["NUMMULTBY a n 5", "ARRPOP a l", "CLEAR a", 'MERGE a $ {"n":null}', "MSET b n 1 a n 10"])
+    expect(await send(`JSON.${line}`), line).toStartWith("SCHEMA");
+  expect([await send("JSON.NUMMULTBY a n 4"), await send("JSON.MSET b n 8")]).toEqual(["8", "OK"]);
+  await until(async () => (await redis.sendCommand(["FT.SEARCH", "numbers", "@n:[8 8]"]).catch(() => []))[0] === 2);
+  await until(() => events.length >= 2);
+  expect(events.toSorted()).toEqual(["set a", "set b"]);
+  await send("CONFIG SET notify-keyspace-events ");
+  for (const client of [redis, listener]) client.destroy();
 });

@@ -295,6 +295,8 @@ const UNNAMED_WRITES: ReadonlyMap<number, string> = new Map([
   [CommandType.putIfEqual, "SET with IFEQ"],
   [CommandType.expire, "EXPIRE with NX, XX, GT or LT"],
   [CommandType.getExpire, "GETEX"],
+  [CommandType.jsonEdit, "an edit of a JSON value"],
+  [CommandType.jsonShrink, "an edit of a JSON value"],
   [CommandType.increment, "a counter (INCR)"],
   [CommandType.incrementExpiring, "a counter (INCR)"],
 ]);
