@@ -45,7 +45,7 @@ const COPIES_FIRST = /MULTI|MGET|^(SINTER|SUNION|SDIFF) |^DUMP long|^atomic batc
  * Reads that do not wait, like writes. A read of several collections in MULTI goes through the log, and a follower
  * learns only from the leader's answer that a script has a long reply.
  */
-const NEVER_WAITS = /^(SINTER|SUNION|SDIFF) .* in MULTI$|EVAL.* through a follower$/;
+const NEVER_WAITS = /^(SINTER|SUNION|SDIFF) .* in MULTI$|(EVAL|FCALL).* through a follower$/;
 /** The replicas of a quorum bucket read a page of values even to list its keys. */
 const READS_VALUES = /^(KEYS|SCAN) .* in a quorum bucket$/;
 

@@ -5,6 +5,7 @@ import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { until } from "../../until.ts";
 import { resultOf } from "../backup/backup-kit.ts";
+import { freePorts } from "../free-ports.ts";
 import { isInHistory, unpackBuild } from "../old-build.ts";
 import { MAIN, TestCluster } from "../test-cluster.ts";
 
@@ -55,6 +56,22 @@ test("every node runs the new code, also one that was paused, and after a restar
   for (const node of cluster.nodes) await cluster.kill(node);
   await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
   for (const node of cluster.nodes) await until(async () => (await call(node)) === "late");
+});
+
+test("on the port for Redis Cluster, a change may arrive once for each master, and a call is redirected", async () => {
+  const ports = await freePorts(2);
+  const flagsOf = (node) => ["--redis-cluster", `127.0.0.1:${ports[node]}`];
+  const cluster = await TestCluster.start({ nodes: 2, shards: 1, workers: 0, flagsOf });
+  await using _ = { [Symbol.asyncDispose]: () => cluster.stop() };
+  const masters = { clientPorts: ports };
+  const toAll = (...words) => Promise.all(cluster.nodes.map((node) => ask(masters, node, "FUNCTION", ...words)));
+  await until(async () => (await ask(cluster, 0, "FUNCTION", "LOAD", "REPLACE", library(0))) === "l");
+  expect(await toAll("DELETE", "l")).toEqual(["OK", "OK"]);
+  await until(async () => (await toAll("LOAD", library(1))).join() === "l,l");
+  expect(await ask(masters, 0, "FUNCTION", "LOAD", library(2))).toContain("already exists");
+  const leader = await cluster.leader();
+  expect(await ask(masters, leader, "FCALL", "f", "1", "foo")).toBe("1");
+  await until(async () => (await ask(masters, 1 - leader, "FCALL", "f", "1", "foo")).startsWith("MOVED 12182"));
 });
 
 test.skipIf(!isInHistory(RELEASE))("storing waits for the last member of an upgrade", async () => {

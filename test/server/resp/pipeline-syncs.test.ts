@@ -81,7 +81,7 @@ async function expectSharedSyncs(write: string, samples: readonly string[][]): P
   await using node = await countedNode();
   await node.peer.ask(`SCRIPT LOAD ${SCRIPT}`);
   const registration = "{function_name='f',callback=function(k)return(redis.call('get',k[1]))end,flags={'no-writes'}}";
-  await node.peer.ask(`FUNCTION LOAD #!lua\tname=l\nredis.register_function${registration}`);
+  expect(await node.peer.ask(`FUNCTION LOAD #!lua\tname=l\nredis.register_function${registration}`)).toBe("l");
   const faults: string[] = [];
   for (const sample of samples) {
     const commands = times(PAIRS, () => [write, ...sample]);

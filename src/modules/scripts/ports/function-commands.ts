@@ -75,8 +75,11 @@ export function concernedUser({ login: { principal } }: ConnectedClient): string
   return principal.mayEverywhere(Right.cluster) ? null : principal.name;
 }
 
+/** A client of Redis Cluster sends a change to every master, so on its port a repeated change succeeds. */
 function change(client: ConnectedClient, sources: readonly string[], keeping: Keeping, shape?: () => ReplyValue): void {
-  replyOutcome(client, scriptsOf(client).functions.change(client, sources, keeping), shape);
+  const isOther = ({ source }: Library): boolean => !client.isClusterClient || !sources.includes(source);
+  const keepingOthers: Keeping = (present, added) => keeping(present.filter(isOther), added);
+  replyOutcome(client, scriptsOf(client).functions.change(client, sources, keepingOthers), shape);
 }
 
 function report(client: ConnectedClient, shape: (libraries: readonly Library[]) => ReplyValue): void {
@@ -97,7 +100,7 @@ function load(client: ConnectedClient, request: RequestArguments): void {
 function remove(client: ConnectedClient, request: RequestArguments): void {
   const removed = stringAt(request, 2);
   change(client, [], (present) => {
-    if (!present.some(({ name }) => name === removed)) throw refusal("Library not found");
+    if (!client.isClusterClient && !present.some(({ name }) => name === removed)) throw refusal("Library not found");
     return REPLACING(present, [removed]);
   });
 }
