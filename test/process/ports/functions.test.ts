@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { createClient } from "redis";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
+import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { until } from "../../until.ts";
 import { resultOf } from "../backup/backup-kit.ts";
 import { freePorts } from "../free-ports.ts";
@@ -71,7 +72,8 @@ test("on the port for Redis Cluster, a change may arrive once for each master, a
   expect(await ask(masters, 0, "FUNCTION", "LOAD", library(2))).toContain("already exists");
   const leader = await cluster.leader();
   expect(await ask(masters, leader, "FCALL", "f", "1", "foo")).toBe("1");
-  await until(async () => (await ask(masters, 1 - leader, "FCALL", "f", "1", "foo")).startsWith("MOVED 12182"));
+  using follower = new RespPeer(ports[1 - leader]);
+  await until(async () => (await follower.ask("FCALL f 1 foo")).startsWith("MOVED 12182"));
 });
 
 test.skipIf(!isInHistory(RELEASE))("storing waits for the last member of an upgrade", async () => {
