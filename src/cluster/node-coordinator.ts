@@ -90,7 +90,7 @@ export class NodeCoordinator implements Coordinator {
     this.signing = this.modules.find(({ signing }) => signing !== undefined)?.signing ?? null;
     this.buckets = bucketsOf(node, dispatcher, this.inRing?.keeper);
     this.members = membersOf(node, this.inRing);
-    this.waits = new NodeWaits(node, this);
+    this.waits = new NodeWaits(node, this, dispatcher);
     this.status = statusOf(node, this.#router);
     this.changes = new NodeChanges(node, dispatcher, (ticket) => this.growth.ended(ticket));
     this.growth = new NodeGrowth(node, this);

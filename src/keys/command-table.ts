@@ -29,6 +29,7 @@ import { PART_READS, PART_WRITES } from "./strings/parts.ts";
 import { EXPIRY_WRITES } from "./strings/expiry.ts";
 import { COUNTER_WRITES } from "./strings/counters.ts";
 import { VALUE_READS, VALUE_WRITES } from "./strings/values.ts";
+import { LIVE_CONSUMERS_FEATURE } from "../record/collections/stream-format.ts";
 import { FIELD_EXPIRY_FEATURE } from "../record/collections/field-expiry-format.ts";
 import { decodeCall, laterFeatureOf } from "./collections/commands.ts";
 import { JSON_EDIT_CALLS, JSON_EDIT_WRITES } from "./json/edits.ts";
@@ -100,6 +101,8 @@ export function isReadRow(row: WriteRow | ReadRow): row is ReadRow {
   return row.place === "shard" || row.place === "requester";
 }
 
+const CALL_FEATURES = [FIELD_EXPIRY_FEATURE, COMPARISONS_FEATURE, LIVE_CONSUMERS_FEATURE];
+
 type AgreedFeatures = { isAgreed(feature: number): boolean };
 
 /** Whether all members of the cluster can apply a command of this type. */
@@ -110,7 +113,7 @@ export function isCommandAgreed(type: number, features: AgreedFeatures): boolean
 
 /** Whether all members know an encoded command on collections with its options. True for any other bytes. */
 export function isCallAgreed(encoded: ByteRange, features: AgreedFeatures): boolean {
-  if (features.isAgreed(FIELD_EXPIRY_FEATURE) && features.isAgreed(COMPARISONS_FEATURE)) return true;
+  if (CALL_FEATURES.every((feature) => features.isAgreed(feature))) return true;
   const call = decodeCall(encoded);
   const feature = call && laterFeatureOf(call);
   return feature === null || features.isAgreed(feature);

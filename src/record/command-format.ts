@@ -239,6 +239,8 @@ export const MODIFIER_BULK = 128;
  * the bit for MODIFIER_LT.
  */
 export const MODIFIER_FIELD_EXPIRY = 64;
+/** With it, `dropPages` instead writes the seen page of a consumer. The value is a SEEN_NOTE (garbage-format.ts). */
+export const MODIFIER_SEEN = 1;
 
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 const BUCKET_OFFSET = 16;

@@ -1,7 +1,7 @@
 /**
- * The tables of commands in redis.md: each command and subcommand of Redis 7.0 has one place there, and it is the right one.
+ * The tables of commands in redis.md: each command and subcommand of Redis 7.4 has one place there, and it is the right one.
  * redis-7.0-commands.json has their names by group, as COMMAND LIST and COMMAND DOCS tell them; test/process/ports/redis-commands.test.ts
- * compares it with a real server.
+ * compares it with a real server. LATER has the commands that 7.2 and 7.4 have added.
  */
 import { expect, test } from "bun:test";
 import { commandTable } from "../../src/server/commands.ts";
@@ -11,7 +11,15 @@ import groups from "./redis-7.0-commands.json" with { type: "json" };
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
 
 const PAGE = "docs/reference/redis.md";
-const redis = Object.entries(groups).flatMap(([group, names]) => names.split(" ").map((name) => ({ group, name })));
+const LATER = {
+  cluster: "cluster|myshardid",
+  connection: "client|no-touch client|setinfo",
+  generic: "waitaof",
+  hash: "hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl",
+};
+const redis = [groups, LATER]
+  .flatMap(Object.entries)
+  .flatMap(([group, names]) => names.split(" ").map((name) => ({ group, name })));
 const groupOf = new Map(redis.map(({ group, name }) => [name, group]));
 const entries = new Map(commandTable(PORT_MODULES).entries.map((entry) => [entry.name, entry]));
 
@@ -38,7 +46,7 @@ function isOnServer(name) {
   return entry !== undefined && (sub === undefined || entry.subcommands.some((one) => one.name === sub));
 }
 
-test("every command of Redis 7.0 is listed once, with its subcommands, and no others are", () => {
+test("every command of Redis 7.4 is listed once, with its subcommands, and no others are", () => {
   const names = listed.map(({ name }) => name);
   expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);
   expect(names.filter((name) => !groupOf.has(name))).toEqual([]);

@@ -167,7 +167,7 @@ test("a follower's scripts run at the leader with their caller's rights, unless 
   let length = 0;
   for (const before = await runByLeader(ann); (await runByLeader(ann)) === before; )
     expect(await add("ann:1")).toBe(++length);
-  const refused = expect.stringContaining("can't access");
+  const refused = expect.stringContaining("ACL failure in script");
   expect(await Promise.all([add("ann:1"), add("bob"), add("ann:1")])).toEqual([length + 1, refused, length + 2]);
   expect(await atLeader.exists("bob")).toBe(0);
 

@@ -24,6 +24,7 @@ import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
 import { EXPIRING_COUNTERS_FEATURE } from "../../keys/strings/counters.ts";
 import { COLLECTIONS_FEATURE } from "../../record/collections/call-format.ts";
+import { LIVE_CONSUMERS_FEATURE } from "../../record/collections/stream-format.ts";
 import { FIELD_EXPIRY_FEATURE } from "../../record/collections/field-expiry-format.ts";
 import { FRAME_FEATURES } from "../../wire/peer-frame-format.ts";
 import { CALL_FEATURES } from "./operation.ts";
@@ -139,6 +140,8 @@ export const Feature = {
   withdrawals: 130,
   /** The name of a lock of an interactive transaction may stand for a range of keys. */
   rangeLocks: 131,
+  /** A poll creates its consumer and notes its time in a seen page. XREAD takes the id `+`. */
+  liveConsumers: LIVE_CONSUMERS_FEATURE,
   /** Libraries of functions are an entry of the catalog, and a forwarded script may be a function. */
   functions: 140,
 } as const;

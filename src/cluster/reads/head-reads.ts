@@ -52,6 +52,7 @@ export class HeadReads implements PageReader {
   readonly #rows: RowCache;
   readonly #missed: (read: KeyRead, hash: number) => void;
   #bucket = 0;
+  #hasMissed = false;
 
   /** It calls `missed` for each page that neither the memtables nor the row cache have. */
   constructor(port: ShardPort, rows: RowCache, missed: (read: KeyRead, hash: number) => void) {
@@ -67,7 +68,10 @@ export class HeadReads implements PageReader {
     if (times !== null && times.firstMs <= nowMs) return null;
     this.clockMs = nowMs;
     this.#bucket = read.bucket;
+    this.#hasMissed = false;
     const result = readCollection(head, read, this);
+    // A command takes a seen page that is not in memory for an absent one.
+    if (this.#hasMissed) return null;
     return result === INCOMPLETE || (result.kind === "error" && result.code === "TOO_LARGE") ? null : result;
   }
 
@@ -77,6 +81,7 @@ export class HeadReads implements PageReader {
     if (page !== undefined) return page;
     const row = this.#rows.find(PAGE, hash);
     if (row !== null) return versionOfRow(row, VersionKind.value);
+    this.#hasMissed = true;
     this.#missed(PAGE, hash);
     return null;
   }

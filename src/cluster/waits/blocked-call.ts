@@ -1,6 +1,6 @@
 /**
  * One blocking command, from its arrival to its outcome. It looks with reads, and runs the ordinary command only if
- * that may find something, so waiting writes nothing.
+ * that may find something, so waiting writes nothing, except that a consumer is noted (live-consumers.ts).
  *
  *   look at all keys ─▶ run the command ─▶ join the queues ─▶ woken for one key ─▶ look ─▶ run it on that key
  *                                                                  ▲─────────────── nothing ──────────┘
@@ -22,6 +22,8 @@ import { VersionKind } from "../../record/version.ts";
 import type { BucketRef, Ordering } from "../api/request.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { BlockingForm } from "./blocking-forms.ts";
+import type { LiveConsumers } from "./live-consumers.ts";
+import { type Call, COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import type { Registration, RegistrationHolder, Registrations } from "./registrations.ts";
 import type { WakeUp } from "./wait-frame-format.ts";
 import { isEmpty, itemsOf, runWithout, WaiterCalls } from "./waiter-calls.ts";
@@ -43,12 +45,12 @@ const SIZE_COMMANDS: ReadonlyMap<VersionKind, string> = new Map([
 
 const MANY_KEYS = errorResult("TOO_LARGE", `a command waits for at most ${COMMAND_KEYS_MAX} keys`);
 const MANY_WAITERS = errorResult("OVERLOADED", `the clients of this node wait for ${NODE_KEYS_MAX} keys already`);
-const STREAM_GONE = errorResult("INVALID_ARGUMENT", "UNBLOCKED the stream key no longer exists");
 
 export interface CallHost {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly registrations: Registrations;
+  readonly consumers: LiveConsumers;
   blockedCount: number;
   registrationCount: number;
 }
@@ -71,6 +73,9 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   /** The registrations that have a wake-up, the oldest first, with the ids that they had then. */
   readonly #woken = new Map<Registration, { readonly wakeUp: WakeUp; readonly id: number }>();
   #timer: Timer | null = null;
+  /** The XREADGROUP whose consumer is kept alive, and the timer for its next note. */
+  readonly #poll: Call | null;
+  #pollTimer: Timer | null = null;
   /** The expiry of a stream is no write, but it ends the wait of a consumer. */
   #expiryTimers: Map<Registration, Timer> | null = null;
   #isBusy = true;
@@ -90,6 +95,8 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     this.#host = host;
     this.form = form;
     this.#args = [...args];
+    const isPoll = form.group !== null && form.alone !== null;
+    this.#poll = isPoll ? { row: COLLECTION_ROWS.get(args[0]!)!, args } : null;
     this.#keys = args.slice(form.first, form.first + form.count);
     this.#calls = new WaiterCalls(host.coordinator, ordering, bucket);
   }
@@ -103,7 +110,8 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     const { kind, timeoutMs, count, alone } = this.form;
     const checked = kind === VersionKind.stream || alone === null ? TIMED_OUT : runWithout(this.#args);
     if (isError(checked) || count > COMMAND_KEYS_MAX) return this.#end(isError(checked) ? checked : MANY_KEYS);
-    if (timeoutMs > 0) this.#timer = this.#host.clock.after(timeoutMs, () => this.#expire());
+    if (timeoutMs === null) this.#stoppedWith = TIMED_OUT;
+    else if (timeoutMs > 0) this.#timer = this.#host.clock.after(timeoutMs, () => this.#expire());
     run(this.#begin());
   }
 
@@ -160,8 +168,22 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
       ? this.#calls.describe(this.#keys)
       : this.#calls.countNewEntries(this.#keys, group, false);
     // The command itself reports a wrong type or a missing group.
-    if (found.every(({ kind }) => kind === "nil")) return TIMED_OUT;
-    return found.find(isPassing) ?? (yield* this.#run(this.#args));
+    const isIdle = found.every(({ kind }) => kind === "nil");
+    const result = isIdle ? TIMED_OUT : (found.find(isPassing) ?? (yield* this.#run(this.#args)));
+    if (this.#poll !== null && isEmpty(result)) yield* this.#notePoll(this.#poll);
+    return result;
+  }
+
+  *#notePoll(poll: Call): Waiting {
+    const { consumers } = this.#host;
+    if (!consumers.isAgreed || this.#isOver) return;
+    yield* this.#calls.meetConsumer(this.#keys, poll.row.consumer!(poll.args));
+    yield (resume) => consumers.note(this.bucket, poll, resume);
+  }
+
+  #keepAlive(poll: Call): void {
+    const { clock, consumers } = this.#host;
+    this.#pollTimer = clock.after(consumers.note(this.bucket, poll), () => this.#keepAlive(poll));
   }
 
   /** Returns an error, or null. */
@@ -191,8 +213,11 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
 
   #block(): void {
     const host = this.#host;
-    const { kind, group } = this.form;
+    const { kind, group, first, count } = this.form;
     const line = kind !== VersionKind.stream ? String(kind) : group === null ? null : ` ${group}`;
+    // A stream without a last entry is empty, so the call waits for all its entries.
+    for (let at = first + count; kind === VersionKind.stream && at < this.#args.length; at++)
+      if (this.#args[at] === "+") this.#args[at] = "0-0";
     this.sinceMs = host.clock.monotonicMs();
     this.#ordering = host.coordinator.clients.newOrdering();
     this.#calls = new WaiterCalls(host.coordinator, this.#ordering, this.bucket);
@@ -201,6 +226,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     host.blockedCount += 1;
     host.registrationCount += this.#registrations.length;
     for (const registration of this.#registrations) host.registrations.join(registration);
+    if (this.#poll !== null) this.#keepAlive(this.#poll);
     this.#events.blocked();
   }
 
@@ -242,11 +268,12 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     }
     const [found] = (yield* this.#calls.describe([key])) as [Result];
     if (found.kind === "error") return found;
-    if (found.kind !== "stamped" || found.type !== kind) return group === null ? TIMED_OUT : STREAM_GONE;
+    // The command of a consumer reports by itself that its stream or its group is gone.
+    if (found.kind !== "stamped" || found.type !== kind) return group === null ? TIMED_OUT : 1;
     if (group === null) return 1;
     this.#lookAgainAt(registration, found.expiryMs);
     const [count] = (yield* this.#calls.countNewEntries([key], group, counts)) as [Result];
-    if (count.kind === "error") return count.code === "WRONGTYPE" || count.code === "NO_KEY" ? STREAM_GONE : count;
+    if (count.kind === "error") return count.code === "WRONGTYPE" || count.code === "NO_KEY" ? 1 : count;
     return count.kind === "reply" ? Number(count.reply) : TIMED_OUT;
   }
 
@@ -285,6 +312,7 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
   /** The next waiter is woken for the key of `served` first, which keeps the order of the writes. */
   #leave(served?: Registration): void {
     this.#timer?.cancel();
+    this.#pollTimer?.cancel();
     for (const timer of this.#expiryTimers?.values() ?? []) timer.cancel();
     const registrations = this.#registrations.splice(0);
     if (registrations.length > 0) this.#host.blockedCount -= 1;

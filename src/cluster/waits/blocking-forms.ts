@@ -9,8 +9,8 @@ import { type CollectionKind, VersionKind } from "../../record/version.ts";
 
 export interface BlockingForm {
   readonly kind: CollectionKind;
-  /** 0 means no limit. */
-  readonly timeoutMs: number;
+  /** 0 means no limit. Null: an XREADGROUP without BLOCK, which ends after its first attempt. */
+  readonly timeoutMs: number | null;
   /** The position of the first awaited key, and their number. The ids of streams follow the keys. */
   readonly first: number;
   readonly count: number;
@@ -70,7 +70,7 @@ function popForm(kind: CollectionKind, seconds: string, first: number, count: nu
 
 function streamForm(args: Args): BlockingForm | null {
   const read = streamReadIn(args);
-  if (read === null || read.timeoutMs === null) return null;
+  if (read === null || (read.timeoutMs === null && read.group === null)) return null;
   const { timeoutMs, group, keysAt: first, keyCount: count } = read;
   // The history of a consumer is answered at once, even if it is empty.
   if (group !== null && args.slice(first + count).some((id) => id !== ">")) return null;

@@ -15,6 +15,10 @@ import type { NodeParts } from "../node-parts.ts";
 import type { Frames, Subsystem, Tick } from "../subsystem.ts";
 import { BlockedCall, type CallHost } from "./blocked-call.ts";
 import { BLOCKING_FORMS } from "./blocking-forms.ts";
+import { LiveConsumers } from "./live-consumers.ts";
+import type { Call } from "../../keys/collections/commands.ts";
+import type { BucketRef } from "../api/request.ts";
+import type { Dispatcher } from "../routing/dispatcher.ts";
 import { Registrations } from "./registrations.ts";
 import { isFromLeader, WAIT_FRAME, type WaitFrame } from "./wait-frame-format.ts";
 import { WaitQueues } from "./wait-queues.ts";
@@ -35,7 +39,7 @@ export class NodeWaits implements Waits, Subsystem {
   /** Frames to this node itself. They are delivered later, so that neither end is entered twice. */
   readonly #ownFrames: (readonly [shard: number, frame: WaitFrame])[] = [];
 
-  constructor(node: NodeParts, coordinator: Coordinator) {
+  constructor(node: NodeParts, coordinator: Coordinator, dispatcher: Dispatcher) {
     const { clock } = node.environment;
     this.#node = node;
     const registrations = new Registrations({
@@ -49,7 +53,8 @@ export class NodeWaits implements Waits, Subsystem {
       },
       send: (to, shard, frame) => this.#send(to, shard, frame),
     });
-    this.#host = { coordinator, clock, registrations, blockedCount: 0, registrationCount: 0 };
+    const consumers = new LiveConsumers(node, dispatcher);
+    this.#host = { coordinator, clock, registrations, consumers, blockedCount: 0, registrationCount: 0 };
   }
 
   get blockedCount(): number {
@@ -59,7 +64,12 @@ export class NodeWaits implements Waits, Subsystem {
   prepare(request: WaitRequest): BlockedCall | null {
     if (!this.#mayWait(request)) return null;
     const form = BLOCKING_FORMS.get(request.args[0]!)?.(request.args) ?? null;
-    return form === null ? null : new BlockedCall(this.#host, request, form);
+    if (form === null || (form.timeoutMs === null && request.looksFirst !== true)) return null;
+    return new BlockedCall(this.#host, request, form);
+  }
+
+  noteConsumer(bucket: BucketRef, call: Call): void {
+    if (this.#mayWait({ bucket })) this.#host.consumers.note(bucket, call);
   }
 
   prepareNotice(notice: NoticeRequest): BlockedCall | null {
@@ -69,7 +79,7 @@ export class NodeWaits implements Waits, Subsystem {
     return this.#mayWait(request) ? new BlockedCall(this.#host, request, form, popper) : null;
   }
 
-  #mayWait({ bucket }: WaitRequest): boolean {
+  #mayWait({ bucket }: Pick<WaitRequest, "bucket">): boolean {
     return supports(bucket.settings, "collections") && this.#node.features.isAgreed(Feature.collections);
   }
 

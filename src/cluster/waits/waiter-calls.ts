@@ -2,7 +2,8 @@
 import { bytesOfString } from "../../core/bytes/bytes.ts";
 import { runAll, type Waiting } from "../../core/waiting.ts";
 import { type Args, keyPositions } from "../../keys/collections/command.ts";
-import { COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
+import { SEEN_PAGE_READ } from "../../keys/collections/streams/group-commands.ts";
+import { agreedRow, COLLECTION_ROWS, isWrite } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { finishQuery } from "../../keys/query.ts";
@@ -19,10 +20,8 @@ const ANY_BYTES = 2 ** 30;
 /** The most entries of a stream that are read in order to count them. */
 const COUNTED_ENTRIES_MAX = 256;
 
-const GROUP_GONE = errorResult(
-  "INVALID_ARGUMENT",
-  "NOGROUP the consumer group this client was blocked on no longer exists",
-);
+/** No client sees it, because the command then runs and reports its own error. */
+const GROUP_GONE = errorResult("NO_KEY", "the stream has no such group");
 
 export class WaiterCalls {
   readonly #coordinator: Coordinator;
@@ -71,15 +70,22 @@ export class WaiterCalls {
     return { kind: "reply", reply: Math.max(lag, itemsOf(itemsOf(range.reply)[1]!).length) };
   }
 
+  /** Creates the consumer where it is missing. A failure is ignored, because the poll itself has succeeded. */
+  *meetConsumer(keys: readonly string[], names: Args): Waiting {
+    const places = yield* runAll(keys.map((key) => this.run(["xseenpage", key, ...names], SEEN_PAGE_READ)));
+    // No entry has this id, so nothing is claimed. Unlike CREATECONSUMER, a claim works in a full bucket.
+    yield* this.runAll(keys.filter((_, i) => isEmpty(places[i]!)).map((key) => ["xclaim", key, ...names, "0", "0-0"]));
+  }
+
   /** Runs valid commands on collections side by side: reply or an error for each. */
   runAll(commands: readonly Args[]): Waiting<readonly Result[]> {
     return runAll(commands.map((args) => this.run(args)));
   }
 
-  run(args: Args): Waiting<Result> {
+  run(args: Args, named = COLLECTION_ROWS.get(args[0]!)!): Waiting<Result> {
     const [ordering, bucket] = [this.#ordering, this.#bucket];
     const keys = this.#coordinator.keysOf(bucket);
-    const row = COLLECTION_ROWS.get(args[0]!)!;
+    const row = agreedRow(named, this.#coordinator.status.features);
     const positions = keyPositions(row, args);
     const [key, call] = [bytesOfString(args[positions[0]!]!), encodeArgs(row.number, args)];
     const type = isWrite(row) ? logTypeOf(row, positions.length) : null;
@@ -97,7 +103,10 @@ export class WaiterCalls {
       const write = new Write().set(type, rangeOf(key), rangeOf(call));
       return resultOf((waiter, tag) => keys.write(ordering, bucket, write, waiter, tag));
     }
-    const query = { encoded: call, run: (value: Uint8Array | null) => runWithout(args, value) };
+    const query = {
+      encoded: call,
+      run: (value: Uint8Array | null) => readWithoutCollection(value, { row, args }, ANY_BYTES),
+    };
     const read = (waiter: Waiter, tag: number): void => {
       keys.read(ordering, bucket, rangeOf(key), false, waiter, tag, call);
       this.#coordinator.clients.executeReads();

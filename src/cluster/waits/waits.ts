@@ -1,5 +1,6 @@
 /** The interface of blocking commands, for every port (docs/reference/collections.md). Main thread only. */
 import type { Args } from "../../keys/collections/command.ts";
+import type { Call } from "../../keys/collections/commands.ts";
 import { NULL_ARRAY } from "../../record/collections/reply-format.ts";
 import type { Result } from "../../record/result.ts";
 import type { CollectionKind } from "../../record/version.ts";
@@ -19,6 +20,8 @@ export interface Waits {
   prepare(request: WaitRequest): WaitingCall | null;
   /** Like `prepare`, for a call that takes nothing. It ends with FOUND, and its client then sends an ordinary pop. */
   prepareNotice(request: NoticeRequest): WaitingCall | null;
+  /** Resets the idle time of the consumer that an ordinary command names. Call it before that command is submitted. */
+  noteConsumer(bucket: BucketRef, call: Call): void;
 }
 
 export interface NoticeRequest extends Omit<WaitRequest, "args"> {
@@ -47,6 +50,8 @@ export interface WaitRequest {
   readonly bucket: BucketRef;
   /** The caller has checked the arity and the rights, and stops the call if the rights end. */
   readonly args: Args;
+  /** Whether an XREADGROUP without BLOCK also looks first, so that it stays out of the log if it finds nothing. */
+  readonly looksFirst?: boolean;
 }
 
 export interface WaitEvents {

@@ -144,6 +144,11 @@ export class Collection implements PageStore {
     return page;
   }
 
+  /** A page outside the trees, which is written without the head. Null if it is absent. */
+  loosePage(number: number): Uint8Array | null {
+    return this.#id === "" ? null : this.host.page(this.#key, this.#id, number);
+  }
+
   write(number: number, page: Uint8Array | null): void {
     this.#written ??= new Map();
     const byteCount = countedBytes(page) - countedBytes(this.#written.get(number));

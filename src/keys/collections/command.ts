@@ -59,6 +59,8 @@ export interface CollectionCommand {
   readonly needsFieldExpiry?: true | ((args: Args) => boolean);
   /** Another feature that an option among these arguments needs, or null. */
   readonly optionFeature?: (args: Args) => number | null;
+  /** The row that runs in its place once the `optionFeature` of that row is agreed. This row replays old entries. */
+  readonly successor?: CollectionCommand;
   /** Rewrites arguments that replicas of an earlier release would refuse. The node that gets the request calls it. */
   readonly beforeLog?: (args: Args) => Args | ErrorResult;
   /**

@@ -24,7 +24,7 @@ import { GEO_COMMANDS } from "./sorted-sets/geo-commands.ts";
 import { SORTED_SET_MEMBER_COMMANDS } from "./sorted-sets/member-commands.ts";
 import { SORTED_SET_RANGE_COMMANDS } from "./sorted-sets/range-commands.ts";
 import { STREAM_ENTRY_COMMANDS } from "./streams/entry-commands.ts";
-import { STREAM_GROUP_COMMANDS } from "./streams/group-commands.ts";
+import { SEEN_PAGE_READ, STREAM_GROUP_COMMANDS } from "./streams/group-commands.ts";
 import { STREAM_INFO_COMMANDS } from "./streams/info-commands.ts";
 import { STREAM_READ_COMMANDS } from "./streams/read-commands.ts";
 import type { KeyVersions } from "./versions.ts";
@@ -53,7 +53,9 @@ export interface Call {
 const NO_CALL = invalid("the bytes are no command on collections");
 
 /** Every replica must run a row with the same outcome, so a new or changed row needs a new feature. */
-const LOGGED_ROWS = [...COLLECTION_COMMANDS, SWEEP_COMMAND];
+const LOGGED_ROWS = [...COLLECTION_COMMANDS, SWEEP_COMMAND, SEEN_PAGE_READ].flatMap((row) =>
+  row.successor === undefined ? [row] : [row, row.successor],
+);
 const BY_NUMBER = new Map(LOGGED_ROWS.map((row) => [row.number, { row, name: nameOf(row) }]));
 assert(BY_NUMBER.size === LOGGED_ROWS.length, "a number has one row");
 
@@ -91,6 +93,12 @@ export function decodeCall(encoded: ByteRange): Call | null {
 export function laterFeatureOf({ row, args }: Call): number | null {
   if (row.needsFieldExpiry === true || row.needsFieldExpiry?.(args) === true) return FIELD_EXPIRY_FEATURE;
   return row.optionFeature?.(args) ?? null;
+}
+
+/** The latest form of a call that all members can apply. */
+export function agreedRow(row: CollectionCommand, features: { isAgreed(feature: number): boolean }): CollectionCommand {
+  const { successor } = row;
+  return successor !== undefined && features.isAgreed(successor.optionFeature!([])!) ? successor : row;
 }
 
 /** The keys of an encoded call, in the order of its arguments. */

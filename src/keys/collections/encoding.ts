@@ -11,6 +11,7 @@ const EMBEDDED_BYTES_MAX = 44;
 const LISTPACK_ITEM_BYTES_MAX = 64;
 const LISTPACK_FIELDS_MAX = 512;
 const LISTPACK_MEMBERS_MAX = 128;
+const LISTPACK_LIST_BYTES_MAX = 8192;
 
 // biome-ignore format: a table
 export const ENCODING_COMMAND: CollectionCommand = {
@@ -26,15 +27,16 @@ export function stringEncoding(value: Uint8Array): string {
 function encodingOf(keys: Keyspace, key: string): string | null {
   const kind = keys.kindOf(key);
   if (kind === null || kind === VersionKind.value) return kind && stringEncoding(keys.string(key)!);
-  if (kind === VersionKind.list) return "quicklist";
   if (kind === VersionKind.stream) return "stream";
   const collection = keys.find(key, kind)!;
-  if (collection.hasExpiringFields) return "hashtable";
   const tree = membersOf(collection);
+  if (kind === VersionKind.list) return tree.byteCount <= LISTPACK_LIST_BYTES_MAX ? "listpack" : "quicklist";
   const countMax = kind === VersionKind.zset ? LISTPACK_MEMBERS_MAX : LISTPACK_FIELDS_MAX;
   const mayBeSmall = tree.count <= countMax && tree.byteCount <= INTSET_MEMBERS_MAX * 3 * LISTPACK_ITEM_BYTES_MAX;
   const entries = mayBeSmall ? tree.entries() : null;
-  if (kind === VersionKind.set) return entries && isIntset(entries.map((entry) => entry.key)) ? "intset" : "hashtable";
+  if (kind === VersionKind.set && entries && isIntset(entries.map((entry) => entry.key))) return "intset";
+  if (kind === VersionKind.set && tree.count > LISTPACK_MEMBERS_MAX) return "hashtable";
   const isPacked = entries?.every(({ key, value }) => Math.max(key.length, value.length) <= LISTPACK_ITEM_BYTES_MAX);
-  return isPacked ? "listpack" : kind === VersionKind.zset ? "skiplist" : "hashtable";
+  if (isPacked) return collection.hasExpiringFields ? "listpackex" : "listpack";
+  return kind === VersionKind.zset ? "skiplist" : "hashtable";
 }

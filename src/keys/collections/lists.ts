@@ -25,11 +25,12 @@ const [LEFT, RIGHT] = [true, false];
 const PUSH = { arity: -3, flags: "write denyoom fast @list", keySpecs: "RW insert" };
 const POP = { arity: -2, flags: "write fast @list", docs: "list 1.0.0 O(N)", keySpecs: "RW access delete" };
 const MOVE = { flags: "write denyoom @list", keys: [1, 2, 1], keySpecs: "RW access delete; RW insert" } as const;
-const BLOCKING_MOVE = { ...MOVE, flags: "write denyoom noscript blocking @list @blocking" };
+const RANK_MAX = 2n ** 63n - 1n;
+const BLOCKING_MOVE = { ...MOVE, flags: "write denyoom blocking @list @blocking" };
 const BLOCKING_POP = {
   ...POP,
   arity: -3,
-  flags: "write noscript blocking @list @blocking",
+  flags: "write blocking @list @blocking",
   docs: "list 2.0.0 O(N)",
   keys: [1, -2, 1],
 } as const;
@@ -239,6 +240,8 @@ function positions(keys: Keyspace, args: Args): Reply {
     else if (option === "maxlen") length = integerFrom(0, args[at + 1], "MAXLEN can't be negative");
     else throw SYNTAX;
     if (rank === 0) throw ZERO_RANK;
+    if (option === "rank" && BigInt(args[at + 1]!) < -RANK_MAX)
+      throw refusal(`value is out of range, value must between ${-RANK_MAX} and ${RANK_MAX}`);
   }
   const list = listOf(keys, args[1]!);
   const skipped = Math.abs(rank) - 1;

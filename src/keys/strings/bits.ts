@@ -90,11 +90,11 @@ function parseOffset(words: CommandWords, valueBytesMax: number): number | null 
   return offset === null || offset < 0n || offset >= valueBytesMax * 8 ? null : Number(offset);
 }
 
-function parseBitCount(words: CommandWords): ReadFunction {
+function parseBitCount(words: CommandWords): ReadFunction | ErrorResult {
   const range = countedRange(words);
+  if (range !== null && "kind" in range) return range;
   return (value) => {
     if (value === null || range === null) return integerResult(0);
-    if ("kind" in range) return range;
     const part = bitsOf(range, value);
     return integerResult(part === null ? 0 : countBits(value, part.first, part.last));
   };
@@ -105,10 +105,11 @@ function parseBitPosition(words: CommandWords): ReadFunction | ErrorResult {
   if (bit === null) return NO_INTEGER;
   if (bit !== 0n && bit !== 1n) return invalid("The bit argument must be 1 or 0.");
   const range = searchedRange(words);
+  if ("kind" in range) return range;
   return (value) => {
     // A missing key is a value of zeros.
     if (value === null) return integerResult(bit === 0n ? 0 : -1);
-    return "kind" in range ? range : integerResult(firstBit(value, Number(bit), range));
+    return integerResult(firstBit(value, Number(bit), range));
   };
 }
 
@@ -119,9 +120,9 @@ function countedRange(words: CommandWords): BitRange | ErrorResult | null {
   const start = words.integer(2);
   const end = words.integer(3);
   if (start === null || end === null) return NO_INTEGER;
-  if (isBackwards(start, end)) return null;
   const isInBits = unitAt(words, 4);
-  return isInBits === null ? SYNTAX_ERROR : { start, end, isInBits };
+  if (isInBits === null) return SYNTAX_ERROR;
+  return isBackwards(start, end) ? null : { start, end, isInBits };
 }
 
 function searchedRange(words: CommandWords): BitRange | ErrorResult {

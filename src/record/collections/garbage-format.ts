@@ -6,7 +6,7 @@
  *   place      a page, u8 whether the earlier pages of its collection have been deleted
  *   answer     u32 count, pages; flag and then the next place; u64 earliest expiry of a collection or field, 0: none;
  *              u32 count, the hashes with expired fields: u32 bucket, blob key
- *   dropPages  u32 count, pages
+ *   dropPages  u32 count, pages; with MODIFIER_SEEN: u32 bucket, blob call that locates a seen page
  */
 import { blob, flag, list, nullable, record, u32, u64, type ValueOf } from "../../core/bytes/message-fields.ts";
 
@@ -16,6 +16,8 @@ export const GARBAGE_PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
 
 /** The value of the command `dropPages`. */
 export const DROPPED_PAGES = list(record(PAGE), PAGE_BYTES_MIN);
+
+export const SEEN_NOTE = record({ bucket: u32, call: blob });
 
 export const GARBAGE_STEP = record({
   pages: DROPPED_PAGES,

@@ -4,7 +4,8 @@
  *   key       id of the collection (ID_BYTES), u40 number
  *   value     u40 revision of the head that wrote the page, then
  *               number 0                 the key of the head, which *owns* the pages
- *               below TRASH_FIRST        a leaf or an inner page of a tree: entries
+ *               below SEEN_FIRST         a leaf or an inner page of a tree: entries
+ *               below TRASH_FIRST        the time at which a consumer was last seen (stream-format.ts)
  *               from TRASH_FIRST on      the roots of subtrees that were cut off: entries (u40 number, u8 height)
  *
  *   entry     varint key bytes, varint value bytes, key, value
@@ -23,6 +24,7 @@ export const U40_BYTES = 5;
 export const HASH_BYTES = 4;
 export const PAGE_KEY_BYTES = ID_BYTES + U40_BYTES;
 export const OWNER_PAGE = 0;
+export const SEEN_FIRST = 2 ** 38;
 export const TRASH_FIRST = 2 ** 39;
 /** The offset of the content. A root in a head has so many meaningless bytes before it, to be read like a page. */
 export const PAGE_START = U40_BYTES;

@@ -5,14 +5,21 @@
  *   meta           last id, greatest deleted id, i64 entries ever added, u8 entries removed from the first node
  *   first tree     id → an entry (page-format.ts) for each field and its value
  *   second tree    1, group                     → last delivered id, i64 entries read (−1: unknown)
- *                  2, [group], 1, consumer      → i64 time at which it was last seen
+ *                  2, [group], 1, consumer      → i64 time at which it was seen; then, if that differs, the i64 time
+ *                                                 of its last delivery (−1: none)
  *                  2, [group], 2, id            → i64 time of delivery, i64 deliveries, consumer
  *                  2, [group], 3, [consumer], id → nothing; it repeats the pending ids of one consumer
+ *   seen page      i64 time of a consumer's last poll. Its number is a hash of the names, and its revision is 0. It is
+ *                  written without the head (shard/apply/apply-seen.ts), and may be absent.
  *
  * A name in brackets is the key of an entry without a value, so no name is the prefix of another. Numbers are
  * big-endian, and times are milliseconds since 1970. Any thread.
  */
-import { encodeEntry, encodePage, entriesIn, u32At, u32Text } from "./page-format.ts";
+import { encodeEntry, encodePage, entriesIn, memberHash, SEEN_FIRST, u32At, u32Text } from "./page-format.ts";
+
+/** The cluster feature of seen pages, of the commands that create a consumer without a delivery, and of `XREAD +`. */
+export const LIVE_CONSUMERS_FEATURE = 132;
+export const NEVER_ACTIVE = -1;
 
 /** The 16 bytes of an id. Ids compare as strings. */
 export type StreamId = string & { readonly brand: "StreamId" };
@@ -132,12 +139,22 @@ export function decodePosition(value: string): GroupPosition {
   return { lastId: value.slice(0, ID_BYTES) as StreamId, entriesRead: i64At(value, ID_BYTES) };
 }
 
-export function encodeSeen(seenMs: number): string {
-  return u64Text(seenMs);
+export interface ConsumerTimes {
+  readonly seenMs: number;
+  readonly activeMs: number;
 }
 
-export function decodeSeen(value: string): number {
-  return Number(u64At(value, 0));
+export function encodeSeen(seenMs: number, activeMs = seenMs): string {
+  return u64Text(seenMs) + (activeMs === seenMs ? "" : u64Text(activeMs));
+}
+
+export function decodeSeen(value: string): ConsumerTimes {
+  return { seenMs: Number(u64At(value, 0)), activeMs: Number(i64At(value, value.length - U64_BYTES)) };
+}
+
+/** Consumers whose hashes collide share a page. That can only make one of them look less idle. */
+export function seenPageOf(group: string, consumer: string): number {
+  return SEEN_FIRST + (memberHash(group) & 63) * 2 ** 32 + (memberHash(encodeEntry(group, consumer)) >>> 0);
 }
 
 export interface Delivery {

@@ -2,7 +2,7 @@
 import { byteString } from "../../core/bytes/bytes.ts";
 import { NOT_UPGRADED_FOR_COMMAND, isCallAgreed } from "../../keys/command-table.ts";
 import { type CollectionCommand, keyPositions } from "../../keys/collections/command.ts";
-import { decodeCall, isWrite, nameOf, rightsOf } from "../../keys/collections/commands.ts";
+import { agreedRow, decodeCall, isWrite, nameOf, rightsOf } from "../../keys/collections/commands.ts";
 import { readWithoutCollection } from "../../keys/collections/reading.ts";
 import { logTypeOf } from "../../keys/collections/writes.ts";
 import { COLLECTIONS_FEATURE, encodeArgs, encodeCall } from "../../record/collections/call-format.ts";
@@ -68,7 +68,7 @@ export function collectionCommand(row: CollectionCommand): KeyCommand {
     ...(tips === undefined ? {} : { tips }),
   };
   const handler = (client: CommandClient, request: RequestArguments): void =>
-    submit(client, request, row, typeOfOne, positionsIn(request));
+    submit(client, request, agreedRow(row, client), typeOfOne, positionsIn(request));
   return keyCommand(syntax, arity, summary, handler, facts);
 }
 

@@ -135,6 +135,8 @@ export interface TransactionState {
   last: InteractiveTransaction | null;
   /** The conditions of the next transaction; null: no key is watched. */
   watches: WatchList | null;
+  /** The bucket of the next command, which a queued SELECT may have chosen. */
+  readonly bucket: BucketRef;
   /** MULTI was sent, and EXEC was not. */
   readonly isQueueing: boolean;
   /** The handlers of queued commands run. */
@@ -215,6 +217,9 @@ export interface ShownClient {
   /** Commands since MULTI; null: there was none. */
   readonly queuedCount: number | null;
   readonly queuedBytes: number;
+  readonly watchedCount?: number;
+  /** The flags of CLIENT NO-EVICT and NO-TOUCH. */
+  readonly switches?: Readonly<Record<string, boolean>>;
 }
 
 export type CommandKeyRequests = Pick<Keys, "read" | "write" | "transact" | "putAtOnce" | "readAtOnce">;

@@ -42,12 +42,16 @@ export function unknownCommand(request: RequestArguments): string {
 export const FORBIDDEN_BUCKET = "this user has no permissions to access this bucket";
 
 /** `what`: whether the command, or a key or bucket of it, is not permitted. */
-export function noPermission(what: "command" | "key" | "channel", name: string): string {
+export function noPermission(user: string, what: "command" | "key" | "channel", name: string): string {
   // Every user may run these commands, so the refusal is about their bucket.
   if (name === "use" || name === "select") return `NOPERM ${FORBIDDEN_BUCKET}`;
+  return `NOPERM ${denial(user, what, name)}`;
+}
+
+export function denial(user: string, what: "command" | "key" | "channel", name: string): string {
   return what === "command"
-    ? `NOPERM this user has no permissions to run the '${name}' command${rightHint(name)}`
-    : `NOPERM this user has no permissions to access one of the ${what}s used as arguments`;
+    ? `User ${user} has no permissions to run the '${name}' command${rightHint(name)}`
+    : `No permissions to access a ${what}`;
 }
 
 export function notWhileSubscribed(name: string): string {

@@ -23,6 +23,10 @@ export class WatchList {
     return this.#conditions.size + moreKeys > TRANSACTION_KEYS_MAX;
   }
 
+  get count(): number {
+    return this.#conditions.size;
+  }
+
   /** Null if the version of a key is unknown, which counts as a change. */
   get conditions(): readonly Condition[] | null {
     const known = [...this.#conditions.values()].filter((condition) => condition !== null);

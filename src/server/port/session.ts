@@ -16,6 +16,8 @@ export interface Session {
   ordering: Ordering;
   version: RespVersion;
   name: string;
+  /** CLIENT NO-EVICT and NO-TOUCH, by their letters in CLIENT LIST. They have no other effect. */
+  switches: Record<string, boolean>;
   libraryName: string;
   libraryVersion: string;
   /** CLIENT REPLY: off until changed, or only the next reply is omitted. */

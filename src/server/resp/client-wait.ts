@@ -41,13 +41,21 @@ export class ClientWait implements WaitEvents, WaitingCommand {
   /** The reply for REDIRECTED. */
   #redirect = "";
 
-  /** Returns false, and does nothing, if the command has to run as an ordinary one. */
-  static start(client: WaitingClient, entry: CommandInfo, request: RequestArguments): boolean {
-    if (!BLOCKING_FORMS.has(entry.name) || client.transactions.isGathering || client.transactions.open !== null)
+  /** Returns false if the command has to run as an ordinary one. `isAlone`: it is no part of a pipeline. */
+  static start(client: WaitingClient, entry: CommandInfo, request: RequestArguments, isAlone: boolean): boolean {
+    const row = entry.collection!;
+    if (!BLOCKING_FORMS.has(entry.name) && row.consumer === undefined) return false;
+    const { session, transactions, coordinator } = client;
+    const { ordering, bucket } = session;
+    const args = argsOf(entry.name, request);
+    // A look would cut a pipeline, and a stale one could miss entries.
+    const looksFirst = isAlone && session.read.mode !== "stale";
+    const mayWait = !transactions.isGathering && transactions.open === null;
+    const call = mayWait ? coordinator.waits.prepare({ ordering, bucket, args, looksFirst }) : null;
+    if (call === null) {
+      coordinator.waits.noteConsumer(transactions.bucket, { row, args });
       return false;
-    const { ordering, bucket } = client.session;
-    const call = client.coordinator.waits.prepare({ ordering, bucket, args: argsOf(entry.name, request) });
-    if (call === null) return false;
+    }
     const wait = new ClientWait(client, entry, request.detached(), call);
     client.wait = wait;
     call.start(wait);

@@ -319,7 +319,7 @@ export class CommandIntake {
     const name = fullName(entry, request);
     const act = describeAct(entry, request) ?? name;
     const isTooMuch = this.#client.login.refused(act, actBucket(entry, request) ?? bucket, verdict);
-    this.#client.replyError(principal.isLoggedIn ? noPermission(verdict, name) : NOT_LOGGED_IN);
+    this.#client.replyError(principal.isLoggedIn ? noPermission(principal.name, verdict, name) : NOT_LOGGED_IN);
     if (isTooMuch) this.#client.finish();
     return false;
   }
@@ -346,11 +346,15 @@ export class CommandIntake {
   #call(entry: CommandEntry, request: RequestArguments): void {
     const isMonitored = this.#client.port.messaging.monitors.clients.size > 0;
     if (isMonitored && entry.name !== "exec") this.#showMonitors(entry, request);
-    if (entry.collection === undefined || !ClientWait.start(this.#client, entry, request))
+    if (entry.collection === undefined || !ClientWait.start(this.#client, entry, request, this.#isAlone))
       entry.handler(this.#client, request);
     this.#redirects?.ran(entry, request);
     // As in Redis, EXEC follows its commands.
     if (isMonitored && entry.name === "exec") this.#showMonitors(entry, request);
+  }
+
+  get #isAlone(): boolean {
+    return !this.parser.hasMore && this.#client.unansweredCount === 0;
   }
 
   #showMonitors(entry: CommandEntry, request: RequestArguments): void {

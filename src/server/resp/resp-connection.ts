@@ -90,6 +90,7 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       ),
       version: 2,
       name: "",
+      switches: {},
       libraryName: "",
       libraryVersion: "",
       replies: "on",
@@ -248,6 +249,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
       inputBytes: this.keptBytes,
       queuedCount: this.transactions.queuedCount,
       queuedBytes: this.transactions.heldBytes,
+      watchedCount: this.transactions.watches?.count ?? 0,
+      switches: this.session.switches,
     };
   }
 
@@ -312,7 +315,8 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     this.#chooseTenant();
     this.#intake.parser.isRestricted = this.login.isUnauthenticated;
     if (!this.port.messaging.monitors.dropIfForbidden(this)) return;
-    this.push({ bytes: () => utf8(`-${noPermission("command", "monitor")}\r\n`) });
+    const error = noPermission(this.login.principal.name, "command", "monitor");
+    this.push({ bytes: () => utf8(`-${error}\r\n`) });
     this.finish();
   }
 

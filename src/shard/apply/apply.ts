@@ -21,6 +21,7 @@ import {
   CommandType,
   FLAG_AFTER_READ,
   FLAG_SESSION,
+  MODIFIER_SEEN,
   RECEIPT_FLAGS,
   ROW_NUMBERS,
   type SessionCommand,
@@ -82,6 +83,7 @@ import { applyPinMoment, applyRenewPins } from "./apply-pins.ts";
 import { CompanionWrites } from "../companion-writes.ts";
 import { noteRefusedPages } from "../page-damage.ts";
 import { applyDropPages } from "./apply-garbage.ts";
+import { applySeen } from "./apply-seen.ts";
 import { OpenCollections } from "./open-collections.ts";
 import { type ApplyModule, type ModuleCommand, ModuleParts } from "../module-parts.ts";
 import { ComparedPages } from "../repair/compared-pages.ts";
@@ -387,7 +389,7 @@ const FUNCTIONS: Record<Rowless, Apply> = {
   arrive: applyArrive,
   pinMoment: applyPinMoment,
   renewPins: applyRenewPins,
-  dropPages: applyDropPages,
+  dropPages: (context) => ((context.command.modifiers & MODIFIER_SEEN) === 0 ? applyDropPages : applySeen)(context),
   foundCluster: applyFoundCluster,
   admitMember: applyAdmitMember,
   retireMember: applyRetireMember,

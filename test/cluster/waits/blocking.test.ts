@@ -117,7 +117,7 @@ test("an error of the first waiter passes the element on", async () => {
 });
 
 test("timeouts, bad arguments and transactions answer without a write", async () => {
-  await writer.ask("SET text 1", "XGROUP CREATE s g $ MKSTREAM");
+  await writer.ask("SET text 1", "XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATECONSUMER s g c");
   using proposals = countProposals();
   const commands = [
     ["BLPOP a b 0.001", "nil"],
@@ -194,7 +194,7 @@ test.each(["DEL s", "SET s 1", "FLUSHDB", "PEXPIRE s 30", "XGROUP DESTROY s g"])
     const consumers = [await blocked(read), await blocked(read)];
     await writer.ask(command);
     for (const consumer of consumers)
-      expect(await consumer.next()).toStartWith(command.startsWith("X") ? "NOGROUP the" : "UNBLOCKED the");
+      expect(await consumer.next()).toStartWith(command.startsWith("SET") ? "WRONGTYPE" : "NOGROUP No such key");
   },
 );
 

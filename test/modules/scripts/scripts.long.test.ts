@@ -162,7 +162,7 @@ test("every command of a script needs its rights", async () => {
   expect(await call("set", "ann:1", "v")).toBe("OK");
   expect(await call("keys", "ann:*")).toEqual(["ann:1"]);
   for (const command of ["get bob", "mset ann:1 v bob v", "copy bob ann:2", "keys *", "dbsize", "publish bob v"]) {
-    expect(await call(...command.split(" "))).toContain("The user executing the script can't");
+    expect(await call(...command.split(" "))).toContain("ACL failure in script");
   }
   expect(await other.eval("return 1", 1, "bob").catch(String)).toContain("NOPERM");
   expect(

@@ -29,8 +29,35 @@ const TIMES: Readonly<Record<string, readonly [place: number, unit: bigint]>> = 
   hpexpireat: [2, 1n],
 };
 const TIME_OPTIONS: Readonly<Record<string, bigint>> = { ex: 1000n, px: 1n, exat: 1000n, pxat: 1n };
+/** The server of the comparison is Redis 7.0. test/server/commands/later-versions.test.ts has the later replies. */
+const LATER = "A client gets the replies of Redis 7.4";
+const BLOCKING_WORDS = ["blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "block"];
 
 export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
+  {
+    // Scripts may call blocking commands, and XREAD takes the id +.
+    what: LATER,
+    omits: (step) =>
+      (/^(eval|command)/.test(nameOf(step)) && BLOCKING_WORDS.some((word) => hasWord(step, word))) ||
+      (hasWord(step, "streams") && hasWord(step, "+")),
+    admits: (_, redis, ours) =>
+      redis.includes("Unbalanced") && redis.replace(/Unbalanced.*/g, "") === ours.replace(/Unbalanced.*/g, ""),
+  },
+  {
+    // The range is checked before the key is read.
+    what: LATER,
+    admits: (step, _, ours) =>
+      (hasWord(step, "bitcount") || hasWord(step, "bitpos")) &&
+      /-ERR (value is not an integer|syntax error)/.test(ours),
+  },
+  {
+    // A consumer exists from its first attempt, and has a second time.
+    what: LATER,
+    admits: (step, redis, ours) =>
+      hasWord(step, "createconsumer")
+        ? redis.replaceAll(":1\r", ":0\r") === ours.replaceAll(":1\r", ":0\r")
+        : hasWord(step, "xinfo") && busyConsumers(redis) === busyConsumers(ours),
+  },
   {
     // Times are kept in 53 bits of milliseconds, which every language's numbers hold exactly.
     what: "An expiry beyond the year 287396 is reduced to that year.",
@@ -90,8 +117,8 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
       /-NOGROUP|-ERR Unrecognized/.test(redis),
   },
   {
-    // Redis cannot negate this number.
-    what: "LPOS with RANK -9223372036854775808 finds nothing.",
+    // Redis 7.0 cannot negate this number, and later versions refuse it.
+    what: LATER,
     omits: (step) => hasWord(step, "lpos") && hasWord(step, "-9223372036854775808"),
   },
   {
@@ -154,6 +181,16 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
   },
 ];
 
+/** The words of an XINFO reply without times, counts of items, and consumers that have no pending entry. */
+function busyConsumers(reply: string): string {
+  return reply
+    .replace(/(^|(?<=\n))[*%$]\d+\r\n/g, "")
+    .replace(/(inactive|active-time)\r\n:-?\d+\r\n/g, "")
+    .replace(/(idle|seen-time|consumers|radix-tree-\w+)\r\n:\d+/g, "$1")
+    .replace(/name\r\n[^\r]*\r\n(pending\r\n:0\r\nidle|seen-time\r\npel-count\r\n:0\r\npending)\r\n/g, "")
+    .replace(/:\d{13}\r/g, "");
+}
+
 /** An offset at which Redis still makes a value, and the node none. */
 function isBetweenLimits(step: Step, offset: string): boolean {
   if (!/^\d{1,10}$/.test(offset)) return false;
@@ -181,7 +218,7 @@ export function withoutNegativeZero(reply: string): string {
 }
 
 function isEncoding(reply: string): boolean {
-  return /^\$\d+\r\n(int|embstr|raw|listpack|intset|hashtable|skiplist)\r\n$/.test(reply);
+  return /^\$\d+\r\n(int|embstr|raw|listpack|quicklist|intset|hashtable|skiplist)\r\n$/.test(reply);
 }
 
 /** Whether a step is never sent, because its effect differs on purpose. */

@@ -50,7 +50,8 @@ test.skipIf(!isThere)("flags, categories and tips of the commands that are here 
     const own = detailsOf(entry);
     expect({ name, flags: own.flags.toSorted(), categories: own.categories.map((one) => `@${one}`).sort() }).toEqual({
       name,
-      flags: flags.toSorted(),
+      // Since 7.2, scripts may call blocking commands and WAIT.
+      flags: flags.filter((flag) => flag !== "noscript" || !(flags.includes("blocking") || name === "wait")).toSorted(),
       categories: categories.toSorted(),
     });
     expect({ name, tips: own.tips.toSorted(), specs: own.keySpecs.length }).toEqual({

@@ -68,11 +68,11 @@ test("a reader that writes, a key of somebody else, a bucket by guess", async ()
   const { open, memory } = closedPort();
   const client = await open();
   await say(client, "AUTH ann ann-secret");
-  const KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n";
+  const KEY = "-NOPERM No permissions to access a key\r\n";
   expect(await say(client, "SET ann:1 x", "SET other x", "GET other", "DEL ann:1 other")).toBe(
     `+OK\r\n${KEY}$-1\r\n${KEY}`,
   );
-  const denied = (name: string): string => `-NOPERM this user has no permissions to run the '${name}' command\r\n`;
+  const denied = (name: string): string => `-NOPERM User ann has no permissions to run the '${name}' command\r\n`;
   expect(await say(client, "BUCKET DROP secret", "USER LIST", "CLIENT LIST", "FLUSHALL")).toBe(
     denied("bucket|drop") + denied("user|list") + denied("client|list") + denied("flushall"),
   );
@@ -97,9 +97,7 @@ test("of a bucket in which nothing is theirs nobody learns whether it is there",
     "GET a",
   );
   const denied = "-NOPERM this user has no permissions to access this bucket\r\n";
-  expect(answer).toBe(
-    `+OK\r\n${denied.repeat(3)}-NOPERM this user has no permissions to access one of the keys used as arguments\r\n+OK\r\n$-1\r\n`,
-  );
+  expect(answer).toBe(`+OK\r\n${denied.repeat(3)}-NOPERM No permissions to access a key\r\n+OK\r\n$-1\r\n`);
   expect(await say(client, "LIST BUCKETS", "USE mine-new")).toBe(
     "*1\r\n$4\r\nmine\r\n-ERR no such bucket 'mine-new'\r\n",
   );
@@ -226,7 +224,7 @@ test("users, roles and tokens from the first command to the last", async () => {
     "SET eu:1 x",
     "GET us:1",
   );
-  const KEY = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n";
+  const KEY = "-NOPERM No permissions to access a key\r\n";
   expect(answer).toBe(`+OK\r\n$3\r\nbob\r\n+OK\r\n$-1\r\n${KEY}${KEY}`);
   expect(await say(root, `TOKEN REVOKE ${token}`, `TOKEN REVOKE ${token}x`)).toBe(
     "+OK\r\n-ERR the token is invalid or has expired\r\n",

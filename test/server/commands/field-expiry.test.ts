@@ -125,7 +125,7 @@ longTest(
     for (const [line, keys] of Object.entries(expected)) expect(await allowedKeys(line), line).toBe(keys);
     for (const line of ["DBSIZE", "KEYS *"]) expect(await user.ask("MULTI", line, "EXEC")).toStartWith("EXECABORT");
     for (const words of ["'MEMORY','USAGE','w'", "'OBJECT','ENCODING','w'"])
-      expect(await user.ask(`EVAL return(redis.pcall(${words})) 0`)).toContain("The user executing the script can't");
+      expect(await user.ask(`EVAL return(redis.pcall(${words})) 0`)).toContain("ACL failure in script");
   },
 );
 

@@ -90,7 +90,7 @@ longTest.each([
   await admin.ask(ofAdmin);
   for (const command of ofMonitor) expect(await monitor.ask(command)).toBe("OK");
   expect(await admin.ask("INFO clients")).toContain("monitoring_clients:0");
-  expect(await monitor.next()).toStartWith("NOPERM this user has no permissions to run the 'monitor' command");
+  expect(await monitor.next()).toMatch(/^NOPERM User \w+ has no permissions to run the 'monitor' command/);
   await until(() => monitor.socket.readableEnded);
 });
 

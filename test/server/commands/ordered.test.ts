@@ -30,7 +30,7 @@ longTest("a writer cannot read members, and a reader cannot change them", async 
   ];
   for (const line of allowed) expect(String(await ann(line)), line).not.toStartWith("-");
   for (const line of refused) expect(await ann(line), line).toStartWith("-NOPERM");
-  expect(await ann("EVAL return(redis.call('xinfo','stream','ws')) 0")).toContain("can't access");
+  expect(await ann("EVAL return(redis.call('xinfo','stream','ws')) 0")).toContain("ACL failure in script");
 });
 
 test("subcommands run in MULTI and in scripts, and wrong ones are refused before", async () => {

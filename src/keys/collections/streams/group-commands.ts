@@ -1,6 +1,15 @@
 /** The commands that manage the consumer groups of a stream and their pending entries. */
 import { NULL_ARRAY, OK_REPLY, type Reply } from "../../../record/collections/reply-format.ts";
-import { ID_MAX, ID_MIN, idText, type StreamId, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
+import {
+  ID_MAX,
+  ID_MIN,
+  idText,
+  LIVE_CONSUMERS_FEATURE,
+  NEVER_ACTIVE,
+  seenPageOf,
+  type StreamId,
+  UNKNOWN_READ,
+} from "../../../record/collections/stream-format.ts";
 import { ALWAYS } from "../../command.ts";
 import { countOption, cString, integerFrom, integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
@@ -16,38 +25,67 @@ export const STREAM_GROUP_COMMANDS: readonly CollectionCommand[] = [
   { number: 131, syntax: "xpending <key> <group> [[IDLE <milliseconds>] <start> <end> <count> [<consumer>]]", arity: -3,
     summary: "Returns the pending entries of a group, or their summary", flags: "readonly @stream",
     docs: "stream 5.0.0 O(N)", tips: "nondeterministic_output", run: listPending },
-  { number: 132,
+  withSuccessor(203, { number: 132,
     syntax: "xclaim <key> <group> <consumer> <idle-ms> <id> ... [IDLE <ms>] [TIME <ms>] " +
       "[RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]", arity: -6,
     summary: "Gives pending entries to another consumer", flags: "write fast @stream", docs: "stream 5.0.0 O(log(N))",
     keySpecs: "RW update", tips: "nondeterministic_output", showsContents: ALWAYS,
-    consumer: (args) => args.slice(2, 4), askedCount: (args) => args.length - 5, run: claimGiven },
-  { number: 133, syntax: "xautoclaim <key> <group> <consumer> <idle-ms> <start> [COUNT <count>] [JUSTID]", arity: -6,
+    consumer: (args) => args.slice(2, 4), askedCount: (args) => args.length - 5, run: claimGiven }),
+  withSuccessor(204, { number: 133, syntax: "xautoclaim <key> <group> <consumer> <idle-ms> <start> [COUNT <count>] [JUSTID]", arity: -6,
     summary: "Gives the next idle pending entries to another consumer", flags: "write fast @stream",
     docs: "stream 6.2.0 O(1)", keySpecs: "RW delete", tips: "nondeterministic_output", showsContents: ALWAYS,
     consumer: (args) => args.slice(2, 4), askedCount: (args) => countOption(args, AUTOCLAIM_COUNT_DEFAULT),
-    run: claimIdle },
+    run: claimIdle }),
   { number: 134, syntax: "xgroup|create <key> <group> <id>|$ [MKSTREAM] [ENTRIESREAD <count>]", arity: -5,
     summary: "Creates a consumer group", flags: "write denyoom @stream", docs: "stream 5.0.0 O(1)",
     keySpecs: "RW insert", keys: [2, 2, 1], rewinds: true, run: (keys, args) => placeGroup(keys, args, true) },
   { number: 135, syntax: "xgroup|setid <key> <group> <id>|$ [ENTRIESREAD <count>]", arity: -5,
     summary: "Sets the id after which a group reads", flags: "write @stream", docs: "stream 5.0.0 O(1)",
     keySpecs: "RW update", keys: [2, 2, 1], rewinds: true, run: (keys, args) => placeGroup(keys, args, false) },
-  { number: 136, syntax: "xgroup|destroy <key> <group>", arity: 4,
+  withSuccessor(205, { number: 136, syntax: "xgroup|destroy <key> <group>", arity: 4,
     summary: "Removes a group with its consumers and pending entries", flags: "write @stream",
-    docs: "stream 5.0.0 O(N)", keySpecs: "RW delete", keys: [2, 2, 1], run: destroyGroup },
-  { number: 137, syntax: "xgroup|createconsumer <key> <group> <consumer>", arity: 5,
+    docs: "stream 5.0.0 O(N)", keySpecs: "RW delete", keys: [2, 2, 1], run: destroyGroup }),
+  withSuccessor(206, { number: 137, syntax: "xgroup|createconsumer <key> <group> <consumer>", arity: 5,
     summary: "Adds a consumer to a group", flags: "write denyoom @stream", docs: "stream 6.2.0 O(1)",
-    keySpecs: "RW insert", keys: [2, 2, 1], run: createConsumer },
-  { number: 138, syntax: "xgroup|delconsumer <key> <group> <consumer>", arity: 5,
+    keySpecs: "RW insert", keys: [2, 2, 1], run: createConsumer }),
+  withSuccessor(207, { number: 138, syntax: "xgroup|delconsumer <key> <group> <consumer>", arity: 5,
     summary: "Removes a consumer with its pending entries", flags: "write @stream", docs: "stream 5.0.0 O(1)",
-    keySpecs: "RW delete", keys: [2, 2, 1], run: deleteConsumer },
+    keySpecs: "RW delete", keys: [2, 2, 1], run: deleteConsumer }),
 ];
+
+/** Only nodes send it. It returns the id and number of a consumer's seen page, or null if it can have none. */
+// biome-ignore format: a table
+export const SEEN_PAGE_READ: CollectionCommand = {
+  number: 209, syntax: "xseenpage <key> <group> <consumer>", arity: 4, summary: "Locates the seen page of a consumer",
+  flags: "readonly @stream", docs: "", optionFeature: () => LIVE_CONSUMERS_FEATURE, run: locateSeenPage,
+};
+
+/** XGROUP DESTROY removes a group of any size, so further seen pages stay until their stream is deleted. */
+const DROPPED_SEEN_PAGES_MAX = 256;
 
 const AUTOCLAIM_COUNT_DEFAULT = 100;
 const AUTOCLAIM_COUNT_END = 2n ** 59n;
 /** XAUTOCLAIM looks at so many pending entries for each that it may claim. */
 const AUTOCLAIM_ATTEMPTS = 10;
+
+/** A row whose function follows Redis 7.2 if `isLive`, and otherwise has the outcome of older builds. */
+type ConsumerRow = Omit<CollectionCommand, "run"> & { run(keys: Keyspace, args: Args, isLive: boolean): Reply };
+
+export function withSuccessor(number: number, row: ConsumerRow): CollectionCommand {
+  const optionFeature = (): number => LIVE_CONSUMERS_FEATURE;
+  const successor: CollectionCommand = {
+    ...row,
+    number,
+    optionFeature,
+    run: (keys, args) => row.run(keys, args, true),
+  };
+  return { ...row, successor, run: (keys, args) => row.run(keys, args, false) };
+}
+
+function locateSeenPage(keys: Keyspace, [, key, name, consumer]: Args): Reply {
+  const group = findStream(keys, key!)?.group(name!);
+  return group?.hasConsumer(consumer!) && group.pagesId !== "" ? [group.pagesId, seenPageOf(name!, consumer!)] : null;
+}
 
 export function groupOf(stream: Stream | null, key: string, name: string, where = ""): ConsumerGroup {
   const group = stream?.group(name);
@@ -64,6 +102,14 @@ export function namedGroup(stream: Stream, args: Args): ConsumerGroup {
 
 export function seeConsumer(keys: Keyspace, key: string, group: ConsumerGroup, consumer: string): void {
   if (group.see(consumer, keys.nowMs)) keys.notify(key, "xgroup-createconsumer");
+}
+
+/** Creates an unknown consumer, which has not been active. It changes nothing for one that can have a seen page. */
+export function meetConsumer(keys: Keyspace, key: string, group: ConsumerGroup, consumer: string): void {
+  group.allowSeenPages();
+  if (group.hasConsumer(consumer)) return;
+  group.see(consumer, keys.nowMs, NEVER_ACTIVE);
+  keys.notify(key, "xgroup-createconsumer");
 }
 
 export function subcommandSyntax(args: Args): ReturnType<typeof refusal> {
@@ -101,25 +147,27 @@ function placeGroup(keys: Keyspace, args: Args, isNew: boolean): Reply {
   return OK_REPLY;
 }
 
-function destroyGroup(keys: Keyspace, args: Args): Reply {
+function destroyGroup(keys: Keyspace, args: Args, isLive: boolean): Reply {
   const group = existingStream(keys, args).group(args[3]!);
   if (group === null) return 0;
+  if (isLive) for (const name of group.consumerNames(DROPPED_SEEN_PAGES_MAX)) group.dropSeenPage(name);
   group.destroy();
   keys.notify(args[2]!, "xgroup-destroy");
   return 1;
 }
 
-function createConsumer(keys: Keyspace, args: Args): Reply {
+function createConsumer(keys: Keyspace, args: Args, isLive: boolean): Reply {
   const group = namedGroup(existingStream(keys, args), args);
   if (group.hasConsumer(args[4]!)) return 0;
-  seeConsumer(keys, args[2]!, group, args[4]!);
+  (isLive ? meetConsumer : seeConsumer)(keys, args[2]!, group, args[4]!);
   return 1;
 }
 
-function deleteConsumer(keys: Keyspace, args: Args): Reply {
+function deleteConsumer(keys: Keyspace, args: Args, isLive: boolean): Reply {
   const group = namedGroup(existingStream(keys, args), args);
   if (!group.hasConsumer(args[4]!)) return 0;
   keys.notify(args[2]!, "xgroup-delconsumer");
+  if (isLive) group.dropSeenPage(args[4]!);
   return group.deleteConsumer(args[4]!);
 }
 
@@ -144,7 +192,7 @@ function listPending(keys: Keyspace, args: Args): Reply {
 function pendingSummary(group: ConsumerGroup): Reply {
   const [[first], [last]] = [group.pending(), group.pending(undefined, ID_MIN, ID_MAX, true)];
   if (first === undefined) return [0, null, null, NULL_ARRAY];
-  const counts = group.consumers().map(({ name }) => [name, String(group.pendingCount(name))]);
+  const counts = group.consumerNames().map((name) => [name, String(group.pendingCount(name))]);
   return [group.pendingCount(), idText(first.id), idText(last!.id), counts.filter(([, count]) => count !== "0")];
 }
 
@@ -184,7 +232,7 @@ function claimEach(keys: Keyspace, args: Args, claim: Claim, ids: readonly Strea
   return { claimed, deleted, looked };
 }
 
-function claimGiven(keys: Keyspace, args: Args): Reply {
+function claimGiven(keys: Keyspace, args: Args, isLive: boolean): Reply {
   const group = groupOf(findStream(keys, args[1]!), args[1]!, args[2]!);
   const claim = parseClaim(keys, args);
   const ids: StreamId[] = [];
@@ -203,10 +251,11 @@ function claimGiven(keys: Keyspace, args: Args): Reply {
   }
   if (claim.timeMs < 0 || claim.timeMs > keys.nowMs) claim.timeMs = keys.nowMs;
   if (lastId > group.position.lastId) group.moveTo({ ...group.position, lastId });
+  if (isLive) meetConsumer(keys, args[1]!, group, args[3]!);
   return claimEach(keys, args, claim, ids).claimed;
 }
 
-function claimIdle(keys: Keyspace, args: Args): Reply {
+function claimIdle(keys: Keyspace, args: Args, isLive: boolean): Reply {
   const claim = parseClaim(keys, args);
   const first = boundOf(args[5]!, "start");
   let count = AUTOCLAIM_COUNT_DEFAULT;
@@ -218,6 +267,7 @@ function claimIdle(keys: Keyspace, args: Args): Reply {
     } else throw SYNTAX;
   }
   const group = groupOf(findStream(keys, args[1]!), args[1]!, args[2]!);
+  if (isLive) meetConsumer(keys, args[1]!, group, args[3]!);
   const attempts = AUTOCLAIM_ATTEMPTS * count;
   const ids = firstOf(group.pending(undefined, first), attempts + 1).map(({ id }) => id);
   const { claimed, deleted, looked } = claimEach(keys, args, claim, ids.slice(0, attempts), count);

@@ -1,6 +1,6 @@
 /** XINFO: the state of a stream, its groups and their consumers. */
 import { formed, type Reply } from "../../../record/collections/reply-format.ts";
-import { idText, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
+import { idText, NEVER_ACTIVE, UNKNOWN_READ } from "../../../record/collections/stream-format.ts";
 import { integerOf, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
@@ -48,8 +48,9 @@ function describeGroups(keys: Keyspace, args: Args): Reply {
 
 function describeConsumers(keys: Keyspace, args: Args): Reply {
   const group = namedGroup(existingStream(keys, args), args);
-  return group.consumers().map(({ name, seenMs }) => {
-    return mapOf({ name, pending: group.pendingCount(name), idle: Math.max(0, keys.nowMs - seenMs) });
+  return group.consumers().map(({ name, seenMs, activeMs }) => {
+    const inactive = activeMs === NEVER_ACTIVE ? NEVER_ACTIVE : Math.max(0, keys.nowMs - activeMs);
+    return mapOf({ name, pending: group.pendingCount(name), idle: Math.max(0, keys.nowMs - seenMs), inactive });
   });
 }
 
@@ -88,6 +89,8 @@ function groupInFull(stream: Stream, group: ConsumerGroup, countMax: number): Re
   });
   const consumers = group
     .consumers()
-    .map(({ name, seenMs }) => mapOf({ name, "seen-time": seenMs, ...pendingOf(name) }));
+    .map(({ name, seenMs, activeMs }) =>
+      mapOf({ name, "seen-time": seenMs, "active-time": activeMs, ...pendingOf(name) }),
+    );
   return mapOf({ name: group.name, ...progressOf(stream, group), ...pendingOf(), consumers });
 }

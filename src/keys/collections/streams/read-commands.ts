@@ -1,10 +1,16 @@
 /** XREAD and XREADGROUP. They check BLOCK but never wait; the RESP layer adds the waiting. */
 import { formed, NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
-import { ID_MAX, idInKey, type StreamId } from "../../../record/collections/stream-format.ts";
+import {
+  ID_MAX,
+  ID_MIN,
+  idInKey,
+  LIVE_CONSUMERS_FEATURE,
+  type StreamId,
+} from "../../../record/collections/stream-format.ts";
 import { integerOf, SYNTAX, wordAt } from "../arguments.ts";
 import { type Args, type CollectionCommand, refusal, unlessRefused } from "../command.ts";
 import type { Keyspace } from "../keyspace.ts";
-import { groupOf, seeConsumer } from "./group-commands.ts";
+import { groupOf, meetConsumer, seeConsumer, withSuccessor } from "./group-commands.ts";
 import { type ConsumerGroup, entryReply, findStream, firstOf, type Stream } from "./stream.ts";
 import { idOf, neighbourOf } from "./stream-ids.ts";
 
@@ -15,11 +21,12 @@ export const STREAM_READ_COMMANDS: readonly CollectionCommand[] = [
   { number: 127, syntax: `xread ${OPTIONS} STREAMS <key> ... <id> ...`, arity: -4,
     summary: "Returns the entries of streams after given ids, or waits for some",
     flags: "readonly blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(N)", keys: streamKeys,
-    run: readStreams },
-  { number: 128, syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS} [NOACK] STREAMS <key> ... <id> ...`, arity: -7,
+    optionFeature: (args) => (asksForLast(args) ? LIVE_CONSUMERS_FEATURE : null), run: readStreams },
+  withSuccessor(208, { number: 128,
+    syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS} [NOACK] STREAMS <key> ... <id> ...`, arity: -7,
     summary: "Delivers entries to a consumer of a group, or waits for some",
     flags: "write blocking movablekeys @stream @blocking", docs: "stream 5.0.0 O(M)", keySpecs: "RO access",
-    keys: streamKeys, consumer: readerIn, askedCount: (args) => streamReadIn(args)?.count ?? 0, run: readStreams },
+    keys: streamKeys, consumer: readerIn, askedCount: (args) => streamReadIn(args)?.count ?? 0, run: readStreams }),
 ];
 
 export interface StreamRead {
@@ -66,8 +73,10 @@ function parseStreamRead(args: Args): StreamRead {
     else if (word === "noack") read.needsAck = false;
     else [read.group, read.consumer] = [args[++i]!, args[++i]!];
   }
-  if (!Number.isInteger(read.keyCount))
-    throw refusal("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
+  if (!Number.isInteger(read.keyCount)) {
+    const id = hasGroup ? ">" : "$";
+    throw refusal(`Unbalanced '${args[0]}' list of streams: for each stream key an ID or '${id}' must be specified.`);
+  }
   if (hasGroup && read.group === null) throw refusal("Missing GROUP option for XREADGROUP");
   return read;
 }
@@ -77,36 +86,47 @@ function readerIn(args: Args): Args {
   return read === null ? [] : [read.group!, read.consumer];
 }
 
+function asksForLast(args: Args): boolean {
+  return streamKeys(args).some((at, _, { length }) => args[at + length] === "+");
+}
+
 function streamKeys(args: Args): readonly number[] {
   const read = streamReadIn(args);
   return read === null ? [] : Array.from({ length: read.keyCount }, (_, i) => read.keysAt + i);
 }
 
 /** The id after which entries are wanted. `ID_MAX` stands for the new entries of a group, and gives XREAD nothing. */
-function startOf(text: string, hasGroup: boolean): StreamId {
-  if (text === "$" && hasGroup)
+function startOf(stream: Stream | null, text: string, hasGroup: boolean, isLive: boolean): StreamId {
+  if ((text === "$" || (text === "+" && isLive)) && hasGroup)
     throw refusal(
-      "The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
-        "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.",
+      `The ${text} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+        `specifying a proper ID, or use the > ID to get new messages. The ${text} ID would just return an empty ` +
+        "result set.",
     );
   if (text === ">" && !hasGroup)
     throw refusal("The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
+  if (text === "+" && !hasGroup)
+    return stream === null || stream.length < 2 ? ID_MIN : idInKey(stream.entries.at(stream.length - 2).key);
   return text === "$" || text === ">" ? ID_MAX : idOf(text);
 }
 
-function readStreams(keys: Keyspace, args: Args): Reply {
+function readStreams(keys: Keyspace, args: Args, isLive = false): Reply {
   const read = parseStreamRead(args);
   const items: Reply[] = [];
   for (let at = read.keysAt; at < read.keysAt + read.keyCount; at++) {
     const key = args[at]!;
     const stream = findStream(keys, key);
     const group = read.group === null ? null : groupOf(stream, key, read.group, " in XREADGROUP with GROUP option");
-    const after = startOf(args[at + read.keyCount]!, group !== null);
+    const after = startOf(stream, args[at + read.keyCount]!, group !== null, isLive);
     if (stream === null) continue;
+    if (group !== null && isLive) meetConsumer(keys, key, group, read.consumer);
     const isHistory = group !== null && after !== ID_MAX;
     const entries = isHistory ? readAgain(keys, stream, group, read, after) : readNew(keys, stream, group, read, after);
     if (entries.length === 0 && !isHistory) continue;
-    if (group !== null) seeConsumer(keys, key, group, read.consumer);
+    // Only new pending entries make a consumer active.
+    if (group !== null && (!isLive || (read.needsAck && !isHistory))) seeConsumer(keys, key, group, read.consumer);
+    else if (group !== null && entries.length > 0)
+      group.see(read.consumer, keys.nowMs, group.timesOf(read.consumer)!.activeMs);
     items.push(key, entries);
   }
   return items.length === 0 ? NULL_ARRAY : formed("streams", items);

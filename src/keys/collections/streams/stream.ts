@@ -1,7 +1,8 @@
 /** A stream and its consumer groups over the two trees of a collection (stream-format.ts). Any thread. */
-import type { Entry } from "../../../record/collections/page-format.ts";
+import { contentOf, type Entry } from "../../../record/collections/page-format.ts";
 import { NULL_ARRAY, type Reply } from "../../../record/collections/reply-format.ts";
 import {
+  type ConsumerTimes,
   consumerSection,
   type Delivery,
   decodeDelivery,
@@ -22,6 +23,7 @@ import {
   idInKey,
   idText,
   type Section,
+  seenPageOf,
   type StreamId,
   type StreamMeta,
   UNKNOWN_READ,
@@ -98,17 +100,19 @@ export class Stream {
   }
 
   groups(): ConsumerGroup[] {
-    const tree = this.#collection.second;
-    return named(tree, GROUPS).map(({ key, value }) => new ConsumerGroup(tree, key, decodePosition(value)));
+    const collection = this.#collection;
+    return named(collection.second, GROUPS).map(
+      ({ key, value }) => new ConsumerGroup(collection, key, decodePosition(value)),
+    );
   }
 
   group(name: string): ConsumerGroup | null {
     const value = this.#collection.second.get(GROUPS.start + name);
-    return value === null ? null : new ConsumerGroup(this.#collection.second, name, decodePosition(value));
+    return value === null ? null : new ConsumerGroup(this.#collection, name, decodePosition(value));
   }
 
   createGroup(name: string, position: GroupPosition): ConsumerGroup {
-    const group = new ConsumerGroup(this.#collection.second, name, position);
+    const group = new ConsumerGroup(this.#collection, name, position);
     group.moveTo(position);
     return group;
   }
@@ -153,13 +157,15 @@ export interface PendingEntry extends Delivery {
 export class ConsumerGroup {
   readonly name: string;
   #position: GroupPosition;
+  readonly #collection: Collection;
   readonly #tree: BTree;
   readonly #sections: ReturnType<typeof groupSections>;
 
-  constructor(tree: BTree, name: string, position: GroupPosition) {
+  constructor(collection: Collection, name: string, position: GroupPosition) {
     this.name = name;
     this.#position = position;
-    this.#tree = tree;
+    this.#collection = collection;
+    this.#tree = collection.second;
     this.#sections = groupSections(name);
   }
 
@@ -181,20 +187,46 @@ export class ConsumerGroup {
     return countIn(this.#tree, this.#sections.consumers);
   }
 
-  consumers(): { readonly name: string; readonly seenMs: number }[] {
-    return named(this.#tree, this.#sections.consumers).map(({ key, value }) => ({
-      name: key,
-      seenMs: decodeSeen(value),
-    }));
+  consumerNames(countMax = Number.POSITIVE_INFINITY): string[] {
+    return named(this.#tree, this.#sections.consumers, countMax).map(({ key }) => key);
+  }
+
+  /** Only for reads, because seen pages change without a version. */
+  consumers(): (ConsumerTimes & { readonly name: string })[] {
+    return named(this.#tree, this.#sections.consumers).map(({ key: name, value }) => {
+      const { seenMs, activeMs } = decodeSeen(value);
+      const page = this.#collection.loosePage(seenPageOf(this.name, name));
+      return { name, seenMs: Math.max(seenMs, page === null ? 0 : decodeSeen(contentOf(page)).seenMs), activeMs };
+    });
+  }
+
+  /** The id of the stream's pages; empty if it has none. */
+  get pagesId(): string {
+    return this.#collection.id;
+  }
+
+  /** Gives even a small stream an id, under which seen pages can be stored. */
+  allowSeenPages(): void {
+    if (this.pagesId === "") this.#collection.allocate();
+  }
+
+  dropSeenPage(consumer: string): void {
+    if (this.pagesId !== "") this.#collection.write(seenPageOf(this.name, consumer), null);
+  }
+
+  /** The times in the tree; null for an unknown consumer. */
+  timesOf(consumer: string): ConsumerTimes | null {
+    const value = this.#tree.get(this.#sections.consumers.start + consumer);
+    return value === null ? null : decodeSeen(value);
   }
 
   hasConsumer(name: string): boolean {
-    return this.#tree.get(this.#sections.consumers.start + name) !== null;
+    return this.timesOf(name) !== null;
   }
 
-  /** Notes when a consumer was last active. True if it is new. */
-  see(consumer: string, nowMs: number): boolean {
-    return this.#tree.set(this.#sections.consumers.start + consumer, encodeSeen(nowMs)) === null;
+  /** Notes when a consumer was last seen and active. True if it is new. */
+  see(consumer: string, seenMs: number, activeMs = seenMs): boolean {
+    return this.#tree.set(this.#sections.consumers.start + consumer, encodeSeen(seenMs, activeMs)) === null;
   }
 
   /** Drops its pending entries too, and returns their number. */
@@ -262,9 +294,10 @@ function countIn(tree: BTree, { start, end }: Section): number {
 }
 
 /** The entries of a section, without the common start of their keys. */
-function named(tree: BTree, section: Section): Entry[] {
+function named(tree: BTree, section: Section, countMax = Number.POSITIVE_INFINITY): Entry[] {
+  const [from, to] = ranksOf(tree, section);
   return tree
-    .slice(...ranksOf(tree, section))
+    .slice(from, Math.min(to, from + countMax))
     .map(({ key, value }) => ({ key: key.slice(section.start.length), value }));
 }
 

@@ -80,7 +80,8 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
   if (request.integer(1) === null) return errorTable(NOT_AN_INTEGER);
   if (!NUMBERED_BUCKETS.includes(request.text(1))) return errorTable(NO_SUCH_DATABASE);
   const { name, settings } = numberedBucket(client.host.coordinator, request.text(1));
-  if (!caller.login.principal.sees(name)) return errorTable(noPermission("command", "select"));
+  if (!caller.login.principal.sees(name))
+    return errorTable(noPermission(caller.login.principal.name, "command", "select"));
   const refusal = refusalIn({ settings }, "scripts");
   if (refusal !== null) return errorTable(refusal);
   client.view.hasSelected ||= name !== client.bucketName;

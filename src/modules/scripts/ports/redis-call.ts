@@ -17,7 +17,13 @@ import { type CommandInfo, longKey, takesManyKeys, addsData } from "../../../ser
 import { chosenSubcommand, type CommandEntry, type KeyHandler } from "../../../server/command-api/command-table.ts";
 import { COMMANDS_ON_KEYS } from "../../../server/commands.ts";
 import { ARGUMENTS_AT_ONCE } from "../../../server/commands/keys/gather.ts";
-import { keyTooLarge, manyArguments, VALUE_TOO_LARGE, OUT_OF_MEMORY } from "../../../server/command-api/texts.ts";
+import {
+  denial,
+  keyTooLarge,
+  manyArguments,
+  VALUE_TOO_LARGE,
+  OUT_OF_MEMORY,
+} from "../../../server/command-api/texts.ts";
 import { doubleText } from "../../../core/text/scores.ts";
 import { errorTable } from "./conversions.ts";
 import { NODE_COMMANDS, WAITING_COMMANDS } from "./node-commands.ts";
@@ -69,8 +75,7 @@ function attempt(program: ScriptProgram, args: Args): Value | Later {
   const { client } = program;
   const entry = commandIn(program, args) ?? "ERR Unknown Redis command called from script";
   if (typeof entry === "string") return errorTable(entry);
-  if (entry.collection !== undefined && entry.flags.includes("noscript")) return errorTable(NOT_IN_SCRIPTS);
-  const problem = problemWith(program, entry) ?? (entry.name.startsWith("xread") ? blockProblem(entry) : null);
+  const problem = problemWith(program, entry);
   if (problem !== null) return errorTable(problem);
   const handler = KEY_HANDLERS.get(entry.name) ?? describingHandler(entry);
   if (handler === undefined) return withoutKeys(program, args, entry);
@@ -114,18 +119,6 @@ function* fetchAndRepeat(program: ScriptProgram, args: Args): Task<Value> {
   yield program.waitFor(view.fetchMissing());
   const reply = attempt(program, args);
   return typeof reply === "function" ? yield* reply() : reply;
-}
-
-/** Redis 7.0 refuses the option BLOCK in scripts. */
-function blockProblem({ name }: CommandEntry): string | null {
-  for (let at = 1; at + 1 < REQUEST.count; at++) {
-    const option = REQUEST.word(at);
-    if (option === "block") return `ERR ${REQUEST.text(0)} command is not allowed with BLOCK option from scripts`;
-    if (option === "count" && REQUEST.integer(at + 1) !== null) at += 1;
-    else if (option === "group" && name === "xreadgroup") at += 2;
-    else if (option !== "noack") break;
-  }
-  return null;
 }
 
 function withoutKeys(program: ScriptProgram, args: Args, { name }: CommandEntry): Value | Later {
@@ -189,11 +182,7 @@ function problemWith(program: ScriptProgram, entry: CommandEntry): string | null
   const verdict = login.principal === ANYBODY ? "allowed" : judge(login.principal, bucketName, entry, REQUEST);
   if (verdict !== "allowed") {
     if (program.stateOf(newRefusals).count++ === 0) login.refused(entry.name, bucketName, verdict);
-    const what =
-      verdict === "key"
-        ? "access at least one of the keys mentioned in the command arguments"
-        : "run this command or subcommand";
-    return `ERR The user executing the script can't ${what}`;
+    return `ERR ACL failure in script: ${denial(login.principal.name, verdict, entry.name)}`;
   }
   if (program.isReadOnly && (entry.isWrite || entry.name.endsWith("publish"))) {
     return "ERR Write commands are not allowed from read-only scripts.";

@@ -1,4 +1,4 @@
-/** The table `redis` of a script. */
+/** The tables `redis` and `os` of a script. */
 import { LuaError } from "../lua/errors.ts";
 import { NO_VALUES, type Results, type Task } from "../lua/functions.ts";
 import { type Args, type Library, PIECE_BYTES } from "../lua/library/arguments.ts";
@@ -43,6 +43,11 @@ export const REDIS: Library = {
   },
   breakpoint: () => false,
   debug: () => NO_VALUES,
+};
+
+/** The table `os`. Only differences of its clock have a meaning. */
+export const OS: Library = {
+  clock: (_, program) => (program as ScriptProgram).client.host.clock.monotonicMs() / 1000,
 };
 
 function fail(problem: string): never {

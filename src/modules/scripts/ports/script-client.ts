@@ -12,7 +12,7 @@ import { allocate, spendOnBytes } from "../lua/meter.ts";
 import type { Value } from "../lua/values.ts";
 import { type ByteRange, bytesIn, CommandType } from "../../../record/command-format.ts";
 import { keyPositions } from "../../../keys/collections/command.ts";
-import { type Call, laterFeatureOf } from "../../../keys/collections/commands.ts";
+import { agreedRow, type Call, laterFeatureOf } from "../../../keys/collections/commands.ts";
 import { NOT_UPGRADED_FOR_COMMAND } from "../../../keys/command-table.ts";
 import { COLLECTIONS_FEATURE, onlyCall } from "../../../record/collections/call-format.ts";
 import type { Result } from "../../../record/result.ts";
@@ -114,13 +114,16 @@ export class ScriptClient implements CommandClient {
   }
 
   /** Runs a command on collections without encoding it. */
-  call(call: Call): void {
+  call(named: Call): void {
+    const call = named.row.successor === undefined ? named : { row: agreedRow(named.row, this), args: named.args };
     const feature = laterFeatureOf(call) ?? COLLECTIONS_FEATURE;
     if (!this.isAgreed(feature)) return this.#reply(ReplyShape.plain, NOT_UPGRADED_FOR_COMMAND);
     const { view, bucketName } = this;
     const { row, args } = call;
     if (row.keys === undefined) view.hasNamed(bucketName, args[1]!);
     else for (const at of keyPositions(row, args)) view.hasNamed(bucketName, args[at]!);
+    const { waits, buckets } = this.host.coordinator;
+    if (row.consumer !== undefined) waits.noteConsumer(buckets.ref(bucketName), call);
     const rewritten = row.beforeLog?.(args);
     if (rewritten !== undefined && "code" in rewritten) return this.#reply(ReplyShape.plain, rewritten);
     this.#reply(ReplyShape.plain, view.attempt(bucketName, rewritten === undefined ? call : { row, args: rewritten }));

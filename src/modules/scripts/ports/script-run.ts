@@ -13,7 +13,7 @@ import { NO_SCRIPT } from "../../../server/command-api/texts.ts";
 import { bytesOf, errorLine, oneLine, ReplyEncoder } from "./conversions.ts";
 import type { KeyView } from "./key-view.ts";
 import { isFunction } from "./library.ts";
-import { REDIS } from "./redis-library.ts";
+import { OS, REDIS } from "./redis-library.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 import { ScriptClient, type ScriptProgram } from "./script-client.ts";
 import type { Caller, Invocation, Script } from "../../../server/command-api/scripting.ts";
@@ -140,7 +140,7 @@ function errorText({ value, place }: LuaError, script: Script): string {
 
 /** Valkey calls the same table `server`. */
 function newSandbox(): Environment {
-  const environment = newEnvironment({ redis: REDIS });
+  const environment = newEnvironment({ redis: REDIS, os: OS });
   setGlobal(environment, "server", environment.globals.get("redis"));
   return environment;
 }

@@ -185,7 +185,10 @@ function* recordAndRun(client: ConnectedClient, request: RequestArguments, work:
   recorded.begin();
   // The rights may have changed since EXEC.
   const verdict = judge(login.principal, bucketName, entry, request);
-  const failure = verdict === "allowed" ? yield* catching(work) : noPermission(verdict, fullName(entry, request));
+  const failure =
+    verdict === "allowed"
+      ? yield* catching(work)
+      : noPermission(client.login.principal.name, verdict, fullName(entry, request));
   const error = failure instanceof EnvelopeError ? errorText(failure) : (failure ?? null);
   recorded.end(error);
   return error;

@@ -206,6 +206,8 @@ const REDIS_TUNING: ReadonlyMap<string, string> = new Map([
   ["repl-timeout", "60"],
   ["save", ""],
   ["set-max-intset-entries", "512"],
+  ["set-max-listpack-entries", "128"],
+  ["set-max-listpack-value", "64"],
   ["stop-writes-on-bgsave-error", "yes"],
   ["stream-node-max-bytes", "4096"],
   ["stream-node-max-entries", "100"],

@@ -20,7 +20,7 @@ export const SERVER_COMMANDS: readonly CommandEntry[] = [
     { rights: LOGIN, flags: "@connection", exclusive: true, isQueued: () => true, docs: "generic 3.0.0 O(1)",
       tips: "request_policy:all_shards response_policy:agg_min" }),
   command("waitaof <local> <replicas> <timeout-ms>", 4, "Whether it is on this disk, and on how many others", waitaof,
-    { rights: LOGIN, flags: "loading stale", exclusive: true, isQueued: () => true }),
+    { rights: LOGIN, flags: "loading stale", docs: "generic 7.2.0 O(1)", exclusive: true, isQueued: () => true }),
   command("lastsave", 1, "Now: every answered write is saved",
     (client) => reply(client, Math.floor(client.coordinator.wallMs() / 1000)),
     { rights: LOGIN, flags: "loading stale fast @admin @dangerous", docs: "server 1.0.0 O(1)",

@@ -29,6 +29,7 @@ function flagsOf(about: ListedClient): string {
     t: tracker !== null,
     R: tracker?.isRedirectBroken === true,
     B: tracker?.options.mode === "bcast",
+    ...about.shown.switches,
   };
   return Object.entries(flags).reduce((letters, [letter, isSet]) => (isSet ? letters + letter : letters), "") || "N";
 }
@@ -49,6 +50,7 @@ export function describe(port: CommandPort, about: ListedClient): string {
     `db=${numberOfBucket(port.coordinator, bucket) ?? -1}`,
     `sub=${topics?.channel.size ?? 0} psub=${topics?.pattern.size ?? 0} ssub=${topics?.sharded.size ?? 0}`,
     `multi=${queuedCount ?? -1}`,
+    `watch=${about.shown.watchedCount ?? 0}`,
     `qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${queuedBytes}`,
     `rbs=0 rbp=0 obl=0 oll=0 omem=${about.unsentBytes} tot-mem=${about.heldBytes}`,
     "events=r",
@@ -119,6 +121,12 @@ function filterOf({ port }: ConnectedClient, request: RequestArguments, index: n
       const id = request.integer(index + 1);
       if (id === null || id < 1n) return "ERR client-id should be greater than 0";
       return (connection) => BigInt(connection.id) === id;
+    }
+    case "maxage": {
+      const age = request.integer(index + 1);
+      if (age === null) return "ERR maxage is not an integer or out of range";
+      if (age < 1n) return "ERR maxage should be greater than 0";
+      return ({ openedMs }) => seconds(port.clock.monotonicMs() - openedMs) >= age;
     }
     case "addr":
       return (connection) => connection.remoteAddress === wanted;

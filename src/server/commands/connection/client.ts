@@ -24,7 +24,7 @@ export const CLIENT_COMMANDS: readonly CommandEntry[] = [
     subcommand("setname <name>", 3, "Give this connection a name.", setName,
       { flags: "noscript loading stale @connection", docs: "connection 2.6.9 O(1)" }),
     subcommand("setinfo <LIB-NAME|LIB-VER> <value>", 4, "Say which library this is.", setInfo,
-      { flags: "loading stale" }),
+      { flags: "noscript loading stale @connection", docs: "connection 7.2.0 O(1)" }),
     subcommand("info", 2, "Describe this connection.",
       (self) => reply(self, verbatim(`${describe(self.port, self)}\n`)),
       { flags: "noscript loading stale @connection", docs: "connection 6.2.0 O(1)", tips: "nondeterministic_output" }),
@@ -39,7 +39,7 @@ export const CLIENT_COMMANDS: readonly CommandEntry[] = [
     subcommand("no-evict (ON|OFF)", 3, "Accepted: nothing is evicted here.", acceptSwitch,
       { flags: "admin noscript loading stale @connection", docs: "connection 7.0.0 O(1)" }),
     subcommand("no-touch (ON|OFF)", 3, "Accepted: keys have no time of last use here.", acceptSwitch,
-      { flags: "loading stale" }),
+      { flags: "noscript loading stale @connection", docs: "connection 7.2.0 O(1)" }),
     subcommand("unblock <id> [TIMEOUT|ERROR]", -3, "End the blocking command of a connection.", unblock,
       { flags: "admin noscript loading stale @connection", docs: "connection 5.0.0" }),
     subcommand("pause <timeout> [WRITE|ALL]", -3, "Refused.", pause,
@@ -120,8 +120,9 @@ function setReplies(self: ConnectedClient, request: RequestArguments): void {
 /** This server evicts nothing and stores no time of last use, so both switches have no effect. */
 function acceptSwitch(self: ConnectedClient, request: RequestArguments): void {
   const mode = request.word(2);
-  if (mode === "on" || mode === "off") self.replyOk();
-  else self.replyError(SYNTAX);
+  if (mode !== "on" && mode !== "off") return self.replyError(SYNTAX);
+  self.session.switches[request.word(1) === "no-evict" ? "e" : "T"] = mode === "on";
+  self.replyOk();
 }
 
 function unblock(self: ConnectedClient, request: RequestArguments): void {

@@ -55,6 +55,8 @@ export const CLUSTER_COMMANDS: readonly CommandEntry[] = [
       { flags: "stale", docs: "cluster 3.0.0 O(1)", tips: VARIES }),
     subcommand("myid", 2, "The id of this node.", inClusterMode(myId),
       { flags: "stale", docs: "cluster 3.0.0 O(1)" }),
+    subcommand("myshardid", 2, "The id that this node shares with its master or its replicas.", inClusterMode(myShardId),
+      { flags: "stale", docs: "cluster 7.2.0 O(1)", tips: VARIES }),
     subcommand("keyslot <key>", 3, "The slot of a key.", inClusterMode(keySlot),
       { flags: "stale", docs: "cluster 3.0.0 O(N)" }),
   ]),
@@ -87,6 +89,11 @@ function errorTextOf({ code, message }: EnvelopeError): string {
 
 function myId(client: ConnectedClient): void {
   reply(client, idOf(client.port.slotMaps.recent(client.session.bucket).self));
+}
+
+function myShardId(client: ConnectedClient): void {
+  const { self } = client.port.slotMaps.recent(client.session.bucket);
+  reply(client, idOf(self.master ?? self));
 }
 
 function* viewOf(client: ConnectedClient): Waiting<View> {

@@ -57,6 +57,7 @@ function reset(client: ConnectedClient): void {
   session.bucket = client.coordinator.buckets.ref(FIRST_BUCKET);
   session.version = 2;
   session.name = "";
+  session.switches = {};
   // CLIENT REPLY SKIP also applies to this answer.
   if (session.replies !== "skip") session.replies = "on";
   client.transactions.drop();
