@@ -1,6 +1,9 @@
 """A call uses its arguments as they were at the call, and the first errors name their remedy."""
 
 import asyncio
+import copy
+import inspect
+from unittest import mock
 
 import pytest
 from conftest import PATIENT
@@ -36,6 +39,21 @@ def test_coroutines_take_their_arguments_at_the_call(node, bucket):
             with pytest.raises(errors.InvalidArgumentError):
                 await refused
             assert asyncio.iscoroutinefunction(days.put)
+
+    asyncio.run(main())
+
+
+def test_inspect_and_mocks_see_the_kind_of_each_call(node):
+    async def main():
+        async with await envelopedb.aio.connect([node.address], **PATIENT) as db:
+            bucket = db.bucket("0")
+            calls = [envelopedb.aio.connect, bucket.get, bucket.put, type(bucket).put, copy.deepcopy(type(bucket).get)]
+            assert all(map(inspect.iscoroutinefunction, calls))
+            assert all(map(inspect.isasyncgenfunction, [bucket.scan, bucket.find]))
+            assert list(inspect.signature(bucket.put).parameters)[:2] == ["key", "value"]
+            mocked = mock.create_autospec(type(bucket), instance=True)
+            await mocked.put("k", 1)
+            mocked.put.assert_awaited_once_with("k", 1)
 
     asyncio.run(main())
 

@@ -1,16 +1,16 @@
 """Checks the arguments of calls, and converts them to their form on the wire."""
 
 import contextlib
-import functools
 import json
 import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, cast, get_args
+from typing import Any, Generic, Literal, Self, TypedDict, TypeVar, get_args
 
 from . import _wire as wire
+from ._stand_in import stand_in
 from .errors import InvalidArgumentError
 from .keys import ESCAPE, Key, bound_bytes, key_bytes
 from .values import EPOCH, Codec, checked_bytes
@@ -51,14 +51,13 @@ class PutOptions(Condition[T], total=False):
 def copying(generator: F) -> F:
     """Gives a generator copies of its arguments, because it reads them only when it is iterated."""
 
-    @functools.wraps(generator)
     def start(*arguments: Any, **options: Any) -> Any:
         # The generator reports a cyclic query itself.
         with contextlib.suppress(RecursionError):
             arguments, options = _copy(arguments), _copy(options)
         return generator(*arguments, **options)
 
-    return cast(F, start)
+    return stand_in(generator, start)
 
 
 def _copy(value: Any) -> Any:

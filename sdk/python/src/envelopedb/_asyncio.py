@@ -1,12 +1,9 @@
 """The runtime of the asyncio client. _threads.py has the same interface. Deadlines are times of `monotonic`."""
 
 import asyncio
-import functools
-import inspect
 import os
 import socket
 import ssl
-import sys
 import types
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
@@ -14,6 +11,7 @@ from time import monotonic
 from typing import Any, Generic, TypeVar, cast
 
 from ._keepalive import keep_alive
+from ._stand_in import stand_in
 from ._wire import Reply
 
 T = TypeVar("T")
@@ -31,7 +29,6 @@ def eager(function: F) -> F:
     errors still wait for the `await`.
     """
 
-    @functools.wraps(function)
     def start(*arguments: Any, **options: Any) -> Any:
         begun = function(*arguments, **options)
         try:
@@ -43,12 +40,7 @@ def eager(function: F) -> F:
         rest.__qualname__ = function.__qualname__
         return rest
 
-    # Mocks and decorators ask whether a function returns a coroutine.
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(start)
-    else:
-        vars(start)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
-    return cast(F, start)
+    return stand_in(function, start)
 
 
 @types.coroutine
