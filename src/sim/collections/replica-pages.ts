@@ -1,5 +1,5 @@
 /** Follows every head in a replica to its pages, and finds the pages that no head reaches. */
-import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { crc32 } from "../../core/bytes/crc32.ts";
 import { decodeWhole } from "../../core/bytes/message-fields.ts";
 import { pageSpaceOf } from "../../core/companions.ts";
@@ -8,10 +8,13 @@ import { decodeHead, type Head } from "../../record/collections/head-format.ts";
 import {
   childrenIn,
   contentOf,
+  decodePageKey,
   entriesIn,
   OWNER_PAGE,
   pageKey,
   revisionOf,
+  SEEN_FIRST,
+  TRASH_FIRST,
 } from "../../record/collections/page-format.ts";
 import { ARRIVAL, arrivalKey } from "../../record/system/arrival-format.ts";
 import type { ShardReader } from "../../shard/reads/shard-reader.ts";
@@ -52,6 +55,10 @@ export function surveyPages(reader: ShardReader, buckets: readonly number[]): Su
         if (pages.delete(name)) sum(page!.bytes, page!.stampLow);
         return page?.bytes;
       });
+      for (const [name, { bytes, stampLow }] of keys.keyType === "stream" ? pages : []) {
+        const { id, number } = decodePageKey(bytesOfString(name));
+        if (id === head.id && number >= SEEN_FIRST && number < TRASH_FIRST && pages.delete(name)) sum(bytes, stampLow);
+      }
       if (fault !== null) survey.fault ??= `the ${keys.keyType} ${byteString(keys.key)} of bucket ${bucket} ${fault}`;
     }
     survey.garbageCount += pages.size;

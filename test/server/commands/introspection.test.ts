@@ -5,7 +5,7 @@ import { OperationSeries } from "../../../src/server/monitor/operation-series.ts
 import { command, exchange, RawClient, startPort } from "../started-port.ts";
 
 const CLIENT_FIELDS =
-  "id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll omem tot-mem events cmd user redir resp";
+  "id addr laddr fd name age idle flags db sub psub ssub multi watch qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll omem tot-mem events cmd user redir resp";
 const INFO_FIELDS =
   "tcp_port uptime_in_days used_memory_human used_memory_peak_human maxmemory_policy rdb_changes_since_last_save rdb_bgsave_in_progress aof_rewrite_in_progress master_repl_offset used_cpu_user used_cpu_sys";
 
