@@ -13,6 +13,7 @@ const call = (line: string): string => `EVAL return(redis.pcall(unpack(ARGV))) 0
 const words = (count: number): string => Array.from({ length: count }, (_, i) => `m${i}`).join(" ");
 const GROUP = "XADD s 1-1 f v; XGROUP CREATE s g $";
 const TWO = "XADD s 1-1 a 1; XADD s 2-1 b 2";
+const ROOT = "AUTH root long-enough";
 const LIMITED = "AUTH limited long-enough";
 const FIELD = "HSET h f v; HPEXPIREAT h 9000000000000 FIELDS 1 f";
 const NO_INTEGER = "ERR value is not an integer or out of range";
@@ -24,15 +25,15 @@ const IN_7_2: readonly Row[] = [
   ["CLIENT SETINFO", "CLIENT SETINFO LIB-NAME x; CLIENT SETINFO LIB-VER 1; CLIENT INFO", / lib-name=x lib-ver=1 /],
   ["CLIENT SETINFO refuses other attributes", "CLIENT SETINFO x 1", "ERR Unrecognized option 'x'"],
   ["CLIENT NO-TOUCH", "CLIENT NO-EVICT ON; CLIENT NO-TOUCH ON; CLIENT INFO", / flags=eT /],
-  ["RESET ends NO-TOUCH", "CLIENT NO-TOUCH ON; RESET; AUTH root long-enough; CLIENT INFO", / flags=N /],
+  ["RESET ends NO-TOUCH", "CLIENT NO-TOUCH ON; RESET; CLIENT INFO", / flags=N /],
   ["CLUSTER MYSHARDID", "CLUSTER MYSHARDID", "ERR This instance has cluster support disabled"],
-  ["ACL LOG has ids and times", `${LIMITED}; GET b; AUTH root long-enough; ACL LOG 1`,
+  ["ACL LOG has ids and times", `${LIMITED}; GET b; ${ROOT}; ACL LOG 1`,
     /entry-id \d+ timestamp-created \d+ timestamp-last-updated \d+/],
   ["a refused command names its user", `${LIMITED}; FLUSHALL`,
     "NOPERM User limited has no permissions to run the 'flushall' command"],
   ["a refused key", `${LIMITED}; GET b`, "NOPERM No permissions to access a key"],
   ["a refusal in a script", `${LIMITED}; ${call("GET b")}`, "ERR ACL failure in script: No permissions to access a key"],
-  ["a refused HELLO changes nothing", "HELLO 2 SETNAME x AUTH root wrong; CLIENT GETNAME", "nil"],
+  ["a refused HELLO changes nothing", "HELLO 2 SETNAME x unknown; CLIENT GETNAME", "nil"],
   ["an empty XREADGROUP creates its consumer", `${GROUP}; XREADGROUP GROUP g c STREAMS s >; XINFO CONSUMERS s g`,
     /^name c pending 0 idle \d+ inactive -1$/],
   ["an empty XCLAIM creates its consumer", `${GROUP}; XCLAIM s g c 0 1-1; XINFO GROUPS s`, /consumers 1 /],
@@ -63,7 +64,7 @@ const IN_7_2: readonly Row[] = [
   ["tracking follows the keys that a script reads", `HELLO 3; CLIENT TRACKING ON; ${call("GET k")}; INFO stats`,
     /tracking_total_keys:0/,
     "A script may run on another node, so its declared keys are tracked."],
-  ["ACL GETUSER keeps redundant rules, and shows sanitize-payload", "ACL GETUSER limited", /^flags on passwords/,
+  ["ACL GETUSER keeps redundant rules, and shows sanitize-payload", `${ROOT}; ACL GETUSER limited`, /^flags on passwords/,
     "Users have rights on buckets and prefixes, from which the rules are derived."],
 ];
 
@@ -99,27 +100,32 @@ const IN_7_4: readonly Row[] = [
   ["SCAN refuses a cursor that is no number", "SCAN x", "ERR invalid cursor"],
 ];
 
-const db = await open({ path: ":memory:", shards: 2 });
-const port = Number((await db.serve({ client: "127.0.0.1:0" })).client.split(":")[1]);
-const admin = new RespPeer(port);
-await admin.ask("USER ADD root PASSWORD long-enough GRANT * * read,write,admin,cluster", "AUTH root long-enough");
-expect(await admin.ask("USER ADD limited PASSWORD long-enough GRANT 0 a* read,write")).toBe("OK");
+async function start() {
+  const db = await open({ path: ":memory:", shards: 2 });
+  const port = Number((await db.serve({ client: "127.0.0.1:0" })).client.split(":")[1]);
+  const admin = new RespPeer(port);
+  afterAll(async () => {
+    admin.socket.destroy();
+    await db.close();
+  });
+  return { port, admin };
+}
 
-afterAll(async () => {
-  admin.socket.destroy();
-  await db.close();
-});
+// A login is slow, so only the rows about users get the node that has some.
+const [{ port, admin }, secured] = [await start(), await start()];
+await secured.admin.ask("USER ADD root PASSWORD long-enough GRANT * * read,write,admin,cluster", ROOT);
+await secured.admin.ask("USER ADD limited PASSWORD long-enough GRANT 0 a* read,write");
 
-async function connected(): Promise<RespPeer> {
-  const peer = new RespPeer(port);
-  await peer.ask("AUTH root long-enough", "FLUSHDB");
+async function connected(hasUsers = false): Promise<RespPeer> {
+  const peer = new RespPeer(hasUsers ? secured.port : port);
+  if (!hasUsers) await peer.ask("FLUSHDB");
   return peer;
 }
 
 for (const [version, rows] of Object.entries({ "7.2": IN_7_2, "7.4": IN_7_4 }))
   for (const [change, commands, expected, whyDifferent] of rows)
     test(`${version}: ${change}${whyDifferent === undefined ? "" : ` (differs: ${whyDifferent})`}`, async () => {
-      using peer = await connected();
+      using peer = await connected(commands.includes("AUTH"));
       let reply = "";
       for (const command of commands.split("; ")) reply = await peer.ask(command);
       if (typeof expected === "string") expect(reply).toBe(expected);
