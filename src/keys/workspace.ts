@@ -153,7 +153,7 @@ export class Workspace {
     for (const { key, value } of answer.kind === "entries" ? answer.entries : []) {
       const name = byteString(key);
       if (!pages.get(name)) this.pageBytes += value.length;
-      pages.set(name, slabCopy(value));
+      pages.set(name, value.length === 0 ? null : slabCopy(value));
     }
     if (this.pageBytes > RESULT_VALUES_MAX * this.#valueBytesMax) this.#readFailure ??= TOO_LARGE;
     if (answer.kind === "error") this.#readFailure ??= answer;

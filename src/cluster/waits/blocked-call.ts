@@ -29,7 +29,7 @@ import type { WakeUp } from "./wait-frame-format.ts";
 import { isEmpty, itemsOf, runWithout, WaiterCalls } from "./waiter-calls.ts";
 import { FOUND, TIMED_OUT, type WaitEvents, type WaitingCall, type WaitRequest } from "./waits.ts";
 
-const COMMAND_KEYS_MAX = 1024;
+export const COMMAND_KEYS_MAX = 1024;
 /** The awaited keys of all clients of a node. */
 const NODE_KEYS_MAX = 100_000;
 const RETRY_MS = 25;
@@ -171,6 +171,8 @@ export class BlockedCall implements RegistrationHolder, WaitingCall {
     const isIdle = found.every(({ kind }) => kind === "nil");
     const result = isIdle ? TIMED_OUT : (found.find(isPassing) ?? (yield* this.#run(this.#args)));
     if (this.#poll !== null && isEmpty(result)) yield* this.#notePoll(this.#poll);
+    // The other streams may have had no entries. The reply does not wait, because a stop would lose its entries.
+    else if (this.#poll !== null && this.#keys.length > 1) this.#host.consumers.note(this.bucket, this.#poll);
     return result;
   }
 

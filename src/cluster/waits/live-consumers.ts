@@ -55,7 +55,9 @@ export class LiveConsumers {
       if (--openCount === 0) done?.();
     };
     const names = this.isAgreed ? (row.consumer?.(args) ?? []) : [];
-    for (const at of names.length === 0 ? [] : keyPositions(row, args)) {
+    // Each note repeats the names, so this bounds the work for one call.
+    const countMax = names.length === 0 ? 0 : Math.ceil(UNDER_WAY_BYTES_MAX / names.join().length);
+    for (const at of keyPositions(row, args).slice(0, countMax)) {
       const call = encodeArgs(SEEN_PAGE_READ.number, ["", args[at]!, ...names]);
       const value = encodeWhole(SEEN_NOTE, { bucket: bucket.id, call });
       const hash = Bun.hash(value);

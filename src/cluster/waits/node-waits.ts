@@ -13,7 +13,7 @@ import { Feature } from "../api/features.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { Frames, Subsystem, Tick } from "../subsystem.ts";
-import { BlockedCall, type CallHost } from "./blocked-call.ts";
+import { BlockedCall, type CallHost, COMMAND_KEYS_MAX } from "./blocked-call.ts";
 import { BLOCKING_FORMS } from "./blocking-forms.ts";
 import { LiveConsumers } from "./live-consumers.ts";
 import type { Call } from "../../keys/collections/commands.ts";
@@ -64,7 +64,8 @@ export class NodeWaits implements Waits, Subsystem {
   prepare(request: WaitRequest): BlockedCall | null {
     if (!this.#mayWait(request)) return null;
     const form = BLOCKING_FORMS.get(request.args[0]!)?.(request.args) ?? null;
-    if (form === null || (form.timeoutMs === null && request.looksFirst !== true)) return null;
+    if (form === null) return null;
+    if (form.timeoutMs === null && (request.looksFirst !== true || form.count > COMMAND_KEYS_MAX)) return null;
     return new BlockedCall(this.#host, request, form);
   }
 

@@ -19,6 +19,8 @@ import type { Coordinator } from "../coordinator.ts";
 const ANY_BYTES = 2 ** 30;
 /** The most entries of a stream that are read in order to count them. */
 const COUNTED_ENTRIES_MAX = 256;
+/** The command for each stream repeats the names of group and consumer, so long names take several rounds. */
+const NAME_BYTES_AT_ONCE = 256 * 1024;
 
 /** No client sees it, because the command then runs and reports its own error. */
 const GROUP_GONE = errorResult("NO_KEY", "the stream has no such group");
@@ -72,9 +74,14 @@ export class WaiterCalls {
 
   /** Creates the consumer where it is missing. A failure is ignored, because the poll itself has succeeded. */
   *meetConsumer(keys: readonly string[], names: Args): Waiting {
-    const places = yield* runAll(keys.map((key) => this.run(["xseenpage", key, ...names], SEEN_PAGE_READ)));
-    // No entry has this id, so nothing is claimed. Unlike CREATECONSUMER, a claim works in a full bucket.
-    yield* this.runAll(keys.filter((_, i) => isEmpty(places[i]!)).map((key) => ["xclaim", key, ...names, "0", "0-0"]));
+    const countMax = Math.ceil(NAME_BYTES_AT_ONCE / names.join().length);
+    for (const left = [...new Set(keys)]; left.length > 0; ) {
+      const some = left.splice(0, countMax);
+      const places = yield* runAll(some.map((key) => this.run(["xseenpage", key, ...names], SEEN_PAGE_READ)));
+      const unmet = some.filter((_, i) => isEmpty(places[i]!));
+      // No entry has this id, so nothing is claimed. Unlike CREATECONSUMER, a claim works in a full bucket.
+      yield* this.runAll(unmet.map((key) => ["xclaim", key, ...names, "0", "0-0"]));
+    }
   }
 
   /** Runs valid commands on collections side by side: reply or an error for each. */

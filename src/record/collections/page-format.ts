@@ -33,6 +33,10 @@ export const EMPTY_PAGE: Uint8Array = new Uint8Array(PAGE_START);
 /** The changed pages of a collection by their numbers. Null: the page is deleted. */
 export type Pages = Map<number, Uint8Array | null>;
 
+export function isSeenPage(number: number): boolean {
+  return number >= SEEN_FIRST && number < TRASH_FIRST;
+}
+
 export function u32Text(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
 }

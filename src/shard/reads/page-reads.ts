@@ -2,7 +2,7 @@
  * Answers the read `pages`, for a command on collections that runs away from the shard. The command runs here too,
  * without effect, to learn all pages that it needs. Shard thread.
  */
-import { byteString } from "../../core/bytes/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
 import { owningBucket } from "../../core/companions.ts";
 import { willCopy } from "../../core/read-meter.ts";
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
@@ -10,7 +10,7 @@ import { callKeys, decodeCall, runCall } from "../../keys/collections/commands.t
 import { type KeyVersion, type KeyVersions, storedCollection } from "../../keys/collections/versions.ts";
 import { Refusal, TOO_LARGE } from "../../keys/key-context.ts";
 import { collectionBytes } from "../../record/collections/head-format.ts";
-import { pageKey } from "../../record/collections/page-format.ts";
+import { isSeenPage, PAGE_KEY_BYTES, pageKey } from "../../record/collections/page-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import type { Result } from "../../record/result.ts";
 import { isCollection } from "../../record/version.ts";
@@ -31,9 +31,12 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
   const pages = new Map<number, Uint8Array | null>();
   let byteCount = 0;
   const take = (number: number): Uint8Array | null => {
-    const page = byteCount < ANSWER_BYTES ? storedPage(store, bucket, id, number) : null;
-    byteCount += page?.length ?? 0;
-    pages.set(number, page);
+    const hasRoom = byteCount < ANSWER_BYTES;
+    const page = hasRoom ? storedPage(store, bucket, id, number) : null;
+    // An empty value says that a seen page is absent. Otherwise each consumer would cost a read of its own.
+    const isUnseen = hasRoom && page === null && isSeenPage(number);
+    byteCount += isUnseen ? PAGE_KEY_BYTES : (page?.length ?? 0);
+    pages.set(number, isUnseen ? EMPTY_BYTES : page);
     // The command may need as many pages as an answer holds, or only a few.
     willCopy(page?.length ?? 0, Math.min(wholeBytes, ANSWER_BYTES));
     return page;
@@ -60,12 +63,14 @@ export function readPages(store: VersionStore, read: PagesRead, clockMs: number,
         byteCount = pages.get(number)?.length ?? 0;
       }
       const page = pages.get(number) ?? take(number);
+      if (page === EMPTY_BYTES) return null;
       return page ?? (isNeeded ? null : storedPage(store, bucket, id, number));
     },
   };
   if (version !== null) runCall(versions, decodeCall(rangeOf(read.call)));
   // The requester's run depends on other keys, or on its own writes. Pages with neighbouring numbers are a guess.
-  for (let i = 1; !isNeeded && i <= read.aheadCount && byteCount < ANSWER_BYTES; i++) take(read.number + i);
+  const aheadCount = isNeeded || isSeenPage(read.number) ? 0 : read.aheadCount;
+  for (let i = 1; i <= aheadCount && byteCount < ANSWER_BYTES; i++) take(read.number + i);
   const entries = [...pages].flatMap(([number, page]) =>
     page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: page }],
   );

@@ -5,6 +5,7 @@ import { FeatureAgreement } from "../../../src/cluster/members/feature-agreement
 import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
 import { Proposer } from "../../../src/cluster/writes/proposer.ts";
 import { connect } from "../../../src/client.ts";
+import { Workspace } from "../../../src/keys/workspace.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { movableTime } from "../../held-time.ts";
@@ -55,6 +56,37 @@ test.each([
   await other.ask("XGROUP DELCONSUMER s g ann");
   await peer.ask(...poll);
   expect(await other.ask("XINFO CONSUMERS s g")).toStartWith("name ann");
+});
+
+test("a poll that gets entries from one stream keeps its consumer alive in the others", async () => {
+  await using node = await start();
+  const { peer, time } = node;
+  const poll = "XREADGROUP GROUP g ann STREAMS busy s > >";
+  await peer.ask("XGROUP CREATE busy g 0 MKSTREAM");
+  await peer.ask(poll);
+  time.pass(600_000);
+  await peer.ask("XADD busy 1-1 f v");
+  expect(await peer.ask(poll)).toBe("busy 1-1 f v");
+  // This write follows the note in the log of the stream's shard.
+  await peer.ask("XADD s 1-1 f v");
+  expect(figure(await peer.ask("XINFO CONSUMERS s g"), "idle")).toBeLessThan(300_000);
+});
+
+test("a script learns with one read that consumers have no seen pages", async () => {
+  await using node = await start();
+  await node.peer.ask(...Array.from({ length: 20 }, (_, i) => `XGROUP CREATECONSUMER s g c${i}`));
+  using reads = spyOn(Workspace.prototype, "loadPages");
+  expect((await node.peer.ask(inScript("XINFO CONSUMERS s g"))).match(/idle/g)).toHaveLength(20);
+  expect(reads).toHaveBeenCalledTimes(1);
+});
+
+test("a poll without BLOCK takes more keys than a wait, and creates its consumer once for a repeated key", async () => {
+  await using node = await start();
+  const pollOf = (count: number) => `XREADGROUP GROUP g ann STREAMS${" s".repeat(count)}${" >".repeat(count)}`;
+  using writes = spyOn(Proposer.prototype, "write");
+  await node.peer.ask(pollOf(20));
+  const claims = writes.mock.calls.filter(([{ type }]) => type === CommandType.changeCollection);
+  expect([claims.length, await node.peer.ask(pollOf(1025))]).toEqual([1, "nil"]);
 });
 
 test("only a new pending entry makes a consumer active", async () => {
