@@ -74,7 +74,7 @@ export class LiveConsumers {
         done();
       });
     answered();
-    return nextMs - nowMs;
+    return Math.ceil(nextMs - nowMs) + 1;
   }
 
   #hasRoomFor({ length }: Uint8Array): boolean {
