@@ -134,6 +134,32 @@ test("FLUSH deletes all libraries", async () => {
   expect([await ask("FUNCTION", "FLUSH", "ASYNC"), await ask("FUNCTION", "LIST")]).toEqual(["+OK\r\n", "*0\r\n"]);
 });
 
+test("MULTI takes FLUSH after its commit, and no other change", async () => {
+  using place = temporaryDirectory();
+  await using own = await serveWithCli({ shards: 1, path: place.path });
+  const exec = async (...commands) => {
+    for (const words of [["MULTI"], ...commands]) await own.ask(...words);
+    return await own.ask("EXEC");
+  };
+  await own.ask("FUNCTION", "LOAD", returning(1));
+  await own.ask("WATCH", "k");
+  await own.ask("SET", "k", "v");
+  await exec(["FUNCTION", "FLUSH"]);
+  expect(await exec(["FUNCTION", "DELETE", "l"])).toEqual(["-ERR this command cannot be a part of another"]);
+  expect(await own.ask("FCALL", "f", "0")).toBe("1");
+  expect(await exec(["FUNCTION", "FLUSH"], ["FUNCTION", "LIST"])).toEqual(["OK", []]);
+  expect(await Bun.file(`${place.path}/audit.log`).text()).toContain("function|flush");
+});
+
+test("the listings of one transaction end at outputBytesMax", async () => {
+  await using own = await serveWithCli({ shards: 1, valueBytesMax: 2 ** 19 });
+  expect(await own.ask("CONFIG", "SET", "outputBytesMax", "1MiB")).toBe("OK");
+  await own.ask("FUNCTION", "LOAD", `${returning(1)}\n--${"x".repeat(300_000)}`);
+  await own.ask("MULTI");
+  for (let i = 0; i < 8; i++) await own.ask("FUNCTION", "LIST", "WITHCODE");
+  expect((await own.ask("EXEC")).map(Array.isArray)).toEqual([true, true, true, true, false, false, false, false]);
+});
+
 test("a change needs the right cluster and is audited, and a call has the rights of its user", async () => {
   using place = temporaryDirectory();
   await using own = await serveWithCli({ shards: 1, path: place.path });

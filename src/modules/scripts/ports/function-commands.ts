@@ -1,19 +1,21 @@
 /** FUNCTION and its subcommands. FCALL is in resp.ts, with EVAL. Main thread only. */
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { globMatches } from "../../../core/text/glob.ts";
+import { runCatching } from "../../../core/waiting.ts";
 import { encodeLibraries, librariesIn } from "../../../record/rdb/value-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { LIBRARIES_BYTES_MAX } from "../../../record/system/library-format.ts";
-import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import type { Audit } from "../../../server/access/act-details.ts";
-import { replyOutcome } from "../../../server/admin/login-actor.ts";
+import { errorText, replyOutcome } from "../../../server/admin/login-actor.ts";
 import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
 import { ANY_RIGHT, AUDITED, CLUSTER, LOGIN } from "../../../server/command-api/command-rights.ts";
 import { type CommandEntry, containerCommand, subcommand } from "../../../server/command-api/command-table.ts";
-import { type ReplyValue, replyWhenDone, setOf, status } from "../../../server/command-api/replies.ts";
+import { type ReplyValue, replyLater, replyWhenDone, setOf, status } from "../../../server/command-api/replies.ts";
 import { stringAt } from "../../../server/command-api/run-as-script.ts";
-import { echo, unknownForm } from "../../../server/command-api/texts.ts";
+import { ACT_INSIDE, echo, unknownForm } from "../../../server/command-api/texts.ts";
 import { hasFlushOption } from "../../../server/commands/admin/buckets.ts";
+import { changing } from "../../../server/commands/admin/config.ts";
+import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { bytesOf, sha1Of } from "./conversions.ts";
 import type { Keeping } from "./functions.ts";
 import { type Library, libraryName, refusal } from "./library.ts";
@@ -28,6 +30,10 @@ const POLICIES = new Map<string, Keeping>([
   ["replace", REPLACING],
   ["flush", () => []],
 ]);
+
+const LONG_LISTINGS = "ERR the listings of this transaction exceed outputBytesMax";
+/** The size of the libraries that the running transaction of a client has listed. */
+const listedBytes = new WeakMap<ConnectedClient, number>();
 
 /** Code may hold secrets, so the audit log gets its name and its hash. */
 const LOAD_AUDIT: Audit = {
@@ -77,13 +83,38 @@ export function concernedUser({ login: { principal } }: ConnectedClient): string
 
 /** A client of Redis Cluster sends a change to every master, so on its port a repeated change succeeds. */
 function change(client: ConnectedClient, sources: readonly string[], keeping: Keeping, shape?: () => ReplyValue): void {
+  // The calls of a transaction would still run the old code.
+  if (client.transactions.isGathering) return client.replyError(ACT_INSIDE);
   const isOther = ({ source }: Library): boolean => !client.isClusterClient || !sources.includes(source);
   const keepingOthers: Keeping = (present, added) => keeping(present.filter(isOther), added);
   replyOutcome(client, scriptsOf(client).functions.change(client, sources, keepingOthers), shape);
 }
 
+/** In a transaction it follows the commit, as FLUSH does. EXEC keeps all its replies, so their size needs a limit. */
 function report(client: ConnectedClient, shape: (libraries: readonly Library[]) => ReplyValue): void {
-  replyOutcome(client, scriptsOf(client).functions.fetch(client), shape);
+  const fetching = scriptsOf(client).functions.fetch(client);
+  if (!client.transactions.isGathering) return replyOutcome(client, fetching, shape);
+  const answer = replyLater(client);
+  listedBytes.set(client, 0);
+  client.transactions.afterExec((next) =>
+    runCatching(fetching, (libraries) => {
+      const before = listedBytes.get(client)!;
+      if (libraries instanceof EnvelopeError) answer(errorText(libraries), null);
+      else if (before > client.limits.outputBytesMax) answer(LONG_LISTINGS, null);
+      else {
+        listedBytes.set(
+          client,
+          libraries.flatMap(textsOf).reduce((sum, { length }) => sum + length, before),
+        );
+        answer(null, shape(libraries));
+      }
+      next();
+    }),
+  );
+}
+
+function textsOf({ source, functions }: Library): string[] {
+  return [source, ...functions.flatMap(({ name, description }) => [name, description ?? ""])];
 }
 
 function load(client: ConnectedClient, request: RequestArguments): void {
@@ -105,9 +136,11 @@ function remove(client: ConnectedClient, request: RequestArguments): void {
   });
 }
 
+const flushAll = changing((client) => scriptsOf(client).functions.change(client, [], () => []));
+
 function flush(client: ConnectedClient, request: RequestArguments): void {
   if (request.count > 3) client.replyError(unknownForm(request, "FUNCTION"));
-  else if (hasFlushOption(request, 2)) change(client, [], () => []);
+  else if (hasFlushOption(request, 2)) flushAll(client, request);
   else client.replyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
 }
 
