@@ -6,6 +6,9 @@
 /** Each object with its copy, so that a cycle ends. */
 type Copies = Map<object, unknown>;
 
+/** A proxy may have these options without listing them. */
+const RANGE_OPTIONS = ["prefix", "start", "end"];
+
 /** Returns a deep copy. If reading the argument throws, it is returned unchanged, and the call reports that later. */
 export function captured<Value>(value: Value): Value {
   try {
@@ -18,7 +21,8 @@ export function captured<Value>(value: Value): Value {
 /** An option that is not enumerable may narrow a call that deletes, so the copy must not lose it. */
 function withHiddenFields(value: unknown, copy: unknown): unknown {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value)) return copy;
-  for (const name of Object.getOwnPropertyNames(value)) {
+  const ofRange = RANGE_OPTIONS.filter((name) => name in (value as object));
+  for (const name of [...Object.getOwnPropertyNames(value), ...ofRange]) {
     if (Object.hasOwn(copy as object, name)) continue;
     Object.defineProperty(copy, name, { value: copyOf((value as Record<string, unknown>)[name], null) });
   }

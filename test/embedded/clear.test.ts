@@ -31,6 +31,8 @@ test("an option that narrows a call is not lost if it is not enumerable", async 
   for (const name of ["prefix", "start", "end"]) {
     for (const object of [{}, Object.create(null)])
       await expect(bucket.clear(hidden(name, "b", object))).rejects.toThrow("nothing was deleted");
+    const proxy = new Proxy({}, { has: (_, key) => key === name, get: (_, key) => (key === name ? "b" : undefined) });
+    await expect(bucket.clear(proxy)).rejects.toThrow("nothing was deleted");
   }
   expect(await bucket.migrate(() => 2, hidden("prefix", "b"))).toMatchObject({ changed: 1 });
   await expect(bucket.delete("a", hidden("ifValue", 2))).rejects.toMatchObject({ code: "CONFLICT" });
