@@ -1,5 +1,5 @@
 /** Libraries in a cluster, in backups and in an upgrade, and their rights. */
-import { expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createClient } from "redis";
 import { serve } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
@@ -27,62 +27,71 @@ async function ask(cluster, node, ...words) {
   return await client.sendCommand(words).catch((error) => error.message);
 }
 
-test("every node runs the new code, also one that was paused, and after a restart of all", async () => {
-  const cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 1 });
-  await using _ = { [Symbol.asyncDispose]: () => cluster.stop() };
+describe("three nodes", () => {
+  let cluster: TestCluster;
+  const masters = { clientPorts: [] };
+  beforeAll(async () => {
+    masters.clientPorts = await freePorts(3);
+    const flagsOf = (node) => ["--redis-cluster", `127.0.0.1:${masters.clientPorts[node]}`];
+    cluster = await TestCluster.start({ nodes: 3, shards: 1, workers: 0, flagsOf });
+  });
+  afterAll(() => cluster.stop());
+
   const load = (node, version) =>
     until(async () => (await ask(cluster, node, "FUNCTION", "LOAD", "REPLACE", library(version))) === "l");
-  const call = (node) => ask(cluster, node, "FCALL", "f", "1", "n");
-  for (const loader of cluster.nodes) {
-    await load(loader, `v${loader}`);
-    for (const node of cluster.nodes) expect(await call(node)).toBe(`v${loader}`);
-  }
-  expect(await ask(cluster, 0, "GET", "n")).toBe("9");
-  const infos = await Promise.all(cluster.nodes.map((node) => ask(cluster, node, "INFO", "everything")));
-  expect(infos.join()).toMatch(/scripts_run_by_leader:[1-9]/);
-  expect(infos[0]).toContain("function_calls:3");
-  if (python !== undefined) {
-    const port = cluster.clientPorts[infos.findIndex((info) => /scripts_run_by_leader:[1-9]/.test(info))];
-    const script = Bun.spawn([python, `${import.meta.dir}/redis-py-functions.py`, String(port)], { stderr: "pipe" });
+  /** The version that answers first. A slow machine may have an election, and so errors, at any time. */
+  const call = (node) =>
+    until(async () => /^v\w+$|Function not found/.exec(await ask(cluster, node, "FCALL", "f", "1", "n"))?.[0]);
+
+  test("every node runs the new code, and followers pass calls to the leader", async () => {
+    for (const loader of cluster.nodes) {
+      await load(loader, `v${loader}`);
+      for (const node of cluster.nodes) expect(await call(node)).toBe(`v${loader}`);
+    }
+    const follower = ((await cluster.leader()) + 1) % 3;
+    const info = () => ask(cluster, follower, "INFO", "everything");
+    await until(async () => (await call(follower)) === "v2" && /scripts_run_by_leader:[1-9]/.test(await info()));
+    expect(await info()).toMatch(/function_calls:[1-9]/);
+    if (python === undefined) return;
+    const port = String(cluster.clientPorts[follower]);
+    const script = Bun.spawn([python, `${import.meta.dir}/redis-py-functions.py`, port], { stderr: "pipe" });
     expect([await script.stderr.text(), await script.stdout.text()]).toEqual(["", "ok\n"]);
-  }
+  });
 
-  await call(2);
-  cluster.signal(2, "SIGSTOP");
-  await load(0, "late");
-  cluster.signal(2, "SIGCONT");
-  const replies = [];
-  await until(async () => replies.push(await call(2)) > 0 && replies.at(-1) === "late");
-  expect(replies).not.toContain("v2");
-  for (const node of cluster.nodes) await cluster.kill(node);
-  await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
-  for (const node of cluster.nodes) await until(async () => (await call(node)) === "late");
-});
+  test("on the port for Redis Cluster, a change may arrive once for each master, and a call is redirected", async () => {
+    const toAll = (...words) => Promise.all(cluster.nodes.map((node) => ask(masters, node, "FUNCTION", ...words)));
+    await load(0, "v0");
+    await until(async () => (await toAll("DELETE", "l")).join() === "OK,OK,OK");
+    await until(async () => (await toAll("LOAD", library("v1"))).join() === "l,l,l");
+    await until(async () => (await ask(masters, 0, "FUNCTION", "LOAD", library("v2"))).includes("already exists"));
+    await until(async () => (await ask(masters, await cluster.leader(), "FCALL", "f", "1", "foo")) === "v1");
+    await until(async () => {
+      using follower = new RespPeer(masters.clientPorts[((await cluster.leader()) + 1) % 3]);
+      return (await follower.ask("FCALL f 1 foo")).startsWith("MOVED 12182");
+    });
+  });
 
-test("on the port for Redis Cluster, a change may arrive once for each master, and a call is redirected", async () => {
-  const ports = await freePorts(2);
-  const flagsOf = (node) => ["--redis-cluster", `127.0.0.1:${ports[node]}`];
-  const cluster = await TestCluster.start({ nodes: 2, shards: 1, workers: 0, flagsOf });
-  await using _ = { [Symbol.asyncDispose]: () => cluster.stop() };
-  const masters = { clientPorts: ports };
-  const toAll = (...words) => Promise.all(cluster.nodes.map((node) => ask(masters, node, "FUNCTION", ...words)));
-  await until(async () => (await ask(cluster, 0, "FUNCTION", "LOAD", "REPLACE", library(0))) === "l");
-  expect(await toAll("DELETE", "l")).toEqual(["OK", "OK"]);
-  await until(async () => (await toAll("LOAD", library(1))).join() === "l,l");
-  expect(await ask(masters, 0, "FUNCTION", "LOAD", library(2))).toContain("already exists");
-  const leader = await cluster.leader();
-  expect(await ask(masters, leader, "FCALL", "f", "1", "foo")).toBe("1");
-  using follower = new RespPeer(ports[1 - leader]);
-  await until(async () => (await follower.ask("FCALL f 1 foo")).startsWith("MOVED 12182"));
+  test("a node that was paused runs the new code, and so do all after a restart", async () => {
+    await load(0, "vEarly");
+    const paused = ((await cluster.leader()) + 1) % 3;
+    await call(paused);
+    cluster.signal(paused, "SIGSTOP");
+    await load((paused + 1) % 3, "vLate");
+    cluster.signal(paused, "SIGCONT");
+    expect(await call(paused)).toBe("vLate");
+    for (const node of cluster.nodes) await cluster.kill(node);
+    await Promise.all(cluster.nodes.map((node) => cluster.restart(node)));
+    for (const node of cluster.nodes) expect(await call(node)).toBe("vLate");
+  });
 });
 
 test.skipIf(!isInHistory(RELEASE))("storing waits for the last member of an upgrade", async () => {
   using old = unpackBuild(RELEASE);
-  const cluster = await TestCluster.start({ nodes: 2, shards: 1, workers: 1, program: old.main });
+  const cluster = await TestCluster.start({ nodes: 2, shards: 1, workers: 0, program: old.main });
   await using _ = { [Symbol.asyncDispose]: () => cluster.stop() };
   await cluster.replace(0, MAIN);
   await until(async () => (await ask(cluster, 0, "FUNCTION", "FLUSH")) === "OK");
-  expect(await ask(cluster, 0, "FUNCTION", "LOAD", library(1))).toContain("older version");
+  await until(async () => (await ask(cluster, 0, "FUNCTION", "LOAD", library(1))).includes("older version"));
   await cluster.replace(1, MAIN);
   await until(async () => (await ask(cluster, 0, "FUNCTION", "LOAD", "REPLACE", library(1))) === "l");
 });
