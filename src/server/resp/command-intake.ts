@@ -9,45 +9,44 @@
  * port-connection.ts lists the other reasons for a stall. Received bytes stay in the parser meanwhile.
  * Main thread only.
  */
-
-import { assert, unreachable } from "../../core/assert.ts";
-import { isQuorum } from "../../core/bucket-kinds.ts";
 import { discountWork } from "../../core/bytes/allocation.ts";
+import { numberOfBucket } from "../access/bucket-name.ts";
+import { isQuorum } from "../../core/bucket-kinds.ts";
+import { assert, unreachable } from "../../core/assert.ts";
 import { run } from "../../core/waiting.ts";
-import { hasArity } from "../../keys/command.ts";
 import type { RequestArguments } from "../../wire/request-arguments.ts";
 import { ParseStatus, RespParser } from "../../wire/resp-parser.ts";
-import type { RecordedAct } from "../access/audit-log.ts";
-import { numberOfBucket } from "../access/bucket-name.ts";
-import { ANYBODY } from "../access/principal.ts";
-import { addsData, type CommandInfo, longKey, takesManyKeys } from "../command-api/command-info.ts";
 import { actBucket, actDetails, describeAct, fullName, isAct, judge } from "../command-api/command-rights.ts";
-import { type CommandEntry, chosenSubcommand, isNamed, subcommandProblem } from "../command-api/command-table.ts";
+import { ANYBODY } from "../access/principal.ts";
+import type { RecordedAct } from "../access/audit-log.ts";
+import { ARGUMENT_BYTES, type UnderwayAccount } from "../port/underway.ts";
+import type { Tracker } from "../messages/tracker.ts";
+import type { ClientTransactions } from "./client-transactions.ts";
+import type { ClientOutbox } from "./client-outbox.ts";
+import { PipelineOrder, type Role } from "./pipeline-order.ts";
+import { Redirects, TO_CONFIRM } from "./redirects.ts";
+import type { RespPort } from "./resp-port.ts";
+import { CommandTimer } from "./command-timer.ts";
+import { ClientWait, type WaitingClient } from "./client-wait.ts";
+import { type CommandInfo, longKey, takesManyKeys, addsData } from "../command-api/command-info.ts";
+import { chosenSubcommand, type CommandEntry, isNamed, subcommandProblem } from "../command-api/command-table.ts";
 import { quorumRefusal } from "../command-api/quorum-refusals.ts";
+import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
+import type { ReplyStream } from "./reply-stream.ts";
 import {
   ACT_INSIDE,
   ACT_NOT_RECORDED,
   keyTooLarge,
   manyArguments,
-  NOT_LOGGED_IN,
   noPermission,
+  NOT_LOGGED_IN,
   notWhileSubscribed,
-  OUT_OF_MEMORY,
   RATE_LIMITED,
   unknownCommand,
   wrongArity,
+  OUT_OF_MEMORY,
 } from "../command-api/texts.ts";
-import { ARGUMENTS_AT_ONCE } from "../commands/keys/gather.ts";
-import type { Tracker } from "../messages/tracker.ts";
-import { ARGUMENT_BYTES, type UnderwayAccount } from "../port/underway.ts";
-import type { ClientOutbox } from "./client-outbox.ts";
-import type { ClientTransactions } from "./client-transactions.ts";
-import { ClientWait, type WaitingClient } from "./client-wait.ts";
-import { CommandTimer } from "./command-timer.ts";
-import { PipelineOrder, type Role } from "./pipeline-order.ts";
-import { Redirects, TO_CONFIRM } from "./redirects.ts";
-import type { ReplyStream } from "./reply-stream.ts";
-import type { RespPort } from "./resp-port.ts";
+import { hasArity } from "../../keys/command.ts";
 
 /** The bytes of an argument that count as work that leaves garbage, however long it is. */
 const ARGUMENT_WORK_BYTES = 128;

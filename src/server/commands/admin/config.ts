@@ -1,29 +1,29 @@
 /** CONFIG: shows the settings of this node, and changes the live ones. */
 import { Feature } from "../../../cluster/api/features.ts";
-import { UNSET } from "../../../core/bucket-settings.ts";
 import { utf8 } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import { globMatches } from "../../../core/text/glob.ts";
 import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
 import { SET_AUDIT, UNSET_AUDIT } from "../../access/act-details.ts";
-import type { RecordedAct } from "../../access/audit-log.ts";
-import { ANYBODY } from "../../access/principal.ts";
-import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
-import { alterBucket } from "../../admin/buckets.ts";
-import { actorOf, errorText, replyOutcome } from "../../admin/login-actor.ts";
-import { putUser } from "../../admin/users.ts";
+import { actDetails, AUDITED, CLUSTER, describeAct, fullName, judge } from "../../command-api/command-rights.ts";
 import type { ConnectedClient } from "../../command-api/command-client.ts";
-import { AUDITED, actDetails, CLUSTER, describeAct, fullName, judge } from "../../command-api/command-rights.ts";
 import {
   type CommandEntry,
   type CommandHandler,
   containerCommand,
   subcommand,
 } from "../../command-api/command-table.ts";
-import { mapOf, type ReplyValue, reply, replyLater, replyWhenDone } from "../../command-api/replies.ts";
-import { ACT_NOT_RECORDED, echo, noPermission } from "../../command-api/texts.ts";
+import { ANYBODY } from "../../access/principal.ts";
+import { BAD_SYNTAX, NO_OPTIONS, passwordProblem } from "../../access/user-options.ts";
 import { type Change, changesOf, isRefused, liveName, settingText, settingTexts } from "./live-settings.ts";
+import { ACT_NOT_RECORDED, echo, noPermission } from "../../command-api/texts.ts";
+import { mapOf, reply, replyLater, type ReplyValue, replyWhenDone } from "../../command-api/replies.ts";
+import { actorOf, errorText, replyOutcome } from "../../admin/login-actor.ts";
+import { alterBucket } from "../../admin/buckets.ts";
+import { UNSET } from "../../../core/bucket-settings.ts";
+import { putUser } from "../../admin/users.ts";
+import type { RecordedAct } from "../../access/audit-log.ts";
 
 // biome-ignore format: a table
 export const CONFIG_COMMANDS: readonly CommandEntry[] = [
