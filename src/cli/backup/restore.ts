@@ -56,6 +56,9 @@ export interface RestoreRequest extends RestoreMoment {
 
 const PASSWORDS_TOO = "; --replace also replaces the passwords of the saved users, unless you add --no-users";
 
+const LIBRARY_ADVICE = "remove the present libraries that are in the way with FUNCTION DELETE or FLUSH";
+const WITHOUT_LIBRARIES = `All buckets are restored, but no libraries and users: ${LIBRARY_ADVICE}, and restore again`;
+
 export interface Restored {
   /** Without numbered buckets that are empty. */
   readonly buckets: readonly string[];
@@ -89,7 +92,7 @@ export async function restore(run: Run, point: RestorePoint, request: RestoreReq
   const incomplete = `The restore is incomplete: run it again with --replace${ofPasswords}`;
   notes.push(...(await explained(loadAll(run, point, buckets, catalog, { ...request, isWhole }), incomplete)));
   if (isWhole && libraries?.value)
-    notes.push(await explained(restoreLibraries(run, libraries.value, request), incomplete));
+    notes.push(await explained(restoreLibraries(run, libraries.value, request), WITHOUT_LIBRARIES));
   const unfinished = "All buckets are restored, but no users";
   notes.push(...(await explained(unconfirmedNotes(run, buckets, request.confirmed === true), unfinished)));
   run.task.progress.finish(run.keys);
@@ -268,14 +271,14 @@ async function load(run: Run, point: RestorePoint, { name: bucket, id }: SavedBu
   }
 }
 
-/** Returns a note for the user. A conflict of names leaves the present libraries as they are. */
+/** Returns a note for the user. Without `replace`, a conflict of names leaves the present libraries as they are. */
 async function restoreLibraries({ link }: Run, payload: Uint8Array, { replace }: RestoreRequest): Promise<string> {
   try {
     await link.change(null, ["FUNCTION", "RESTORE", payload, replace ? "REPLACE" : "APPEND"]);
     return "the libraries of functions are restored";
   } catch (cause) {
-    if (!(cause instanceof EnvelopeError && cause.message.includes("already exists"))) throw cause;
-    return `no library of functions was restored: ${cause.message}`;
+    if (replace || !(cause instanceof EnvelopeError && cause.message.includes("already exists"))) throw cause;
+    return `no library of functions was restored: ${cause.message}; --replace replaces those with the same names`;
   }
 }
 

@@ -145,7 +145,9 @@ test("MULTI takes FLUSH after its commit, and no other change", async () => {
   await own.ask("WATCH", "k");
   await own.ask("SET", "k", "v");
   await exec(["FUNCTION", "FLUSH"]);
-  expect(await exec(["FUNCTION", "DELETE", "l"])).toEqual(["-ERR this command cannot be a part of another"]);
+  expect(await exec(["FUNCTION", "DELETE", "l"])).toEqual([
+    expect.stringContaining("change libraries outside of MULTI"),
+  ]);
   expect(await own.ask("FCALL", "f", "0")).toBe("1");
   expect(await exec(["FUNCTION", "FLUSH"], ["FUNCTION", "LIST"])).toEqual(["OK", []]);
   expect(await Bun.file(`${place.path}/audit.log`).text()).toContain("function|flush");

@@ -107,4 +107,8 @@ test("a restore brings back the libraries, and replaces present ones only if it 
   expect(await to.ask("FCALL", "f", "1", "n")).toBe("present");
   await resultOf(to.cli, "restore", place.path, "--replace");
   expect(await to.ask("FCALL", "f", "1", "n")).toBe("saved");
+  await to.ask("FUNCTION", "DELETE", "l");
+  await to.ask("FUNCTION", "LOAD", library("moved").replace("name=l", "name=other"));
+  const refused = await to.cli("restore", place.path, "--replace");
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("FUNCTION DELETE") });
 });

@@ -84,7 +84,7 @@ export function concernedUser({ login: { principal } }: ConnectedClient): string
 /** A client of Redis Cluster sends a change to every master, so on its port a repeated change succeeds. */
 function change(client: ConnectedClient, sources: readonly string[], keeping: Keeping, shape?: () => ReplyValue): void {
   // The calls of a transaction would still run the old code.
-  if (client.transactions.isGathering) return client.replyError(ACT_INSIDE);
+  if (client.transactions.isGathering) return client.replyError(`${ACT_INSIDE}: change libraries outside of MULTI`);
   const isOther = ({ source }: Library): boolean => !client.isClusterClient || !sources.includes(source);
   const keepingOthers: Keeping = (present, added) => keeping(present.filter(isOther), added);
   replyOutcome(client, scriptsOf(client).functions.change(client, sources, keepingOthers), shape);
