@@ -7,7 +7,7 @@
 type Copies = Map<object, unknown>;
 
 /** A proxy may have these options without listing them. */
-const RANGE_OPTIONS = ["prefix", "start", "end"];
+const NARROWING_OPTIONS = ["prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
 
 /** Returns a deep copy. If reading the argument throws, it is returned unchanged, and the call reports that later. */
 export function captured<Value>(value: Value): Value {
@@ -21,8 +21,8 @@ export function captured<Value>(value: Value): Value {
 /** An option that is not enumerable may narrow a call that deletes, so the copy must not lose it. */
 function withHiddenFields(value: unknown, copy: unknown): unknown {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value)) return copy;
-  const ofRange = RANGE_OPTIONS.filter((name) => name in (value as object));
-  for (const name of [...Object.getOwnPropertyNames(value), ...ofRange]) {
+  const narrowing = NARROWING_OPTIONS.filter((name) => name in (value as object));
+  for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
     if (Object.hasOwn(copy as object, name)) continue;
     Object.defineProperty(copy, name, { value: copyOf((value as Record<string, unknown>)[name], null) });
   }

@@ -28,13 +28,15 @@ test("an option that narrows a call is not lost if it is not enumerable", async 
   const bucket = db.bucket("0");
   await bucket.putMany(["a", "b"].map((key) => [key, 1]));
   const hidden = (name: string, value: unknown, object = {}) => Object.defineProperty(object, name, { value });
+  const proxy = (name: string, value: unknown) =>
+    new Proxy({}, { has: (_, key) => key === name, get: (_, key) => (key === name ? value : undefined) });
   for (const name of ["prefix", "start", "end"]) {
     for (const object of [{}, Object.create(null)])
       await expect(bucket.clear(hidden(name, "b", object))).rejects.toThrow("nothing was deleted");
-    const proxy = new Proxy({}, { has: (_, key) => key === name, get: (_, key) => (key === name ? "b" : undefined) });
-    await expect(bucket.clear(proxy)).rejects.toThrow("nothing was deleted");
+    await expect(bucket.clear(proxy(name, "b"))).rejects.toThrow("nothing was deleted");
   }
   expect(await bucket.migrate(() => 2, hidden("prefix", "b"))).toMatchObject({ changed: 1 });
   await expect(bucket.delete("a", hidden("ifValue", 2))).rejects.toMatchObject({ code: "CONFLICT" });
+  await expect(bucket.deleteMany(["a"], proxy("ifValue", 2))).rejects.toMatchObject({ code: "CONFLICT" });
   expect(await bucket.getMany(["a", "b"])).toEqual([1, 2]);
 });
