@@ -128,7 +128,11 @@ test("WAIT counts a majority less one at once, and further replicas only up to t
   expect(await say(server, "WAIT", "3", "0")).toBe(":3\r\n");
   expect(await say(server, "WAIT", "3", "7")).toBe(":2\r\n");
   expect(await say(server, "WAITAOF", "1", "9", "0")).toBe("*2\r\n:1\r\n:4\r\n");
-  expect(goals).toEqual([[3, 0], [3, 7], [9, 0]]);
+  expect(goals).toEqual([
+    [3, 0],
+    [3, 7],
+    [9, 0],
+  ]);
   server.stop();
 });
 
