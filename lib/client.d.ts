@@ -15,19 +15,6 @@ declare const text: Codec<string>;
 /** Stores values as JSON text. Only a schema can check that a value is a T. */
 declare function json<T>(): Codec<T>;
 
-/**
- * Keys as tuples, in bytes that sort as the parts do. The encoding is FoundationDB's tuple layer with the types that
- * Deno KV takes from it. A tuple is its parts one after the other, so its bytes begin those of every longer tuple.
- *
- *   bytes    01 bytes 00        a zero byte inside is written 00 ff
- *   string   02 UTF-8 00        likewise
- *   bigint   14+n magnitude     n bytes, big-endian, n ≤ 8; for longer ones 1d n magnitude
- *            14−n ~magnitude    if negative; for longer ones 0b ~n ~magnitude
- *   number   21 double          big-endian, with the sign bit flipped, or all bits if it is negative
- *   boolean  26 | 27            false | true
- *
- * Runs on Bun, Node and Deno, and in the console.
- */
 type TuplePart = string | number | bigint | boolean | Uint8Array;
 /** Parts of different types sort in the order bytes, string, bigint, number, boolean. So 1 and 1n are two keys. */
 type Tuple = readonly TuplePart[];
@@ -472,6 +459,11 @@ type Migration<T, Old = unknown, K = string> = (value: Old, key: K) => T | undef
 interface MigrationProgress {
     readonly scanned: number;
     readonly changed: number;
+    /**
+     * The changed values that have left a unique index, because a field is gone or has another type now. Other keys may
+     * take their values. Absent if the bucket has no unique index.
+     */
+    readonly leftUniqueIndex?: number;
     /** Pass it as `after` to continue from here. Null at the end. */
     readonly cursor: string | null;
 }

@@ -590,10 +590,21 @@ var init_codec = __esm(() => {
 // src/client/captured.ts
 function captured(value) {
   try {
-    return copyOf(value, null);
+    return withHiddenFields(value, copyOf(value, null));
   } catch {
     return value;
   }
+}
+function withHiddenFields(value, copy) {
+  if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value))
+    return copy;
+  const narrowing = NARROWING_OPTIONS.filter((name) => (name in value));
+  for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
+    if (Object.hasOwn(copy, name))
+      continue;
+    Object.defineProperty(copy, name, { value: copyOf(value[name], null) });
+  }
+  return copy;
 }
 function copyOf(value, known) {
   if (typeof value !== "object" || value === null)
@@ -632,6 +643,10 @@ function withCopiedFields(value, copy, known) {
   }
   return copy;
 }
+var NARROWING_OPTIONS;
+var init_captured = __esm(() => {
+  NARROWING_OPTIONS = ["prefix", "start", "end", "after", "ifAbsent", "ifPresent", "ifVersion", "ifValue"];
+});
 
 // src/core/text/units.ts
 function parseDuration(text) {
@@ -853,6 +868,7 @@ function refuseEndless(name, ms) {
 }
 var DEFAULTS;
 var init_settings = __esm(() => {
+  init_captured();
   init_units();
   init_errors2();
   init_trust();
@@ -870,6 +886,26 @@ var init_settings = __esm(() => {
     pendingBytesMax: 64 * 1024 * 1024,
     waitingMax: 131072
   };
+});
+
+// src/core/text/visible-text.ts
+function visibleJson(json) {
+  const codeUnit = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return escaped(json, IN_LINES, (letter) => letter.split("").map(codeUnit).join(""));
+}
+function escaped(text, pattern, toEscape) {
+  return text.replace(pattern, (letter, shaping) => shaping ?? toEscape(letter));
+}
+var INVISIBLE, SHAPING, ANYWHERE, IN_LINES;
+var init_visible_text = __esm(() => {
+  INVISIBLE = String.raw`[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}\u2800]|(?! )\p{Zs}`;
+  SHAPING = [
+    String.raw`(?<=[\p{Extended_Pictographic}\p{Emoji_Modifier}]\ufe0f?)[\u200d\ufe0f]`,
+    String.raw`(?<=[0-9#*])\ufe0f(?=\u20e3)`,
+    String.raw`(?<=(?!\p{sc=Latin}|\p{sc=Greek}|\p{sc=Cyrillic})[\p{L}\p{M}])[\u200c\u200d]`
+  ].join("|");
+  ANYWHERE = new RegExp(`(${SHAPING})|${INVISIBLE}`, "gu");
+  IN_LINES = new RegExp(`(${SHAPING})|(?![\\n\\r\\t])(?:${INVISIBLE})`, "gu");
 });
 
 // src/core/text/tuple-format.ts
@@ -965,7 +1001,7 @@ function unpackTuple(bytes) {
 }
 function shownTuple(key) {
   const tuple = /[\p{Cc}\ufffd]/u.test(DECODER3.decode(key)) ? unpackTuple(key) : null;
-  return tuple === null ? null : `[${tuple.map(shownPart).join(", ")}]`;
+  return tuple === null ? null : visibleJson(`[${tuple.map(shownPart).join(", ")}]`);
 }
 function shownPart(part) {
   if (part instanceof Uint8Array)
@@ -974,10 +1010,29 @@ function shownPart(part) {
 }
 var Code, TUPLE_ESCAPE = 255, SHORT_INTEGER_BYTES_MAX = 8, INTEGER_BYTES_MAX = 255, DOUBLE, ENCODER2, DECODER3;
 var init_tuple_format = __esm(() => {
+  init_exact_json();
+  init_visible_text();
   Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
   DOUBLE = new DataView(new ArrayBuffer(8));
   ENCODER2 = new TextEncoder;
   DECODER3 = new TextDecoder("utf-8", { ignoreBOM: true });
+});
+
+// src/core/text/shown-bytes.ts
+function quotedKey(key) {
+  const cut = (whole) => whole.length > QUOTED_LENGTH_MAX ? `${whole.slice(0, QUOTED_LENGTH_MAX)}…` : whole;
+  const tuple = shownTuple(key);
+  return tuple === null ? JSON.stringify(cut(LENIENT.decode(key))) : cut(tuple);
+}
+var SHOWN_BYTES_MAX, INDENTED_LENGTH_MAX, QUOTED_LENGTH_MAX = 100, STRICT, LENIENT;
+var init_shown_bytes = __esm(() => {
+  init_exact_json();
+  init_tuple_format();
+  init_visible_text();
+  SHOWN_BYTES_MAX = 64 * 1024;
+  INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
+  STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
 });
 
 // src/core/bucket-kinds.ts
@@ -1463,7 +1518,7 @@ function checkOptions(of, options) {
       continue;
     if (name === "verify")
       refuseVerify(options);
-    else if (STRICT.has(of))
+    else if (STRICT2.has(of))
       throw new InvalidArgumentError(`${of} has no option '${name}'; it has ${Object.keys(known).join(", ")}`);
     else
       warnOfUnknown(of, name);
@@ -1505,7 +1560,7 @@ function warnOnce(subject, text) {
 var CALL, KEY, CONDITION, LIFETIME, EXPIRY, READ, PUT, RANGE, SCAN, COUNT, namesOf = (rows) => Object.fromEntries(rows.flatMap(({ name, field }) => [
   [name, true],
   [field, true]
-])), TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT;
+])), TLS, CONNECT, OPTIONS, WARNINGS_MAX = 100, warned, PLACE_FIELDS, STRICT2;
 var init_known_options = __esm(() => {
   init_bucket_settings();
   init_errors2();
@@ -1599,7 +1654,7 @@ var init_known_options = __esm(() => {
   };
   warned = new Set;
   PLACE_FIELDS = new Set(["shard", "width", "slots"]);
-  STRICT = new Set([
+  STRICT2 = new Set([
     "count",
     "clear",
     "the time of expire",
@@ -1635,7 +1690,7 @@ function encodeTuple(tuple) {
 function decodeTuple(key) {
   const tuple = unpackTuple(checkedBytes(key));
   if (tuple === null)
-    throw new InvalidArgumentError(`the key ${shownKey(key)} is not a tuple`);
+    throw new InvalidArgumentError(`the key ${quotedKey(key)} is not a tuple`);
   return tuple;
 }
 function pieceBytes(piece) {
@@ -1643,11 +1698,6 @@ function pieceBytes(piece) {
 }
 function keyText(key) {
   return text(key);
-}
-function shownKey(key) {
-  const cut = (whole) => whole.length > SHOWN_LENGTH_MAX ? `${whole.slice(0, SHOWN_LENGTH_MAX)}…` : whole;
-  const tuple = shownTuple(key);
-  return tuple === null ? JSON.stringify(cut(text(key))) : cut(tuple);
 }
 function wireMode(mode) {
   if (typeof mode !== "object" || mode === null) {
@@ -1748,9 +1798,10 @@ function instant(date) {
     throw new InvalidArgumentError("a Date after 1970 is needed");
   return ms;
 }
-var SHOWN_LENGTH_MAX = 100, MODES, NO_EXPIRY, ALWAYS;
+var MODES, NO_EXPIRY, ALWAYS;
 var init_keys = __esm(() => {
   init_bytes();
+  init_shown_bytes();
   init_tuple_format();
   init_codec();
   init_errors2();
@@ -1758,6 +1809,39 @@ var init_keys = __esm(() => {
   MODES = new Set(["linearizable", "lease", "follower"]);
   NO_EXPIRY = { kind: "none" };
   ALWAYS = { kind: "always" };
+});
+
+// src/client/transport/connection-faults.ts
+function foreignProtocolIn(chunk) {
+  if (chunk[0] === TLS_ALERT && chunk[1] === 3 && chunk[3] === 0 && chunk[4] === 2)
+    return "the port speaks TLS: connect with it (--tls, or the option tls)";
+  return byteString(chunk.subarray(0, 5)) === "HTTP/" ? "the port speaks HTTP: use the client port" : null;
+}
+function socketFault({ message }) {
+  const remedy = REMEDIES.find(([pattern]) => pattern.test(message))?.[1];
+  return remedy === undefined ? message : `${remedy}: ${message}`;
+}
+function handshakeFault(error) {
+  const isPlain = /ECONNRESET|EPIPE|wrong.version|disconnected before secure|socket hang up/i.test(error.message);
+  if (!isPlain)
+    return socketFault(error);
+  return `no TLS handshake (${error.message}), as at a port without TLS: try it without --tls, or the option tls`;
+}
+var TLS_ALERT = 21, REMEDIES;
+var init_connection_faults = __esm(() => {
+  init_bytes();
+  REMEDIES = [
+    [
+      /certificate.required/i,
+      "the port is for peers, or needs a client certificate (--tls-certificate and --tls-key, or tls.cert and tls.key)"
+    ],
+    [
+      /self.signed|unable to (verify|get)|unknown.?issuer/i,
+      "the node's certificate is of an authority that is not trusted: name its file (--tls-authority, or tls.ca)"
+    ],
+    [/unknown.ca/i, "the node does not trust the authority of the client certificate"],
+    [/key.values.mismatch/i, "the TLS key does not belong to the client certificate"]
+  ];
 });
 
 // src/core/assert.ts
@@ -3550,7 +3634,8 @@ function deadlineError(deadline, inDoubt, last) {
     return new CancelledError(`the call was aborted; ${fate}`, retry, deadline.signal?.reason);
   }
   const why = last === null ? "" : `; before that ${last.code} ${last.message}`;
-  return new DeadlineExceededError(`no answer within ${deadline.timeoutMs} ms; ${fate}${why}`, retry, last ?? undefined);
+  const outage = deadline.nodes?.outage ?? null;
+  return new DeadlineExceededError(`no answer within ${deadline.timeoutMs} ms; ${fate}${why}${outage === null ? "" : `; ${outage}`}`, retry, last ?? undefined);
 }
 var FINAL, OF_COMMAND, TOO_LATE;
 var init_retry_policy = __esm(() => {
@@ -3591,8 +3676,13 @@ class SocketChannel {
     this.#events = events;
     this.#greeting = greeting;
     this.#silenceMs = settings.silenceMs;
+    socket.once("data", (chunk) => {
+      const foreign = foreignProtocolIn(chunk);
+      if (foreign !== null)
+        this.#end(foreign);
+    });
     socket.on("data", (chunk) => this.#receive(chunk));
-    socket.on("error", (error) => this.#end(error.message));
+    socket.on("error", (error) => this.#end(socketFault(error)));
     socket.on("close", () => this.#end("the node closed the connection"));
     this.#writer.raw(BINARY_MAGIC);
     this.#encode(1, helloOf(settings, credentials));
@@ -3814,7 +3904,7 @@ function helloOf(settings, credentials) {
     watchesTopology: true
   };
 }
-var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.5.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
+var native, portableChecksum = (bytes, start, end) => crc322.buf(bytes.subarray(start, end)) >>> 0, checksum, CLIENT_VERSION = "0.6.0", LOOKS_PER_SILENCE = 4, REQUEST_ID_MAX = 4294967295, REPLY_BYTES_MAX, WRITER_BYTES_KEPT;
 var init_socket_channel = __esm(() => {
   init_byte_writer();
   init_errors();
@@ -3824,6 +3914,7 @@ var init_socket_channel = __esm(() => {
   init_binary_request_format();
   init_body_compression();
   init_message_pack();
+  init_connection_faults();
   init_errors2();
   init_retry_policy();
   native = zlib2.crc32;
@@ -3871,7 +3962,7 @@ async function openSocketChannel(settings, address, events) {
     const unavailable = (reason) => fail(new UnavailableError(`${address}: ${reason}`));
     const { connectTimeoutMs } = settings;
     const timer = setTimeout(() => unavailable(`no greeting within ${connectTimeoutMs} ms`), connectTimeoutMs);
-    socket.once("error", (error) => unavailable(error.message));
+    socket.once("error", (error) => unavailable(settings.tls === undefined ? error.message : handshakeFault(error)));
     socket.once("close", () => unavailable("the node closed the connection"));
     socket.once(settings.tls === undefined ? "connect" : "secureConnect", () => {
       socket.removeAllListeners();
@@ -3923,8 +4014,9 @@ function dial({ host, port }, { tls }) {
     ...key === undefined ? {} : { key }
   });
 }
-var KEEPALIVE_MS = 15000;
+var KEEPALIVE_MS = 4000;
 var init_open_socket = __esm(() => {
+  init_connection_faults();
   init_errors2();
   init_socket_channel();
   init_target();
@@ -4282,6 +4374,12 @@ class Nodes {
     for (const address of settings.nodes)
       this.#add(address, null);
   }
+  get outage() {
+    if (this.#pools.some((pool) => pool.isOpen))
+      return null;
+    const reasons = this.#pools.map(({ failure, address }) => failure?.message ?? `${address} has not answered yet`);
+    return `no node can be reached: ${reasons.join("; ")}`;
+  }
   pauseMs(attempt) {
     return this.#random.fraction() * Math.min(1000, 25 * 2 ** attempt);
   }
@@ -4391,14 +4489,12 @@ class Nodes {
       return;
     if (this.#pools.some((pool) => pool.isOpen))
       return this.#tryLater();
-    const failures = this.#pools.map((pool) => pool.failure).filter((failure) => failure !== null);
-    const refusal = failures.find((failure) => failure.retry === "never");
+    const refusal = this.#pools.flatMap((pool) => pool.failure ?? []).find((failure) => failure.retry === "never");
     if (refusal !== undefined) {
       this.#resolveWaiters(refusal, () => true);
       return;
     }
-    const reasons = failures.map((failure) => failure.message).join("; ");
-    this.#resolveWaiters(new UnavailableError(`no node can be reached: ${reasons}`), (waiter) => waiter.isHasty);
+    this.#resolveWaiters(new UnavailableError(this.outage), (waiter) => waiter.isHasty);
     this.#tryLater();
   }
   #tryAll() {
@@ -4563,11 +4659,13 @@ class CallDeadline {
   signal;
   timeoutMs;
   traceparent;
+  nodes;
   #endsAt;
   #timer;
   #unlisten;
   onEnd = null;
-  constructor(timeoutMs, signal, traceparent) {
+  constructor(timeoutMs, signal, traceparent, nodes) {
+    this.nodes = nodes;
     this.traceparent = traceparent;
     this.signal = signal;
     this.timeoutMs = timeoutMs;
@@ -5027,7 +5125,7 @@ class RetryingCaller {
     if (signal != null && typeof signal.addEventListener !== "function") {
       throw new InvalidArgumentError("signal is an AbortSignal");
     }
-    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent);
+    return new CallDeadline(timeoutMs ?? this.settings.timeoutMs, signal ?? null, traceparent, this.nodes);
   }
   perform(call, options, types) {
     return this.openCalls.requesting(this.#perform(call, options, types));
@@ -5232,7 +5330,7 @@ function locatedConflict(cause, key, step) {
   if (!(cause instanceof ConflictError))
     return cause;
   const of = step === null ? "" : `of step ${step} `;
-  const message = `the condition ${of}on the key ${shownKey(key)} does not hold; nothing was done`;
+  const message = `the condition ${of}on the key ${quotedKey(key)} does not hold; nothing was done`;
   return new ConflictError(message, cause.retry, cause.cause, keyText(key), step);
 }
 async function locatedBatchConflict(cause, calls, operations, options) {
@@ -5276,6 +5374,7 @@ var init_conflicts = __esm(() => {
   init_bytes();
   init_errors();
   init_errors2();
+  init_shown_bytes();
   init_keys();
 });
 
@@ -6026,6 +6125,7 @@ function bytesOf(operation) {
   return operation.key.length + (isLong ? operation.value.length : 0);
 }
 var init_key_calls = __esm(() => {
+  init_captured();
   init_bytes();
   init_murmur3();
   init_levels();
@@ -6341,6 +6441,7 @@ function optional2(convert) {
 }
 var PAGE_MEMBERS = 256, REPLIES2, CollectionCalls, LIST, SET, SORTED_SET;
 var init_collections = __esm(() => {
+  init_captured();
   init_codec();
   init_errors2();
   init_key_calls();
@@ -6530,6 +6631,7 @@ function infoOf({ name, definition, prefixes, ...progress }) {
 }
 var POLL_MS_MAX = 500, VERIFY_MS = 3600000;
 var init_bucket_indexes = __esm(() => {
+  init_captured();
   init_codec();
   init_errors2();
   init_known_options();
@@ -6760,6 +6862,7 @@ async function clearKeys(pages, bucket, options) {
 }
 var PAGE_ENTRIES = 100, CLEARED_OF_SCAN_MAX = 4096, CHECKSUM_BYTES = 4;
 var init_ranges = __esm(() => {
+  init_captured();
   init_bytes();
   init_murmur3();
   init_note_format();
@@ -6905,6 +7008,7 @@ class QueriedBucket {
   }
 }
 var init_queried_bucket = __esm(() => {
+  init_captured();
   init_bucket_indexes();
   init_queries();
 });
@@ -7052,6 +7156,7 @@ function refuseAborted({ signal }) {
 }
 var PAUSE_MS2 = 200;
 var init_ledger = __esm(() => {
+  init_captured();
   init_errors();
   init_note_format();
   init_ledger_pages();
@@ -7593,86 +7698,13 @@ function wireVersion(version) {
   throw new InvalidArgumentError("a version is a whole number from 1 on");
 }
 var init_bucket_schemas = __esm(() => {
+  init_captured();
   init_bytes();
   init_codec();
   init_errors2();
   init_key_calls();
   init_known_options();
   init_retrying_caller();
-});
-
-// src/client/schemas/migrate.ts
-async function migrate(stored, values, change, options) {
-  checkOptions("migrate", options);
-  if (typeof change !== "function")
-    throw new InvalidArgumentError("migrate needs a function that gives the new value");
-  const { prefix, after, onProgress, ...calling } = options;
-  const rewrite = async (key) => {
-    for (let attempt = 1;; attempt++) {
-      const seen = await stored.getVersioned(key, calling);
-      if (seen === undefined)
-        return false;
-      const value = await change(values.decodeUnchecked(seen.value.slice(), key), values.keyOf(key));
-      if (value === undefined)
-        return false;
-      const written = await values.encode(value);
-      const encoded = values.codecName === "json" ? withDigitsOf(seen.value, written, key) : written;
-      if (equalBytes(encoded, seen.value))
-        return false;
-      try {
-        await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
-        return true;
-      } catch (cause) {
-        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || attempt === ATTEMPTS_MAX)
-          throw cause;
-      }
-    }
-  };
-  const range = { ...calling, ...prefix !== undefined && { prefix }, keysOnly: true, limit: PAGE_KEYS };
-  let progress = { scanned: 0, changed: 0, cursor: after ?? null };
-  do {
-    const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
-    let { changed } = progress;
-    const strings = entries.filter(({ keyType }) => keyType === undefined);
-    for (const outcome of await Promise.allSettled(strings.map(({ keyBytes }) => rewrite(keyBytes)))) {
-      if (outcome.status === "rejected")
-        throw outcome.reason;
-      if (outcome.value)
-        changed += 1;
-    }
-    progress = { scanned: progress.scanned + entries.length, changed, cursor };
-    await onProgress?.(progress);
-  } while (progress.cursor !== null);
-  return progress;
-}
-function withDigitsOf(stored, written, key) {
-  const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
-  const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
-  const rounded = (number) => JSON.stringify(Number(number));
-  const isLong = (number) => /(?:\d\.?){16}/.test(number) && rounded(number) !== number;
-  if (!numbers.some(isLong))
-    return written;
-  const sources = new Map;
-  for (const number of numbers)
-    sources.set(rounded(number), [...sources.get(rounded(number)) ?? [], number]);
-  const restored = text(written).replace(STRING_OR_NUMBER, (token) => {
-    const [source = token, ...others] = sources.get(token) ?? [];
-    if (![source, ...others].some(isLong))
-      return token;
-    if (others.length === 0)
-      return source;
-    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number (key ${shownKey(key)})`);
-  });
-  return utf8(restored);
-}
-var PAGE_KEYS = 256, ATTEMPTS_MAX = 100, STRING_OR_NUMBER;
-var init_migrate = __esm(() => {
-  init_bytes();
-  init_errors();
-  init_errors2();
-  init_keys();
-  init_known_options();
-  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 });
 
 // src/core/text/json-path.ts
@@ -7699,6 +7731,119 @@ var init_json_path = __esm(() => {
   init_exact_json();
   DECODER5 = new TextDecoder("utf-8", { fatal: true });
   STEP = /(?:^|\.)([^.[\]]+)|\[(0|[1-9]\d*)\]|\[("(?:[^"\\]|\\.)*")\]/gy;
+});
+
+// src/client/find/index-membership.ts
+function isIn({ prefixes, fields }, key, value) {
+  if (!prefixes.some((prefix) => equalBytes(prefix, key.subarray(0, prefix.length))))
+    return false;
+  const document = parseIfJson(text(value));
+  return fields.every(({ path, type }) => hasValue(document, parsePath(path) ?? [], type));
+}
+function hasValue(value, path, type) {
+  const [step, ...rest] = path;
+  if (step === undefined)
+    return [value].flat().some((one) => typeof one === type);
+  if (Array.isArray(value) && typeof step === "string")
+    return value.some((one) => hasValue(one, path, type));
+  if (typeof value !== "object" || value === null || !Object.hasOwn(value, step))
+    return false;
+  return hasValue(value[step], rest, type);
+}
+var init_index_membership = __esm(() => {
+  init_bytes();
+  init_exact_json();
+  init_json_path();
+});
+
+// src/client/schemas/migrate.ts
+async function migrate(stored, values, change, options) {
+  checkOptions("migrate", options);
+  if (typeof change !== "function")
+    throw new InvalidArgumentError("migrate needs a function that gives the new value");
+  const { prefix, after, onProgress, ...calling } = options;
+  const unique = await uniqueIndexesOf(stored, calling);
+  let leftCount = 0;
+  const rewrite = async (key) => {
+    for (let attempt = 1;; attempt++) {
+      const seen = await stored.getVersioned(key, calling);
+      if (seen === undefined)
+        return false;
+      const value = await change(values.decodeUnchecked(seen.value.slice(), key), values.keyOf(key));
+      if (value === undefined)
+        return false;
+      const written = await values.encode(value);
+      const encoded = values.codecName === "json" ? withDigitsOf(seen.value, written, key) : written;
+      if (equalBytes(encoded, seen.value))
+        return false;
+      try {
+        await stored.put(key, encoded, { ...calling, ifVersion: seen.version, keepTtl: true });
+        if (unique.some((index) => isIn(index, key, seen.value) && !isIn(index, key, encoded)))
+          leftCount += 1;
+        return true;
+      } catch (cause) {
+        if (!(cause instanceof EnvelopeError) || cause.code !== "CONFLICT" || attempt === ATTEMPTS_MAX)
+          throw cause;
+      }
+    }
+  };
+  const range = { ...calling, ...prefix !== undefined && { prefix }, keysOnly: true, limit: PAGE_KEYS };
+  let progress = { scanned: 0, changed: 0, cursor: after ?? null };
+  do {
+    const { entries, cursor } = await stored.scanPage({ ...range, after: progress.cursor });
+    let { changed } = progress;
+    const strings = entries.filter(({ keyType }) => keyType === undefined);
+    for (const outcome of await Promise.allSettled(strings.map(({ keyBytes }) => rewrite(keyBytes)))) {
+      if (outcome.status === "rejected")
+        throw outcome.reason;
+      if (outcome.value)
+        changed += 1;
+    }
+    progress = { scanned: progress.scanned + entries.length, changed, cursor };
+    if (unique.length > 0)
+      progress = { ...progress, leftUniqueIndex: leftCount };
+    await onProgress?.(progress);
+  } while (progress.cursor !== null);
+  return progress;
+}
+async function uniqueIndexesOf(bucket, options) {
+  try {
+    return (await bucket.indexes.list(options)).filter(({ unique, state }) => unique && state !== "failed");
+  } catch (cause) {
+    if (cause instanceof InvalidArgumentError || cause instanceof ProtocolError)
+      return [];
+    throw cause;
+  }
+}
+function withDigitsOf(stored, written, key) {
+  const tokens = text(stored).match(STRING_OR_NUMBER) ?? [];
+  const numbers = [...new Set(tokens)].filter((token) => !token.startsWith('"'));
+  const rounded = (number) => JSON.stringify(Number(number));
+  const isLong = (number) => /(?:\d\.?){16}/.test(number) && rounded(number) !== number;
+  if (!numbers.some(isLong))
+    return written;
+  const sources = new Map;
+  for (const number of numbers)
+    sources.set(rounded(number), [...sources.get(rounded(number)) ?? [], number]);
+  const restored = text(written).replace(STRING_OR_NUMBER, (token) => {
+    const [source = token, ...others] = sources.get(token) ?? [];
+    if (![source, ...others].some(isLong))
+      return token;
+    if (others.length === 0)
+      return source;
+    throw new InvalidArgumentError(`migrate would round ${source} and ${others[0]} to one number (key ${quotedKey(key)})`);
+  });
+  return utf8(restored);
+}
+var PAGE_KEYS = 256, ATTEMPTS_MAX = 100, STRING_OR_NUMBER;
+var init_migrate = __esm(() => {
+  init_bytes();
+  init_errors();
+  init_index_membership();
+  init_errors2();
+  init_shown_bytes();
+  init_known_options();
+  STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 });
 
 // src/client/schemas/set-path.ts
@@ -7880,7 +8025,7 @@ function withKey(cause, key) {
   const error = isUsable ? cause : new InvalidArgumentError(String(cause), undefined, cause);
   const copy = keyBytes(key);
   FIRST_MESSAGES.set(error, FIRST_MESSAGES.get(error) ?? error.message);
-  const message = `${FIRST_MESSAGES.get(error)} (key ${shownKey(copy)})`;
+  const message = `${FIRST_MESSAGES.get(error)} (key ${quotedKey(copy)})`;
   const stack = error.stack?.replace(error.message, () => message);
   for (const [name, value] of Object.entries({ message, stack, key: keyText(copy), keyBytes: copy }))
     Reflect.defineProperty(error, name, { value, configurable: true, writable: true });
@@ -7902,8 +8047,10 @@ function issueText({ message, path }) {
 }
 var ISSUES_SHOWN_MAX = 3, FIRST_MESSAGES;
 var init_values = __esm(() => {
+  init_captured();
   init_codec();
   init_errors2();
+  init_shown_bytes();
   init_keys();
   init_known_options();
   init_result_json();
@@ -8151,6 +8298,7 @@ var init_watcher = __esm(() => {
 // src/client/bucket.ts
 var TypedBucket;
 var init_bucket = __esm(() => {
+  init_captured();
   init_batch();
   init_caller_frames();
   init_codec();
@@ -8514,6 +8662,7 @@ function placeOf(to) {
 }
 var FIRST_POLL_MS = 10, POLL_MS_MAX2 = 250;
 var init_growth_calls = __esm(() => {
+  init_captured();
   init_bytes();
   init_errors();
   init_codec();
@@ -9007,6 +9156,7 @@ function settingRequest(bucket, creates, settings) {
 }
 var ChannelDatabase, ChannelBuckets;
 var init_channel_database = __esm(() => {
+  init_captured();
   init_bucket_kinds();
   init_bucket_settings();
   init_binary_request_format();

@@ -729,7 +729,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.5.0",
+  version: "0.6.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -904,6 +904,7 @@ var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
 var READER = "a process that reads it";
+var SHARING = "to share an embedded database, let its program call `db.serve`, and connect to that port";
 function lockDirectory(directory) {
   requireDataDirectories();
   const path = join3(directory, LOCK_FILE);
@@ -1051,7 +1052,7 @@ function processIn(path) {
 }
 function inUse(directory, path, owner, advice = "") {
   const said = `${directory} is in use by ${owner} (lock file ${path}); stop it, or use another directory${advice}`;
-  return new EnvelopeError("DIRECTORY_IN_USE", said);
+  return new EnvelopeError("DIRECTORY_IN_USE", owner === READER ? said : `${said}; ${SHARING}`);
 }
 function isAlive(pid) {
   return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";
@@ -2267,6 +2268,26 @@ class Scratch {
 var COMMAND_SCRATCH = new Scratch(SCRATCH_BYTES);
 var current = null;
 
+// src/core/ids.ts
+var SYSTEM_BUCKET = 0;
+var SESSION_BUCKET = 4294967295;
+function nodeId(value) {
+  assert(Number.isInteger(value) && value >= 0 && value <= 65535, "a node id is a u16");
+  return value;
+}
+function term(value) {
+  assert(Number.isSafeInteger(value) && value >= 0, "a term is a safe integer");
+  return value;
+}
+function logIndex(value) {
+  assert(Number.isSafeInteger(value) && value >= 0, "a log index is a safe integer");
+  return value;
+}
+function fileNumber(value) {
+  assert(Number.isSafeInteger(value) && value >= 1, "a file number starts at 1");
+  return value;
+}
+
 // src/core/bytes/byte-reader.ts
 var LENGTH_BYTES = 4;
 
@@ -2459,26 +2480,6 @@ class ByteWriter {
     this.bytes = bytes;
     this.view = new DataView(bytes.buffer);
   }
-}
-
-// src/core/ids.ts
-var SYSTEM_BUCKET = 0;
-var SESSION_BUCKET = 4294967295;
-function nodeId(value) {
-  assert(Number.isInteger(value) && value >= 0 && value <= 65535, "a node id is a u16");
-  return value;
-}
-function term(value) {
-  assert(Number.isSafeInteger(value) && value >= 0, "a term is a safe integer");
-  return value;
-}
-function logIndex(value) {
-  assert(Number.isSafeInteger(value) && value >= 0, "a log index is a safe integer");
-  return value;
-}
-function fileNumber(value) {
-  assert(Number.isSafeInteger(value) && value >= 1, "a file number starts at 1");
-  return value;
 }
 
 // src/core/bytes/message-fields.ts
@@ -3768,7 +3769,8 @@ var SystemCommand = {
   placeReplicas: 54,
   changeShards: 50,
   changeMoves: 51,
-  arrive: 52
+  arrive: 52,
+  changeLibraries: 125
 };
 var SessionCommand = {
   openSession: 17,
@@ -3799,6 +3801,9 @@ var NamedKeyCommand = {
   jsonDelete: 71,
   jsonIncrement: 72,
   jsonAppend: 73,
+  jsonEdit: 74,
+  jsonShrink: 75,
+  jsonSetAll: 76,
   putIfEqual: 78,
   deleteIfEqual: 79,
   incrementExpiring: 77,
@@ -3809,7 +3814,7 @@ var NamedKeyCommand = {
   restoreCollection: 84,
   evict: 100
 };
-var ROW_NUMBERS = { first: 64, last: 125 };
+var ROW_NUMBERS = { first: 64, last: 124 };
 var CommandType = {
   ...NamedKeyCommand,
   ...SystemCommand,
@@ -3831,6 +3836,7 @@ var VIEW_OF_NOTHING = viewOf(EMPTY_BYTES);
 function formed(form, items) {
   return { form, items };
 }
+var STORED = Symbol("stored reply");
 var OK_REPLY = formed("status", ["OK"]);
 var NULL_ARRAY = formed("nullArray", []);
 

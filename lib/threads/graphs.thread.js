@@ -719,7 +719,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.5.0",
+  version: "0.6.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -894,6 +894,7 @@ var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
 var READER = "a process that reads it";
+var SHARING = "to share an embedded database, let its program call `db.serve`, and connect to that port";
 function lockDirectory(directory) {
   requireDataDirectories();
   const path = join3(directory, LOCK_FILE);
@@ -1041,7 +1042,7 @@ function processIn(path) {
 }
 function inUse(directory, path, owner, advice = "") {
   const said = `${directory} is in use by ${owner} (lock file ${path}); stop it, or use another directory${advice}`;
-  return new EnvelopeError("DIRECTORY_IN_USE", said);
+  return new EnvelopeError("DIRECTORY_IN_USE", owner === READER ? said : `${said}; ${SHARING}`);
 }
 function isAlive(pid) {
   return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";

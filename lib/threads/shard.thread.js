@@ -1788,7 +1788,7 @@ function hasChosenGroup({ mode, gid }) {
 // package.json
 var package_default = {
   name: "envelopedb",
-  version: "0.5.0",
+  version: "0.6.0",
   description: "A durable, replicated key-value database in TypeScript on Bun: embedded, one server, or a cluster.",
   license: "MIT",
   type: "module",
@@ -1963,6 +1963,7 @@ var SHARD_FILE = "hard-state.0.meta";
 var INIT_PID = 1;
 var ATTEMPTS_MAX = 3;
 var READER = "a process that reads it";
+var SHARING = "to share an embedded database, let its program call `db.serve`, and connect to that port";
 function lockDirectory(directory) {
   requireDataDirectories();
   const path = join3(directory, LOCK_FILE);
@@ -2110,7 +2111,7 @@ function processIn(path) {
 }
 function inUse(directory, path, owner, advice = "") {
   const said = `${directory} is in use by ${owner} (lock file ${path}); stop it, or use another directory${advice}`;
-  return new EnvelopeError("DIRECTORY_IN_USE", said);
+  return new EnvelopeError("DIRECTORY_IN_USE", owner === READER ? said : `${said}; ${SHARING}`);
 }
 function isAlive(pid) {
   return Number.isInteger(pid) && pid > 0 && probeProcess(pid) !== "gone";
@@ -3820,6 +3821,16 @@ function formed(form, items) {
 function isFormed(reply) {
   return !Array.isArray(reply);
 }
+var STORED = Symbol("stored reply");
+function withStored(reply, stored) {
+  return Object.assign(reply, { [STORED]: stored });
+}
+function storedReply(reply) {
+  if (typeof reply !== "object" || reply === null)
+    return reply;
+  const stored = reply[STORED];
+  return stored ?? (isFormed(reply) ? formed(reply.form, reply.items.map(storedReply)) : reply.map(storedReply));
+}
 var OK_REPLY = formed("status", ["OK"]);
 var NULL_ARRAY = formed("nullArray", []);
 var Tag = { nil: 1, string: 2, integer: 3, long: 4, array: 5, firstForm: 6 };
@@ -3867,10 +3878,14 @@ function decodeReply(from, depth = 0) {
 function replyBytes(reply) {
   if (typeof reply === "string")
     return ITEM_BYTES + reply.length;
+  if (typeof reply !== "object" || reply === null)
+    return ITEM_BYTES;
+  const stored = reply[STORED];
+  if (stored !== undefined)
+    return replyBytes(stored);
   let byteCount = ITEM_BYTES;
-  if (typeof reply === "object" && reply !== null)
-    for (const item of isFormed(reply) ? reply.items : reply)
-      byteCount += replyBytes(item);
+  for (const item of isFormed(reply) ? reply.items : reply)
+    byteCount += replyBytes(item);
   return byteCount;
 }
 
@@ -3927,6 +3942,9 @@ function errorResult(code, message) {
 function stampedResult(found, value) {
   const { stampHigh, stampLow, valueStart, valueEnd, expiryMs } = found;
   return { kind: "stamped", stampHigh, stampLow, valueBytes: valueEnd - valueStart, expiryMs, value };
+}
+function isError(outcome) {
+  return outcome?.kind === "error";
 }
 
 // src/record/result-bytes.ts
@@ -4055,8 +4073,10 @@ class ByteReader {
 
 // src/core/bytes/message-fields.ts
 var u16 = { write: (value, into) => into.u16(value), read: (from) => from.u16() };
+var u8 = { write: (value, into) => into.u8(value), read: (from) => from.u8() };
 var u32 = { write: (value, into) => into.u32(value), read: (from) => from.u32() };
 var u64 = { write: (value, into) => into.u64(value), read: (from) => from.u64() };
+var i64 = { write: (value, into) => into.i64(value), read: (from) => from.i64() };
 var flag = { write: (value, into) => into.u8(value ? 1 : 0), read: (from) => from.flag() };
 var blob = { write: (value, into) => into.blob(value), read: (from) => from.blob() };
 var words = { write: (value, into) => into.text(value), read: (from) => from.text() };
@@ -4473,6 +4493,7 @@ var PAGE = { space: u32, key: blob };
 var PAGE_BYTES_MIN = 8;
 var GARBAGE_PLACE = nullable(record({ ...PAGE, isDeleting: flag }));
 var DROPPED_PAGES = list(record(PAGE), PAGE_BYTES_MIN);
+var SEEN_NOTE = record({ bucket: u32, call: blob });
 var GARBAGE_STEP = record({
   pages: DROPPED_PAGES,
   next: GARBAGE_PLACE,
@@ -5698,7 +5719,8 @@ var SystemCommand = {
   placeReplicas: 54,
   changeShards: 50,
   changeMoves: 51,
-  arrive: 52
+  arrive: 52,
+  changeLibraries: 125
 };
 var SessionCommand = {
   openSession: 17,
@@ -5729,6 +5751,9 @@ var NamedKeyCommand = {
   jsonDelete: 71,
   jsonIncrement: 72,
   jsonAppend: 73,
+  jsonEdit: 74,
+  jsonShrink: 75,
+  jsonSetAll: 76,
   putIfEqual: 78,
   deleteIfEqual: 79,
   incrementExpiring: 77,
@@ -5739,7 +5764,7 @@ var NamedKeyCommand = {
   restoreCollection: 84,
   evict: 100
 };
-var ROW_NUMBERS = { first: 64, last: 125 };
+var ROW_NUMBERS = { first: 64, last: 124 };
 var CommandType = {
   ...NamedKeyCommand,
   ...SystemCommand,
@@ -5773,6 +5798,7 @@ var MODIFIER_GT = 32;
 var MODIFIER_LT = 64;
 var MODIFIER_BULK = 128;
 var MODIFIER_FIELD_EXPIRY = 64;
+var MODIFIER_SEEN = 1;
 var SAFE_MAX = Number.MAX_SAFE_INTEGER;
 var BUCKET_OFFSET = 16;
 var KEY_WORD_OFFSET = 20;
@@ -6981,7 +7007,8 @@ class GroupCommit {
   }
   get dueInMs() {
     const untilProof = this.#log.idleProofDue ? this.#idleProofMs : Number.POSITIVE_INFINITY;
-    const untilRoom = this.#log.writable && !this.#log.hasStaged ? Number.POSITIVE_INFINITY : ROOM_RETRY_MS;
+    const watchesRoom = !this.#log.writable || this.#log.hasStaged || this.#log.isKeeping;
+    const untilRoom = watchesRoom ? ROOM_RETRY_MS : Number.POSITIVE_INFINITY;
     return Math.min(untilProof, untilRoom, this.#untilSecureMs);
   }
   get sparesDueInMs() {
@@ -11595,6 +11622,7 @@ function gainOf(tally) {
 
 // src/shard/maintenance/maintenance.ts
 var DISK_FULL_RETRY_MS = 1000;
+var DISK_FULL_WARNING_MS = 60000;
 var STALLED_STEPS = 64;
 var FULL_SHARE = 0.75;
 var FENCED_BYTES_MIN = 1024 * 1024;
@@ -11632,6 +11660,7 @@ class Maintenance {
   #replayBytesMax;
   #activeSinceMs = null;
   #retryAtMs = 0;
+  #warnAtMs = 0;
   #isFlushStuck = false;
   #debtBytesMax;
   #level0Tables;
@@ -12031,8 +12060,12 @@ class Maintenance {
       this.#abandonFlush();
       if (this.#compactions.yieldRoom(cause))
         return true;
+      const nowMs = this.#clock.monotonicMs();
+      this.#retryAtMs = nowMs + DISK_FULL_RETRY_MS;
+      if (nowMs < this.#warnAtMs)
+        return false;
+      this.#warnAtMs = nowMs + DISK_FULL_WARNING_MS;
       this.#log.warn("no room for tables; trying again", { error: cause.message, retryMs: DISK_FULL_RETRY_MS });
-      this.#retryAtMs = this.#clock.monotonicMs() + DISK_FULL_RETRY_MS;
       return false;
     }
   }
@@ -12719,6 +12752,9 @@ class LogUpkeep {
   get isTight() {
     return this.#room.isTight || this.#isWriteRefused;
   }
+  get isKeeping() {
+    return this.#keptIndex > 0;
+  }
   noteWrite(hasFoundRoom) {
     this.#isWriteRefused = !hasFoundRoom;
   }
@@ -12739,7 +12775,7 @@ class LogUpkeep {
       this.#appliedIndex = index;
   }
   step(active, syncedPosition, isBusy) {
-    if (this.#keptIndex > 0)
+    if (this.isKeeping)
       this.#room.look();
     else
       this.#room.lookSeldom(this.#hasNext);
@@ -13264,6 +13300,9 @@ class Log {
   }
   keep(index, keeperCount) {
     this.#upkeep.keep(index, keeperCount);
+  }
+  get isKeeping() {
+    return this.#upkeep.isKeeping;
   }
   hasSegment(segmentId) {
     return this.#segments.some(({ id }) => id === segmentId);
@@ -15786,9 +15825,13 @@ var U40_BYTES = 5;
 var HASH_BYTES = 4;
 var PAGE_KEY_BYTES = ID_BYTES2 + U40_BYTES;
 var OWNER_PAGE = 0;
+var SEEN_FIRST = 2 ** 38;
 var TRASH_FIRST = 2 ** 39;
 var PAGE_START = U40_BYTES;
 var EMPTY_PAGE = new Uint8Array(PAGE_START);
+function isSeenPage(number) {
+  return number >= SEEN_FIRST && number < TRASH_FIRST;
+}
 function u32Text(value) {
   return String.fromCharCode(value >>> 24, value >>> 16 & 255, value >>> 8 & 255, value & 255);
 }
@@ -18637,6 +18680,230 @@ function mapOf(required, optional) {
   };
 }
 
+// src/core/address.ts
+var ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
+var PORT_MAX = 65535;
+function isAddress(text) {
+  const match = ADDRESS.exec(text);
+  return match !== null && Number(match[1]) <= PORT_MAX;
+}
+
+// src/record/system/added-shards-format.ts
+var SHARDS_KEY = "shards";
+var VOTERS_MAX = 9;
+var count2 = whole(2, SHARDS_MAX);
+var voters = arrayOf(arrayOf(whole(1, 65535), VOTERS_MAX), SHARDS_MAX);
+var stamp = mapOf({ high: whole(0, 4294967295), low: whole(0, 4294967295) });
+var RECORD = mapOf({ voters, steps: arrayOf(mapOf({ count: count2, logged: stamp }, { usable: stamp }), SHARDS_MAX) });
+var CHANGE = mapOf({ version: whole(), count: count2, voters });
+function addedShardsOf(value) {
+  const added = RECORD(value);
+  if (added === undefined || added.steps.length === 0)
+    return;
+  const birthCount = birthCountOf(added);
+  const isAscending = added.steps.every(({ count }, at) => count > (added.steps[at - 1]?.count ?? birthCount));
+  return birthCount >= 1 && isAscending && added.voters.every((ids) => ids.length > 0) ? added : undefined;
+}
+function encodeAddedShards(added) {
+  return encode(added);
+}
+function decodeAddedShards(bytes) {
+  return addedShardsOf(decodePack(bytes, "a record of added shards")) ?? refuse("a record of added shards");
+}
+function decodeShardsChange(bytes) {
+  return CHANGE(decodePack(bytes, "a change of the shards")) ?? refuse("a change of the shards");
+}
+function loggedCountOf({ steps }) {
+  return steps.at(-1).count;
+}
+function birthCountOf(added) {
+  return loggedCountOf(added) - added.voters.length;
+}
+function refuse(what) {
+  throw new EnvelopeError("PROTOCOL", `${what} without its fields`);
+}
+
+// src/record/system/member-format.ts
+var RETIREMENT = mapOf({ id: whole(), forced: anyBoolean });
+var MEMBER_PREFIX = "member/";
+var CENSUS_KEY = "members";
+var PLACEMENT_KEY = "placement";
+var IF_UNSET = utf8("if-unset");
+var NODE_ID_MAX2 = 65535;
+var MEMBERS_MAX = 1000;
+var CENSUS_BYTES = 12;
+var LONG_CENSUS_BYTES = 16;
+var REPLICATION_FACTOR_MAX = 9;
+var INCARNATION_LENGTH_MAX = 64;
+var ADDRESS_LENGTH_MAX = 260;
+var NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+var STATE_NUMBER = { member: 1, leaving: 2 };
+var replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
+var memberId = whole(1, NODE_ID_MAX2);
+var PLACEMENT_FIELDS = {
+  replicas: arrayOf(arrayOf(memberId, REPLICATION_FACTOR_MAX), SHARDS_MAX),
+  absent: arrayOf(memberId, MEMBERS_MAX)
+};
+var PLACEMENT = mapOf(PLACEMENT_FIELDS);
+var PLACEMENT_CHANGE = mapOf({ version: whole(), ...PLACEMENT_FIELDS });
+var RECORD2 = mapOf({
+  id: memberId,
+  name: when(isMemberName),
+  incarnation: when(isIncarnation),
+  peerAddress: when((value) => value === "" || isPeerAddress(value)),
+  rack: when(isRack),
+  state: (value) => value === STATE_NUMBER.member ? "member" : value === STATE_NUMBER.leaving ? "leaving" : undefined,
+  forced: anyBoolean
+});
+var LIST = mapOf({ version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) }, { replicationFactor, placement: PLACEMENT, shards: addedShardsOf });
+function encodeMemberRecord(record) {
+  return encode(recordMap(record));
+}
+function decodeMemberRecord(bytes) {
+  return memberRecordOf(decodeMap(bytes)) ?? refuse2("a member without its fields");
+}
+function decodeMemberList(bytes) {
+  return memberListOf(decodeMap(bytes)) ?? refuse2("a list of members that is none");
+}
+function encodeCensus({ version, nextId, stayingCount, replicationFactor = 0 }) {
+  const bytes = new Uint8Array(replicationFactor === 0 ? CENSUS_BYTES : LONG_CENSUS_BYTES);
+  const view = viewOf(bytes);
+  view.setUint32(0, version, true);
+  view.setUint32(4, nextId, true);
+  view.setUint32(8, stayingCount, true);
+  if (replicationFactor > 0)
+    view.setUint32(12, replicationFactor, true);
+  return bytes;
+}
+function decodeCensus(bytes) {
+  if (bytes.length !== CENSUS_BYTES && bytes.length !== LONG_CENSUS_BYTES)
+    refuse2("a census of members that is none");
+  const view = viewOf(bytes);
+  const counts = {
+    version: view.getUint32(0, true),
+    nextId: view.getUint32(4, true),
+    stayingCount: view.getUint32(8, true)
+  };
+  return bytes.length === CENSUS_BYTES ? counts : { ...counts, replicationFactor: view.getUint32(12, true) };
+}
+function decodeAdmission(bytes) {
+  const { incarnation, peerAddress, rack, ifId } = decodeMap(bytes) ?? {};
+  if (!isIncarnation(incarnation))
+    return refuse2("no incarnation of a data directory");
+  if (!isPeerAddress(peerAddress))
+    return refuse2("the address of a member is host:port");
+  if (!isRack(rack))
+    return refuse2("a rack is named like a node");
+  return { incarnation, peerAddress, rack, ...typeof ifId === "number" && { ifId } };
+}
+function decodeRetirement(bytes) {
+  return RETIREMENT(decodeMap(bytes)) ?? refuse2("a retirement without its fields");
+}
+function encodePlacement({ replicas, absent }) {
+  return encode({ replicas, absent });
+}
+function decodePlacementChange(bytes) {
+  return PLACEMENT_CHANGE(decodeMap(bytes)) ?? refuse2("a change of the placement without its fields");
+}
+function memberListOf(value) {
+  const list = LIST(value);
+  if (list === undefined)
+    return;
+  const { members, nextId } = list;
+  const isAscending = members.every(({ id }, at) => id < (members[at + 1]?.id ?? nextId));
+  return isAscending && new Set(members.map(({ name }) => name)).size === members.length ? list : undefined;
+}
+function isReplicationFactor(value) {
+  return replicationFactor(value) !== undefined;
+}
+function isMemberName(name) {
+  return typeof name === "string" && NAME.test(name);
+}
+function isIncarnation(value) {
+  return typeof value === "string" && value.length <= INCARNATION_LENGTH_MAX;
+}
+function isPeerAddress(value) {
+  return typeof value === "string" && value.length <= ADDRESS_LENGTH_MAX && isAddress(value);
+}
+function isRack(value) {
+  return value === "" || isMemberName(value);
+}
+function recordMap({ id, name, incarnation, peerAddress, rack, state, forced }) {
+  return { id, name, incarnation, peerAddress, rack, state: STATE_NUMBER[state], forced: forced === true };
+}
+function memberRecordOf(value) {
+  const record = RECORD2(value);
+  if (record === undefined)
+    return;
+  const { forced, ...unforced } = record;
+  return forced ? record : unforced;
+}
+function decodeMap(bytes) {
+  return decodePack(bytes, "a message about members");
+}
+function refuse2(what) {
+  throw new EnvelopeError("PROTOCOL", what);
+}
+
+// src/record/system/ring-format.ts
+var RING_KEY = "ring";
+var QUORUM_BUCKETS_MAX = 256;
+var RING_BYTES_MAX2 = 48 * 1024;
+var PHASES = ["moving", "cleaning", "settled"];
+var NODE = whole(1, NODE_ID_MAX2);
+var HOSTS = arrayOf(mapOf({ id: NODE, rack: anyText }));
+var LAYOUT = mapOf({
+  number: whole(1),
+  phase: when((value) => PHASES.some((phase) => phase === value)),
+  hosts: HOSTS,
+  formerHosts: HOSTS,
+  holders: arrayOf(NODE)
+});
+var RING = mapOf({
+  epoch: whole(1, 4294967295),
+  layout: LAYOUT,
+  buckets: arrayOf(mapOf({ name: anyText, entry: bytesOf2(1, RING_BYTES_MAX2) }), QUORUM_BUCKETS_MAX)
+});
+var DROP = mapOf({
+  id: whole(1),
+  name: anyText,
+  epoch: whole(1),
+  heardMs: whole(),
+  awaited: arrayOf(NODE)
+});
+var SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) }, { drops: arrayOf(DROP) });
+var CATALOG_COPY = mapOf({
+  expectedVersion: whole(),
+  entries: arrayOf(mapOf({ key: anyText, value: bytesOf2(1, Number.POSITIVE_INFINITY) }))
+});
+function encodeRingPart(part) {
+  return encode(part);
+}
+var decodeLayout = decoderOf(LAYOUT);
+var decodeRing = decoderOf(RING);
+var REFETCH = "delete this file, and the node gets its content from the cluster again";
+var RING_FILE = metaFile("ring.meta", "EVPR", SAVED_RING, `a damaged ring; ${REFETCH}`);
+var CATALOG_COPY_FILE = metaFile("catalog.meta", "EVPC", CATALOG_COPY, `a damaged copy of the users; ${REFETCH}`);
+function metaFile(name, magic, shape, damage) {
+  const start = concatBytes([utf8(magic), encodeWhole(u32, 1)]);
+  const framed = (body) => concatBytes([start, encodeWhole(u32, crc32(body)), body]);
+  return {
+    name,
+    magic,
+    encode: (content) => framed(encode(content)),
+    decode(file, path) {
+      const body = file.subarray(start.length + 4);
+      const content = equalBytes(file, framed(body)) ? decoderOf(shape)(body) : null;
+      if (content !== null)
+        return content;
+      throw corruption(path, 0, damage);
+    }
+  };
+}
+function decoderOf(shape) {
+  return (bytes) => bytes === null ? null : shape(caught(() => decodePack(new Uint8Array(bytes), "a ring"))) ?? null;
+}
+
 // src/record/system/access-format.ts
 var USER_PREFIX = "user/";
 var ROLE_PREFIX = "role/";
@@ -18650,10 +18917,10 @@ var Right = {
   cluster: 8
 };
 var ALL_RIGHTS = 15;
-var NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
+var NAME2 = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 var GRANTS_MAX = 32;
 var ROLES_MAX = 32;
-var count2 = whole();
+var count3 = whole();
 var passwordHash = textOf(0, 256);
 var bucketText = textOf(1, 255);
 var roleName = when((value) => typeof value === "string" && isAccessName(value));
@@ -18664,20 +18931,28 @@ var GRANT = mapOf({
 });
 var grants = arrayOf(GRANT, GRANTS_MAX);
 var USER = mapOf({
-  id: count2,
+  id: count3,
   hash: passwordHash,
   enabled: anyBoolean,
   roles: arrayOf(roleName, ROLES_MAX),
   grants,
-  revision: count2
+  revision: count3
 }, {
   rate: whole(1),
   formerHash: passwordHash,
   bucket: bucketText
 });
-var ROLE = mapOf({ grants, revision: count2 });
-var TOKEN_KEY = mapOf({ secret: bytesOf2(32, 64), createdMs: count2, retiredMs: count2, revision: count2 });
-var REVOCATION = mapOf({ expiresMs: count2, revision: count2 });
+var ROLE = mapOf({ grants, revision: count3 });
+var TOKEN_KEY = mapOf({ secret: bytesOf2(32, 64), createdMs: count3, retiredMs: count3, revision: count3 });
+var REVOCATION = mapOf({ expiresMs: count3, revision: count3 });
+var PASSWORD_RESET = mapOf({
+  sharedId: textOf(1, 128),
+  user: textOf(1, 64),
+  revision: count3,
+  oldHash: passwordHash,
+  hash: passwordHash
+});
+var PASSWORD_RESET_FILE = metaFile("password.meta", "EVPW", PASSWORD_RESET, "a damaged password reset; delete this file, or run reset-password again");
 var KINDS2 = {
   users: { prefix: USER_PREFIX, shape: USER, what: "a user" },
   roles: { prefix: ROLE_PREFIX, shape: ROLE, what: "a role" },
@@ -18689,7 +18964,7 @@ var CENSUS = record({ version: u32, users: u32, roles: u32, tokenKeys: u32, revo
 var EMPTY_CENSUS = { version: 0, users: 0, roles: 0, tokenKeys: 0, revocations: 0 };
 var ACCESS_RECORD_BYTES_MAX = 8 * 1024;
 function isAccessName(name) {
-  return NAME.test(name);
+  return NAME2.test(name);
 }
 function accessKeyOf(key) {
   for (const [kind, { prefix }] of Object.entries(KINDS2)) {
@@ -18702,28 +18977,28 @@ function encodeAccessCensus(census) {
   return encodeWhole(CENSUS, census).slice();
 }
 function decodeAccessCensus(bytes) {
-  return decodeWhole(CENSUS, bytes) ?? refuse("a census of users of another length");
+  return decodeWhole(CENSUS, bytes) ?? refuse3("a census of users of another length");
 }
 function encodeAccessRecord(kind, entry) {
   return encode(inOrder(kind, entry));
 }
 function decodeAccessChange(kind, bytes) {
-  const change = decodeMap(bytes);
-  const expected = count2(change["expected"]) ?? refuse("a change without a revision");
+  const change = decodeMap2(bytes);
+  const expected = count3(change["expected"]) ?? refuse3("a change without a revision");
   return { expected, record: recordOf(kind, fields(change["record"])) };
 }
 function withRevision(record, revision, id) {
   return "hash" in record ? { ...record, id, revision } : { ...record, revision };
 }
 function revisionOf2(bytes) {
-  const { revision, id } = decodeMap(bytes);
-  return { revision: count2(revision) ?? refuse("an entry without a revision"), id: count2(id) ?? 0 };
+  const { revision, id } = decodeMap2(bytes);
+  return { revision: count3(revision) ?? refuse3("an entry without a revision"), id: count3(id) ?? 0 };
 }
 function inOrder(kind, entry) {
   return KINDS2[kind].shape(entry) ?? entry;
 }
 function recordOf(kind, map) {
-  return KINDS2[kind].shape(map) ?? refuse(faultIn(kind, map));
+  return KINDS2[kind].shape(map) ?? refuse3(faultIn(kind, map));
 }
 function faultIn(kind, map) {
   const { shape, what } = KINDS2[kind];
@@ -18738,10 +19013,10 @@ function faultIn(kind, map) {
 function fields(value) {
   return value !== null && typeof value === "object" ? value : {};
 }
-function decodeMap(bytes) {
+function decodeMap2(bytes) {
   return fields(decodePack(bytes, "an entry of users"));
 }
-function refuse(what) {
+function refuse3(what) {
   throw new EnvelopeError("PROTOCOL", what);
 }
 
@@ -18807,6 +19082,8 @@ function keyPositions({ keys = [1, 1, 1] }, args) {
 }
 
 // src/record/collections/stream-format.ts
+var LIVE_CONSUMERS_FEATURE = 132;
+var NEVER_ACTIVE = -1;
 var ID_BYTES3 = 16;
 var U64_BYTES = 8;
 var ID_MIN = "\x00".repeat(ID_BYTES3);
@@ -18882,11 +19159,14 @@ function encodePosition({ lastId, entriesRead }) {
 function decodePosition(value) {
   return { lastId: value.slice(0, ID_BYTES3), entriesRead: i64At(value, ID_BYTES3) };
 }
-function encodeSeen(seenMs) {
-  return u64Text(seenMs);
+function encodeSeen(seenMs, activeMs = seenMs) {
+  return u64Text(seenMs) + (activeMs === seenMs ? "" : u64Text(activeMs));
 }
 function decodeSeen(value) {
-  return Number(u64At2(value, 0));
+  return { seenMs: Number(u64At2(value, 0)), activeMs: Number(i64At(value, value.length - U64_BYTES)) };
+}
+function seenPageOf(group, consumer) {
+  return SEEN_FIRST + (memberHash(group) & 63) * 2 ** 32 + (memberHash(encodeEntry(group, consumer)) >>> 0);
 }
 function encodeDelivery({ consumer, timeMs, count }) {
   return u64Text(timeMs) + u64Text(count) + consumer;
@@ -18903,6 +19183,20 @@ function pairsIn(items) {
 // src/core/text/scores.ts
 function scoreOfText(text) {
   return text.trim() === "" ? Number.NaN : Number(text.replace(/^([+-]?)inf$/, "$1Infinity"));
+}
+function doubleText(value) {
+  if (Number.isSafeInteger(value))
+    return Object.is(value, -0) ? "-0" : String(value);
+  if (!Number.isFinite(value))
+    return Number.isNaN(value) ? "nan" : value < 0 ? "-inf" : "inf";
+  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62)
+    return String(BigInt(value));
+  const scientific = value.toExponential();
+  const [mantissa = "", power = ""] = scientific.split("e");
+  const decimals = (mantissa.split(".")[1]?.length ?? 0) - Number(power);
+  if (decimals <= 0)
+    return decimals > -8 ? mantissa.replace(".", "") + "0".repeat(-decimals) : scientific;
+  return decimals < 7 || Math.abs(Number(power)) < 4 ? String(value) : scientific;
 }
 
 // src/record/rdb/foreign-format.ts
@@ -20057,11 +20351,11 @@ function doubleOf(text, message = "value is not a valid float") {
     throw refusal(message);
   return value;
 }
-function scoreText2(score) {
+function storedScoreText(score) {
   if (Number.isSafeInteger(score))
     return Object.is(score, -0) ? "-0" : String(score);
   if (score < 0)
-    return `-${scoreText2(-score)}`;
+    return `-${storedScoreText(-score)}`;
   if (score === Number.POSITIVE_INFINITY)
     return "inf";
   const [mantissa = "", power = ""] = roundedToEven(score, (more) => score.toExponential(DIGITS - 1 + more)).split("e");
@@ -20074,7 +20368,10 @@ function scoreText2(score) {
   return trimmed(`${digits.slice(0, exponent + 1)}.${digits.slice(exponent + 1)}`);
 }
 function scoreReply(score) {
-  return score === null ? null : formed("double", [scoreText2(score)]);
+  if (score === null)
+    return null;
+  const reply = formed("double", [doubleText(score)]);
+  return Number.isSafeInteger(score) ? reply : withStored(reply, formed("double", [storedScoreText(score)]));
 }
 function fixedText(value, decimals) {
   if (value < 0 || Object.is(value, -0))
@@ -20381,15 +20678,15 @@ class Stream {
     return this.#collection.second.rankOf(GROUPS.end);
   }
   groups() {
-    const tree = this.#collection.second;
-    return named(tree, GROUPS).map(({ key, value }) => new ConsumerGroup(tree, key, decodePosition(value)));
+    const collection = this.#collection;
+    return named(collection.second, GROUPS).map(({ key, value }) => new ConsumerGroup(collection, key, decodePosition(value)));
   }
   group(name) {
     const value = this.#collection.second.get(GROUPS.start + name);
-    return value === null ? null : new ConsumerGroup(this.#collection.second, name, decodePosition(value));
+    return value === null ? null : new ConsumerGroup(this.#collection, name, decodePosition(value));
   }
   createGroup(name, position) {
-    const group = new ConsumerGroup(this.#collection.second, name, position);
+    const group = new ConsumerGroup(this.#collection, name, position);
     group.moveTo(position);
     return group;
   }
@@ -20423,12 +20720,14 @@ class Stream {
 class ConsumerGroup {
   name;
   #position;
+  #collection;
   #tree;
   #sections;
-  constructor(tree, name, position) {
+  constructor(collection, name, position) {
     this.name = name;
     this.#position = position;
-    this.#tree = tree;
+    this.#collection = collection;
+    this.#tree = collection.second;
     this.#sections = groupSections(name);
   }
   get position() {
@@ -20445,17 +20744,36 @@ class ConsumerGroup {
   get consumerCount() {
     return countIn(this.#tree, this.#sections.consumers);
   }
+  consumerNames(countMax = Number.POSITIVE_INFINITY) {
+    return named(this.#tree, this.#sections.consumers, countMax).map(({ key }) => key);
+  }
   consumers() {
-    return named(this.#tree, this.#sections.consumers).map(({ key, value }) => ({
-      name: key,
-      seenMs: decodeSeen(value)
-    }));
+    return named(this.#tree, this.#sections.consumers).map(({ key: name, value }) => {
+      const { seenMs, activeMs } = decodeSeen(value);
+      const page = this.#collection.loosePage(seenPageOf(this.name, name));
+      return { name, seenMs: Math.max(seenMs, page === null ? 0 : decodeSeen(contentOf(page)).seenMs), activeMs };
+    });
+  }
+  get pagesId() {
+    return this.#collection.id;
+  }
+  allowSeenPages() {
+    if (this.pagesId === "")
+      this.#collection.allocate();
+  }
+  dropSeenPage(consumer) {
+    if (this.pagesId !== "")
+      this.#collection.write(seenPageOf(this.name, consumer), null);
+  }
+  timesOf(consumer) {
+    const value = this.#tree.get(this.#sections.consumers.start + consumer);
+    return value === null ? null : decodeSeen(value);
   }
   hasConsumer(name) {
-    return this.#tree.get(this.#sections.consumers.start + name) !== null;
+    return this.timesOf(name) !== null;
   }
-  see(consumer, nowMs) {
-    return this.#tree.set(this.#sections.consumers.start + consumer, encodeSeen(nowMs)) === null;
+  see(consumer, seenMs, activeMs = seenMs) {
+    return this.#tree.set(this.#sections.consumers.start + consumer, encodeSeen(seenMs, activeMs)) === null;
   }
   deleteConsumer(name) {
     const ranks = ranksOf(this.#tree, this.#pendingOf(name));
@@ -20509,8 +20827,9 @@ function ranksOf(tree, { start, end }) {
 function countIn(tree, { start, end }) {
   return tree.rankOf(end) - tree.rankOf(start);
 }
-function named(tree, section) {
-  return tree.slice(...ranksOf(tree, section)).map(({ key, value }) => ({ key: key.slice(section.start.length), value }));
+function named(tree, section, countMax = Number.POSITIVE_INFINITY) {
+  const [from, to] = ranksOf(tree, section);
+  return tree.slice(from, Math.min(to, from + countMax)).map(({ key, value }) => ({ key: key.slice(section.start.length), value }));
 }
 function findStream(keys, key) {
   const collection = keys.find(key, VersionKind.stream);
@@ -21619,6 +21938,7 @@ var EMBEDDED_BYTES_MAX = 44;
 var LISTPACK_ITEM_BYTES_MAX = 64;
 var LISTPACK_FIELDS_MAX = 512;
 var LISTPACK_MEMBERS_MAX = 128;
+var LISTPACK_LIST_BYTES_MAX = 8192;
 var ENCODING_COMMAND = {
   number: 175,
   syntax: "object|encoding <key>",
@@ -21637,21 +21957,23 @@ function encodingOf(keys, key) {
   const kind = keys.kindOf(key);
   if (kind === null || kind === VersionKind.value)
     return kind && stringEncoding(keys.string(key));
-  if (kind === VersionKind.list)
-    return "quicklist";
   if (kind === VersionKind.stream)
     return "stream";
   const collection = keys.find(key, kind);
-  if (collection.hasExpiringFields)
-    return "hashtable";
   const tree = membersOf(collection);
+  if (kind === VersionKind.list)
+    return tree.byteCount <= LISTPACK_LIST_BYTES_MAX ? "listpack" : "quicklist";
   const countMax = kind === VersionKind.zset ? LISTPACK_MEMBERS_MAX : LISTPACK_FIELDS_MAX;
   const mayBeSmall = tree.count <= countMax && tree.byteCount <= INTSET_MEMBERS_MAX * 3 * LISTPACK_ITEM_BYTES_MAX;
   const entries = mayBeSmall ? tree.entries() : null;
-  if (kind === VersionKind.set)
-    return entries && isIntset(entries.map((entry) => entry.key)) ? "intset" : "hashtable";
+  if (kind === VersionKind.set && entries && isIntset(entries.map((entry) => entry.key)))
+    return "intset";
+  if (kind === VersionKind.set && tree.count > LISTPACK_MEMBERS_MAX)
+    return "hashtable";
   const isPacked = entries?.every(({ key, value }) => Math.max(key.length, value.length) <= LISTPACK_ITEM_BYTES_MAX);
-  return isPacked ? "listpack" : kind === VersionKind.zset ? "skiplist" : "hashtable";
+  if (isPacked)
+    return collection.hasExpiringFields ? "listpackex" : "listpack";
+  return kind === VersionKind.zset ? "skiplist" : "hashtable";
 }
 
 // src/keys/collections/hashes.ts
@@ -22032,7 +22354,7 @@ var HYPERLOGLOG_COMMANDS = [
     flags: "readonly @hyperloglog",
     docs: "hyperloglog 2.8.9 O(1)",
     keys: [1, -1, 1],
-    run: count3,
+    run: count4,
     keySpecs: "RW access (RW because it may change the internal representation of the key, and propagate to replicas)"
   },
   {
@@ -22095,7 +22417,7 @@ function merge(keys, args) {
   keys.notify(args[1], "pfadd");
   return OK_REPLY;
 }
-function count3(keys, args) {
+function count4(keys, args) {
   const sketch = args.length === 2 ? sketchOf(keys, args[1]) : null;
   return (sketch && cachedCount(sketch)) ?? estimate(registersOf(keys, args.slice(1)));
 }
@@ -22623,6 +22945,9 @@ class Collection {
       throw new Refusal(INCOMPLETE);
     return page;
   }
+  loosePage(number) {
+    return this.#id === "" ? null : this.host.page(this.#key, this.#id, number);
+  }
   write(number, page) {
     this.#written ??= new Map;
     const byteCount = countedBytes(page) - countedBytes(this.#written.get(number));
@@ -22896,11 +23221,12 @@ var [LEFT, RIGHT] = [true, false];
 var PUSH = { arity: -3, flags: "write denyoom fast @list", keySpecs: "RW insert" };
 var POP = { arity: -2, flags: "write fast @list", docs: "list 1.0.0 O(N)", keySpecs: "RW access delete" };
 var MOVE2 = { flags: "write denyoom @list", keys: [1, 2, 1], keySpecs: "RW access delete; RW insert" };
-var BLOCKING_MOVE = { ...MOVE2, flags: "write denyoom noscript blocking @list @blocking" };
+var RANK_MAX = 2n ** 63n - 1n;
+var BLOCKING_MOVE = { ...MOVE2, flags: "write denyoom blocking @list @blocking" };
 var BLOCKING_POP = {
   ...POP,
   arity: -3,
-  flags: "write noscript blocking @list @blocking",
+  flags: "write blocking @list @blocking",
   docs: "list 2.0.0 O(N)",
   keys: [1, -2, 1]
 };
@@ -23252,6 +23578,8 @@ function positions(keys, args) {
       throw SYNTAX;
     if (rank === 0)
       throw ZERO_RANK;
+    if (option === "rank" && BigInt(args[at + 1]) < -RANK_MAX)
+      throw refusal(`value is out of range, value must between ${-RANK_MAX} and ${RANK_MAX}`);
   }
   const list = listOf(keys, args[1]);
   const skipped = Math.abs(rank) - 1;
@@ -23943,7 +24271,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     syntax: "bzpopmin <key> ... <timeout>",
     arity: -3,
     summary: "Pops the member with the lowest score, or waits for one",
-    flags: "write noscript blocking fast @sortedset @blocking",
+    flags: "write blocking fast @sortedset @blocking",
     docs: "sorted-set 5.0.0 O(log(N))",
     keySpecs: "RW access delete",
     keys: [1, -2, 1],
@@ -23954,7 +24282,7 @@ var SORTED_SET_MEMBER_COMMANDS = [
     syntax: "bzpopmax <key> ... <timeout>",
     arity: -3,
     summary: "Pops the member with the highest score, or waits for one",
-    flags: "write noscript blocking fast @sortedset @blocking",
+    flags: "write blocking fast @sortedset @blocking",
     docs: "sorted-set 5.0.0 O(log(N))",
     keySpecs: "RW access delete",
     keys: [1, -2, 1],
@@ -24108,9 +24436,13 @@ function scan2(keys, args) {
   const tree = scannedTree(keys, args, VersionKind.zset);
   const [cursor, found] = scanReply(tree, others, ({ key, value }) => [value + key]);
   const isWhole = (score) => tree.count <= SMALL_MEMBERS_MAX && score % 1 === 0 && Math.abs(score) <= 2 ** 62;
-  const textOf = (score) => isWhole(score) ? String(BigInt(score)) : scoreText2(score);
+  const storedText = (score) => isWhole(score) ? String(BigInt(score)) : storedScoreText(score);
   const members = found.sort().map(decodeScored);
-  return [cursor, members.flatMap(({ member, score }) => places.size > 0 ? [member] : [member, textOf(score)])];
+  const replyWith = (textOf) => [
+    cursor,
+    members.flatMap(({ member, score }) => places.size > 0 ? [member] : [member, textOf(score)])
+  ];
+  return withStored(replyWith(doubleText), replyWith(storedText));
 }
 
 // src/keys/collections/sorted-sets/geo-commands.ts
@@ -24455,7 +24787,7 @@ var SORTED_SET_RANGE_COMMANDS = [
     summary: "Counts the members between two scores",
     flags: "readonly fast @sortedset",
     docs: "sorted-set 2.0.0 O(log(N))",
-    run: (keys, args) => count4(keys, args, "score")
+    run: (keys, args) => count5(keys, args, "score")
   },
   {
     number: 98,
@@ -24464,7 +24796,7 @@ var SORTED_SET_RANGE_COMMANDS = [
     summary: "Counts the members between two texts",
     flags: "readonly fast @sortedset",
     docs: "sorted-set 2.8.9 O(log(N))",
-    run: (keys, args) => count4(keys, args, "lex")
+    run: (keys, args) => count5(keys, args, "lex")
   },
   {
     number: 99,
@@ -24529,7 +24861,7 @@ function select(keys, args, at, by, isReverse = false) {
   const from = low(set);
   return [set, from, Math.max(from, high(set))];
 }
-function count4(keys, args, by) {
+function count5(keys, args, by) {
   const [, from, to] = select(keys, args, 1, by);
   return to - from;
 }
@@ -24873,7 +25205,7 @@ var STREAM_GROUP_COMMANDS = [
     tips: "nondeterministic_output",
     run: listPending
   },
-  {
+  withSuccessor(203, {
     number: 132,
     syntax: "xclaim <key> <group> <consumer> <idle-ms> <id> ... [IDLE <ms>] [TIME <ms>] " + "[RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]",
     arity: -6,
@@ -24886,8 +25218,8 @@ var STREAM_GROUP_COMMANDS = [
     consumer: (args) => args.slice(2, 4),
     askedCount: (args) => args.length - 5,
     run: claimGiven
-  },
-  {
+  }),
+  withSuccessor(204, {
     number: 133,
     syntax: "xautoclaim <key> <group> <consumer> <idle-ms> <start> [COUNT <count>] [JUSTID]",
     arity: -6,
@@ -24900,7 +25232,7 @@ var STREAM_GROUP_COMMANDS = [
     consumer: (args) => args.slice(2, 4),
     askedCount: (args) => countOption(args, AUTOCLAIM_COUNT_DEFAULT),
     run: claimIdle
-  },
+  }),
   {
     number: 134,
     syntax: "xgroup|create <key> <group> <id>|$ [MKSTREAM] [ENTRIESREAD <count>]",
@@ -24925,7 +25257,7 @@ var STREAM_GROUP_COMMANDS = [
     rewinds: true,
     run: (keys, args) => placeGroup(keys, args, false)
   },
-  {
+  withSuccessor(205, {
     number: 136,
     syntax: "xgroup|destroy <key> <group>",
     arity: 4,
@@ -24935,8 +25267,8 @@ var STREAM_GROUP_COMMANDS = [
     keySpecs: "RW delete",
     keys: [2, 2, 1],
     run: destroyGroup
-  },
-  {
+  }),
+  withSuccessor(206, {
     number: 137,
     syntax: "xgroup|createconsumer <key> <group> <consumer>",
     arity: 5,
@@ -24946,8 +25278,8 @@ var STREAM_GROUP_COMMANDS = [
     keySpecs: "RW insert",
     keys: [2, 2, 1],
     run: createConsumer
-  },
-  {
+  }),
+  withSuccessor(207, {
     number: 138,
     syntax: "xgroup|delconsumer <key> <group> <consumer>",
     arity: 5,
@@ -24957,11 +25289,36 @@ var STREAM_GROUP_COMMANDS = [
     keySpecs: "RW delete",
     keys: [2, 2, 1],
     run: deleteConsumer
-  }
+  })
 ];
+var SEEN_PAGE_READ = {
+  number: 209,
+  syntax: "xseenpage <key> <group> <consumer>",
+  arity: 4,
+  summary: "Locates the seen page of a consumer",
+  flags: "readonly @stream",
+  docs: "",
+  optionFeature: () => LIVE_CONSUMERS_FEATURE,
+  run: locateSeenPage
+};
+var DROPPED_SEEN_PAGES_MAX = 256;
 var AUTOCLAIM_COUNT_DEFAULT = 100;
 var AUTOCLAIM_COUNT_END = 2n ** 59n;
 var AUTOCLAIM_ATTEMPTS = 10;
+function withSuccessor(number, row) {
+  const optionFeature = () => LIVE_CONSUMERS_FEATURE;
+  const successor = {
+    ...row,
+    number,
+    optionFeature,
+    run: (keys, args) => row.run(keys, args, true)
+  };
+  return { ...row, successor, run: (keys, args) => row.run(keys, args, false) };
+}
+function locateSeenPage(keys, [, key, name, consumer]) {
+  const group = findStream(keys, key)?.group(name);
+  return group?.hasConsumer(consumer) && group.pagesId !== "" ? [group.pagesId, seenPageOf(name, consumer)] : null;
+}
 function groupOf(stream, key, name, where = "") {
   const group = stream?.group(name);
   if (!group)
@@ -24977,6 +25334,13 @@ function namedGroup(stream, args) {
 function seeConsumer(keys, key, group, consumer) {
   if (group.see(consumer, keys.nowMs))
     keys.notify(key, "xgroup-createconsumer");
+}
+function meetConsumer(keys, key, group, consumer) {
+  group.allowSeenPages();
+  if (group.hasConsumer(consumer))
+    return;
+  group.see(consumer, keys.nowMs, NEVER_ACTIVE);
+  keys.notify(key, "xgroup-createconsumer");
 }
 function subcommandSyntax(args) {
   const command = args[0].split("|")[0].toUpperCase();
@@ -25014,26 +25378,31 @@ function placeGroup(keys, args, isNew) {
   keys.notify(args[2], isNew ? "xgroup-create" : "xgroup-setid");
   return OK_REPLY;
 }
-function destroyGroup(keys, args) {
+function destroyGroup(keys, args, isLive) {
   const group = existingStream(keys, args).group(args[3]);
   if (group === null)
     return 0;
+  if (isLive)
+    for (const name of group.consumerNames(DROPPED_SEEN_PAGES_MAX))
+      group.dropSeenPage(name);
   group.destroy();
   keys.notify(args[2], "xgroup-destroy");
   return 1;
 }
-function createConsumer(keys, args) {
+function createConsumer(keys, args, isLive) {
   const group = namedGroup(existingStream(keys, args), args);
   if (group.hasConsumer(args[4]))
     return 0;
-  seeConsumer(keys, args[2], group, args[4]);
+  (isLive ? meetConsumer : seeConsumer)(keys, args[2], group, args[4]);
   return 1;
 }
-function deleteConsumer(keys, args) {
+function deleteConsumer(keys, args, isLive) {
   const group = namedGroup(existingStream(keys, args), args);
   if (!group.hasConsumer(args[4]))
     return 0;
   keys.notify(args[2], "xgroup-delconsumer");
+  if (isLive)
+    group.dropSeenPage(args[4]);
   return group.deleteConsumer(args[4]);
 }
 function acknowledge(keys, args) {
@@ -25059,7 +25428,7 @@ function pendingSummary(group) {
   const [[first], [last]] = [group.pending(), group.pending(undefined, ID_MIN, ID_MAX, true)];
   if (first === undefined)
     return [0, null, null, NULL_ARRAY];
-  const counts = group.consumers().map(({ name }) => [name, String(group.pendingCount(name))]);
+  const counts = group.consumerNames().map((name) => [name, String(group.pendingCount(name))]);
   return [group.pendingCount(), idText(first.id), idText(last.id), counts.filter(([, count]) => count !== "0")];
 }
 function parseClaim(keys, args) {
@@ -25088,7 +25457,7 @@ function claimEach(keys, args, claim, ids, countMax = ids.length) {
     seeConsumer(keys, args[1], group, consumer);
   return { claimed, deleted, looked };
 }
-function claimGiven(keys, args) {
+function claimGiven(keys, args, isLive) {
   const group = groupOf(findStream(keys, args[1]), args[1], args[2]);
   const claim = parseClaim(keys, args);
   const ids = [];
@@ -25117,9 +25486,11 @@ function claimGiven(keys, args) {
     claim.timeMs = keys.nowMs;
   if (lastId > group.position.lastId)
     group.moveTo({ ...group.position, lastId });
+  if (isLive)
+    meetConsumer(keys, args[1], group, args[3]);
   return claimEach(keys, args, claim, ids).claimed;
 }
-function claimIdle(keys, args) {
+function claimIdle(keys, args, isLive) {
   const claim = parseClaim(keys, args);
   const first = boundOf(args[5], "start");
   let count = AUTOCLAIM_COUNT_DEFAULT;
@@ -25134,6 +25505,8 @@ function claimIdle(keys, args) {
       throw SYNTAX;
   }
   const group = groupOf(findStream(keys, args[1]), args[1], args[2]);
+  if (isLive)
+    meetConsumer(keys, args[1], group, args[3]);
   const attempts = AUTOCLAIM_ATTEMPTS * count;
   const ids = firstOf(group.pending(undefined, first), attempts + 1).map(({ id }) => id);
   const { claimed, deleted, looked } = claimEach(keys, args, claim, ids.slice(0, attempts), count);
@@ -25200,8 +25573,9 @@ function describeGroups(keys, args) {
 }
 function describeConsumers(keys, args) {
   const group = namedGroup(existingStream2(keys, args), args);
-  return group.consumers().map(({ name, seenMs }) => {
-    return mapOf2({ name, pending: group.pendingCount(name), idle: Math.max(0, keys.nowMs - seenMs) });
+  return group.consumers().map(({ name, seenMs, activeMs }) => {
+    const inactive = activeMs === NEVER_ACTIVE ? NEVER_ACTIVE : Math.max(0, keys.nowMs - activeMs);
+    return mapOf2({ name, pending: group.pendingCount(name), idle: Math.max(0, keys.nowMs - seenMs), inactive });
   });
 }
 function describeStream(keys, args) {
@@ -25236,7 +25610,7 @@ function groupInFull(stream, group, countMax) {
       return [idText(id), ...name === undefined ? [consumer] : [], timeMs, count];
     })
   });
-  const consumers = group.consumers().map(({ name, seenMs }) => mapOf2({ name, "seen-time": seenMs, ...pendingOf(name) }));
+  const consumers = group.consumers().map(({ name, seenMs, activeMs }) => mapOf2({ name, "seen-time": seenMs, "active-time": activeMs, ...pendingOf(name) }));
   return mapOf2({ name: group.name, ...progressOf(stream, group), ...pendingOf(), consumers });
 }
 
@@ -25251,9 +25625,10 @@ var STREAM_READ_COMMANDS = [
     flags: "readonly blocking movablekeys @stream @blocking",
     docs: "stream 5.0.0 O(N)",
     keys: streamKeys,
+    optionFeature: (args) => asksForLast(args) ? LIVE_CONSUMERS_FEATURE : null,
     run: readStreams
   },
-  {
+  withSuccessor(208, {
     number: 128,
     syntax: `xreadgroup GROUP <group> <consumer> ${OPTIONS2} [NOACK] STREAMS <key> ... <id> ...`,
     arity: -7,
@@ -25265,7 +25640,7 @@ var STREAM_READ_COMMANDS = [
     consumer: readerIn,
     askedCount: (args) => streamReadIn(args)?.count ?? 0,
     run: readStreams
-  }
+  })
 ];
 function streamReadIn(args) {
   return unlessRefused(parseStreamRead, args);
@@ -25301,8 +25676,10 @@ function parseStreamRead(args) {
     else
       [read.group, read.consumer] = [args[++i], args[++i]];
   }
-  if (!Number.isInteger(read.keyCount))
-    throw refusal("Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
+  if (!Number.isInteger(read.keyCount)) {
+    const id = hasGroup ? ">" : "$";
+    throw refusal(`Unbalanced '${args[0]}' list of streams: for each stream key an ID or '${id}' must be specified.`);
+  }
   if (hasGroup && read.group === null)
     throw refusal("Missing GROUP option for XREADGROUP");
   return read;
@@ -25311,33 +25688,42 @@ function readerIn(args) {
   const read = streamReadIn(args);
   return read === null ? [] : [read.group, read.consumer];
 }
+function asksForLast(args) {
+  return streamKeys(args).some((at, _, { length }) => args[at + length] === "+");
+}
 function streamKeys(args) {
   const read = streamReadIn(args);
   return read === null ? [] : Array.from({ length: read.keyCount }, (_, i) => read.keysAt + i);
 }
-function startOf2(text, hasGroup) {
-  if (text === "$" && hasGroup)
-    throw refusal("The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " + "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.");
+function startOf2(stream, text, hasGroup, isLive) {
+  if ((text === "$" || text === "+" && isLive) && hasGroup)
+    throw refusal(`The ${text} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` + `specifying a proper ID, or use the > ID to get new messages. The ${text} ID would just return an empty ` + "result set.");
   if (text === ">" && !hasGroup)
     throw refusal("The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
+  if (text === "+" && !hasGroup)
+    return stream === null || stream.length < 2 ? ID_MIN : idInKey(stream.entries.at(stream.length - 2).key);
   return text === "$" || text === ">" ? ID_MAX : idOf2(text);
 }
-function readStreams(keys, args) {
+function readStreams(keys, args, isLive = false) {
   const read = parseStreamRead(args);
   const items = [];
   for (let at = read.keysAt;at < read.keysAt + read.keyCount; at++) {
     const key = args[at];
     const stream = findStream(keys, key);
     const group = read.group === null ? null : groupOf(stream, key, read.group, " in XREADGROUP with GROUP option");
-    const after = startOf2(args[at + read.keyCount], group !== null);
+    const after = startOf2(stream, args[at + read.keyCount], group !== null, isLive);
     if (stream === null)
       continue;
+    if (group !== null && isLive)
+      meetConsumer(keys, key, group, read.consumer);
     const isHistory = group !== null && after !== ID_MAX;
     const entries = isHistory ? readAgain(keys, stream, group, read, after) : readNew(keys, stream, group, read, after);
     if (entries.length === 0 && !isHistory)
       continue;
-    if (group !== null)
+    if (group !== null && (!isLive || read.needsAck && !isHistory))
       seeConsumer(keys, key, group, read.consumer);
+    else if (group !== null && entries.length > 0)
+      group.see(read.consumer, keys.nowMs, group.timesOf(read.consumer).activeMs);
     items.push(key, entries);
   }
   return items.length === 0 ? NULL_ARRAY : formed("streams", items);
@@ -25754,7 +26140,7 @@ var COLLECTION_COMMANDS = [
   ENCODING_COMMAND
 ];
 var NO_CALL = invalid("the bytes are no command on collections");
-var LOGGED_ROWS = [...COLLECTION_COMMANDS, SWEEP_COMMAND];
+var LOGGED_ROWS = [...COLLECTION_COMMANDS, SWEEP_COMMAND, SEEN_PAGE_READ].flatMap((row) => row.successor === undefined ? [row] : [row, row.successor]);
 var BY_NUMBER = new Map(LOGGED_ROWS.map((row) => [row.number, { row, name: nameOf2(row) }]));
 assert(BY_NUMBER.size === LOGGED_ROWS.length, "a number has one row");
 var COLLECTION_ROWS = new Map(COLLECTION_COMMANDS.map((row) => [nameOf2(row), row]));
@@ -25763,6 +26149,9 @@ function nameOf2({ syntax }) {
 }
 function isWrite({ flags }) {
   return flags.startsWith("write") || flags.includes(" write");
+}
+function rowOfCall(encoded) {
+  return BY_NUMBER.get(callNumber(encoded))?.row;
 }
 function decodeCall(encoded) {
   const known = BY_NUMBER.get(callNumber(encoded));
@@ -26200,7 +26589,7 @@ class PathSearch {
     const opening = this.#bytes[parent.start];
     if (opening !== OPEN_BRACE2 && opening !== OPEN_BRACKET2)
       return;
-    const members = this.#membersOf(parent);
+    const members = this.membersOf(parent);
     for (const selector of segment.selectors) {
       this.#spend(members.length * MEMBER_BYTES);
       const chosen = opening === OPEN_BRACE2 ? this.#ofObject(members, selector) : ofArray(members, selector);
@@ -26213,7 +26602,7 @@ class PathSearch {
       for (const member of members)
         this.#select(member, segment, withHidden, found);
   }
-  #membersOf({ start: opening, end: after }) {
+  membersOf({ start: opening, end: after }) {
     const bytes = this.#bytes;
     const members = [];
     this.#spend(after - opening);
@@ -26250,6 +26639,7 @@ function ofArray(members, selector) {
 
 // src/keys/json/documents.ts
 var JSON_FEATURE = 28;
+var JSON_EDITS_FEATURE = 144;
 var SPREAD_BYTES_MAX = 64 * 1024;
 var ANSWER_GROWTH_BYTES_MAX = 16 * 1024 * 1024;
 var LAYOUT_BYTES_MAX = 64;
@@ -26262,6 +26652,7 @@ var CONDITIONS = new Map([
 var COMPACT = { indent: EMPTY_BYTES, newline: EMPTY_BYTES, space: EMPTY_BYTES };
 var WRITER4 = new ByteWriter;
 var NOT_AT_ROOT = errorResult("NO_KEY", "new objects must be created at the root");
+var NO_PARENT = invalid("the parent of a path does not exist or is not an object");
 var SPREAD_TOO_FAR = errorResult("TOO_LARGE", `several matches may lengthen a value by ${SPREAD_BYTES_MAX} bytes`);
 var LONG_ANSWER = new EnvelopeError("TOO_LARGE", `the answer exceeds the value by ${ANSWER_GROWTH_BYTES_MAX} bytes`);
 var JSON_WRITES = [
@@ -26281,6 +26672,23 @@ var JSON_WRITES = [
     provesWrite: ({ kind }) => kind === "ok",
     apply: (context) => orError(() => applySet(context)),
     call: { syntax: "json.set <key> <path> <json> [NX|XX]", arity: -4, parse: (words) => orError(() => parseSet(words)) }
+  },
+  {
+    number: CommandType.jsonSetAll,
+    place: "transaction",
+    feature: JSON_EDITS_FEATURE,
+    keys: "own",
+    rights: Right.read | Right.write,
+    reads: "value",
+    growth: "appends",
+    extraGrowth: spreadBytes,
+    copied: "whole",
+    expiry: "kept",
+    event: "set",
+    answersValue: NEVER,
+    provesWrite: NEVER,
+    apply: applyTriple,
+    call: null
   },
   {
     number: CommandType.jsonDelete,
@@ -26348,7 +26756,16 @@ function applySet(context) {
   if (command === null)
     return SYNTAX_ERROR;
   const { condition, path, json } = command;
-  const { segments } = parseQuery(text(path));
+  return setPath(context, parseQuery(text(path)), json, condition);
+}
+function applyTriple(context) {
+  return context.allOrNone((context.command.modifiers & MODIFIER_XX) === 0, () => {
+    const result = orError(() => applySet(context));
+    return result === null || result.kind === "nil" ? NO_PARENT : result;
+  });
+}
+function setPath(context, path, json, condition) {
+  const { segments } = path;
   const isPresent = context.isPresent();
   const expiryMs = isPresent ? context.store.expiryMs : context.defaultExpiryMs;
   if (segments.length === 0) {
@@ -26366,11 +26783,11 @@ function applySet(context) {
   const edits = found.length > 0 ? found.map((place) => ({ ...place, json })) : additions(document, search, segments, json);
   return edits.length === 0 ? NIL : putEdited(context, document, edits, OK);
 }
-function putEdited(context, document, edits, result) {
+function putEdited(context, document, edits, result, matchCount = edits.length) {
   const addedBytes = edits.reduce((sum, edit) => sum + edit.json.length - (edit.end - edit.start), 0);
   if (document.length + addedBytes > context.valueBytesMax)
     return VALUE_TOO_LONG;
-  if (edits.length > 1 && addedBytes > SPREAD_BYTES_MAX)
+  if (matchCount > 1 && addedBytes > SPREAD_BYTES_MAX)
     return SPREAD_TOO_FAR;
   const pieces = edits.flatMap((edit, i) => [document.subarray(edits[i - 1]?.end ?? 0, edit.start), edit.json]);
   const changed = checked(concatBytes([...pieces, document.subarray(edits.at(-1).end)]));
@@ -26431,6 +26848,11 @@ function trimmedEnd(bytes, end) {
   while (isSpace(bytes[at - 1]))
     at--;
   return at;
+}
+function compact(json) {
+  WRITER4.reset(KEPT_BYTES3);
+  writeJson(json, COMPACT, WRITER4, json.length);
+  return WRITER4.copy();
 }
 function parseGet(words) {
   const layout = { ...COMPACT };
@@ -26789,11 +27211,11 @@ function parseOffset(words, valueBytesMax) {
 }
 function parseBitCount(words) {
   const range = countedRange(words);
+  if (range !== null && "kind" in range)
+    return range;
   return (value) => {
     if (value === null || range === null)
       return integerResult(0);
-    if ("kind" in range)
-      return range;
     const part = bitsOf(range, value);
     return integerResult(part === null ? 0 : countBits(value, part.first, part.last));
   };
@@ -26805,10 +27227,12 @@ function parseBitPosition(words) {
   if (bit !== 0n && bit !== 1n)
     return invalid("The bit argument must be 1 or 0.");
   const range = searchedRange(words);
+  if ("kind" in range)
+    return range;
   return (value) => {
     if (value === null)
       return integerResult(bit === 0n ? 0 : -1);
-    return "kind" in range ? range : integerResult(firstBit(value, Number(bit), range));
+    return integerResult(firstBit(value, Number(bit), range));
   };
 }
 function countedRange(words) {
@@ -26820,10 +27244,10 @@ function countedRange(words) {
   const end = words.integer(3);
   if (start === null || end === null)
     return NO_INTEGER;
-  if (isBackwards(start, end))
-    return null;
   const isInBits = unitAt2(words, 4);
-  return isInBits === null ? SYNTAX_ERROR : { start, end, isInBits };
+  if (isInBits === null)
+    return SYNTAX_ERROR;
+  return isBackwards(start, end) ? null : { start, end, isInBits };
 }
 function searchedRange(words) {
   if (words.count === 3)
@@ -27520,7 +27944,7 @@ var NUMBER_BYTES2 = 8;
 var RECORD_HEAD_BYTES = NUMBER_BYTES2 + HASH_BYTES2;
 var BLOCK_BYTES = 2 * HASH_BYTES2 + NUMBER_BYTES2;
 var Domain = { record: 0, node: 1, block: 2 };
-var NODE = new Uint8Array(1 + 2 * HASH_BYTES2).fill(Domain.node, 0, 1);
+var NODE2 = new Uint8Array(1 + 2 * HASH_BYTES2).fill(Domain.node, 0, 1);
 function recordKey(number) {
   return numbered(LedgerPart.record, number);
 }
@@ -27569,9 +27993,9 @@ function recordHash(record) {
   return sha256(prefixed(Domain.record, record), slabBytes(HASH_BYTES2));
 }
 function nodeHash(left, right) {
-  copyBytes(left, 0, HASH_BYTES2, NODE, 1);
-  copyBytes(right, 0, HASH_BYTES2, NODE, 1 + HASH_BYTES2);
-  return sha256(NODE, slabBytes(HASH_BYTES2));
+  copyBytes(left, 0, HASH_BYTES2, NODE2, 1);
+  copyBytes(right, 0, HASH_BYTES2, NODE2, 1 + HASH_BYTES2);
+  return sha256(NODE2, slabBytes(HASH_BYTES2));
 }
 function blockHash(number, block) {
   return sha256(Uint8Array.of(...numbered(Domain.block, number), ...block));
@@ -28108,14 +28532,188 @@ function parseField(words) {
   };
 }
 
+// src/keys/json/matches.ts
+var NO_DOCUMENT = errorResult("NO_KEY", "could not perform this operation on a key that doesn't exist");
+var ROOT2 = parseQuery(".");
+var INTEGER2 = /^-?\d+$/;
+var TYPES2 = { "{": "object", "[": "array", '"': "string", t: "boolean", f: "boolean", n: "null" };
+
+class Matches {
+  document;
+  path;
+  places;
+  #search;
+  constructor(document, path = ROOT2) {
+    this.document = checked(document);
+    this.path = path;
+    this.#search = new PathSearch(document);
+    this.places = this.#search.find(path.segments);
+  }
+  map(visit) {
+    const known = new Map;
+    return this.places.map((place) => known.getOrInsertComputed(place.start, () => visit(place)));
+  }
+  bytesOf({ start, end }) {
+    return this.document.subarray(start, end);
+  }
+  typeOf(place) {
+    const type = TYPES2[String.fromCharCode(this.document[place.start])];
+    return type ?? (INTEGER2.test(text(this.bytesOf(place))) ? "integer" : "number");
+  }
+  membersOf(container) {
+    return this.#search.membersOf(container);
+  }
+  nameOf({ first }) {
+    return JSON.parse(text(this.document.subarray(first, valueEnd(this.document, first))));
+  }
+  namedMembersOf(object) {
+    return new Map(this.membersOf(object).map((member) => [this.nameOf(member), member]));
+  }
+  notFound(type) {
+    const kind = type === "boolean" ? "a bool" : `${type === "string" ? "a" : "an"} ${type}`;
+    return invalid(`Path '${this.path.text}' does not exist or not ${kind}`);
+  }
+}
+function repliesOf(matches, type, replyTo) {
+  const known = new Map;
+  let bytesLeft = matches.document.length + ANSWER_GROWTH_BYTES_MAX;
+  return matches.places.map((place) => {
+    if (bytesLeft < 0)
+      throw LONG_ANSWER;
+    const reply = known.getOrInsertComputed(place.start, () => matches.typeOf(place) === type ? replyTo(place) : null);
+    bytesLeft -= replyBytes(reply);
+    return reply;
+  });
+}
+function resultOf(reply) {
+  return reply === null ? NIL : typeof reply === "number" ? integerResult(reply) : { kind: "reply", reply };
+}
+function stringBytes(quoted) {
+  return quoted.includes(BACKSLASH4) ? utf8(JSON.parse(text(quoted))).length : quoted.length - 2;
+}
+function nearestIndex(index, length) {
+  return Math.max(0, index < 0n ? length + Number(index) : Math.min(Number(index), length - 1));
+}
+var JSON_MATCH_READS = [
+  readRow(10, "json.type", (path) => (value) => value === null ? NIL : typesOf(new Matches(value, path))),
+  readRow(11, "json.strlen", describing({
+    type: "string",
+    namesFoundType: true,
+    describe: (matches, place) => stringBytes(matches.bytesOf(place))
+  })),
+  readRow(12, "json.arrlen", describing({ type: "array", describe: (matches, place) => matches.membersOf(place).length })),
+  readRow(13, "json.objlen", describing({
+    type: "object",
+    isLenient: true,
+    namesFoundType: true,
+    describe: (matches, place) => matches.namedMembersOf(place).size
+  })),
+  readRow(14, "json.objkeys", describing({
+    type: "object",
+    isLenient: true,
+    describe: (matches, place) => Array.from(matches.namedMembersOf(place).keys(), (name) => byteString(utf8(name)))
+  })),
+  {
+    number: 15,
+    place: "requester",
+    rights: Right.read,
+    call: {
+      syntax: "json.arrindex <key> <path> <json> [<start> [<stop>]]",
+      arity: -4,
+      parse: (words) => orError(() => parseIndexOf(words))
+    }
+  }
+];
+function readRow(number, name, readerOf) {
+  const parse = (words) => {
+    if (words.count > 3)
+      return SYNTAX_ERROR;
+    const read = readerOf(words.count === 2 ? ROOT2 : parseQuery(words.text(2)));
+    return (value) => orError(() => read(value));
+  };
+  const call = {
+    syntax: `${name} <key> [<path>]`,
+    arity: -2,
+    parse: (words) => orError(() => parse(words))
+  };
+  return { number, place: "requester", rights: Right.read, call };
+}
+function typesOf(matches) {
+  const types = matches.map((place) => matches.typeOf(place));
+  return resultOf(matches.path.isLegacy ? types[0] ?? null : types);
+}
+function describing({ type, isLenient, namesFoundType, describe }) {
+  return (path) => (value) => {
+    if (value === null)
+      return path.isLegacy ? NIL : NO_DOCUMENT;
+    const matches = new Matches(value, path);
+    if (!path.isLegacy)
+      return resultOf(repliesOf(matches, type, (place) => describe(matches, place)));
+    const [first] = matches.places;
+    if (first === undefined)
+      return isLenient ? NIL : invalid(`Path '${path.text}' does not exist`);
+    const found = matches.typeOf(first);
+    if (found === type)
+      return resultOf(describe(matches, first));
+    if (!namesFoundType)
+      return matches.notFound(type);
+    return errorResult("WRONGTYPE", `wrong type of path value - expected ${type} but found ${found}`);
+  };
+}
+function parseIndexOf(words) {
+  if (words.count > 6)
+    return SYNTAX_ERROR;
+  const path = parseQuery(words.text(2));
+  const problem = jsonProblem(words.view(3));
+  if (problem !== null)
+    return invalid(`the searched value is ${problem}`);
+  const start = words.count > 4 ? words.integer(4) : 0n;
+  const stop = words.count > 5 ? words.integer(5) : 0n;
+  if (start === null || stop === null)
+    return NO_INTEGER;
+  const json = compact(words.view(3));
+  const wanted = comparable(json);
+  const isWanted = (element) => hasOneForm(json) && hasOneForm(element) ? equalBytes(element, json) : isSame(comparable(element), wanted);
+  const describe = (matches, place) => {
+    const elements = matches.membersOf(place);
+    const from = nearestIndex(start, elements.length);
+    const part = elements.slice(from, stop === 0n ? undefined : Number(stop));
+    const index = part.findIndex((element) => isWanted(matches.bytesOf(element)));
+    return index < 0 ? -1 : from + index;
+  };
+  const read = describing({ type: "array", namesFoundType: true, describe })(path);
+  return (value) => value === null ? invalid(`Path '${path.text}' does not exist`) : orError(() => read(value));
+}
+function hasOneForm(json) {
+  return json[0] === QUOTE2 ? !json.includes(BACKSLASH4) : INTEGER2.test(byteString(json));
+}
+function comparable(json) {
+  return JSON.parse(text(json), (_name, value, context) => {
+    if (typeof value === "string")
+      return `"${value}`;
+    return typeof value === "number" && INTEGER2.test(context.source) ? context.source : value;
+  });
+}
+function isSame(one, other) {
+  if (typeof one !== "object" || typeof other !== "object" || one === null || other === null)
+    return one === other;
+  const members = Object.entries(one);
+  if (Array.isArray(one) !== Array.isArray(other) || members.length !== sizeOf(other))
+    return false;
+  return members.every(([name, value]) => Object.hasOwn(other, name) && isSame(value, Reflect.get(other, name)));
+}
+var SIZES = new WeakMap;
+function sizeOf(container) {
+  return SIZES.getOrInsertComputed(container, () => Object.keys(container).length);
+}
+
 // src/keys/json/updates.ts
 var JSON_UPDATES_FEATURE = 57;
 var INTEGER_LENGTH_MAX = 40;
-var SUM_BYTES_MAX = 32;
+var RESULT_BYTES_MAX = 32;
 var NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 var UPDATE = record({ isSpread: flag, path: blob, json: rest });
-var NO_DOCUMENT = errorResult("NO_KEY", "could not perform this operation on a key that doesn't exist");
-var COMMON3 = {
+var UPDATE_FACTS = {
   place: "keys",
   feature: JSON_UPDATES_FEATURE,
   keys: "own",
@@ -28130,39 +28728,41 @@ var COMMON3 = {
 };
 var JSON_UPDATE_WRITES = [
   {
-    ...COMMON3,
+    ...UPDATE_FACTS,
     number: CommandType.jsonIncrement,
-    extraGrowth: (value) => SUM_BYTES_MAX + spreadBytes(value),
-    apply: updating(addNumber),
-    call: { syntax: "json.numincrby <key> <path> <number>", arity: 4, parse: (words) => orError(() => parseNumber(words)) }
+    extraGrowth: (value) => RESULT_BYTES_MAX + spreadBytes(value),
+    apply: updating((matches, edits, json) => calculate(matches, edits, json, "add")),
+    call: { syntax: "json.numincrby <key> <path> <number>", arity: 4, parse: (words) => orError(() => encoded(words, numberOf(words, "increment"))) }
   },
   {
-    ...COMMON3,
+    ...UPDATE_FACTS,
     number: CommandType.jsonAppend,
     extraGrowth: spreadBytes,
     apply: updating(append),
     call: {
       syntax: "json.arrappend <key> <path> <json> [<json> ...]",
       arity: -4,
-      parse: (words) => orError(() => parseElements(words))
+      parse: (words) => orError(() => encoded(words, elementsFrom(words, 3)))
     }
   }
 ];
 function encoded(words, json) {
+  if (isError(json))
+    return json;
   return encodeWhole(UPDATE, { isSpread: !isDefinite(parseQuery(words.text(2)).segments), path: words.view(2), json });
 }
-function parseNumber(words) {
-  return NUMBER.test(words.text(3)) ? encoded(words, words.view(3)) : invalid("the increment is no JSON number");
+function numberOf(words, role) {
+  return NUMBER.test(words.text(3)) ? words.view(3) : invalid(`the ${role} is no JSON number`);
 }
-function parseElements(words) {
+function elementsFrom(words, first) {
   const pieces = [];
-  for (let i = 3;i < words.count; i++) {
+  for (let i = first;i < words.count; i++) {
     const problem = jsonProblem(words.view(i));
     if (problem !== null)
       return invalid(`the new value is ${problem}`);
     pieces.push(Uint8Array.of(COMMA), words.view(i));
   }
-  return encoded(words, concatBytes(pieces.slice(1)));
+  return concatBytes(pieces.slice(1));
 }
 function updating(update) {
   return (context) => orError(() => {
@@ -28172,48 +28772,43 @@ function updating(update) {
     const path = parseQuery(text(command.path));
     if (!context.isPresent())
       return NO_DOCUMENT;
-    const document = checked(context.presentValue());
-    const { edits, result } = update(document, path, command.json);
-    if (edits.length === 0)
-      return result;
-    return putEdited(context, document, edits.toSorted((a, b) => a.start - b.start), result);
+    const matches = new Matches(context.presentValue(), path);
+    const edits = [];
+    const result = update(matches, edits, command.json);
+    return edits.length === 0 ? result : putEdited(context, matches.document, outermost(edits), result);
   });
 }
-function outcomesOf(document, path, change) {
-  const known = new Map;
-  return new PathSearch(document).find(path.segments).map((place) => known.getOrInsertComputed(place.start, () => change(place)));
-}
-function addNumber(document, path, json) {
-  const edits = [];
-  const addend = operandOf(text(json));
-  const sums = outcomesOf(document, path, ({ start, end }) => {
+function calculate(matches, edits, json, operator) {
+  const { document, path } = matches;
+  const operand = operandOf(text(json));
+  const numbers = matches.map(({ start, end }) => {
     if (!/[-\d]/.test(String.fromCharCode(document[start])))
       return null;
-    const sum = sumOf(operandOf(text(document.subarray(start, end))), addend);
-    edits.push({ start, end, json: utf8(sum) });
-    return sum;
+    const number = combined(operandOf(text(document.subarray(start, end))), operand, operator === "add");
+    edits.push({ start, end, json: utf8(number) });
+    return number;
   });
-  const answer = path.isLegacy ? sums.findLast((sum) => sum !== null) : `[${sums.map((sum) => sum ?? "null").join()}]`;
+  const answer = path.isLegacy ? numbers.findLast((one) => one !== null) : `[${numbers.map(String).join()}]`;
   if (answer === undefined)
     throw invalidArgument(`Path '${path.text}' does not exist or does not contains a number`);
-  return { edits, result: { kind: "bytes", bytes: utf8(answer) } };
+  return { kind: "bytes", bytes: utf8(answer) };
 }
 function operandOf(number) {
   return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
 }
-function sumOf(one, other) {
+function combined(one, other, isSum) {
   if (typeof one === "bigint" && typeof other === "bigint")
-    return String(one + other);
-  const sum = Number(one) + Number(other);
-  if (!Number.isFinite(sum))
+    return String(isSum ? one + other : one * other);
+  const number = isSum ? Number(one) + Number(other) : Number(one) * Number(other);
+  if (!Number.isFinite(number))
     throw invalidArgument("result is not a number");
-  return /[.e]/.test(String(sum)) ? String(sum).replace("+", "") : `${sum}.0`;
+  return /[.e]/.test(String(number)) ? String(number).replace("+", "") : `${number}.0`;
 }
-function append(document, path, json) {
-  const edits = [];
+function append(matches, edits, json) {
+  const { document, path } = matches;
   const addedCount = lengthAt2(checked(concatBytes([utf8("["), json, utf8("]")])), 0);
   const afterOthers = concatBytes([Uint8Array.of(COMMA), json]);
-  const lengths = outcomesOf(document, path, ({ start, end }) => {
+  const lengths = matches.map(({ start, end }) => {
     if (document[start] !== OPEN_BRACKET2)
       return null;
     const length = lengthAt2(document, start);
@@ -28222,16 +28817,230 @@ function append(document, path, json) {
     return length + addedCount;
   });
   if (!path.isLegacy)
-    return { edits, result: { kind: "reply", reply: lengths } };
+    return { kind: "reply", reply: lengths };
   const last = lengths.findLast((length) => length !== null);
-  if (last === undefined)
-    throw invalidArgument(`Path '${path.text}' does not exist or not an array`);
-  return { edits, result: integerResult(last) };
+  return last === undefined ? matches.notFound("array") : integerResult(last);
 }
 function lengthAt2(document, opening) {
   let length = 0;
   visitChildren(document, opening, () => ++length > 0);
   return length;
+}
+
+// src/keys/json/edits.ts
+var EDIT = record({ isSpread: flag, code: u8, index: i64, lastIndex: i64, path: blob, json: rest });
+var SEPARATOR = Uint8Array.of(COMMA);
+var EDITS = [
+  {
+    code: 1,
+    syntax: "json.merge <key> <path> <json>",
+    words: [4, 4],
+    edit: merge2,
+    operands: (words) => ({ json: elementsFrom(words, 3) })
+  },
+  { code: 2, syntax: "json.clear <key> [<path>]", words: [2, 3], shrinks: true, edit: clear },
+  { code: 3, syntax: "json.toggle <key> <path>", words: [3, 3], edit: toggle },
+  {
+    code: 4,
+    syntax: "json.nummultby <key> <path> <number>",
+    words: [4, 4],
+    edit: (matches, edits, { json }) => calculate(matches, edits, json, "multiply"),
+    operands: (words) => ({ json: numberOf(words, "factor") })
+  },
+  {
+    code: 5,
+    syntax: "json.strappend <key> [<path>] <json-string>",
+    words: [3, 4],
+    edit: appendText,
+    path: (words) => words.count === 3 ? "." : words.text(2),
+    operands: (words) => ({ json: elementsFrom(words, words.count - 1) })
+  },
+  {
+    code: 6,
+    syntax: "json.arrinsert <key> <path> <index> <json> [<json> ...]",
+    words: [5, Number.POSITIVE_INFINITY],
+    edit: insert2,
+    operands: (words) => ({ index: words.integer(3) ?? NO_INTEGER, json: elementsFrom(words, 4) })
+  },
+  {
+    code: 7,
+    syntax: "json.arrpop <key> [<path> [<index>]]",
+    words: [2, 4],
+    shrinks: true,
+    edit: pop4,
+    operands: (words) => ({ index: words.count < 4 ? -1n : words.integer(3) ?? NO_INTEGER })
+  },
+  {
+    code: 8,
+    syntax: "json.arrtrim <key> <path> <start> <stop>",
+    words: [5, 5],
+    shrinks: true,
+    edit: trim3,
+    operands: (words) => ({ index: words.integer(3) ?? NO_INTEGER, lastIndex: words.integer(4) ?? NO_INTEGER })
+  }
+];
+var SHARED = { ...UPDATE_FACTS, feature: JSON_EDITS_FEATURE, call: null };
+var GROWING = {
+  ...SHARED,
+  number: CommandType.jsonEdit,
+  apply: applying(false),
+  extraGrowth: (value) => RESULT_BYTES_MAX + spreadBytes(value)
+};
+var SHRINKING = { ...SHARED, number: CommandType.jsonShrink, growth: "none", apply: applying(true) };
+var JSON_EDIT_WRITES = [GROWING, SHRINKING];
+var JSON_EDIT_CALLS = EDITS.map((row) => {
+  const [min, max] = row.words;
+  const parse = (words) => words.count > max ? SYNTAX_ERROR : orError(() => encoded2(row, words));
+  return {
+    ...row.shrinks ? SHRINKING : GROWING,
+    call: { syntax: row.syntax, arity: min === max ? min : -min, parse }
+  };
+});
+function encoded2(row, words) {
+  const path = row.path?.(words) ?? (words.count === 2 ? "." : words.text(2));
+  const isSpread = !isDefinite(parseQuery(path).segments);
+  const operands = { index: 0n, lastIndex: 0n, json: EMPTY_BYTES, ...row.operands?.(words) };
+  const error = Object.values(operands).find(isError);
+  return error ?? encodeWhole(EDIT, { ...operands, isSpread, code: row.code, path: utf8(path) });
+}
+function applying(shrinks) {
+  return (context) => orError(() => {
+    const command = decodeWhole(EDIT, context.command.value());
+    const row = EDITS.find((one) => one.code === command?.code && one.shrinks === true === shrinks);
+    if (command === null || row === undefined)
+      return SYNTAX_ERROR;
+    const path = parseQuery(text(command.path));
+    const matches = context.isPresent() ? new Matches(context.presentValue(), path) : null;
+    if (row.edit === merge2 && !matches?.places.length)
+      return setPath(context, path, checked(command.json), 0);
+    if (matches === null)
+      return NO_DOCUMENT;
+    const edits = [];
+    const result = row.edit(matches, edits, command);
+    if (edits.length === 0 || result.kind === "error")
+      return result;
+    return putEdited(context, matches.document, outermost(edits), result, matches.places.length);
+  });
+}
+function clear(matches, edits) {
+  for (const place of outermost(matches.places)) {
+    const { start, end } = place;
+    const type = matches.typeOf(place);
+    if (type === "object" || type === "array") {
+      if (matches.membersOf(place).length > 0)
+        edits.push({ start: start + 1, end: end - 1, json: EMPTY_BYTES });
+    } else if ((type === "integer" || type === "number") && /^[^eE]*[1-9]/.test(text(matches.bytesOf(place))))
+      edits.push({ start, end, json: utf8("0") });
+  }
+  return integerResult(edits.length);
+}
+function toggle(matches, edits) {
+  return lastOrAll(matches, "boolean", (place) => {
+    const isSet = text(matches.bytesOf(place)) === "false";
+    edits.push({ ...place, json: utf8(String(isSet)) });
+    return matches.path.isLegacy ? String(isSet) : Number(isSet);
+  });
+}
+function appendText(matches, edits, { json }) {
+  const operand = new Matches(json);
+  const quoted = operand.bytesOf(operand.places[0]);
+  if (quoted[0] !== QUOTE2)
+    return invalid("the appended value is no JSON string");
+  const addedBytes = stringBytes(quoted);
+  return lastOrAll(matches, "string", (place) => {
+    edits.push({ start: place.end - 1, end: place.end - 1, json: quoted.subarray(1, -1) });
+    return stringBytes(matches.bytesOf(place)) + addedBytes;
+  });
+}
+function insert2(matches, edits, { index, json }) {
+  const operand = new Matches(concatBytes([utf8("["), json, utf8("]")]));
+  const addedCount = operand.membersOf(operand.places[0]).length;
+  const [beforeOthers, afterOthers] = [concatBytes([json, SEPARATOR]), concatBytes([SEPARATOR, json])];
+  return lastOrAll(matches, "array", (place) => {
+    const elements = matches.membersOf(place);
+    const position = Number(index) + (index < 0n ? elements.length : 0);
+    if (position < 0 || position > elements.length)
+      throw invalidArgument("index out of bounds");
+    const next = elements[position];
+    const at = next?.start ?? elements.at(-1)?.end ?? place.start + 1;
+    edits.push({ start: at, end: at, json: next ? beforeOthers : elements.length > 0 ? afterOthers : json });
+    return elements.length + addedCount;
+  });
+}
+function pop4(matches, edits, { index }) {
+  return lastOrAll(matches, "array", (place) => {
+    const elements = matches.membersOf(place);
+    const popped = elements[nearestIndex(index, elements.length)];
+    if (popped === undefined)
+      return null;
+    keepOnly(place, elements, (element) => element !== popped, edits);
+    return byteString(compact(matches.bytesOf(popped)));
+  });
+}
+function trim3(matches, edits, { index, lastIndex }) {
+  return lastOrAll(matches, "array", (place) => {
+    const elements = matches.membersOf(place);
+    const from = index >= elements.length ? elements.length : nearestIndex(index, elements.length);
+    const to = Math.min(elements.length, nearestIndex(lastIndex, elements.length) + 1);
+    keepOnly(place, elements, (_, i) => i >= from && i < to, edits);
+    return Math.max(0, to - from);
+  });
+}
+function lastOrAll(...[matches, type, change]) {
+  const replies = repliesOf(matches, type, change);
+  if (!matches.path.isLegacy)
+    return resultOf(replies);
+  const last = matches.places.findLastIndex((place) => matches.typeOf(place) === type);
+  return last < 0 ? matches.notFound(type) : resultOf(replies[last]);
+}
+function keepOnly(container, members, isKept, edits, added = []) {
+  const inside = container.start + 1;
+  let last = -1;
+  for (const [i, member] of members.entries()) {
+    if (!isKept(member, i))
+      continue;
+    if (i > last + 1)
+      edits.push({ start: members[last + 1].first, end: member.first, json: EMPTY_BYTES });
+    last = i;
+  }
+  if (last === members.length - 1 && added.length === 0)
+    return;
+  const json = concatBytes(added.flatMap((one) => [SEPARATOR, one]).slice(last < 0 ? 1 : 0));
+  edits.push({ start: members[last]?.end ?? inside, end: members.at(-1)?.end ?? inside, json });
+}
+function merge2(matches, edits, { json }) {
+  const patch = new Matches(json);
+  const reached = new Set;
+  const memberOf = (change) => concatBytes([json.subarray(change.first, change.start), withoutNulls(change)]);
+  const withoutNulls = (change) => {
+    if (json[change.start] !== OPEN_BRACE2)
+      return patch.bytesOf(change);
+    const members = [...patch.namedMembersOf(change).values()].filter((one) => patch.typeOf(one) !== "null");
+    return concatBytes([utf8("{"), ...members.flatMap((one) => [SEPARATOR, memberOf(one)]).slice(1), utf8("}")]);
+  };
+  const mergeInto = (target, change) => {
+    if (reached.has(target.start))
+      return;
+    reached.add(target.start);
+    if (matches.typeOf(target) !== "object" || json[change.start] !== OPEN_BRACE2)
+      return void edits.push({ ...target, json: withoutNulls(change) });
+    const members = matches.membersOf(target);
+    const present = new Map(members.map((member) => [matches.nameOf(member), member]));
+    const removed = new Set;
+    const added = [];
+    for (const [name, one] of patch.namedMembersOf(change)) {
+      if (patch.typeOf(one) === "null")
+        removed.add(name);
+      else if (present.has(name))
+        mergeInto(present.get(name), one);
+      else
+        added.push(memberOf(one));
+    }
+    keepOnly(target, members, (member) => removed.size === 0 || !removed.has(matches.nameOf(member)), edits, added);
+  };
+  for (const place of matches.places.toSorted((a, b) => a.start - b.start))
+    mergeInto(place, patch.places[0]);
+  return OK;
 }
 
 // src/keys/command-table.ts
@@ -28248,13 +29057,14 @@ var WRITES = [
   ...MERGE_WRITES,
   ...JSON_WRITES,
   ...JSON_UPDATE_WRITES,
+  ...JSON_EDIT_WRITES,
   ...COLLECTION_WRITES
 ];
-var READS2 = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS];
+var READS2 = [...VALUE_READS, ...PART_READS, ...BIT_READS, ...BIT_FIELD_READS, ...JSON_READS, ...JSON_MATCH_READS];
 var WRITES_BY_NUMBER = byNumber(WRITES);
 var READS_BY_NUMBER = byNumber(READS2);
 var NAMED_ROWS = new Map;
-for (const row of [...WRITES, ...READS2]) {
+for (const row of [...WRITES, ...JSON_EDIT_CALLS, ...READS2]) {
   if (row.call === null)
     continue;
   const name = row.call.syntax.split(" ")[0];
@@ -28276,7 +29086,7 @@ function byNumber(rows) {
 function writeRow(type) {
   return WRITES_BY_NUMBER[type];
 }
-function readRow(number) {
+function readRow2(number) {
   return READS_BY_NUMBER[number];
 }
 function applyKeyCommand(context) {
@@ -29013,16 +29823,16 @@ var more = {
   write: (settings, into) => Object.keys(settings).length === 0 ? undefined : rest.write(encode(settings), into),
   read: (from) => from.remaining === 0 ? {} : { ...decodePack(rest.read(from), "a bucket's settings") }
 };
-var STORED = record({ ...FIXED, historySince: stampField, changesSince: stampField, more });
+var STORED2 = record({ ...FIXED, historySince: stampField, changesSince: stampField, more });
 var SET_BUCKET = record({ ...FIXED, more });
 function settingsKey(bucket) {
   return utf8(`${SETTINGS_PREFIX}${bucket}`);
 }
 function encodeSettings(settings) {
-  return encodeWhole(STORED, settings);
+  return encodeWhole(STORED2, settings);
 }
 function settingsIn(key, value) {
-  return value !== null && hasPrefix(key, PREFIX_BYTES) ? decodeWhole(STORED, value) : null;
+  return value !== null && hasPrefix(key, PREFIX_BYTES) ? decodeWhole(STORED2, value) : null;
 }
 
 // src/shard/apply/apply-settings.ts
@@ -29088,10 +29898,10 @@ function applyArrive(context) {
   const stored = context.systemValue(arrivalKey(step.bucket));
   const arrival = stored && decodeWhole(ARRIVAL, stored);
   if (arrival?.isOpen === true)
-    return resultOf(arrival);
+    return resultOf2(arrival);
   switch (step.kind) {
     case "begin":
-      return arrival === null ? begin2(context, step) : resultOf(arrival);
+      return arrival === null ? begin2(context, step) : resultOf2(arrival);
     case "rows":
       return arrival === null ? NOT_BEGUN : takeRows(context, step, arrival);
     case "mark":
@@ -29118,7 +29928,7 @@ function mark(context, step, arrival) {
   if (key.length > POSITION_KEY_BYTES_MAX)
     return INVALID;
   if (comparePositions(step, arrival) <= 0)
-    return resultOf(arrival);
+    return resultOf2(arrival);
   return context.hasRoom(RECORD_BYTES2, 1) ? keep(context, bucket, { ...arrival, round, part, key }) : null;
 }
 function takeRows(context, step, arrival) {
@@ -29128,7 +29938,7 @@ function takeRows(context, step, arrival) {
     return INVALID;
   const order = round - arrival.round || part - arrival.part;
   if (order < 0)
-    return resultOf(arrival);
+    return resultOf2(arrival);
   if (!context.hasRoom(rows.length + RECORD_BYTES2, rowCount + 1))
     return null;
   const isCounted = round === 1 && !isPartOfPages(part);
@@ -29150,7 +29960,7 @@ function takeRows(context, step, arrival) {
     byteCount += isCollection(row.kind) ? collectionBytes(value.bytes, value.start) : value.end - value.start;
   }
   if (!isAdvanced)
-    return resultOf(arrival);
+    return resultOf2(arrival);
   const key = bytesIn(row.key).subarray(0, POSITION_KEY_BYTES_MAX);
   return keep(context, bucket, { isOpen: false, round, part, key, keyCount, byteCount });
 }
@@ -29186,9 +29996,9 @@ function write2({ store, command }, { bucket, part }, row) {
 }
 function keep(context, bucket, arrival) {
   context.setSystem(arrivalKey(bucket), encodeWhole(ARRIVAL, arrival));
-  return resultOf(arrival);
+  return resultOf2(arrival);
 }
-function resultOf(arrival) {
+function resultOf2(arrival) {
   return { kind: "bytes", bytes: encodeWhole(ARRIVAL, arrival) };
 }
 
@@ -29219,237 +30029,14 @@ var lastFlag = {
   write: (isSet, into) => isSet ? flag.write(true, into) : undefined,
   read: (from) => from.remaining > 0 && flag.read(from)
 };
-var RETIREMENT = record({ keepsQuota: flag, ifId: u32, isForced: lastFlag });
-function decodeRetirement(bytes) {
+var RETIREMENT2 = record({ keepsQuota: flag, ifId: u32, isForced: lastFlag });
+function decodeRetirement2(bytes) {
   const {
     keepsQuota = false,
     ifId = 0,
     isForced = false
-  } = (bytes.length === 0 ? null : decodeWhole(RETIREMENT, bytes)) ?? {};
+  } = (bytes.length === 0 ? null : decodeWhole(RETIREMENT2, bytes)) ?? {};
   return { keepsQuota, ifId: ifId === 0 ? undefined : ifId, isForced };
-}
-
-// src/core/address.ts
-var ADDRESS = /^(?:\[[0-9a-fA-F:.]+\]|[^:[\]\s]+):(\d{1,5})$/;
-var PORT_MAX = 65535;
-function isAddress(text) {
-  const match = ADDRESS.exec(text);
-  return match !== null && Number(match[1]) <= PORT_MAX;
-}
-
-// src/record/system/added-shards-format.ts
-var SHARDS_KEY = "shards";
-var VOTERS_MAX = 9;
-var count5 = whole(2, SHARDS_MAX);
-var voters = arrayOf(arrayOf(whole(1, 65535), VOTERS_MAX), SHARDS_MAX);
-var stamp = mapOf({ high: whole(0, 4294967295), low: whole(0, 4294967295) });
-var RECORD = mapOf({ voters, steps: arrayOf(mapOf({ count: count5, logged: stamp }, { usable: stamp }), SHARDS_MAX) });
-var CHANGE = mapOf({ version: whole(), count: count5, voters });
-function addedShardsOf(value) {
-  const added = RECORD(value);
-  if (added === undefined || added.steps.length === 0)
-    return;
-  const birthCount = birthCountOf(added);
-  const isAscending = added.steps.every(({ count }, at) => count > (added.steps[at - 1]?.count ?? birthCount));
-  return birthCount >= 1 && isAscending && added.voters.every((ids) => ids.length > 0) ? added : undefined;
-}
-function encodeAddedShards(added) {
-  return encode(added);
-}
-function decodeAddedShards(bytes) {
-  return addedShardsOf(decodePack(bytes, "a record of added shards")) ?? refuse2("a record of added shards");
-}
-function decodeShardsChange(bytes) {
-  return CHANGE(decodePack(bytes, "a change of the shards")) ?? refuse2("a change of the shards");
-}
-function loggedCountOf({ steps }) {
-  return steps.at(-1).count;
-}
-function birthCountOf(added) {
-  return loggedCountOf(added) - added.voters.length;
-}
-function refuse2(what) {
-  throw new EnvelopeError("PROTOCOL", `${what} without its fields`);
-}
-
-// src/record/system/member-format.ts
-var RETIREMENT2 = mapOf({ id: whole(), forced: anyBoolean });
-var MEMBER_PREFIX = "member/";
-var CENSUS_KEY = "members";
-var PLACEMENT_KEY = "placement";
-var IF_UNSET = utf8("if-unset");
-var NODE_ID_MAX2 = 65535;
-var MEMBERS_MAX = 1000;
-var CENSUS_BYTES = 12;
-var LONG_CENSUS_BYTES = 16;
-var REPLICATION_FACTOR_MAX = 9;
-var INCARNATION_LENGTH_MAX = 64;
-var ADDRESS_LENGTH_MAX = 260;
-var NAME2 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
-var STATE_NUMBER = { member: 1, leaving: 2 };
-var replicationFactor = whole(1, REPLICATION_FACTOR_MAX);
-var memberId = whole(1, NODE_ID_MAX2);
-var PLACEMENT_FIELDS = {
-  replicas: arrayOf(arrayOf(memberId, REPLICATION_FACTOR_MAX), SHARDS_MAX),
-  absent: arrayOf(memberId, MEMBERS_MAX)
-};
-var PLACEMENT = mapOf(PLACEMENT_FIELDS);
-var PLACEMENT_CHANGE = mapOf({ version: whole(), ...PLACEMENT_FIELDS });
-var RECORD2 = mapOf({
-  id: memberId,
-  name: when(isMemberName),
-  incarnation: when(isIncarnation),
-  peerAddress: when((value) => value === "" || isPeerAddress(value)),
-  rack: when(isRack),
-  state: (value) => value === STATE_NUMBER.member ? "member" : value === STATE_NUMBER.leaving ? "leaving" : undefined,
-  forced: anyBoolean
-});
-var LIST = mapOf({ version: whole(), nextId: whole(), members: arrayOf(memberRecordOf, MEMBERS_MAX) }, { replicationFactor, placement: PLACEMENT, shards: addedShardsOf });
-function encodeMemberRecord(record) {
-  return encode(recordMap(record));
-}
-function decodeMemberRecord(bytes) {
-  return memberRecordOf(decodeMap2(bytes)) ?? refuse3("a member without its fields");
-}
-function decodeMemberList(bytes) {
-  return memberListOf(decodeMap2(bytes)) ?? refuse3("a list of members that is none");
-}
-function encodeCensus({ version, nextId, stayingCount, replicationFactor = 0 }) {
-  const bytes = new Uint8Array(replicationFactor === 0 ? CENSUS_BYTES : LONG_CENSUS_BYTES);
-  const view = viewOf(bytes);
-  view.setUint32(0, version, true);
-  view.setUint32(4, nextId, true);
-  view.setUint32(8, stayingCount, true);
-  if (replicationFactor > 0)
-    view.setUint32(12, replicationFactor, true);
-  return bytes;
-}
-function decodeCensus(bytes) {
-  if (bytes.length !== CENSUS_BYTES && bytes.length !== LONG_CENSUS_BYTES)
-    refuse3("a census of members that is none");
-  const view = viewOf(bytes);
-  const counts = {
-    version: view.getUint32(0, true),
-    nextId: view.getUint32(4, true),
-    stayingCount: view.getUint32(8, true)
-  };
-  return bytes.length === CENSUS_BYTES ? counts : { ...counts, replicationFactor: view.getUint32(12, true) };
-}
-function decodeAdmission(bytes) {
-  const { incarnation, peerAddress, rack, ifId } = decodeMap2(bytes) ?? {};
-  if (!isIncarnation(incarnation))
-    return refuse3("no incarnation of a data directory");
-  if (!isPeerAddress(peerAddress))
-    return refuse3("the address of a member is host:port");
-  if (!isRack(rack))
-    return refuse3("a rack is named like a node");
-  return { incarnation, peerAddress, rack, ...typeof ifId === "number" && { ifId } };
-}
-function decodeRetirement2(bytes) {
-  return RETIREMENT2(decodeMap2(bytes)) ?? refuse3("a retirement without its fields");
-}
-function encodePlacement({ replicas, absent }) {
-  return encode({ replicas, absent });
-}
-function decodePlacementChange(bytes) {
-  return PLACEMENT_CHANGE(decodeMap2(bytes)) ?? refuse3("a change of the placement without its fields");
-}
-function memberListOf(value) {
-  const list = LIST(value);
-  if (list === undefined)
-    return;
-  const { members, nextId } = list;
-  const isAscending = members.every(({ id }, at) => id < (members[at + 1]?.id ?? nextId));
-  return isAscending && new Set(members.map(({ name }) => name)).size === members.length ? list : undefined;
-}
-function isReplicationFactor(value) {
-  return replicationFactor(value) !== undefined;
-}
-function isMemberName(name) {
-  return typeof name === "string" && NAME2.test(name);
-}
-function isIncarnation(value) {
-  return typeof value === "string" && value.length <= INCARNATION_LENGTH_MAX;
-}
-function isPeerAddress(value) {
-  return typeof value === "string" && value.length <= ADDRESS_LENGTH_MAX && isAddress(value);
-}
-function isRack(value) {
-  return value === "" || isMemberName(value);
-}
-function recordMap({ id, name, incarnation, peerAddress, rack, state, forced }) {
-  return { id, name, incarnation, peerAddress, rack, state: STATE_NUMBER[state], forced: forced === true };
-}
-function memberRecordOf(value) {
-  const record = RECORD2(value);
-  if (record === undefined)
-    return;
-  const { forced, ...unforced } = record;
-  return forced ? record : unforced;
-}
-function decodeMap2(bytes) {
-  return decodePack(bytes, "a message about members");
-}
-function refuse3(what) {
-  throw new EnvelopeError("PROTOCOL", what);
-}
-
-// src/record/system/ring-format.ts
-var RING_KEY = "ring";
-var QUORUM_BUCKETS_MAX = 256;
-var RING_BYTES_MAX2 = 48 * 1024;
-var PHASES = ["moving", "cleaning", "settled"];
-var NODE2 = whole(1, NODE_ID_MAX2);
-var HOSTS = arrayOf(mapOf({ id: NODE2, rack: anyText }));
-var LAYOUT = mapOf({
-  number: whole(1),
-  phase: when((value) => PHASES.some((phase) => phase === value)),
-  hosts: HOSTS,
-  formerHosts: HOSTS,
-  holders: arrayOf(NODE2)
-});
-var RING = mapOf({
-  epoch: whole(1, 4294967295),
-  layout: LAYOUT,
-  buckets: arrayOf(mapOf({ name: anyText, entry: bytesOf2(1, RING_BYTES_MAX2) }), QUORUM_BUCKETS_MAX)
-});
-var DROP = mapOf({
-  id: whole(1),
-  name: anyText,
-  epoch: whole(1),
-  heardMs: whole(),
-  awaited: arrayOf(NODE2)
-});
-var SAVED_RING = mapOf({ ring: RING, retiredIds: arrayOf(whole(1)) }, { drops: arrayOf(DROP) });
-var CATALOG_COPY = mapOf({
-  expectedVersion: whole(),
-  entries: arrayOf(mapOf({ key: anyText, value: bytesOf2(1, Number.POSITIVE_INFINITY) }))
-});
-function encodeRingPart(part) {
-  return encode(part);
-}
-var decodeLayout = decoderOf(LAYOUT);
-var decodeRing = decoderOf(RING);
-var RING_FILE = metaFile("ring.meta", "EVPR", SAVED_RING, "a damaged ring");
-var CATALOG_COPY_FILE = metaFile("catalog.meta", "EVPC", CATALOG_COPY, "a damaged copy of the users");
-function metaFile(name, magic, shape, damage) {
-  const start = concatBytes([utf8(magic), encodeWhole(u32, 1)]);
-  const framed = (body) => concatBytes([start, encodeWhole(u32, crc32(body)), body]);
-  return {
-    name,
-    magic,
-    encode: (content) => framed(encode(content)),
-    decode(file, path) {
-      const body = file.subarray(start.length + 4);
-      const content = equalBytes(file, framed(body)) ? decoderOf(shape)(body) : null;
-      if (content !== null)
-        return content;
-      throw corruption(path, 0, `${damage}; delete this file, and the node gets its content from the cluster again`);
-    }
-  };
-}
-function decoderOf(shape) {
-  return (bytes) => bytes === null ? null : shape(caught(() => decodePack(new Uint8Array(bytes), "a ring"))) ?? null;
 }
 
 // src/shard/apply/apply-ring.ts
@@ -29633,7 +30220,7 @@ function applyDropBucket(context) {
     return noBucket(name);
   if (known.profile?.isArriving === true)
     return CAUSED.switching;
-  const { keepsQuota, isForced, ifId = known.id } = decodeRetirement(context.command.value());
+  const { keepsQuota, isForced, ifId = known.id } = decodeRetirement2(context.command.value());
   if (ifId !== known.id)
     return OTHER_ID;
   if (isLedger(known.profile) && !isForced)
@@ -29661,7 +30248,7 @@ function applyRenewBucket(context) {
     return noBucket(name);
   if (known.profile?.isArriving === true)
     return CAUSED.switching;
-  if ((decodeRetirement(context.command.value()).ifId ?? known.id) !== known.id)
+  if ((decodeRetirement2(context.command.value()).ifId ?? known.id) !== known.id)
     return OTHER_ID;
   if (isLedger(known.profile))
     return APPEND_ONLY;
@@ -30050,8 +30637,7 @@ function applyReportBackup(context) {
 }
 
 // src/record/system/pin-format.ts
-var PREFIX3 = "pin/";
-var PIN_PATTERN = `${PREFIX3}*`;
+var PIN_PREFIX = "pin/";
 var LEASE_MS_MAX = 366 * 86400000;
 var KEEPS_LATER = 1;
 var IS_ASSURED = 2;
@@ -30079,10 +30665,10 @@ function isExempt(holder) {
   return isDurable(holder) || holder.isAssured === true;
 }
 function pinKey({ stamp, holder }) {
-  return utf8(`${PREFIX3}${stampNumber(stamp)}/${holder}`);
+  return utf8(`${PIN_PREFIX}${stampNumber(stamp)}/${holder}`);
 }
 function pinIn(key, value) {
-  return value !== null && text(key).startsWith(PREFIX3) ? decodeWhole(PIN2, value) : null;
+  return value !== null && text(key).startsWith(PIN_PREFIX) ? decodeWhole(PIN2, value) : null;
 }
 
 // src/core/read-meter.ts
@@ -31216,7 +31802,7 @@ function applyAdmitMember(context) {
 function applyRetireMember(context) {
   return whereCatalogIs2(context, () => {
     const name = text(context.command.key());
-    const { id, forced } = decodeRetirement2(context.command.value());
+    const { id, forced } = decodeRetirement(context.command.value());
     const known = recordOf2(context, name);
     const census = censusOf2(context);
     if (census === null || known?.id !== id)
@@ -31402,10 +31988,17 @@ function sessionOpening(value) {
 }
 var writer = new ByteWriter;
 function encodeKeptResult({ sequence, result }) {
-  writer.reset(2 * RESULT_BYTES_MAX);
+  writer.reset(2 * RESULT_BYTES_MAX2);
   writer.u32(sequence);
-  encodeResult(result, writer);
+  encodeResult(hasReply(result) ? withStoredReplies(result) : result, writer);
   return writer.bytes.slice(0, writer.length);
+}
+function withStoredReplies(result) {
+  if (result.kind === "results")
+    return { ...result, results: result.results.map(withStoredReplies) };
+  if (result.kind === "written")
+    return { ...result, result: withStoredReplies(result.result) };
+  return result.kind === "reply" ? { ...result, reply: storedReply(result.reply) } : result;
 }
 function keptSequence(value) {
   return readU32(value, 0);
@@ -31416,10 +32009,10 @@ function decodeKeptResult(value) {
   return { sequence: reader.u32(), result: decodeResult(reader) };
 }
 var SESSION_ROOM_BYTES = RESULT_KEY_BYTES + SEQUENCE_BYTES + SESSION_KEY_BYTES + DATED_BYTES;
-var RESULT_BYTES_MAX = 4096;
+var RESULT_BYTES_MAX2 = 4096;
 function longResultBytes(result, spareBytes) {
   const byteCount = hasReply(result) ? encodeKeptResult({ sequence: 0, result }).length : 0;
-  return byteCount > RESULT_BYTES_MAX && byteCount <= spareBytes ? byteCount : 0;
+  return byteCount > RESULT_BYTES_MAX2 && byteCount <= spareBytes ? byteCount : 0;
 }
 function hasReply(result) {
   if (result.kind === "results")
@@ -31427,14 +32020,14 @@ function hasReply(result) {
   return result.kind === "written" ? hasReply(result.result) : result.kind === "reply";
 }
 function keptForm(result) {
-  const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX;
+  const isLong = encodeKeptResult({ sequence: 0, result }).length > RESULT_BYTES_MAX2;
   return isLong ? CAUSED.resultNotKept : result;
 }
 
 // src/shard/apply/apply-session.ts
 var SESSIONS_MAX = 4096;
 var WRITES_MAX5 = 3;
-var OUTCOME_BYTES_MAX = SESSION_ROOM_BYTES + RESULT_BYTES_MAX;
+var OUTCOME_BYTES_MAX = SESSION_ROOM_BYTES + RESULT_BYTES_MAX2;
 var OUTCOME_VERSIONS_MAX = WRITES_MAX5 - 1;
 var SHORT_VALUE_BYTES = 64;
 var NO_SUCH_SESSION = errorResult("SESSION_GONE", "the session has ended; what it has not heard of may have been carried out");
@@ -31499,7 +32092,7 @@ function keepOutcome(context, result) {
   if (time === null)
     return;
   const whole = encodeKeptResult({ sequence, result });
-  const kept = whole.length > RESULT_BYTES_MAX + longResultBytes ? encodeKeptResult({ sequence, result: keptForm(result) }) : whole;
+  const kept = whole.length > RESULT_BYTES_MAX2 + longResultBytes ? encodeKeptResult({ sequence, result: keptForm(result) }) : whole;
   context.set(SESSION_BUCKET, resultKey(sessionId, sequence), kept, nowMs + 2 * time.ttlMs);
   if (time.expiryMs - nowMs > time.ttlMs / 2)
     return;
@@ -32139,6 +32732,7 @@ class TransactionContext {
   #found = null;
   byteCount = 0;
   #seedCount = 0;
+  #undo = null;
   constructor(outer, command = new CommandReader) {
     this.command = command;
     this.#outer = outer;
@@ -32192,6 +32786,7 @@ class TransactionContext {
   }
   clear() {
     this.versions.clear();
+    this.#undo = null;
     this.#found = null;
     this.byteCount = 0;
   }
@@ -32267,6 +32862,31 @@ class TransactionContext {
     const string = kind === VersionKind.value ? ChangingValue.of(value, 0, value.length) : null;
     const version = isCollection(kind) ? { kind, head: value, pages, pageBytes } : string;
     this.#change(null, version, this.command.expiryMs, cause, events);
+  }
+  allOrNone(isFirst, operation) {
+    if (isFirst || this.#undo === null)
+      this.#undo = { versions: new Map, byteCount: this.byteCount, error: null };
+    const undo = this.#undo;
+    if (undo.error !== null)
+      return undo.error;
+    const ownName = this.#commandName();
+    undo.versions.getOrInsert(ownName, this.versions.get(ownName));
+    try {
+      const result = operation();
+      if (result.kind !== "error")
+        return result;
+      undo.error = result;
+    } catch (cause) {
+      undo.error = refused(cause);
+    }
+    for (const [name, version] of undo.versions) {
+      if (version === undefined)
+        this.versions.delete(name);
+      else
+        this.versions.set(name, version);
+    }
+    this.byteCount = undo.byteCount;
+    return undo.error;
   }
   get clockMs() {
     return this.#outer.clockMs ?? this.nowMs;
@@ -33429,6 +34049,37 @@ function applyDropPages(context) {
   return OK;
 }
 
+// src/shard/apply/apply-seen.ts
+var INVALID5 = errorResult("INVALID_ARGUMENT", "this names no consumer");
+function applySeen(context) {
+  const note = decodeWhole(SEEN_NOTE, context.command.value());
+  if (note === null || rowOfCall(rangeOf(note.call)) !== SEEN_PAGE_READ)
+    return INVALID5;
+  const place = context.fences.has(note.bucket) ? NIL : locate(context, note.bucket, note.call);
+  if (place.kind !== "reply" || place.reply === null)
+    return NIL;
+  const key = pageKey(...place.reply);
+  const page = encodePage2(encodeSeen(context.nowMs));
+  if (!context.hasRoom(key.length + page.length, 1))
+    return null;
+  context.set(pageSpaceOf(note.bucket), key, page, 0);
+  return OK;
+}
+function locate({ store, nowMs, valueBytesMax, damage }, bucket, query) {
+  const [key] = callKeys(rangeOf(query));
+  try {
+    if (key === undefined || !store.findKey(bucket, key) || store.kind !== VersionKind.stream)
+      return NIL;
+    if (!isVisible(store.kind, store.expiryMs, nowMs))
+      return NIL;
+    return readCollection(store, { metadataOnly: false, query }, pageReader(store, bucket, nowMs, valueBytesMax));
+  } catch (cause) {
+    if (cause instanceof EnvelopeError && damage.onDamage(cause))
+      return NIL;
+    throw cause;
+  }
+}
+
 // src/shard/apply/open-collections.ts
 var CALL_BYTES_MAX = 4 * 1024;
 var WORK_BYTES_MAX = 256 * 1024;
@@ -33706,7 +34357,14 @@ function partIn2(parts, kind) {
 }
 
 // src/shard/module-parts.ts
-var MODULE_COMMANDS = ["indexStep", "checkUnique", "prove", "changeKeyList", "changeSchema"];
+var MODULE_COMMANDS = [
+  "indexStep",
+  "checkUnique",
+  "prove",
+  "changeKeyList",
+  "changeSchema",
+  "changeLibraries"
+];
 var NO_DIGESTS = {
   figures: { stateBytes: 0, stateKeys: 0, statesRebuilding: 0 },
   scrubbed: { buckets: new Set, faulty: new Set, *scrub() {} },
@@ -33799,7 +34457,7 @@ var MOVES_MAX = 8192;
 var KEY_GARBAGE_BYTES = 512;
 var KEPT_PAGES_MAX = 16;
 var BEHIND_ENTRIES_MAX = 256;
-var INVALID5 = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
+var INVALID6 = errorResult("INVALID_ARGUMENT", "this is no page of a comparison");
 var DIFFERENT = "keys between these differ from those of the majority of the replicas";
 var hashed = new ByteWriter;
 var hash = new Uint8Array(HASH_BYTES2);
@@ -33821,7 +34479,7 @@ class ComparedPages {
     const { store } = context;
     const asked = decodeWhole(HASH_PAGE, context.command.value());
     if (asked === null)
-      return INVALID5;
+      return INVALID6;
     const isOld = this.commitIndex() - index > BEHIND_ENTRIES_MAX;
     if (isOld || store.tree.hasDamage || store.undecided.any)
       return integerResult(index);
@@ -33835,7 +34493,7 @@ class ComparedPages {
   judge() {
     const verdict = decodeWhole(JUDGE_PAGE, this.#context.command.value());
     if (verdict === null)
-      return INVALID5;
+      return INVALID6;
     const { index, id, bucket, sum, low, high } = verdict;
     const page = this.find(index, id);
     if (page === null || equalBytes(partOf3(page, bucket).sum, sum))
@@ -34300,7 +34958,7 @@ var FUNCTIONS3 = {
   arrive: applyArrive,
   pinMoment: applyPinMoment,
   renewPins: applyRenewPins,
-  dropPages: applyDropPages,
+  dropPages: (context) => ((context.command.modifiers & MODIFIER_SEEN) === 0 ? applyDropPages : applySeen)(context),
   foundCluster: applyFoundCluster,
   admitMember: applyAdmitMember,
   retireMember: applyRetireMember,
@@ -36566,7 +37224,7 @@ class Receipts {
     const wanted = new Set(numbers);
     const found = new Map;
     for (const run of this.#epochs.get(epoch) ?? [])
-      for (const [number, { answers, past }] of outcomesOf2(run, wanted))
+      for (const [number, { answers, past }] of outcomesOf(run, wanted))
         found.set(number, { answers: [...found.get(number)?.answers ?? [], ...answers], past });
     const outcomes = [];
     for (let byteCount = 0;outcomes.length < numbers.length && byteCount < PAGE_BYTES4; ) {
@@ -36631,7 +37289,7 @@ function asAnswered(command, result) {
     return result.kind === "written" ? result.result : result;
   return result.kind === "error" || result.kind === "written" ? result : writtenResult(stampOf(command), result);
 }
-function outcomesOf2({ first, count, results, pasts }, wanted) {
+function outcomesOf({ first, count, results, pasts }, wanted) {
   const answers = new Map;
   const reader = new ByteReader("CORRUPTION", "a kept result").over(results);
   while (reader.remaining > 0)
@@ -39791,7 +40449,7 @@ class Gets {
       const tail = typeof outcome === "number" ? null : outcome;
       if (i < count - 1 && tail === null && this.#writer.length < PART_BYTES3)
         continue;
-      for (;typeof outcome !== "number" && i < count - 1 && isSame(keys, this.#wanted[i], this.#wanted[i + 1]); i++) {
+      for (;typeof outcome !== "number" && i < count - 1 && isSame2(keys, this.#wanted[i], this.#wanted[i + 1]); i++) {
         if (this.#wanted[i + 1].reservationBytes < this.#answerBytes)
           break;
         encodeSameAnswer(this.#writer);
@@ -39849,7 +40507,7 @@ class Gets {
     return null;
   }
 }
-function isSame(keys, a, b) {
+function isSame2(keys, a, b) {
   if (a.bucket !== b.bucket || a.metadataOnly !== b.metadataOnly || a.isStamped !== b.isStamped)
     return false;
   return Buffer.compare(keys.subarray(a.start, a.end), keys.subarray(b.start, b.end)) === 0;
@@ -39904,7 +40562,7 @@ function answerQuery(encoded, found) {
 function decodeQuery(encoded) {
   const from = READER6.over(encoded);
   const run = caught(() => {
-    const call = readRow(from.u8())?.call;
+    const call = readRow2(from.u8())?.call;
     const words = new WordList(Array.from({ length: from.count(BLOB_BYTES_MIN) }, () => from.blob()));
     return call !== undefined && hasArity(words, call.arity) ? call.parse(words, ANY_VALUE_BYTES) : null;
   });
@@ -39953,7 +40611,7 @@ function firstAfter(ledger, stamp, size) {
 // src/shard/reads/backup-reads.ts
 var MOVES_MAX2 = 4096;
 var BYTES_PER_MOVE = 64;
-var SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\//;
+var SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\/|^functions$/;
 var PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 var NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");
 function answerBackupRead(store, read, nowMs) {
@@ -40598,9 +41256,11 @@ function readPages(store, read, clockMs, valueBytesMax) {
   const pages = new Map;
   let byteCount = 0;
   const take = (number) => {
-    const page = byteCount < ANSWER_BYTES ? storedPage(store, bucket, id, number) : null;
-    byteCount += page?.length ?? 0;
-    pages.set(number, page);
+    const hasRoom = byteCount < ANSWER_BYTES;
+    const page = hasRoom ? storedPage(store, bucket, id, number) : null;
+    const isUnseen = hasRoom && page === null && isSeenPage(number);
+    byteCount += isUnseen ? PAGE_KEY_BYTES : page?.length ?? 0;
+    pages.set(number, isUnseen ? EMPTY_BYTES : page);
     willCopy(page?.length ?? 0, Math.min(wholeBytes, ANSWER_BYTES));
     return page;
   };
@@ -40629,12 +41289,15 @@ function readPages(store, read, clockMs, valueBytesMax) {
         byteCount = pages.get(number)?.length ?? 0;
       }
       const page = pages.get(number) ?? take(number);
+      if (page === EMPTY_BYTES)
+        return null;
       return page ?? (isNeeded ? null : storedPage(store, bucket, id, number));
     }
   };
   if (version !== null)
     runCall(versions, decodeCall(rangeOf(read.call)));
-  for (let i = 1;!isNeeded && i <= read.aheadCount && byteCount < ANSWER_BYTES; i++)
+  const aheadCount = isNeeded || isSeenPage(read.number) ? 0 : read.aheadCount;
+  for (let i = 1;i <= aheadCount && byteCount < ANSWER_BYTES; i++)
     take(read.number + i);
   const entries = [...pages].flatMap(([number, page]) => page === null ? [] : [{ key: pageKey(id, number), expiryMs: 0, value: page }]);
   return { kind: "entries", entries, isCut: false };
@@ -41778,7 +42441,7 @@ class EntryOwners {
   add(start, place) {
     if (8 * ++this.count > 3 * this.#slots.length)
       this.#grow();
-    insert2(this.#slots, hashOf3(start), place + 1);
+    insert3(this.#slots, hashOf3(start), place + 1);
   }
   #grow() {
     const old = this.#slots;
@@ -41786,10 +42449,10 @@ class EntryOwners {
     this.#slots = new Int32Array(2 * old.length);
     for (let at = 0;at < old.length; at += 2)
       if (old[at + 1] !== 0)
-        insert2(this.#slots, old[at], old[at + 1]);
+        insert3(this.#slots, old[at], old[at + 1]);
   }
 }
-function insert2(slots, hash, owner) {
+function insert3(slots, hash, owner) {
   let at = firstSlot(slots, hash);
   while (slots[at + 1] !== 0)
     at = at + 2 & slots.length - 1;
@@ -42662,19 +43325,20 @@ class StepHits {
       this.repeatCount += Number(sortedBy(plan.walked, plan.isReverse, document)?.concat(key) !== met);
     return position;
   }
-  countEntry(entryKey) {
+  groupOf(entryKey) {
     const at = this.#step.plan.grouping?.at ?? -1;
     if (at < 0 || this.#step.plan.hashFields !== undefined)
-      return false;
+      return null;
     let start = HEAD_BYTES4;
     for (let passed = 0;passed < at; passed++)
       start = endOfValue(entryKey, start);
     const value = entryKey.slice(start, endOfValue(entryKey, start));
-    if (value.length > WHOLE_BYTES_MAX2)
-      return false;
-    if (value !== MISSING)
-      this.groups.add(value, 1);
-    return true;
+    return value.length > WHOLE_BYTES_MAX2 ? null : value;
+  }
+  countGroups(values) {
+    for (const value of values)
+      if (value !== MISSING)
+        this.groups.add(value, 1);
   }
   #documentOf(version) {
     return queriedDocumentAt(this.#rows, this.#step.plan.hashFields !== undefined, version, this.budget);
@@ -42757,25 +43421,27 @@ function walkBatch(rows, walk, plan, found, batch) {
   const budget = new Budget(found.entryVisitsLeft);
   const candidates = [];
   const keys = [];
+  const grouped = [];
   let unusedVisits = 0;
   const reached = walkStep(rows, walk, budget, (entryKey, { value, stampHigh, stampLow }) => {
     const key = entryKey.slice(keyStartOf(value));
     const isOnly = isOnlyEntry(value);
-    if (!covers(prefixes, key) || isOnly && found.countEntry(entryKey))
+    if (!covers(prefixes, key))
       return;
+    const group = isOnly ? found.groupOf(entryKey) : null;
+    if (group !== null)
+      return void grouped.push(group);
     const isFirst = isOnly || termBytes > 0 && !isLaterEntry(value, termBytes, plan.isReverse);
-    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow });
+    candidates.push({ entryKey, key, isFirst, stampHigh, stampLow, groupedCount: grouped.length });
     if (keys.push(bytesOfString(key)) < wantedCount)
       return;
     unusedVisits = budget.left;
     budget.left = 0;
   });
   found.entryVisitsLeft = unusedVisits + budget.left;
-  if (keys.length === 0)
-    return reached;
-  const versions = rows.values(keys);
+  const versions = keys.length === 0 ? null : rows.values(keys);
   for (let at = 0;at < candidates.length; at++) {
-    const { entryKey, key, isFirst, stampHigh, stampLow } = candidates[at];
+    const { entryKey, key, isFirst, stampHigh, stampLow, groupedCount } = candidates[at];
     const version = versions.next().value;
     if (!version)
       continue;
@@ -42784,11 +43450,14 @@ function walkBatch(rows, walk, plan, found, batch) {
     const position = mayProve && isProven ? entryKey.slice(positionStart) : found.test(key, version, entryKey.slice(HEAD_BYTES4));
     if (position !== null)
       found.add(position, keys[at], version, true);
-    if (!grouping && rows.isStepOver?.() === true)
+    if (rows.isStepOver?.() === true)
       found.budget.left = 0;
-    if (found.budget.left <= 0)
-      return entryKey;
+    if (found.budget.left > 0)
+      continue;
+    found.countGroups(grouped.slice(0, groupedCount));
+    return entryKey;
   }
+  found.countGroups(grouped);
   return reached;
 }
 function sortHits(hits, isReverse) {
@@ -43148,10 +43817,119 @@ function versionAt2(iterator) {
   return { kind, value: head, expiryMs, stampHigh, stampLow };
 }
 
+// src/core/text/tuple-format.ts
+var Code = { bytes: 1, string: 2, zero: 20, number: 33, false: 38, true: 39 };
+var TUPLE_ESCAPE = 255;
+var SHORT_INTEGER_BYTES_MAX = 8;
+var INTEGER_BYTES_MAX = 255;
+var DOUBLE = new DataView(new ArrayBuffer(8));
+var ENCODER3 = new TextEncoder;
+var DECODER4 = new TextDecoder("utf-8", { ignoreBOM: true });
+function packTuple(tuple) {
+  const out = [];
+  for (let i = 0;i < tuple.length; i++) {
+    const problem = packPart(out, tuple[i]);
+    if (problem !== null)
+      return `part ${i} of the key ${problem}`;
+  }
+  return new Uint8Array(out);
+}
+function packPart(out, part) {
+  if (typeof part === "string") {
+    if (!part.isWellFormed())
+      return "has half a surrogate pair, which UTF-8 cannot hold";
+    packEscaped(out, Code.string, ENCODER3.encode(part));
+  } else if (typeof part === "number") {
+    if (Number.isNaN(part))
+      return "is NaN, which has no place in an order";
+    DOUBLE.setFloat64(0, part + 0);
+    out.push(Code.number);
+    for (let i = 0;i < 8; i++)
+      out.push(DOUBLE.getUint8(i) ^ flippedBits(part < 0, i));
+  } else if (typeof part === "bigint")
+    return packInteger(out, part);
+  else if (typeof part === "boolean")
+    out.push(part ? Code.true : Code.false);
+  else if (part instanceof Uint8Array)
+    packEscaped(out, Code.bytes, part);
+  else
+    return `is a string, a number, a bigint, a boolean or bytes, not ${part === null ? "null" : typeof part}`;
+  return null;
+}
+function flippedBits(isNegative, place) {
+  return isNegative ? 255 : place === 0 ? 128 : 0;
+}
+function packEscaped(out, code, bytes) {
+  out.push(code);
+  for (const byte of bytes) {
+    out.push(byte);
+    if (byte === 0)
+      out.push(TUPLE_ESCAPE);
+  }
+  out.push(0);
+}
+function packInteger(out, value) {
+  const [sign, mask] = value < 0n ? [-1, 255] : [1, 0];
+  const digits = [];
+  for (let rest = value * BigInt(sign);rest > 0n; rest >>= 8n) {
+    if (digits.push(Number(rest & 0xffn) ^ mask) > INTEGER_BYTES_MAX)
+      return `has more than ${INTEGER_BYTES_MAX} bytes`;
+  }
+  out.push(Code.zero + sign * Math.min(digits.length, SHORT_INTEGER_BYTES_MAX + 1));
+  if (digits.length > SHORT_INTEGER_BYTES_MAX)
+    out.push(digits.length ^ mask);
+  out.push(...digits.reverse());
+  return null;
+}
+function unpackTuple(bytes) {
+  const parts = [];
+  for (let at = 0;at < bytes.length; ) {
+    const code = bytes[at++];
+    if (code === Code.bytes || code === Code.string) {
+      const plain = [];
+      for (;at < bytes.length && (bytes[at] !== 0 || bytes[at + 1] === TUPLE_ESCAPE); at += bytes[at] === 0 ? 2 : 1)
+        plain.push(bytes[at]);
+      at += 1;
+      parts.push(code === Code.bytes ? new Uint8Array(plain) : DECODER4.decode(new Uint8Array(plain)));
+    } else if (code === Code.number) {
+      const isNegative = (bytes[at] ?? 0) < 128;
+      for (let i = 0;i < 8; i++)
+        DOUBLE.setUint8(i, (bytes[at++] ?? 0) ^ flippedBits(isNegative, i));
+      parts.push(DOUBLE.getFloat64(0));
+    } else if (Math.abs(code - Code.zero) <= SHORT_INTEGER_BYTES_MAX + 1) {
+      const mask = code < Code.zero ? 255 : 0;
+      let length = Math.abs(code - Code.zero);
+      if (length > SHORT_INTEGER_BYTES_MAX)
+        length = (bytes[at++] ?? 0) ^ mask;
+      let magnitude = 0n;
+      for (;length > 0; length--)
+        magnitude = magnitude << 8n | BigInt((bytes[at++] ?? 0) ^ mask);
+      parts.push(mask === 0 ? magnitude : -magnitude);
+    } else if (code === Code.false || code === Code.true)
+      parts.push(code === Code.true);
+    else
+      return null;
+  }
+  const again = packTuple(parts);
+  if (typeof again === "string" || again.length !== bytes.length)
+    return null;
+  return again.every((byte, at) => byte === bytes[at]) ? parts : null;
+}
+function shownTuple(key) {
+  const tuple = /[\p{Cc}\ufffd]/u.test(DECODER4.decode(key)) ? unpackTuple(key) : null;
+  return tuple === null ? null : visibleJson(`[${tuple.map(shownPart).join(", ")}]`);
+}
+function shownPart(part) {
+  if (part instanceof Uint8Array)
+    return `bytes(${part.join(" ")})`;
+  return typeof part === "string" ? JSON.stringify(part) : `${part}${typeof part === "bigint" ? "n" : ""}`;
+}
+
 // src/core/text/shown-bytes.ts
 var SHOWN_BYTES_MAX = 64 * 1024;
 var INDENTED_LENGTH_MAX = 4 * SHOWN_BYTES_MAX;
 var STRICT = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+var LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
 function textIn(bytes) {
   try {
     return STRICT.decode(bytes);
@@ -43169,9 +43947,12 @@ function showKey(key) {
     return visibleText(text);
   return Array.from(key, (byte) => isPrintable(byte) ? visibleText(String.fromCharCode(byte)) : `\\x${hex(byte)}`).join("");
 }
+function keyLabel(key) {
+  return shownTuple(key) ?? showKey(key);
+}
 
 // src/modules/search/shard/upkeep.ts
-var SHOWN_KEY_BYTES = 48;
+var SHOWN_KEY_LENGTH = 100;
 var PORTION_ENTRIES = 4096;
 function nextStep(rows, revision, { index, walk }, visitsMax) {
   const budget = new Budget(visitsMax);
@@ -43186,7 +43967,7 @@ function nextStep(rows, revision, { index, walk }, visitsMax) {
     if (index?.state !== "checking" || why !== null)
       return;
     const violation = violationIn(rows, index.definition, [{ key, document: documentOf(version.value.slice()) }]);
-    const keys = violation?.keys.map((one) => showKey(bytesOfString(one.slice(0, SHOWN_KEY_BYTES))));
+    const keys = violation?.keys.map((one) => keyLabel(bytesOfString(one)).slice(0, SHOWN_KEY_LENGTH));
     if (violation !== null)
       why = `${violation.error.message}: ${keys?.join(" and ")}`;
   });
@@ -45609,9 +46390,9 @@ var HEADS_MAX = 256;
 var COMPARED_HEADS_MAX = 8;
 var LONG_AGO_MS = 1;
 var EXPIRY_BYTES = 8;
-var STORED2 = new Uint8Array(1024);
-var STORED_VIEWS = Array.from({ length: STORED2.length + 1 }, (_, length) => STORED2.subarray(0, length));
-var STORED_NUMBERS = viewOf(STORED2);
+var STORED3 = new Uint8Array(1024);
+var STORED_VIEWS = Array.from({ length: STORED3.length + 1 }, (_, length) => STORED3.subarray(0, length));
+var STORED_NUMBERS = viewOf(STORED3);
 
 class StateBucket {
   id;
@@ -45717,7 +46498,7 @@ function storedFor(expiryMs, valueBytes) {
   if (short !== undefined)
     return short;
   const long = new Uint8Array(EXPIRY_BYTES + valueBytes);
-  copyBytes(STORED2, 0, EXPIRY_BYTES, long, 0);
+  copyBytes(STORED3, 0, EXPIRY_BYTES, long, 0);
   return long;
 }
 
@@ -46325,9 +47106,37 @@ class ShardCaches {
   }
 }
 
+// src/record/system/library-format.ts
+var LIBRARIES_KEY = "functions";
+var LIBRARIES_HASH_KEY = "functions-hash";
+var LIBRARIES_BYTES_MAX = 1024 * 1024;
+function librariesHash(payload) {
+  return Bun.SHA256.hash(payload ?? "", "hex");
+}
+
+// src/modules/scripts/shard.ts
+var FIXED_BYTES6 = 128;
+var SCRIPTS_IN_SHARD = {
+  open: ({ context }) => ({ commands: { changeLibraries: () => applyChangeLibraries(context) } })
+};
+function applyChangeLibraries(context) {
+  if (!context.hasCatalog)
+    return noCatalog();
+  const payload = context.command.value();
+  if (payload.length > context.valueBytesMax)
+    return errorResult("TOO_LARGE", `the libraries together exceed valueBytesMax, which is ${context.valueBytesMax}`);
+  if (text(context.command.key()) !== librariesHash(context.systemValue(utf8(LIBRARIES_KEY))))
+    return errorResult("CONFLICT", "the libraries have been changed meanwhile; nothing was done");
+  if (!context.hasRoom(FIXED_BYTES6 + payload.length, 2))
+    return null;
+  context.setSystem(utf8(LIBRARIES_KEY), payload.length === 0 ? null : payload);
+  context.setSystem(utf8(LIBRARIES_HASH_KEY), utf8(librariesHash(payload)));
+  return OK;
+}
+
 // src/node/shard-modules.ts
 function listWith(graphs) {
-  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD, CACHE_IN_SHARD];
+  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD, CACHE_IN_SHARD, SCRIPTS_IN_SHARD];
 }
 var SHARD_MODULES = listWith();
 function modulesOfThread(options, wake) {
