@@ -148,10 +148,17 @@ class ImportRun<Position> {
 
   async #load(found: Checkpoint<Position> | null): Promise<void> {
     const { input, link, progress } = this.#pass;
-    const rounds = this.#rounds;
     this.#adopt(found);
     if (found !== null && !(await input.resumes(found, whyElsewhere(found.destination, await link.destination()))))
       this.#adopt(null);
+    // If the input fails, the checkpoint still covers the writes that are under way.
+    await this.#send().finally(() => this.#rounds.drained());
+    progress.finish(this.#tally.doneCount);
+  }
+
+  async #send(): Promise<void> {
+    const { input, link, progress } = this.#pass;
+    const rounds = this.#rounds;
     for await (const steps of input.steps(this.#reached?.position ?? null)) {
       for (const step of steps) {
         if (!rounds.hasRoom) await rounds.room();
@@ -168,8 +175,6 @@ class ImportRun<Position> {
       const { doneCount, failedCount } = this.#tally;
       progress.update(doneCount, input.fraction(doneCount + failedCount));
     }
-    await rounds.drained();
-    progress.finish(this.#tally.doneCount);
   }
 
   /** Null starts from the beginning. */
