@@ -76,7 +76,7 @@ export async function runNode(command: NodeCommand): Promise<number> {
   const stop = command.exitWithParent ? AbortSignal.any([signals, parentGone()]) : signals;
   // Timers of the environment and workers do not keep a process alive, and the ports are not open yet.
   const letGo = holdProcess();
-  const node = await startWarm(settings, log, command.exitWithParent, stop);
+  const node = await startWarm(settings, log, command.exitWithParent, { stop, signals });
   if (hasTls) process.on("SIGHUP", () => node.renewCertificates?.());
   const ended = endOf(node, stop);
   const hasFailed = command.lead && typeof (await Promise.race([ended, node.takeFirstLead(stop)])) === "object";
@@ -109,12 +109,12 @@ export async function runNode(command: NodeCommand): Promise<number> {
   return 0;
 }
 
-/** `startsWithOthers`: all members of its cluster start now. */
+/** `startsWithOthers`: all members of its cluster start now. Only a signal ends a join, and not the end of a parent. */
 async function startWarm(
   settings: NodeSettings,
   log: Logger,
   startsWithOthers: boolean,
-  stop: AbortSignal,
+  { stop, signals }: Record<"stop" | "signals", AbortSignal>,
 ): Promise<RunningNode> {
   // The threads load their code while this one loads the rest of its own.
   await startSpareThreads(settings);
@@ -133,7 +133,9 @@ async function startWarm(
   // replace `process.env.NODE_ENV` by its value at the time of the build.
   const { NODE_ENV } = process.env;
   const warmsUp = settings.warmUp ?? (!IS_NATIVE && NODE_ENV !== "test");
-  return await startNode(settings, environment, warmsUp ? { prepare, stop } : { stop }).finally(endSpareThreads);
+  return await startNode(settings, environment, { ...(warmsUp && { prepare }), stop: signals }).finally(
+    endSpareThreads,
+  );
 }
 
 /** Resolves with the node's failure, or with the reason to stop it. */

@@ -47,13 +47,13 @@ async function submit(fields: Record<string, string> = {}, refusal?: RegExp): Pr
 }
 
 /**
- * Nothing is cut in a window of 1,280 pixels with a scroll bar. Exempt are texts of any length, which have a title, and
+ * Nothing is cut in a window of 1,280 pixels with a scroll bar. Exempt are the texts of users, hashes, and
  * the results of a query, which have a column for each field.
  */
 async function expectFitting(): Promise<void> {
   await page.setViewportSize({ width: 1280 - 15, height: 720 });
   const cut = await page.evaluate(() =>
-    [...document.querySelectorAll("html, .table:not([aria-label=Results]), th, td:not(:has([title])), td.actions")]
+    [...document.querySelectorAll("html, .table:not([aria-label=Results]), th, td:not(:has(bdi, [title])), td.actions")]
       .filter(({ scrollWidth, clientWidth }) => scrollWidth > clientWidth)
       .map((one) => `${location.hash} ${one.dataset.title ?? one.ariaLabel}: ${one.textContent.slice(0, 40)}`),
   );

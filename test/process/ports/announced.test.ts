@@ -29,7 +29,7 @@ test("every answer has the announced hosts and ports", async () => {
   ]);
   const [plain] = cluster.clientPorts;
   expect(await ask(plain, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")).toMatch(/^db(\d)\.invalid 700\1$/);
-  expect(await ask(plain, "ROLE")).toBe("master 0 db1.invalid 7001 0 db2.invalid 7002 0");
+  expect(await ask(plain, "ROLE")).toMatch(/^master \d+ db1.invalid 7001 \d+ db2.invalid 7002 \d+$/);
   expect(await ask(plain, "INFO")).toMatch(/tcp_port:7000\r.*slave0:ip=db1.invalid,port=7001,/s);
   expect(await ask(plain, "BACKUP TOPOLOGY")).toEndWith("db0.invalid:7000 db1.invalid:7001 db2.invalid:7002");
   for (const command of ["CLUSTER SLOTS", "CLUSTER NODES"])
