@@ -37,6 +37,9 @@ import { Lane } from "./routing/lane.ts";
 import type { Frames, Subsystem, Subsystems, Tick } from "./subsystem.ts";
 import type { Turns } from "./turns.ts";
 
+/** After so many request timeouts behind one frame, its writer has given up, and an election discards the entry. */
+const EXCUSED_TIMEOUTS_MAX = 2;
+
 /** The code that runs a node's shards. */
 export interface ShardHost {
   readonly openShard: OpenShard;
@@ -208,8 +211,9 @@ export class NodeGroups implements Subsystem {
     const absent = absentNodes(members.catalogList.nextId, present);
     // All groups beat at the same ticks, so that their heartbeats share frames.
     const isHeartbeat = number % times.heartbeatTicks === 0;
+    const excusedTicksMax = (EXCUSED_TIMEOUTS_MAX * settings.requestTimeoutMs) / times.tickMs;
     transport.tick(isHeartbeat, (peer, excusedTicks) => {
-      for (const { group } of this.lanes) group.noteSignOfLife(peer, excusedTicks);
+      for (const { group } of this.lanes) group.noteSignOfLife(peer, Math.min(excusedTicks, excusedTicksMax));
     });
     for (const lane of this.lanes) {
       const { group } = lane;

@@ -116,8 +116,8 @@ test("a trickle of bytes does not keep a leader", () => {
   expect(msUntilCampaign(() => undefined, LONG_BYTES, 0.02)).toBeLessThan(1_000);
 });
 
-test("a steady frame keeps a leader for one request timeout", () => {
-  expect(msUntilCampaign(() => undefined, 2 * LONG_BYTES, 0.1)).toBeWithin(4_700, 6_000);
+test("a steady frame keeps a leader for at most two request timeouts", () => {
+  expect(msUntilCampaign(() => undefined, 2 * LONG_BYTES, 0.1)).toBeWithin(9_500, 10_600);
 });
 
 test("the other traffic of a node does not hide that its group has fallen silent", () => {
