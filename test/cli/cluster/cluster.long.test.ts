@@ -101,7 +101,7 @@ test("with --tls all ports have it, by certificates that are made once, and its 
     expect(plain.code).toBe(1);
     expect(plain.out + plain.err).toMatch(/^[^\n]*the port speaks TLS: connect with it[^\n]*\n$/);
     const login = await runMain(["cli", "--target", target, "-c", "PING"], "", { ENVELOPEDB_PASSWORD: "any-password" });
-    expect(login.out + login.err).toContain("the port speaks TLS: connect with it (--tls)");
+    expect(login.out + login.err).toContain("the port speaks TLS: connect with it (--tls,");
     const load = await runMain(["bench", "--target", target, "--ops", "10"]);
     expect(load).toMatchObject({ code: 1, out: "", err: expect.stringContaining(": PROTOCOL: ") });
     const stranger = await runMain(["cli", "--target", target, "--tls", "-c", "INCR starts"]);

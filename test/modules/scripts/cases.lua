@@ -59,7 +59,7 @@ return ('x'):rep({})
 return tonumber()
 return unpack({}, 1, 1e9)
 -- Sandbox
-return os
+return io
 return process
 x = 1
 string.len = nil
