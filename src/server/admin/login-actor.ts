@@ -14,8 +14,7 @@ import { type Actor, InUse, type Task } from "./actor.ts";
 import type { ConnectedClient } from "../command-api/command-client.ts";
 import { type ReplyValue, replyLater, status } from "../command-api/replies.ts";
 import { HARMLESS_NAME } from "../access/act-details.ts";
-import { rightHint } from "../command-api/command-rights.ts";
-import { FORBIDDEN_BUCKET } from "../command-api/texts.ts";
+import { denial, FORBIDDEN_BUCKET } from "../command-api/texts.ts";
 
 /** A RESP connection, or one call over HTTP. */
 export interface ActingClient {
@@ -52,7 +51,7 @@ export class LoginActor implements Actor {
     const { login } = this.client;
     login.refused(task.isAct ? actName(task) : task.command, task.bucket ?? this.#bucket, "command");
     if (login.isUnauthenticated) return new EnvelopeError("UNAUTHENTICATED", "Authentication required.");
-    return forbidden(task.command);
+    return new EnvelopeError("FORBIDDEN", denial(login.principal.name, "command", task.command));
   }
 
   record(task: Task, next: (act: RecordedAct | EnvelopeError | null) => void): void {
@@ -79,13 +78,6 @@ export function selectionProblem(login: ConnectionLogin, bucket: string): Envelo
   if (login.principal.sees(bucket)) return null;
   login.refused("select", bucket, "command");
   return new EnvelopeError("FORBIDDEN", FORBIDDEN_BUCKET);
-}
-
-function forbidden(command: string): EnvelopeError {
-  return new EnvelopeError(
-    "FORBIDDEN",
-    `this user has no permissions to run the '${command}' command${rightHint(command)}`,
-  );
 }
 
 function actName({ command, target = "" }: Task): string {
