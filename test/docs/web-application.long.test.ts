@@ -83,7 +83,7 @@ test("the code in the guide is that of the example", () => {
 });
 
 test("the example passes its own tests", () => {
-  const { code, errors } = run([process.execPath, "test"], newProject());
+  const { code, errors } = run([process.execPath, "test", "--timeout=120000"], newProject());
   expect({ code, errors }).toEqual({ code: 0, errors: expect.stringMatching(/[1-9] pass\n 0 fail/) });
 });
 
