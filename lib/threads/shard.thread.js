@@ -1834,6 +1834,7 @@ var package_default = {
     certs: "bun src/main.ts certs",
     keygen: "bun src/main.ts keygen",
     rekey: "bun src/main.ts rekey",
+    "reset-password": "bun src/main.ts reset-password",
     cli: "bun src/main.ts cli",
     import: "bun src/main.ts import",
     export: "bun src/main.ts export",
