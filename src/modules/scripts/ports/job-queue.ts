@@ -377,7 +377,7 @@ export class JobQueue extends ScriptQueue {
     else if (this.way === "together" || jobs.length > 1 || isJoined(job) || job.caller.forwarded)
       this.#blame([job], true, place);
     else if (failure === NO_MEMORY) this.#needsOverdraft = true;
-    // The queue became the caller's own during the run, so the next run delays nobody.
+    // Here DELAYS_OTHERS is outdated: the queue now serves only this caller, so the job simply runs again.
     else if (failure !== DELAYS_OTHERS) this.#refuse(failure);
   }
 
