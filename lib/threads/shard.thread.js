@@ -40576,6 +40576,14 @@ function meanMs(sumMs, count) {
   return count === 0 ? 0 : Math.min(Math.round(sumMs / count), Number.MAX_SAFE_INTEGER);
 }
 
+// src/record/system/library-format.ts
+var LIBRARIES_KEY = "functions";
+var LIBRARIES_HASH_KEY = "functions-hash";
+var LIBRARIES_BYTES_MAX = 1024 * 1024;
+function librariesHash(payload) {
+  return Bun.SHA256.hash(payload ?? "", "hex");
+}
+
 // src/shard/reads/ledger-backup.ts
 var RECORDS_PER_PAGE = 1024;
 function ledgerPage(ledger, { stamp, since, place, bytesMax }) {
@@ -40612,7 +40620,7 @@ function firstAfter(ledger, stamp, size) {
 // src/shard/reads/backup-reads.ts
 var MOVES_MAX2 = 4096;
 var BYTES_PER_MOVE = 64;
-var SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\/|^functions$/;
+var SAVED_SYSTEM_KEY = new RegExp(`^(bucket|schema|user|role)/|^${LIBRARIES_KEY}$`);
 var PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 var NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");
 function answerBackupRead(store, read, nowMs) {
@@ -47105,14 +47113,6 @@ class ShardCaches {
     const tally = this.#tallies.getOrInsertComputed(bucket, () => new CacheTally(store, bucket, onlyExpiring));
     return { kind: "bytes", bytes: encodeWhole(CACHE_REPORT, tally.report(read, nowMs)) };
   }
-}
-
-// src/record/system/library-format.ts
-var LIBRARIES_KEY = "functions";
-var LIBRARIES_HASH_KEY = "functions-hash";
-var LIBRARIES_BYTES_MAX = 1024 * 1024;
-function librariesHash(payload) {
-  return Bun.SHA256.hash(payload ?? "", "hex");
 }
 
 // src/modules/scripts/shard.ts

@@ -18,13 +18,13 @@ export interface CertificateNames {
   readonly hosts: readonly string[];
 }
 
-/** The state of a node's certificate, as /status reports it. */
 /** Authorities by the hashes of their keys: the one that has signed a node's certificate, and those that it trusts. */
 export interface AuthorityIds {
   readonly needed: string;
   readonly trusted: readonly string[];
 }
 
+/** The state of a node's certificate, as /status reports it. */
 export interface CertificateStatus {
   readonly path: string;
   /** When the certificate in use expires, as an ISO time. */

@@ -27,6 +27,7 @@ import {
   ZERO_STAMP,
 } from "../../core/stamp.ts";
 import { errorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
+import { LIBRARIES_KEY } from "../../record/system/library-format.ts";
 import { isVisible, keyTypeOf, leapAtTimes, type VersionCursor, VersionKind } from "../../record/version.ts";
 import { isCutMark } from "../../engine/sstable/retention.ts";
 import { LedgerReader } from "./ledger-reader.ts";
@@ -40,7 +41,7 @@ import type { StepTimer } from "../store/step-timer.ts";
 const MOVES_MAX = 4096;
 /** A longer page is for a long link, and may take one move for so many of its bytes. */
 const BYTES_PER_MOVE = 64;
-const SAVED_SYSTEM_KEY = /^(bucket|schema|user|role)\/|^functions$/;
+const SAVED_SYSTEM_KEY = new RegExp(`^(bucket|schema|user|role)/|^${LIBRARIES_KEY}$`);
 
 const PIN_GONE = errorResult("HISTORY_GONE", "the moment is no longer pinned");
 const NOT_DATA = errorResult("INVALID_ARGUMENT", "a backup does not hold derived versions");

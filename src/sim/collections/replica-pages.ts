@@ -10,11 +10,10 @@ import {
   contentOf,
   decodePageKey,
   entriesIn,
+  isSeenPage,
   OWNER_PAGE,
   pageKey,
   revisionOf,
-  SEEN_FIRST,
-  TRASH_FIRST,
 } from "../../record/collections/page-format.ts";
 import { ARRIVAL, arrivalKey } from "../../record/system/arrival-format.ts";
 import type { ShardReader } from "../../shard/reads/shard-reader.ts";
@@ -57,7 +56,7 @@ export function surveyPages(reader: ShardReader, buckets: readonly number[]): Su
       });
       for (const [name, { bytes, stampLow }] of keys.keyType === "stream" ? pages : []) {
         const { id, number } = decodePageKey(bytesOfString(name));
-        if (id === head.id && number >= SEEN_FIRST && number < TRASH_FIRST && pages.delete(name)) sum(bytes, stampLow);
+        if (id === head.id && isSeenPage(number) && pages.delete(name)) sum(bytes, stampLow);
       }
       if (fault !== null) survey.fault ??= `the ${keys.keyType} ${byteString(keys.key)} of bucket ${bucket} ${fault}`;
     }

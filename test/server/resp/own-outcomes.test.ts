@@ -4,13 +4,14 @@
  */
 import { describe, expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { scaled } from "../../scale.ts";
+import { SCALE, scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "./counted-node.ts";
 import { PLACES, SET_UPS, SetUpCluster } from "./set-ups.ts";
 import type { SimulatedPeer } from "./simulated-ports.ts";
 
 const PIPELINES = scaled(60);
+const SET_UP_NAMES = SCALE === "small" ? ["plain", "four shards with history and changes"] : Object.keys(SET_UPS);
 const KEYS_MAX = 6;
 const PAIRS = 20;
 const STAMP = /\b[\da-f]{16,}\b/;
@@ -63,7 +64,7 @@ function eventsOf(cluster: SetUpCluster, subscriber: SimulatedPeer): Record<stri
   return Object.groupBy(events, (event) => event.split(" ")[0]);
 }
 
-describe.each(Object.keys(SET_UPS))("%s", (name) => {
+describe.each(SET_UP_NAMES)("%s", (name) => {
   const setUp = SET_UPS[name];
 
   test("random pipelines have the outcome of their single commands", () => {
