@@ -21,10 +21,11 @@ export function captured<Value>(value: Value): Value {
 /** An option that is not enumerable may narrow a call that deletes, so the copy must not lose it. */
 function withHiddenFields(value: unknown, copy: unknown): unknown {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value)) return copy;
-  const narrowing = NARROWING_OPTIONS.filter((name) => name in (value as object));
+  const fields = value as Record<string, unknown>;
+  const narrowing = NARROWING_OPTIONS.filter((name) => name in fields || fields[name] !== undefined);
   for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
     if (Object.hasOwn(copy as object, name)) continue;
-    Object.defineProperty(copy, name, { value: copyOf((value as Record<string, unknown>)[name], null) });
+    Object.defineProperty(copy, name, { value: copyOf(fields[name], null) });
   }
   return copy;
 }

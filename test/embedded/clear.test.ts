@@ -30,10 +30,12 @@ test("an option that narrows a call is not lost if it is not enumerable", async 
   const hidden = (name: string, value: unknown, object = {}) => Object.defineProperty(object, name, { value });
   const proxy = (name: string, value: unknown) =>
     new Proxy({}, { has: (_, key) => key === name, get: (_, key) => (key === name ? value : undefined) });
+  const getterOnly = (name: string) => new Proxy({}, { get: (_, key) => (key === name ? "b" : undefined) });
   for (const name of ["prefix", "start", "end"]) {
     for (const object of [{}, Object.create(null)])
       await expect(bucket.clear(hidden(name, "b", object))).rejects.toThrow("nothing was deleted");
-    await expect(bucket.clear(proxy(name, "b"))).rejects.toThrow("nothing was deleted");
+    for (const options of [proxy(name, "b"), getterOnly(name)])
+      await expect(bucket.clear(options)).rejects.toThrow("nothing was deleted");
   }
   expect(await bucket.migrate(() => 2, hidden("prefix", "b"))).toMatchObject({ changed: 1 });
   await expect(bucket.delete("a", hidden("ifValue", 2))).rejects.toMatchObject({ code: "CONFLICT" });
