@@ -598,11 +598,12 @@ function captured(value) {
 function withHiddenFields(value, copy) {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value))
     return copy;
-  const narrowing = NARROWING_OPTIONS.filter((name) => (name in value));
+  const fields = value;
+  const narrowing = NARROWING_OPTIONS.filter((name) => (name in fields) || fields[name] !== undefined);
   for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
     if (Object.hasOwn(copy, name))
       continue;
-    Object.defineProperty(copy, name, { value: copyOf(value[name], null) });
+    Object.defineProperty(copy, name, { value: copyOf(fields[name], null) });
   }
   return copy;
 }

@@ -150,7 +150,7 @@ function connectionFigures(port: ClientPort): ConnectionFigures {
     accepted: traffic.acceptedCount,
     refused: traffic.refusedCount,
     evicted: port.memory.cutOffCount + traffic.slowReaderCount,
-    refusedLogins: port.access.refusedCount,
+    refusedLogins: port.access.deniedCounts.auth,
     receivedBytes: traffic.receivedBytes,
     sentBytes: traffic.sentBytes,
   };

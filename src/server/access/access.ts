@@ -78,8 +78,8 @@ export class Access {
   /** The last known revision of each user. */
   #revisions = new Map<string, number>();
   readonly denials = new DenialLog();
-  /** Number of refused logins. */
-  refusedCount = 0;
+  /** The numbers of refused logins, commands and keys. */
+  readonly deniedCounts: Record<Denial["reason"], number> = { auth: 0, command: 0, key: 0 };
 
   constructor(
     admin: AccessAdmin,
@@ -208,6 +208,7 @@ export class Access {
 
   /** A command was refused to a user. */
   denied(reason: Denial["reason"], object: string, username: string, address: string): void {
+    this.deniedCounts[reason] += 1;
     this.denials.note({ reason, object, username, address }, this.#clock.wallMs());
   }
 
@@ -277,7 +278,6 @@ export class Access {
       this.note({ event: "login", user: identity.user, address: host, command: "auth", bucket: "", outcome: by });
       return;
     }
-    this.refusedCount += 1;
     // An unknown name may be a password that was typed in the wrong place.
     const isKnown = name === TOKEN_USER || this.content.users.has(name);
     const outcomeText = isKnown ? outcome.kind : `${outcome.kind}, no such user`;

@@ -44,6 +44,11 @@ export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
       redis.includes("Unbalanced") && redis.replace(/Unbalanced.*/g, "") === ours.replace(/Unbalanced.*/g, ""),
   },
   {
+    // COMMAND GETKEYS takes a command without arguments.
+    what: LATER,
+    omits: (step) => nameOf(step) === "command" && wordAt(step, 1).startsWith("getkeys") && step.args.length === 3,
+  },
+  {
     // The range is checked before the key is read.
     what: LATER,
     admits: (step, _, ours) =>

@@ -119,12 +119,15 @@ function runIdOf({ coordinator, control, traffic: { startedMs } }: CommandPort):
 }
 
 function clientsFields(port: CommandPort): Fields {
+  const clients = port.connections();
   return [
     ["connected_clients", port.connectionCount],
     ["binary_clients", port.binaryCount],
     ["maxclients", port.settings.connectionsMax],
     ["blocked_clients", port.coordinator.waits.blockedCount],
     ["tracking_clients", port.messaging.tracking.trackers.size],
+    ["pubsub_clients", clients.filter(({ subscriptions }) => subscriptions?.count).length],
+    ["watching_clients", clients.filter(({ shown }) => shown.watchedCount).length],
     ["monitoring_clients", port.messaging.monitors.clients.size],
     ["clients_memory_bytes", port.memory.bytes],
   ];
@@ -224,9 +227,12 @@ function statsFields(port: CommandPort): Fields {
     ["tracking_total_items", port.messaging.tracking.keys.itemCount],
     ["tracking_total_prefixes", port.messaging.tracking.prefixCount],
     ["slow_readers_closed", port.traffic.slowReaderCount],
+    ["client_output_buffer_limit_disconnections", port.traffic.slowReaderCount],
     ["total_commands_processed", port.commandCount],
-    ["refused_logins", port.access.refusedCount],
-    ["acl_access_denied_auth", port.access.refusedCount],
+    ["refused_logins", port.access.deniedCounts.auth],
+    ["acl_access_denied_auth", port.access.deniedCounts.auth],
+    ["acl_access_denied_cmd", port.access.deniedCounts.command],
+    ["acl_access_denied_key", port.access.deniedCounts.key],
     ["audit_lines_lost", port.access.audit?.lostCount ?? 0],
     ["total_error_replies", port.traffic.errorCount],
     ["total_net_input_bytes", port.traffic.receivedBytes],

@@ -85,8 +85,9 @@ function waitaof(client: ConnectedClient, request: RequestArguments): void {
 export function waitProblem(request: RequestArguments): string | null {
   if (request.count === 3) return (request.integer(1) === null ? NOT_AN_INTEGER : null) ?? timeoutProblem(request, 2);
   const [local, others] = [request.integer(1), request.integer(2)];
-  const isOutside = local === null || others === null || local < 0n || local > 1n || others < 0n;
-  return timeoutProblem(request, 3) ?? (isOutside ? "ERR value is out of range, must be positive" : null);
+  if (local === null) return NOT_AN_INTEGER;
+  if (local < 0n || local > 1n) return "ERR value is out of range, value must between 0 and 1";
+  return others === null || others < 0n ? "ERR value is out of range, must be positive" : timeoutProblem(request, 3);
 }
 
 /** A single node may answer before the data is on disk; with other members it never does. */

@@ -74,7 +74,7 @@ function setInfo(self: ConnectedClient, request: RequestArguments): void {
   } else if (value.length > NAME_LENGTH_MAX) {
     self.replyError(`ERR ${field} cannot be longer than ${NAME_LENGTH_MAX} characters.`);
   } else if (nameProblem(value) !== null) {
-    self.replyError(`ERR ${field} cannot contain spaces, newlines or special characters.`);
+    self.replyError(`ERR ${echo(request, 2)} cannot contain spaces, newlines or special characters.`);
   } else {
     if (field === "lib-name") self.session.libraryName = value;
     else self.session.libraryVersion = value;

@@ -32,9 +32,9 @@ const CONTAINER = containerCommand("command", "The commands and their forms",
     { docs: "server 2.8.13 O(N)", tips: "nondeterministic_output_order" }),
   subcommand("docs [<command-name> ...]", -2, "What commands do.", docs,
     { docs: "server 7.0.0 O(N)", tips: "nondeterministic_output_order" }),
-  subcommand("getkeys <full-command>", -4, "The keys in a command.", getKeys,
+  subcommand("getkeys <full-command>", -3, "The keys in a command.", getKeys,
     { takesList: true, docs: "server 2.8.13 O(N)" }),
-  subcommand("getkeysandflags <full-command>", -4, "The keys in a command, and what happens to them.", getKeys,
+  subcommand("getkeysandflags <full-command>", -3, "The keys in a command, and what happens to them.", getKeys,
     { takesList: true, docs: "server 7.0.0 O(N)" }),
 ]);
 
