@@ -1,6 +1,5 @@
 /** Frames that take longer than an election timeout, between real nodes in simulated time. */
 import { expect, test } from "bun:test";
-import { longTest } from "../../scale.ts";
 import { DistantCluster, getting, MIB, setting } from "../distant-cluster.ts";
 
 /** A link of 1 Mbit/s needs a second for these bytes. */
@@ -48,7 +47,7 @@ test.each([
   expectCalm(cluster.spread(40, 1), cluster.followers[0], requestOf, 2);
 });
 
-longTest.each([
+test.each([
   [1, 20, 1],
   [1, 20, 3],
   [4, 100, 1],

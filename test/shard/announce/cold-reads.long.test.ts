@@ -6,7 +6,6 @@ import { RedisClient } from "bun";
 import { connect } from "../../../src/client.ts";
 import { open } from "../../../src/embedded.ts";
 import { ColdReads } from "../../../src/engine/cold-reads.ts";
-import { longTest } from "../../scale.ts";
 import { temporaryDirectory, withoutSamples } from "../shard-harness.ts";
 import { PageCacheModel } from "./page-cache-model.ts";
 
@@ -147,7 +146,7 @@ test.each([
   ["HGET big %", "hash"],
   ["HINCRBY big % 1", "hash"],
 ])("many of %s descend a large %s together", sharesWaitsForPages);
-longTest.each([
+test.each([
   ["ZINCRBY big 77 %", "zset"],
   ["LRANGE big 1#0 2#0", "list"],
 ])("many of %s descend a large %s together", sharesWaitsForPages);
@@ -191,7 +190,7 @@ test.each([
   ["HGETALL big", "hash", "plain"],
   ["LRANGE big 0 -1", "list", "plain"],
 ])("%s reads a cold MiB with few waits (%s, %s)", readsMebibyte);
-longTest.each([
+test.each([
   ["HGETALL big", "hash", "encrypted"],
   ["HSCAN big 0 COUNT 5000", "hash", "zstd"],
   ["COPY big other", "hash", "plain"],

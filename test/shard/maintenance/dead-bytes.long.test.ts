@@ -5,7 +5,7 @@ import { Random } from "../../../src/core/random.ts";
 import { MemoryDisk } from "../../../src/env/disk/memory-disk.ts";
 import { CommandType } from "../../../src/record/command-format.ts";
 import { BUCKET, command, KIB, put, ShardHarness, type TestCommand, testOptions, u32 } from "../shard-harness.ts";
-import { atFullScale, longTest, SCALE } from "../../scale.ts";
+import { atFullScale, SCALE } from "../../scale.ts";
 
 const MEMTABLE_BYTES = 128 * KIB;
 const VALUE = "v".repeat(500);
@@ -68,7 +68,7 @@ const TREES = [
 ];
 
 describe.each(SCALE !== "small" ? TREES : TREES.slice(0, 1))("%s", (_, tree) => {
-  longTest.each([
+  test.each([
     ...atFullScale(["ascending keys expire", false, true]),
     ["random keys expire", true, true],
     ["ascending keys are deleted", false, false],
@@ -195,7 +195,7 @@ test("the remains of mostly expired tables are joined", () => {
   expect(shard.content().size).toBe(80);
 });
 
-longTest("a deleted range goes although its tombstones share a table with keys of the whole tree", () => {
+test("a deleted range goes although its tombstones share a table with keys of the whole tree", () => {
   using shard = new AgeingShard();
   shard.write(6000, (i) => put(keyOf(i), VALUE));
   shard.maintain("compact");

@@ -3,7 +3,6 @@ import { afterAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import { connect } from "../../../../src/client.ts";
 import { RespPeer } from "../../../cluster/changes/resp-peer.ts";
-import { longTest } from "../../../scale.ts";
 import { serve } from "../../http/served.ts";
 
 const served = await serve();
@@ -71,7 +70,7 @@ test("the typed search names the remedy too", async () => {
   await expect(bucket.nearest("a.v", V)).rejects.toThrow("under a key of its own");
 });
 
-longTest("a user with a prefix gets the error for its own documents only", async () => {
+test("a user with a prefix gets the error for its own documents only", async () => {
   const own = await serve();
   await using _ = own.database;
   const bucket = own.database.bucket("0");

@@ -1,6 +1,5 @@
 /** Simulated clusters move their leaders away from links that stay bad, and nowhere else. */
 import { expect, test } from "bun:test";
-import { longTest } from "../../scale.ts";
 import { DistantCluster, setting } from "../distant-cluster.ts";
 
 /** A link of 32 KB/s needs longer than a request timeout for these bytes. */
@@ -93,7 +92,7 @@ test.each([
   expect(cluster.termCount).toBe(termCount + 1);
 });
 
-longTest.each([
+test.each([
   ["is replaced if the writes of one follower keep timing out", 1],
   ["stays if no request fails", 0],
 ])("a leader whose own large writes succeed %s", (_, callerCount) => {
@@ -106,7 +105,7 @@ longTest.each([
   expect(cluster.termCount > termCount).toBe(callerCount > 0);
 });
 
-longTest.each([
+test.each([
   ["the leader", ["n1"]],
   ["a follower", ["n2"]],
   ["both followers", ["n2", "n3"]],
@@ -120,7 +119,7 @@ longTest.each([
   expect([cluster.errors.length > 0, cluster.termCount]).toEqual([true, termCount]);
 });
 
-longTest.each([5_300, 5_900, 6_500, 7_500])("links that all widen after %d ms of a clog cause no election", (ms) => {
+test.each([5_300, 5_900, 6_500, 7_500])("links that all widen after %d ms of a clog cause no election", (ms) => {
   const cluster = new Cluster().lead("n1").spread(40, TRICKLE_BYTES_PER_MS / 125);
   const { termCount } = cluster;
   cluster.send(cluster.nodes.n1, setting("large", 0.9 * LARGE_BYTES));
@@ -129,7 +128,7 @@ longTest.each([5_300, 5_900, 6_500, 7_500])("links that all widen after %d ms of
   expect(cluster.termCount).toBe(termCount);
 });
 
-longTest("the lead does not circle if all links are clogged", () => {
+test("the lead does not circle if all links are clogged", () => {
   const cluster = new Cluster().lead("n1");
   const { termCount } = cluster;
   cluster.narrow("n1", "n2", "n3");
@@ -160,7 +159,7 @@ test("a member whose links keep failing is handed no shard", () => {
   expect(cluster.termCount).toBe(termCount + 1);
 });
 
-longTest("such a member leads again when its links have been steady for about a minute", () => {
+test("such a member leads again when its links have been steady for about a minute", () => {
   const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
   const { termCount } = cluster;
   cluster.flap(5, "n3", "n1", "n2");
@@ -193,14 +192,14 @@ test("if one link is cut, the node that reaches both ends leads for them", () =>
   cluster.awaitSpread(20_000);
 });
 
-longTest("a link that keeps failing counts as cut, whatever the priorities say", () => {
+test("a link that keeps failing counts as cut, whatever the priorities say", () => {
   const cluster = new Cluster({ leaderPriorities: { n1: 5, n2: 0 } }).lead("n1");
   const { termCount } = cluster;
   cluster.flap(12, "n1", "n3");
   expect([cluster.leaders, cluster.termCount]).toEqual([["n2"], termCount + 1]);
 });
 
-longTest("a member that is down moves no other leader, and leads again soon after its restart", () => {
+test("a member that is down moves no other leader, and leads again soon after its restart", () => {
   const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
   const { termCount } = cluster;
   cluster.nodes.n3.kill();
@@ -210,14 +209,14 @@ longTest("a member that is down moves no other leader, and leads again soon afte
   cluster.awaitSpread(11_000);
 });
 
-longTest("leaders are spread although all nodes keep pausing", () => {
+test("leaders are spread although all nodes keep pausing", () => {
   const cluster = new Cluster({ shardCount: 3, electionMs: 1_000 }).lead("n1", "n1", "n1");
   cluster.keepPausing();
   cluster.settle(120_000);
   cluster.lead("n1", "n1", "n1").awaitSpread(60_000);
 });
 
-longTest("short pauses of all nodes do not keep a leader behind a cut link", () => {
+test("short pauses of all nodes do not keep a leader behind a cut link", () => {
   const cluster = new Cluster({ shardCount: 3, electionMs: 1_000 });
   cluster.keepPausing();
   cluster.settle(60_000);

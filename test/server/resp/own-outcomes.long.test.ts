@@ -4,14 +4,13 @@
  */
 import { describe, expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
-import { SCALE, scaled } from "../../scale.ts";
+import { scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "./counted-node.ts";
 import { PLACES, SET_UPS, SetUpCluster } from "./set-ups.ts";
 import type { SimulatedPeer } from "./simulated-ports.ts";
 
 const PIPELINES = scaled(60);
-const SET_UP_NAMES = SCALE === "small" ? ["plain", "four shards with history and changes"] : Object.keys(SET_UPS);
 const KEYS_MAX = 6;
 const PAIRS = 20;
 const STAMP = /\b[\da-f]{16,}\b/;
@@ -64,7 +63,7 @@ function eventsOf(cluster: SetUpCluster, subscriber: SimulatedPeer): Record<stri
   return Object.groupBy(events, (event) => event.split(" ")[0]);
 }
 
-describe.each(SET_UP_NAMES)("%s", (name) => {
+describe.each(Object.keys(SET_UPS))("%s", (name) => {
   const setUp = SET_UPS[name];
 
   test("random pipelines have the outcome of their single commands", () => {

@@ -1,6 +1,5 @@
 /** Simulated clusters move their leaders away from hung disks, and to the nodes with the highest priority. */
 import { expect, test } from "bun:test";
-import { longTest } from "../../scale.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
 
 class Cluster extends SimulatedCluster {
@@ -117,7 +116,7 @@ test("a leader that stops hands over to a voter whose disk does not hang", () =>
   expect(cluster.leaders).toEqual([well]);
 });
 
-longTest("a leader that is removed hands over to a voter whose disk does not hang", () => {
+test("a leader that is removed hands over to a voter whose disk does not hang", () => {
   const cluster = new Cluster(5, { replicationFactor: 5 });
   const [leader] = cluster.leaders;
   const [hung, ...well] = Object.keys(cluster.nodes).filter((name) => name !== leader);
@@ -128,7 +127,7 @@ longTest("a leader that is removed hands over to a voter whose disk does not han
   cluster.until(() => well.includes(cluster.leaders[0]), 5_000);
 });
 
-longTest("a node hands over all shards of a hung worker, and gets them back", () => {
+test("a node hands over all shards of a hung worker, and gets them back", () => {
   const cluster = new Cluster(3, { shardCount: 4, leaderPriorities: { n2: 2 } });
   const leadsAll = () => cluster.leaders.join() === "n2,n2,n2,n2";
   cluster.until(leadsAll);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CallDeadline } from "../../src/client/transport/call-deadline.ts";
 import { open } from "../../src/embedded.ts";
-import { atFullScale, longTest } from "../scale.ts";
+import { atFullScale } from "../scale.ts";
 import { until } from "../until.ts";
 import { RealClock } from "../../src/env/real-clock.ts";
 
@@ -72,7 +72,7 @@ async function writeWithPauses(workers: number, pauseCount: number): Promise<voi
 
 test("calls outlast a pause that is longer than requestTimeoutMs", () => writeWithPauses(1, 2));
 
-longTest.each([0, ...atFullScale(1)])("calls outlast many pauses with %d workers", (workers) =>
+test.each([0, ...atFullScale(1)])("calls outlast many pauses with %d workers", (workers) =>
   writeWithPauses(workers, 20),
 );
 

@@ -8,7 +8,6 @@ import { connect, type Database } from "../../src/client.ts";
 import { COMMANDS_ON_KEYS } from "../../src/server/commands.ts";
 import { temporaryDirectory } from "../cli/run-main.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
-import { longTest } from "../scale.ts";
 import { basic, linesOf, requester, type Served, serve, until } from "./http/served.ts";
 
 const REFUSED = "needs one order of writes, which a quorum bucket does not have; use ";
@@ -124,7 +123,7 @@ test.each(CALL_REFUSALS)("the libraries refuse call %#, which needs a %s, and do
   await expectUnchanged();
 });
 
-longTest("REST and gRPC refuse what needs one order", async () => {
+test("REST and gRPC refuse what needs one order", async () => {
   const put = { type: "put", value: "2" };
   const operations = [
     { ...put, bucket: "0", key: "r" },
@@ -248,49 +247,40 @@ test("a RESP connection shows its levels, and RESET clears them", async () => {
   expect((await resp.take(9)).join(" ")).toBe("OK OK one all OK default RESET default OK");
 });
 
-longTest(
-  "rates, rights and the audit log apply as in other buckets, and a client learns only of its own buckets",
-  async () => {
-    using directory = temporaryDirectory();
-    const own = await serve({ rateDelayMs: 0 }, { path: directory.path, shards: 1, logLevel: "silent" });
-    await using db = own.database;
-    using root = peerOf(own);
-    await db.buckets.create("slow", { consistency: "quorum", rate: 1 });
-    const answers = await Promise.all(Array.from({ length: 8 }, () => own.ask("PUT /v1/buckets/slow/keys/k", "1")));
-    expect(new Set(answers.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
-    expect(answers.filter(({ status }) => status === 200).length).toBeWithin(1, 4);
+test("rates, rights and the audit log apply as in other buckets, and a client learns only of its own buckets", async () => {
+  using directory = temporaryDirectory();
+  const own = await serve({ rateDelayMs: 0 }, { path: directory.path, shards: 1, logLevel: "silent" });
+  await using db = own.database;
+  using root = peerOf(own);
+  await db.buckets.create("slow", { consistency: "quorum", rate: 1 });
+  const answers = await Promise.all(Array.from({ length: 8 }, () => own.ask("PUT /v1/buckets/slow/keys/k", "1")));
+  expect(new Set(answers.map(({ outcome }) => outcome))).toEqual(new Set(["200", "429 RATE_LIMITED"]));
+  expect(answers.filter(({ status }) => status === 200).length).toBeWithin(1, 4);
 
-    await root.ask("USER ADD root PASSWORD root-password ROLES admin,cluster", "AUTH root root-password");
-    await root.ask("BUCKET CREATE q CONSISTENCY quorum", "USE q", "MSET a:1 1 b:1 2");
-    expect(await root.ask("USER ADD ann PASSWORD ann-password GRANT q a:* read")).toBe("OK");
-    const ann = requester(own.address, basic("ann", "ann-password"));
-    const lines = [
-      "GET keys/a:1?",
-      "GET keys?prefix=a:&",
-      "GET keys/b:1?",
-      "GET keys?partition=1&",
-      "DELETE keys/a:1?",
-    ];
-    const statuses = [];
-    for (const line of lines) statuses.push((await ann(`${line.replace(" ", " /v1/buckets/q/")}level=one`)).status);
-    expect(statuses).toEqual([200, 200, 403, 403, 403]);
-    const audit = () =>
-      Array.from(new Bun.Glob("**/audit.log").scanSync({ cwd: directory.path, absolute: true }), (path) =>
-        readFileSync(path, "utf8"),
-      ).join("");
-    await until(() => /"ann".*"q"/.test(audit()));
-    expect(audit()).toMatch(/bucket.create q.*quorum/);
+  await root.ask("USER ADD root PASSWORD root-password ROLES admin,cluster", "AUTH root root-password");
+  await root.ask("BUCKET CREATE q CONSISTENCY quorum", "USE q", "MSET a:1 1 b:1 2");
+  expect(await root.ask("USER ADD ann PASSWORD ann-password GRANT q a:* read")).toBe("OK");
+  const ann = requester(own.address, basic("ann", "ann-password"));
+  const lines = ["GET keys/a:1?", "GET keys?prefix=a:&", "GET keys/b:1?", "GET keys?partition=1&", "DELETE keys/a:1?"];
+  const statuses = [];
+  for (const line of lines) statuses.push((await ann(`${line.replace(" ", " /v1/buckets/q/")}level=one`)).status);
+  expect(statuses).toEqual([200, 200, 403, 403, 403]);
+  const audit = () =>
+    Array.from(new Bun.Glob("**/audit.log").scanSync({ cwd: directory.path, absolute: true }), (path) =>
+      readFileSync(path, "utf8"),
+    ).join("");
+  await until(() => /"ann".*"q"/.test(audit()));
+  expect(audit()).toMatch(/bucket.create q.*quorum/);
 
-    const settings = settingsOf({ nodes: [own.client], user: "ann", password: "ann-password" });
-    const caller = await RetryingCaller.connect(settings, (address, events) =>
-      openSocketChannel(settings, address, events),
-    );
-    expect([caller.routes.isQuorum("q"), caller.routes.isQuorum("slow")]).toEqual([true, false]);
-    await root.ask("USER SET ann GRANT slow * read");
-    await until(() => caller.routes.isQuorum("slow"));
-    await caller.close();
-  },
-);
+  const settings = settingsOf({ nodes: [own.client], user: "ann", password: "ann-password" });
+  const caller = await RetryingCaller.connect(settings, (address, events) =>
+    openSocketChannel(settings, address, events),
+  );
+  expect([caller.routes.isQuorum("q"), caller.routes.isQuorum("slow")]).toEqual([true, false]);
+  await root.ask("USER SET ann GRANT slow * read");
+  await until(() => caller.routes.isQuorum("slow"));
+  await caller.close();
+});
 
 test("gRPC has levels and partitions", async () => {
   const put = { key: btoa("r"), value: btoa("2") };

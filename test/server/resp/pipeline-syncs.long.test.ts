@@ -5,7 +5,6 @@ import { expect, test } from "bun:test";
 import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 import type { CommandInfo } from "../../../src/server/command-api/command-info.ts";
 import { commandTable } from "../../../src/server/commands.ts";
-import { longTest } from "../../scale.ts";
 import { CALL, countedNode, times } from "./counted-node.ts";
 
 const PAIRS = 20;
@@ -97,7 +96,7 @@ test.each(PORTIONS)("pairs with SET share their syncs: %s", (_, samples) =>
   expectSharedSyncs("SET written 1", samples),
 );
 
-longTest.each(PORTIONS)("pairs with a script share their syncs: %s", (_, samples) =>
+test.each(PORTIONS)("pairs with a script share their syncs: %s", (_, samples) =>
   expectSharedSyncs(`EVAL ${CALL} 0 incr written`, samples),
 );
 
