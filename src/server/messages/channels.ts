@@ -34,6 +34,8 @@ export class Channels {
     pattern: new Map(),
     sharded: new Map(),
   };
+  /** The connections with at least one subscription. */
+  subscriberCount = 0;
   readonly #patterns = new PrefixIndex<Topic>();
   readonly #changes: Changes;
 
@@ -183,7 +185,9 @@ export class Subscriptions {
   }
 
   #count({ kind, name }: Topic, sign: 1 | -1): void {
+    const wasSubscribed = this.heldBytes > 0;
     this.heldBytes += sign * subscriptionBytes(name);
+    this.#channels.subscriberCount += Number(this.heldBytes > 0) - Number(wasSubscribed);
     if (kind === "pattern") this.wildBytes += sign * wildBytes(name);
   }
 }

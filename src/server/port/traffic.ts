@@ -19,6 +19,8 @@ export class Traffic {
   refusedCount = 0;
   /** Clients cut off because they did not read their replies for too long. */
   slowReaderCount = 0;
+  /** The clients that watch keys for a transaction now. */
+  watchingCount = 0;
   /** Keys that the reads of Redis clients have found, and have not found. */
   hitCount = 0;
   missCount = 0;

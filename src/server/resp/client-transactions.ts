@@ -38,8 +38,6 @@ type TransactingClient = ConnectedClient & { readonly underway: UnderwayAccount;
 export class ClientTransactions implements TransactionState {
   open: InteractiveTransaction | null = null;
   last: InteractiveTransaction | null = null;
-  /** The keys that are watched for the next transaction. */
-  watches: WatchList | null = null;
   /** While the handlers of queued commands run, this collects their reads, writes and replies. */
   gathering: TransactionRun | null = null;
   /** The unsent replies only acknowledge a transaction that is under way. They leave with its reply, in one write. */
@@ -47,6 +45,7 @@ export class ClientTransactions implements TransactionState {
   readonly #client: TransactingClient;
   readonly #replies: ReplyStream;
   readonly #newReplies: (firstTag: number) => ReplyStream;
+  #watches: WatchList | null = null;
   #queue: CommandQueue | null = null;
   /** The transactions without a reply, oldest first. */
   readonly #runs: TransactionRun[] = [];
@@ -60,6 +59,16 @@ export class ClientTransactions implements TransactionState {
     this.#client = client;
     this.#replies = replies;
     this.#newReplies = newReplies;
+  }
+
+  /** The keys that are watched for the next transaction. */
+  get watches(): WatchList | null {
+    return this.#watches;
+  }
+
+  set watches(watches: WatchList | null) {
+    this.#client.port.traffic.watchingCount += Number(watches !== null) - Number(this.#watches !== null);
+    this.#watches = watches;
   }
 
   /** The memory of queued commands, of watches and of the transactions under way. */

@@ -158,6 +158,38 @@ test("7.4: XREAD + waits on an empty stream, and then misses no entry", async ()
   expect(await peer.next()).toBe("s 1-1 a 1 2-1 b 2");
 });
 
+async function figures(peer: RespPeer, ...names: string[]): Promise<number[]> {
+  const info = await peer.ask("INFO clients stats");
+  return names.map((name) => Number(new RegExp(`${name}:(\\d+)`).exec(info)?.[1]));
+}
+
+test("7.2: INFO counts refused commands and keys apart", async () => {
+  using peer = await connected(true);
+  const denials = () => figures(secured.admin, "acl_access_denied_cmd", "acl_access_denied_key");
+  const [commands, keys] = await denials();
+  await peer.ask(LIMITED, "FLUSHALL", "GET b", "GET c");
+  expect(await denials()).toEqual([commands + 1, keys + 2]);
+});
+
+test("7.4: INFO counts a subscriber or watching client once, until it stops or leaves", async () => {
+  const counts = async () => (await figures(admin, "pubsub_clients", "watching_clients")).join();
+  await until(async () => (await counts()) === "0,0");
+  using peer = await connected();
+  const steps = [
+    ["HELLO 3; WATCH a; WATCH b", "0,1"],
+    ["SUBSCRIBE a; PSUBSCRIBE b", "1,1"],
+    ["UNSUBSCRIBE a; MULTI; EXEC", "1,0"],
+    ["WATCH a; UNWATCH; UNWATCH; PUNSUBSCRIBE b", "0,0"],
+    ["WATCH a; SSUBSCRIBE a", "1,1"],
+  ];
+  for (const [commands, expected] of steps) {
+    await peer.ask(...commands.split("; "));
+    expect(await counts(), commands).toBe(expected);
+  }
+  peer.socket.destroy();
+  await until(async () => (await counts()) === "0,0");
+});
+
 longTest("7.4: MAXAGE chooses the connections that have reached that age", async () => {
   using peer = await connected();
   const id = await peer.ask("CLIENT ID");

@@ -104,6 +104,7 @@ longTest("a monitor that does not read is closed", async () => {
   const long = `EXISTS ${`${"\x01".repeat(256)} `.repeat(60)}a`;
   await until(async () => (await client.ask(...Array(20).fill(long), "INFO")).includes("monitoring_clients:0"), 0);
   expect(await client.ask("INFO stats")).toContain("slow_readers_closed:1");
+  expect(await client.ask("INFO stats")).toContain("client_output_buffer_limit_disconnections:1");
 });
 
 test("DBSIZE, KEYS and SCAN in MULTI see the commands before them", async () => {

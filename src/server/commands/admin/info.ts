@@ -119,15 +119,14 @@ function runIdOf({ coordinator, control, traffic: { startedMs } }: CommandPort):
 }
 
 function clientsFields(port: CommandPort): Fields {
-  const clients = port.connections();
   return [
     ["connected_clients", port.connectionCount],
     ["binary_clients", port.binaryCount],
     ["maxclients", port.settings.connectionsMax],
     ["blocked_clients", port.coordinator.waits.blockedCount],
     ["tracking_clients", port.messaging.tracking.trackers.size],
-    ["pubsub_clients", clients.filter(({ subscriptions }) => subscriptions?.count).length],
-    ["watching_clients", clients.filter(({ shown }) => shown.watchedCount).length],
+    ["pubsub_clients", port.messaging.channels.subscriberCount],
+    ["watching_clients", port.traffic.watchingCount],
     ["monitoring_clients", port.messaging.monitors.clients.size],
     ["clients_memory_bytes", port.memory.bytes],
   ];
