@@ -5,6 +5,7 @@ import { Feature } from "../../../src/cluster/api/features.ts";
 import { FeatureAgreement } from "../../../src/cluster/members/feature-agreement.ts";
 import { open } from "../../../src/embedded.ts";
 import { LONG_CONNECT_TIMEOUTS, LONG_OPEN_TIMEOUTS } from "../../long-timeouts.ts";
+import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 import { textClient } from "./text-client.ts";
 
@@ -83,7 +84,7 @@ describe.each([1, 4])("%d shards", (shards) => {
       expect(await insertFreeKeys(database(), await newBucket(host), 30)).toBeLessThanOrEqual(120);
     });
 
-    test("a hundred of them all finish, after at most 400 attempts", async () => {
+    longTest("a hundred of them all finish, after at most 400 attempts", async () => {
       expect(await insertFreeKeys(database(), await newBucket(host), 100)).toBeLessThanOrEqual(400);
     });
   });
@@ -127,7 +128,7 @@ describe.each([1, 4])("%d shards", (shards) => {
   });
 });
 
-test("a user locks only ranges in which it may write every key", async () => {
+longTest("a user locks only ranges in which it may write every key", async () => {
   await using host = await open({ path: ":memory:", shards: 1, ...LONG_OPEN_TIMEOUTS });
   const name = await newBucket(host);
   const { client: address } = await host.serve({ client: "127.0.0.1:0" });

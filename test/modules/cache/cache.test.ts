@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { RespPeer } from "../../cluster/changes/resp-peer.ts";
 import { figure, type Served, serve } from "../../server/http/served.ts";
 import { until } from "../../until.ts";
+import { longTest } from "../../scale.ts";
 
 let served: Served;
 let bucketCount = 0;
@@ -176,7 +177,7 @@ test("SWAPDB gives no key the default expiry", async () => {
 
 const LARGE_SETS = times(100, (i) => `SET k${i} ${VALUE.repeat(50)} EX 3600`);
 
-test.each([
+longTest.each([
   ["maxmemory-policy allkeys-lru", "maxmemory 2mb"],
   ["maxmemory 2097152", "maxmemory-policy volatile-ttl"],
 ])("CONFIG SET %s and %s make the selected bucket a cache", async (...settings) => {
@@ -216,7 +217,7 @@ test("maxmemory without a policy refuses writes, and an invalid value changes no
   expect(await client.ask("EXISTS k0")).toBe("1");
 });
 
-test("CONFIG SET needs the right to alter the bucket, unless it changes nothing there", async () => {
+longTest("CONFIG SET needs the right to alter the bucket, unless it changes nothing there", async () => {
   const own = await serve();
   await using _ = { [Symbol.asyncDispose]: () => own.database.close() };
   using client = new Client(Number(own.client.split(":")[1]));

@@ -8,6 +8,7 @@ import { SimNode } from "../../../src/sim/sim-node.ts";
 import { Scheduler } from "../../../src/sim/world/scheduler.ts";
 import { Wire } from "../../../src/sim/world/sim-network.ts";
 import { Trace } from "../../../src/sim/world/trace.ts";
+import { longTest } from "../../scale.ts";
 
 const ELECTION_MS = 300;
 const TIMES = { heartbeatMs: 150, electionMs: ELECTION_MS, requestTimeoutMs: 5000 };
@@ -49,27 +50,30 @@ test("all nodes name one member, also those without a replica, and a change of l
   expect([voter.isLeader, switches]).toEqual([true, []]);
 });
 
-test.each(["kill", "pause"])("after a %s of the master all switch once, and its return changes nothing", (fault) => {
-  const { master, leader, switches, named, pass, expectOneSwitch } = start();
-  if (fault === "kill") master.kill();
-  else master.pause(6 * ELECTION_MS);
-  pass(5);
-  expectOneSwitch();
-  const successor = leader();
-  switches.length = 0;
-  const answers: string[] = [];
-  if (fault === "kill") {
-    master.start();
-    run(master.running.records.master.find(), (id) => answers.push(master.running.members.nameOf(id)));
-  }
-  pass(12);
-  run(successor.coordinator.members.transferShard(0, master.name));
-  pass(5);
-  expect([master.isLeader, named(master)]).toEqual([true, successor.name]);
-  // The returned node has not answered from its old record.
-  if (fault === "kill") expect([answers, switches]).toEqual([[successor.name], []]);
-  else expect(switches).toEqual([`${master.name} names ${successor.name}`]);
-});
+longTest.each(["kill", "pause"])(
+  "after a %s of the master all switch once, and its return changes nothing",
+  (fault) => {
+    const { master, leader, switches, named, pass, expectOneSwitch } = start();
+    if (fault === "kill") master.kill();
+    else master.pause(6 * ELECTION_MS);
+    pass(5);
+    expectOneSwitch();
+    const successor = leader();
+    switches.length = 0;
+    const answers: string[] = [];
+    if (fault === "kill") {
+      master.start();
+      run(master.running.records.master.find(), (id) => answers.push(master.running.members.nameOf(id)));
+    }
+    pass(12);
+    run(successor.coordinator.members.transferShard(0, master.name));
+    pass(5);
+    expect([master.isLeader, named(master)]).toEqual([true, successor.name]);
+    // The returned node has not answered from its old record.
+    if (fault === "kill") expect([answers, switches]).toEqual([[successor.name], []]);
+    else expect(switches).toEqual([`${master.name} names ${successor.name}`]);
+  },
+);
 
 test("a master that stops gives up the name without a timeout", () => {
   const { master, pass, expectOneSwitch } = start();
