@@ -1,10 +1,9 @@
 /** Typed pops that wait, in the embedded database and over the network. */
-import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { replyText } from "../../src/cli/resp/reply.ts";
 import { RespClient } from "../../src/cli/resp/resp-client.ts";
 import { parseTargets } from "../../src/client/target.ts";
 import { CancelledError, connect, DuplicateError, InvalidArgumentError, WrongTypeError } from "../../src/client.ts";
-import { Proposer } from "../../src/cluster/writes/proposer.ts";
 import { open } from "../../src/embedded.ts";
 import { countProposals } from "../cluster/proposal-count.ts";
 import { serve } from "../server/http/served.ts";
@@ -84,7 +83,7 @@ describe.each(["embedded", "network"])("%s", (name) => {
       await blocked(2 * i);
     }
     const jobs = [...Array(24).keys()];
-    using writes = spyOn(Proposer.prototype, "write");
+    using proposals = countProposals();
     await bucket()
       .asList("burst")
       .push(...jobs);
@@ -93,7 +92,7 @@ describe.each(["embedded", "network"])("%s", (name) => {
       for (const n of jobs) await tx.bucket(name).asStream("burst-x").add({ n });
     });
     expect((await Promise.all(reads)).flat().map(({ fields }) => fields.n)).toEqual(jobs);
-    expect(new Set(writes.mock.results.map(({ value: index }) => index)).size).toBeLessThan(12);
+    expect(proposals.entryCount).toBeWithin(4, 12);
     await blocked(0);
   });
 
