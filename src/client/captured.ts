@@ -18,11 +18,21 @@ export function captured<Value>(value: Value): Value {
   }
 }
 
+/** A proxy may have an option only in its `get` trap. That trap may throw or give a falsy value for a missing one. */
+export function hasOption(options: object, name: string): boolean {
+  if (name in options) return true;
+  try {
+    return Boolean(Reflect.get(options, name));
+  } catch {
+    return false;
+  }
+}
+
 /** An option that is not enumerable may narrow a call that deletes, so the copy must not lose it. */
 function withHiddenFields(value: unknown, copy: unknown): unknown {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value)) return copy;
   const fields = value as Record<string, unknown>;
-  const narrowing = NARROWING_OPTIONS.filter((name) => name in fields || fields[name] !== undefined);
+  const narrowing = NARROWING_OPTIONS.filter((name) => hasOption(fields, name));
   for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
     if (Object.hasOwn(copy as object, name)) continue;
     Object.defineProperty(copy, name, { value: copyOf(fields[name], null) });

@@ -4,7 +4,7 @@
  *
  *   cursor   base64url of: direction u8 (1 ascending, 2 descending) · last key · MurmurHash3 of both, u32
  */
-import { captured } from "./captured.ts";
+import { captured, hasOption } from "./captured.ts";
 import { compareBytes, concatBytes, viewOf } from "../core/bytes/bytes.ts";
 import { murmur3 } from "../core/bytes/murmur3.ts";
 import { fromBase64, toBase64 } from "../proofs/note-format.ts";
@@ -208,7 +208,9 @@ export async function clearKeys(
   checkOptions("clear", options);
   const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
   const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
-  const unset = (["prefix", "start", "end"] as const).find((name) => name in options && scan[name] === undefined);
+  const unset = (["prefix", "start", "end"] as const).find(
+    (name) => scan[name] === undefined && hasOption(options, name),
+  );
   if (unset !== undefined) throw new InvalidArgumentError(`${unset} of clear is undefined; nothing was deleted`);
   let count = 0;
   for (let seenCount = scan.limit; seenCount === scan.limit; ) {
