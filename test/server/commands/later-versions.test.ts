@@ -30,6 +30,7 @@ const IN_7_2: readonly Row[] = [
   ["WAITAOF", "WAITAOF 1 0 0", "1 0"],
   ["WAITAOF has one local copy at most", "WAITAOF 2 0 -1", "ERR value is out of range, value must between 0 and 1"],
   ["COMMAND GETKEYS takes a command without arguments", "COMMAND GETKEYS PING", "ERR The command has no key arguments"],
+  ["COMMAND GETKEYS takes a container alone", "COMMAND GETKEYS OBJECT", "ERR The command has no key arguments"],
   ["INFO counts refused commands", `${LIMITED}; FLUSHALL; ${ROOT}; INFO stats`, /acl_access_denied_cmd:[1-9]/],
   ["INFO counts refused keys", `${LIMITED}; GET b; ${ROOT}; INFO stats`, /acl_access_denied_key:[1-9]/],
   ["WAIT and WAITAOF answer at once in MULTI", "MULTI; WAIT 1 0; WAITAOF 1 1 0; EXEC", "0 1 0"],

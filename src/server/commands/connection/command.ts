@@ -150,13 +150,16 @@ function getKeys(client: ConnectedClient, request: RequestArguments): void {
   client.end();
 }
 
+const NO_KEY_ARGUMENTS = "ERR The command has no key arguments";
+
 /** The command or subcommand in `INNER`, or an error reply. */
 function innerCommand(client: ConnectedClient): CommandInfo | string {
   const entry = client.port.commands.at(INNER);
   const inner = entry?.subcommands.find(({ name }) => name === INNER.word(1)) ?? null;
+  if (entry !== null && entry.subcommands.length > 0 && INNER.count === 1) return NO_KEY_ARGUMENTS;
   if (entry === null || (entry.subcommands.length > 0 && inner === null)) return "ERR Invalid command specified";
   const { keys, arity } = inner ?? entry;
-  if (keys[0] === 0 && entry.isScript !== true) return "ERR The command has no key arguments";
+  if (keys[0] === 0 && entry.isScript !== true) return NO_KEY_ARGUMENTS;
   if (!hasArity(INNER, arity)) return "ERR Invalid number of arguments specified for command";
   return inner ?? entry;
 }
