@@ -277,8 +277,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     if (requestSinceMs !== 0 && nowMs - requestSinceMs >= frameIdleMs && !connection.arrival.isKeptWaiting) {
       connection.abort(`half a request for more than ${frameIdleMs} ms`, "DEADLINE_EXCEEDED");
     } else if (outputIdleMs !== 0 && replySinceMs !== 0 && nowMs - replySinceMs >= outputIdleMs) {
-      this.traffic.slowReaderCount += 1;
-      connection.abort(`replies were not read for more than ${outputIdleMs} ms`);
+      connection.abortSlowReader(`replies were not read for more than ${outputIdleMs} ms`);
     }
   }
 }

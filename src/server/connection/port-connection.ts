@@ -258,7 +258,7 @@ export abstract class PortConnection
     const unsentBytes = this.#isSocketFull ? this.replies.unsentBytes : this.#send();
     if (unsentBytes > 0) {
       const bytesMax = this.login.outputBytesMax(this.port.settings.outputBytesMax);
-      if (unsentBytes > bytesMax) this.abort(`more than ${bytesMax} bytes of replies were not read`);
+      if (unsentBytes > bytesMax) this.abortSlowReader(`more than ${bytesMax} bytes of replies were not read`);
     }
     if (this.isGone) return;
     this.repliesLeft();
@@ -359,6 +359,11 @@ export abstract class PortConnection
     }
     this.#close();
     this.connection.shutdown();
+  }
+
+  abortSlowReader(reason: string): void {
+    if (!this.isGone) this.port.traffic.slowReaderCount += 1;
+    this.abort(reason);
   }
 
   /** Frees spare buffers if no request has arrived since the last call. */

@@ -290,15 +290,10 @@ export class RespConnection extends PortConnection implements ConnectedClient, W
     const bytes = message.bytes(this.session.version);
     const unsentBytes = this.replies.unsentBytes + bytes.length;
     if (unsentBytes > settings.outputBytesMax)
-      return this.#fellBehind(`${unsentBytes} bytes of messages were not read`);
-    this.replies.push(bytes, () => new MessageQueue(messaging.messages, (reason) => this.#fellBehind(reason)));
+      return this.abortSlowReader(`${unsentBytes} bytes of messages were not read`);
+    this.replies.push(bytes, () => new MessageQueue(messaging.messages, (reason) => this.abortSlowReader(reason)));
     this.touch();
     messaging.messages.relieve();
-  }
-
-  #fellBehind(reason: string): void {
-    this.port.traffic.slowReaderCount += 1;
-    this.abort(reason);
   }
 
   setTracker(tracker: Tracker | null): void {

@@ -94,6 +94,7 @@ test("replies that were already underway and are never read close the connection
   client.resume();
   await client.untilClosed();
   server.stop();
+  expect(server.clientPort.traffic.slowReaderCount).toBe(1);
 });
 
 test("a congested node reads no more until it is relieved", async () => {
