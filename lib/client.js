@@ -595,11 +595,20 @@ function captured(value) {
     return value;
   }
 }
+function hasOption(options, name) {
+  if (name in options)
+    return true;
+  try {
+    return Boolean(Reflect.get(options, name));
+  } catch {
+    return false;
+  }
+}
 function withHiddenFields(value, copy) {
   if (Object.is(copy, value) || Array.isArray(value) || ArrayBuffer.isView(value))
     return copy;
   const fields = value;
-  const narrowing = NARROWING_OPTIONS.filter((name) => (name in fields) || fields[name] !== undefined);
+  const narrowing = NARROWING_OPTIONS.filter((name) => hasOption(fields, name));
   for (const name of [...Object.getOwnPropertyNames(value), ...narrowing]) {
     if (Object.hasOwn(copy, name))
       continue;
@@ -6844,7 +6853,7 @@ async function clearKeys(pages, bucket, options) {
   checkOptions("clear", options);
   const { prefix: _prefix, start: _start, end: _end, ...ofDeletes } = options;
   const scan = { ...options, keysOnly: true, limit: CLEARED_OF_SCAN_MAX };
-  const unset = ["prefix", "start", "end"].find((name) => (name in options) && scan[name] === undefined);
+  const unset = ["prefix", "start", "end"].find((name) => scan[name] === undefined && hasOption(options, name));
   if (unset !== undefined)
     throw new InvalidArgumentError(`${unset} of clear is undefined; nothing was deleted`);
   let count = 0;
