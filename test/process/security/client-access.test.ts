@@ -137,16 +137,21 @@ test("a token is asked for whenever a connection is opened, so that a client out
     count += 1;
     return issue("root", "1");
   };
-  // On a busy machine a token may end before its login arrives. The call has not been sent then.
-  const withFreshToken = (call) =>
-    until(() => call().catch((cause) => (cause instanceof BadCredentialsError ? null : Promise.reject(cause))));
+  // A token may end before its login arrives. A call that was cut off with the previous token may have run.
+  let unknownCount = 0;
+  const refused = (cause) => {
+    if (!(cause instanceof BadCredentialsError)) throw cause;
+    if (cause.retry === "unknown") unknownCount += 1;
+    return null;
+  };
+  const withFreshToken = (call) => until(() => call().catch(refused));
   const db = await withFreshToken(() => connected({ token, timeoutMs: 30_000 }));
   const orders = db.bucket("orders");
   count = 1;
   let done = 0;
   while (count < 3) {
     done += 1;
-    expect(await withFreshToken(() => orders.increment("counter"))).toBe(done);
+    expect(await withFreshToken(() => orders.increment("counter"))).toBeWithin(done, done + unknownCount + 1);
     await Bun.sleep(20);
   }
   const none = connected({ token: () => Promise.reject(new Error("the issuer is down")) });
