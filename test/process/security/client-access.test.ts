@@ -150,8 +150,10 @@ test("a token is asked for whenever a connection is opened, so that a client out
   count = 1;
   let done = 0;
   while (count < 3) {
-    done += 1;
-    expect(await withFreshToken(() => orders.increment("counter"))).toBeWithin(done, done + unknownCount + 1);
+    unknownCount = 0;
+    const value = await withFreshToken(() => orders.increment("counter"));
+    expect(value - done).toBeWithin(1, 2 + unknownCount);
+    done = value;
     await Bun.sleep(20);
   }
   const none = connected({ token: () => Promise.reject(new Error("the issuer is down")) });
