@@ -19,6 +19,7 @@ export const SET_UPS: Record<string, SetUp> = {
   history: { bucket: "HISTORY 1h" },
   notifications: { events: "KA" },
   "a byte quota": { bucket: "QUOTA 1GiB" },
+  "a distant maxmemory": { bucket: "MAXMEMORY 4GiB MAXMEMORY-POLICY noeviction" },
   "a schema": { schema: SCHEMA },
   "a unique index": { unique: "id" },
   tracking: { isTracking: true },
@@ -48,10 +49,14 @@ export class SetUpCluster extends SimulatedPorts {
     this.settle(200);
   }
 
-  /** A client of the bucket, on the leader of shard 0 or on a follower. */
-  client(place: (typeof PLACES)[number], bucket: string): SimulatedPeer {
+  /** The leader of shard 0, or one of its followers. */
+  nodeAt(place: (typeof PLACES)[number]): string {
     const leader = this.leaderOf(0);
-    const peer = this.connect(place === "a leader" ? leader : this.running.find(({ name }) => name !== leader).name);
+    return place === "a leader" ? leader : this.running.find(({ name }) => name !== leader).name;
+  }
+
+  client(place: (typeof PLACES)[number], bucket: string): SimulatedPeer {
+    const peer = this.connect(this.nodeAt(place));
     peer.ask(`USE ${bucket}`, ...(this.#setUp.isTracking ? ["CLIENT TRACKING ON"] : []));
     return peer;
   }

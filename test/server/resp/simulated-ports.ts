@@ -53,6 +53,11 @@ export class SimulatedPorts extends SimulatedCluster {
     return new SimulatedPeer(this, this.nodes[name].process, this.#accepts[name]);
   }
 
+  /** Gives a node's port a connection of any protocol, and returns its handler. */
+  accept(name: string, connection) {
+    return this.#accepts[name](connection);
+  }
+
   /** RESP has no command for it. */
   createUniqueIndex(bucket: string, field: string): void {
     const definition = parseDefinition(field, { fields: { [field]: "number" }, unique: true });

@@ -1,0 +1,211 @@
+/**
+ * The rows of the table of costs. Each load says what one request of a client is, and checks the replies and the data
+ * that it leaves, so that a cell cannot become cheap by failing.
+ */
+import type { Database } from "../../src/client/database.ts";
+import type { SetUp } from "../server/resp/set-ups.ts";
+
+export const BUCKET = "b";
+
+/** A command and its reply. An error is given by its first word. */
+export type Exchange = readonly [command: string, reply: string];
+
+/** In a reply, it stands for the value of a shared counter. The requests must get each of 1, 2, 3 and so on once. */
+export const COUNT = "#";
+
+export interface Turn {
+  readonly client: number;
+  /** The number of requests that this client has made before. */
+  readonly round: number;
+  /** A number from 0 that no other request has. */
+  readonly serial: number;
+  /** A key that no other request uses. */
+  readonly key: string;
+}
+
+interface Common {
+  /** It runs once before the measurement. */
+  readonly before?: readonly Exchange[];
+  /** It runs after the measurement, and gets all requests that were made. */
+  readonly after: (turns: readonly Turn[]) => readonly Exchange[];
+  /** A bucket with a schema refuses collections. */
+  readonly usesCollections?: true;
+}
+
+export interface RespLoad extends Common {
+  /** The commands are sent as one pipeline. */
+  readonly pipeline: (turn: Turn) => readonly Exchange[];
+  /** A second connection of the client sends this command first. */
+  readonly blocked?: Exchange;
+}
+
+export interface TypedLoad extends Common {
+  /** It returns the value of the shared counter, if there is one. Each attempt of a function calls `attempted`. */
+  readonly call: (db: Database, turn: Turn, attempted: () => void) => Promise<number | undefined>;
+}
+
+export type Load = RespLoad | TypedLoad;
+
+const script = (name: string, key: string, ...args: unknown[]): string =>
+  [`EVAL return(redis.call('${name}',KEYS[1],unpack(ARGV))) 1 ${key}`, ...args].join(" ");
+
+/** The commands in MULTI and EXEC. */
+const multi = (...exchanges: Exchange[]): Exchange[] => [
+  ["MULTI", "OK"],
+  ...exchanges.map(([command]): Exchange => [command, "QUEUED"]),
+  ["EXEC", exchanges.map(([, reply]) => reply).join(" ")],
+];
+
+const hasOwnKeys = (turns: readonly Turn[], count = turns.length): Exchange[] => [
+  [`EXISTS ${turns.map(({ key }) => key).join(" ")}`, `${count}`],
+];
+const hasCounted = (turns: readonly Turn[]): Exchange[] => [["GET counter", `${turns.length}`]];
+const hasBoth = (turns: readonly Turn[]): Exchange[] => [...hasOwnKeys(turns), ...hasCounted(turns)];
+
+/** The large values are JSON strings, so that a schema accepts them. */
+const letters = (byteCount: number): string => `"${"a".repeat(byteCount - 2)}"`;
+/** Each request has changed one letter from a to c, which sets one bit. */
+const hasLetters = (turns: readonly Turn[]): Exchange[] => [
+  [`GETRANGE large 1 ${turns.length + 1}`, `${"c".repeat(turns.length)}a`],
+];
+
+const DOCUMENT: Exchange[] = [['SET doc {"n":0}', "OK"]];
+const hasField = (): Exchange[] => [["GET doc", '{"n":1}']];
+/** Every shard gets some of these keys. */
+const FILLING = Array.from({ length: 40 }, (_, i) => `old${i} 1`).join(" ");
+
+function expectEqual(found: unknown, expected: unknown): undefined {
+  if (found !== expected) throw new Error(`a call returned ${found} instead of ${expected}`);
+}
+
+export const LOADS: Record<string, Load> = {
+  set: { pipeline: ({ key }) => [[`SET ${key} 1`, "OK"]], after: hasOwnKeys },
+  incr: { pipeline: () => [["INCR counter", COUNT]], after: hasCounted },
+  "json field": { before: DOCUMENT, pipeline: () => [["JSON.SET doc $.n 1", "OK"]], after: hasField },
+  script: { pipeline: ({ key }) => [[script("set", key, 1), "OK"]], after: hasOwnKeys },
+  "shared counter": { pipeline: () => [[script("incr", "counter"), COUNT]], after: hasCounted },
+  "shared large value": {
+    before: [[`SET large ${letters(20_000)}`, "OK"]],
+    pipeline: ({ serial }) => [[script("setrange", "large", 1 + serial, "c"), "20000"]],
+    after: hasLetters,
+  },
+  bitmap: {
+    before: [[`SET large ${letters(100_000)}`, "OK"]],
+    pipeline: ({ serial }) => [[script("setbit", "large", 8 * (1 + serial) + 6, 1), "0"]],
+    after: hasLetters,
+  },
+  "own key and counter": {
+    pipeline: ({ key }) => [
+      [`EVAL redis.call('set',KEYS[1],1)return(redis.call('incr',KEYS[2])) 2 ${key} counter`, COUNT],
+    ],
+    after: hasBoth,
+  },
+  "counter and own key": {
+    pipeline: ({ key }) => [
+      [`EVAL redis.call('set',KEYS[2],1)return(redis.call('incr',KEYS[1])) 2 counter ${key}`, COUNT],
+    ],
+    after: hasBoth,
+  },
+  refused: {
+    before: [
+      [`MSET ${FILLING}`, "OK"],
+      [`BUCKET QUOTA ${BUCKET} KEYS 1`, "OK"],
+    ],
+    pipeline: ({ key }) => [[script("set", key, 1), "QUOTA"]],
+    after: (turns) => hasOwnKeys(turns, 0),
+  },
+  multi: {
+    pipeline: ({ key, client, round }) => multi([`SET ${key} 1`, "OK"], [`INCR n${client}`, `${round + 1}`]),
+    after: hasOwnKeys,
+  },
+  "multi and counter": {
+    pipeline: ({ key }) => multi([`SET ${key} 1`, "OK"], ["INCR counter", COUNT]),
+    after: hasBoth,
+  },
+  "multi with script": {
+    pipeline: ({ key }) => multi([script("incr", "counter"), COUNT], [`SET ${key} 1`, "OK"]),
+    after: hasBoth,
+  },
+  pipeline: {
+    pipeline: ({ key, client, round }) => [
+      [script("incr", `rate${client}`), `${round + 1}`],
+      [`GET k${client}`, "nil"],
+      [`SET ${key} 1`, "OK"],
+      ["INCR counter", COUNT],
+    ],
+    after: hasBoth,
+  },
+  collections: {
+    usesCollections: true,
+    pipeline: ({ key, client, round, serial }) => [
+      [`HSET user${client} f${round} 1`, "1"],
+      [`SADD seen ${key}`, "1"],
+      [`ZADD ranks ${serial} ${key}`, "1"],
+      [`RPUSH events ${key}`, COUNT],
+    ],
+    after: ({ length }) => ["SCARD seen", "ZCARD ranks", "LLEN events"].map((command) => [command, `${length}`]),
+  },
+  "collections in a script": {
+    usesCollections: true,
+    pipeline: ({ key }) => [
+      [`EVAL redis.call('hset',KEYS[2],'f',1)return(redis.call('rpush',KEYS[1],KEYS[2])) 2 jobs ${key}`, COUNT],
+    ],
+    after: (turns) => [...hasOwnKeys(turns), ["LLEN jobs", `${turns.length}`]],
+  },
+  "blocked pop": {
+    usesCollections: true,
+    blocked: ["BZPOPMIN jobs 0", `jobs ${COUNT} 0`],
+    pipeline: ({ serial }) => [[`ZADD jobs 0 ${serial + 1}`, "1"]],
+    after: () => [["EXISTS jobs", "0"]],
+  },
+  "typed increment": { call: (db) => db.bucket(BUCKET).increment("counter"), after: hasCounted },
+  "typed setPath": {
+    before: DOCUMENT,
+    call: async (db) => expectEqual(await db.bucket(BUCKET).setPath("doc", "n", 1), true),
+    after: hasField,
+  },
+  "update of an own key": {
+    async call(db, { client, round }, attempted) {
+      return expectEqual(await updateCounter(db, `n${client}`, attempted), round + 1);
+    },
+    after: hasOwnCounters,
+  },
+  "update of one key": { call: (db, _, attempted) => updateCounter(db, "counter", attempted), after: hasCounted },
+  "transaction on own keys": {
+    async call(db, { key, client, round }, attempted) {
+      return expectEqual(await transact(db, `n${client}`, key, attempted), round + 1);
+    },
+    after: (turns) => [...hasOwnKeys(turns), ...hasOwnCounters(turns)],
+  },
+  "transaction on one key": {
+    call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
+    after: hasBoth,
+  },
+};
+
+function hasOwnCounters(turns: readonly Turn[]): Exchange[] {
+  return [["GET n0", `${turns.filter(({ client }) => client === 0).length}`]];
+}
+
+function updateCounter(db: Database, counter: string, attempted: () => void): Promise<number> {
+  return db.bucket<number>(BUCKET).update(counter, (value = 0) => {
+    attempted();
+    return value + 1;
+  });
+}
+
+/** Increments a counter, and writes a new key with it. */
+function transact(db: Database, counter: string, key: string, attempted: () => void): Promise<number> {
+  return db.transaction(async (tx) => {
+    attempted();
+    const bucket = tx.bucket<number>(BUCKET);
+    const value = ((await bucket.get(counter)) ?? 0) + 1;
+    await Promise.all([bucket.put(counter, value), bucket.put(key, 1)]);
+    return value;
+  });
+}
+
+/** Only RESP has tracking. */
+export function isPossible(load: Load, setUp: SetUp): boolean {
+  return !(load.usesCollections && setUp.schema) && !("call" in load && setUp.isTracking);
+}

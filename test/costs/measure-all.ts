@@ -1,0 +1,46 @@
+/** Spreads cells over child processes. Each child runs this file, and measures the cells that it is sent. */
+import type { Cell, Cost } from "./cells.ts";
+
+export type Outcome = { readonly cost: Cost } | { readonly error: string };
+
+/** The highest tier of the compiler costs more time than it saves here. */
+const CHILD_ENVIRONMENT = { BUN_JSC_useFTLJIT: "0", BUN_JSC_useWasmFastMemory: "0", ...process.env };
+
+export async function measureAll(
+  cells: readonly Cell[],
+  processCount: number,
+  measured: (cell: Cell, outcome: Outcome) => void,
+): Promise<void> {
+  const waiting = [...cells];
+  const runChild = async (): Promise<void> => {
+    let cell = waiting.shift();
+    if (cell === undefined) return;
+    const child = Bun.spawn([process.execPath, import.meta.path], {
+      env: CHILD_ENVIRONMENT,
+      stdio: ["ignore", "inherit", "inherit"],
+      ipc(outcome: Outcome) {
+        measured(cell, outcome);
+        cell = waiting.shift();
+        if (cell === undefined) child.kill();
+        else child.send(cell);
+      },
+    });
+    child.send(cell);
+    const exitCode = await child.exited;
+    if (cell === undefined) return;
+    measured(cell, { error: `its process ended with exit code ${exitCode}` });
+    await runChild();
+  };
+  await Promise.all(Array.from({ length: processCount }, runChild));
+}
+
+if (import.meta.main) {
+  process.on("message", async (cell: Cell) => {
+    const { measure } = await import("./measure.ts");
+    try {
+      process.send({ cost: await measure(cell) });
+    } catch (cause) {
+      process.send({ error: String(cause) });
+    }
+  });
+}

@@ -1,0 +1,107 @@
+/** Judges costs by their record, by the two rules, and by the limits of single cells. It does no I/O. */
+import { type Cell, CELLS, CLIENTS, type Cost, type Costs, MEASURES, type Measure, nameOf, plainOf } from "./cells.ts";
+
+const RECORD_FACTOR_MAX = 1.25;
+const RULE_FACTOR_MAX = 3;
+/** The rules compare a figure with at least these, because a request may run no script and write nothing. */
+const LEAST: Cost = { waits: 1, runs: 1, bytes: 50 };
+
+/** The most waits of a load in a set-up, with the usual number of clients in either place. */
+export interface Limit {
+  readonly load: string;
+  readonly setUp: string;
+  readonly waitsMax: number;
+}
+
+/** Each of its loads breaks a rule in each of its set-ups, with each of its measures and in at least one place. */
+export interface Exception {
+  /** The rule of set-ups compares with the plain set-up, and the rule of crowds with fewer clients. */
+  readonly rule: "set-ups" | "crowds";
+  readonly loads: readonly string[];
+  readonly setUps: readonly string[];
+  /** The most that these cells may cost instead. */
+  readonly cost: Partial<Cost>;
+  readonly reason: string;
+}
+
+const ruleOf = ({ clients }: Cell): Exception["rule"] => (clients === CLIENTS ? "set-ups" : "crowds");
+
+/** The cell with which a rule compares this one. A plain cell is its own baseline. */
+export function baselineOf(cell: Cell): Cell {
+  return ruleOf(cell) === "crowds" ? { ...cell, clients: CLIENTS } : { ...cell, setUp: plainOf(cell.setUp) };
+}
+
+function breaksRule(costs: Costs, cell: Cell, measure: Measure): boolean | undefined {
+  const cost = costs.get(nameOf(cell));
+  const baseline = costs.get(nameOf(baselineOf(cell)));
+  if (cost === undefined || baseline === undefined) return undefined;
+  return exceeds(cost[measure], RULE_FACTOR_MAX * Math.max(baseline[measure], LEAST[measure]));
+}
+
+/** The margin absorbs the error of a binary fraction, as in 3 × 1.2. */
+const exceeds = (figure: number, most: number): boolean => figure > most + 1e-9;
+
+function covers({ rule, loads, setUps }: Exception, cell: Cell): boolean {
+  return rule === ruleOf(cell) && loads.includes(cell.load) && setUps.includes(cell.setUp);
+}
+
+export function brokenRules(costs: Costs, exceptions: readonly Exception[]): string[] {
+  return CELLS.flatMap((cell) =>
+    MEASURES.filter((measure) => breaksRule(costs, cell, measure)).flatMap((measure) => {
+      const figure = costs.get(nameOf(cell))[measure];
+      const found = `${nameOf(cell)}: ${figure} ${measure}`;
+      const most = exceptions.find((one) => covers(one, cell) && measure in one.cost)?.cost[measure];
+      if (most !== undefined) return figure > most ? `${found}, but its exception permits ${most}` : [];
+      const baseline = baselineOf(cell);
+      const other = ruleOf(cell) === "crowds" ? `with ${CLIENTS} clients` : `of "${baseline.setUp}"`;
+      return `${found}, over ${RULE_FACTOR_MAX} times the ${costs.get(nameOf(baseline))[measure]} ${other}`;
+    }),
+  );
+}
+
+/** A part of an exception is judged only if all its cells were measured. */
+export function needlessExceptions(costs: Costs, exceptions: readonly Exception[]): string[] {
+  return exceptions.flatMap((exception) => {
+    const rows = exception.loads.flatMap((load) => exception.setUps.map((setUp) => ({ load, setUp })));
+    return rows.flatMap(({ load, setUp }) => {
+      const cells = CELLS.filter((cell) => covers(exception, cell) && cell.load === load && cell.setUp === setUp);
+      return MEASURES.filter((measure) => measure in exception.cost)
+        .filter((measure) => cells.every((cell) => breaksRule(costs, cell, measure) === false))
+        .map((measure) => `${load} / ${setUp}: its ${measure} need no exception from the rule of ${exception.rule}`);
+    });
+  });
+}
+
+export function brokenLimits(costs: Costs, limits: readonly Limit[]): string[] {
+  return limits.flatMap(({ load, setUp, waitsMax }) => {
+    const cells = CELLS.filter((cell) => cell.load === load && cell.setUp === setUp && cell.clients === CLIENTS);
+    if (cells.length === 0) return `${load} / ${setUp}: a limit names it, but the table has no such cell`;
+    return cells.map(nameOf).flatMap((name) => {
+      const waits = costs.get(name)?.waits ?? 0;
+      return waits > waitsMax ? `${name}: ${waits} waits, but its limit is ${waitsMax}` : [];
+    });
+  });
+}
+
+export function regressions(costs: Costs, record: Costs): string[] {
+  return [...costs].flatMap(([name, cost]) => {
+    const recorded = record.get(name);
+    if (recorded === undefined) return `${name}: the record lacks this cell`;
+    return MEASURES.filter((measure) => isMuchMore(cost, recorded, measure)).map(
+      (measure) => `${name}: ${cost[measure]} ${measure}, over a quarter more than the recorded ${recorded[measure]}`,
+    );
+  });
+}
+
+/** The names of the cells whose record is so high that it would hide a regression. */
+export function improvements(costs: Costs, record: Costs): string[] {
+  return [...costs]
+    .filter(([name, cost]) => record.has(name) && MEASURES.some((one) => isMuchMore(record.get(name), cost, one)))
+    .map(([name]) => name);
+}
+
+/** A figure near zero may also differ by a quarter of its least value. */
+function isMuchMore(cost: Cost, other: Cost, measure: Measure): boolean {
+  const margin = (RECORD_FACTOR_MAX - 1) * Math.max(other[measure], LEAST[measure]);
+  return exceeds(cost[measure], other[measure] + margin);
+}
