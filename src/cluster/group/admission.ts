@@ -302,6 +302,10 @@ export class Admission implements UsageGroup, CollectingLeader {
     if (work.kind === "write" && this.#usage.hasQuotas) this.#usage.mustWait(work);
   }
 
+  roomOf(bucket: number): Amount | null {
+    return this.#usage.roomOf(bucket);
+  }
+
   lockedGrowth(bucket: number): Amount {
     return this.#commitSteps.lockedGrowth(bucket);
   }

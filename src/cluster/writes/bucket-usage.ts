@@ -179,6 +179,16 @@ export class BucketUsage {
     return this.#admit(bucket, quota, { gross: growth, net: growth });
   }
 
+  /** What may certainly be added before the bucket is full in this shard. Null if its size is unknown. */
+  roomOf(bucket: number): Amount | null {
+    const quota = this.#quotas.quotaOf(bucket);
+    const usage = this.#usages.get(bucket);
+    if (quota === null || usage?.isCounted !== true || usage.term !== this.#group.term) return null;
+    const left = (limit: number, unit: keyof Amount): number =>
+      limit === 0 ? Infinity : (limit * this.#partsMax(quota)) / quota.width - usage.counted[unit] - usage.since[unit];
+    return { byteCount: left(quota.bytes, "byteCount"), keyCount: left(quota.keys, "keyCount") };
+  }
+
   #admitsGroupReads(command: Command, quota: BucketQuota): boolean {
     for (const read of groupReadsIn(command)) {
       const usage = this.#usageOf(command.bucket);
