@@ -5,6 +5,7 @@
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { HybridClock, Stamp } from "../../core/stamp.ts";
 import { bytesIn, type Command, CommandType } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
 import {
   decodeDecision,
   decodeFinish,
@@ -15,13 +16,12 @@ import {
   stampIn,
 } from "../../record/system/commit-format.ts";
 import { type WritePlace, writePlaces } from "../../record/system/commit-lists-format.ts";
-import type { Result } from "../../record/result.ts";
-import type { Amount, BucketUsage } from "../writes/bucket-usage.ts";
 import { FENCED } from "../catalog/fence-set.ts";
-import type { GroupState } from "./group-state.ts";
-import { WATCHED_CHANGED, type WatchedKeys } from "../writes/watched-keys.ts";
 import { lockClaim, ownClaim } from "../locks/claims.ts";
 import type { HeldLock } from "../locks/commit-locks.ts";
+import { type Amount, addTo, type BucketUsage, growthsOf } from "../writes/bucket-usage.ts";
+import { WATCHED_CHANGED, type WatchedKeys } from "../writes/watched-keys.ts";
+import type { GroupState } from "./group-state.ts";
 
 export class StepAdmission {
   readonly #group: GroupState;
@@ -36,22 +36,17 @@ export class StepAdmission {
     this.#watched = watched;
   }
 
-  /** Whether a lock has to wait for the first count of a bucket with a quota. */
+  /** Whether a lock has to wait for a count of a bucket with a quota. */
   awaitsCount({ value }: Command): boolean {
-    return decodeLock(bytesIn(value)).keys.some(
-      ({ bucket, addedBytes }) => addedBytes > 0 && this.#usage.awaitsCount(bucket),
-    );
+    return this.#usage.lockMustWait(decodeLock(bytesIn(value)).keys);
   }
 
   /** The growth that the transactions with locks may still cause in a bucket. */
   lockedGrowth(bucket: number): Amount {
     const growth = { byteCount: 0, keyCount: 0 };
     for (const { lock, writtenBuckets, isEnding } of this.#group.locks.current().held.owners) {
-      if (isEnding || !writtenBuckets.includes(bucket)) continue;
-      for (const locked of lock.keys.filter((one) => one.bucket === bucket && one.addedBytes > 0)) {
-        growth.byteCount += locked.addedBytes;
-        growth.keyCount += 1;
-      }
+      const locked = isEnding || !writtenBuckets.includes(bucket) ? undefined : growthsOf(lock.keys).get(bucket);
+      if (locked !== undefined) addTo(growth, locked);
     }
     return growth;
   }
@@ -79,13 +74,13 @@ export class StepAdmission {
     const keys = claim.sample === undefined || this.#usage.hasQuotas ? lock.keys : [claim.sample];
     if (isFenced(this.#group, { keys, ranges: lock.ranges })) return FENCED;
     for (const locked of keys) {
-      const { bucket, key, mark, addedBytes } = locked;
+      const { bucket, key, mark } = locked;
       const outdated = this.#group.schemas.lockRefusal(locked);
       if (outdated !== null) return outdated;
       if (mark !== null && !this.#watched.hasMark(term, bucket, key, mark)) return WATCHED_CHANGED;
-      const full = addedBytes === 0 ? null : this.#usage.lockRefusal(bucket, key, addedBytes);
-      if (full !== null) return full;
     }
+    const full = this.#usage.lockRefusal(keys);
+    if (full !== null) return full;
     locks.current().add(recordKey, value, "proposed", claim).sinceMs = this.#group.newestStampMs;
     locks.any = true;
     return null;
@@ -94,6 +89,7 @@ export class StepAdmission {
   #end(held: HeldLock, stamp: Stamp | null): void {
     // The next write of a key must be newer than the transaction.
     if (stamp !== null) this.#clock.observe(stamp.high, stamp.low);
+    else if (!held.isEnding && this.#usage.hasQuotas) this.#usage.lockAborted(held.lock.keys);
     // The commit of a move fences its bucket. A write that was proposed behind it would be acknowledged and vanish.
     held.isEnding = stamp === null || held.lock.move === undefined;
     this.#group.locks.changed();

@@ -7,7 +7,7 @@
  *
  * The sum is never below the real size. A copy waits until the length of its source has been read (key-lengths.ts). The
  * bucket is counted again when half of the distance to the limit may have been used. Overwrites raise the sum but not
- * the size. So if only the sum is at the limit, writes wait briefly for a new count, as they do for a leader's first
+ * the size. So if only the sum refuses a write, it waits briefly for a new count, as writes do for a leader's first
  * one. If the count takes longer, they are judged by what is known so far. For a bucket that fits one page they always
  * wait for the count, because only a busy machine makes that slow.
  *
@@ -20,14 +20,15 @@
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import type { Clock } from "../../env/clock.ts";
-import { writeRow } from "../../keys/command-table.ts";
 import type { WriteRow } from "../../keys/command.ts";
+import { writeRow } from "../../keys/command-table.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
+import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import { type BucketQuota, type Waiter, waiterOf } from "../api/request.ts";
+import type { ShardLimits } from "../members/log-limits.ts";
 import { ConsumerAllowance, groupReadsIn } from "./group-reads.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
-import type { ShardLimits } from "../members/log-limits.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
 
 const PAGE_KEYS = 512;
@@ -85,6 +86,18 @@ interface Usage {
   consumers: ConsumerAllowance | null;
 }
 
+type Size = Pick<Usage, "counted" | "since">;
+
+/** Whether a bucket of this size refuses a write. */
+type Verdict = (size: Size, quota: BucketQuota) => boolean;
+
+interface LimitedGrowth {
+  readonly bucket: number;
+  readonly usage: Usage;
+  readonly quota: BucketQuota;
+  readonly growth: Growth;
+}
+
 export interface UsageLimits {
   readonly quotas: QuotaSource;
   readonly limits: ShardLimits;
@@ -124,25 +137,34 @@ export class BucketUsage {
   mustWait(command: Command): boolean {
     const quota = this.#quotas.quotaOf(command.bucket);
     if (quota === null) return false;
-    if (!this.#growth.of(command).isAny) return groupReadsIn(command).length > 0 && this.awaitsCount(command.bucket);
+    if (!this.#growth.of(command).isAny) return groupReadsIn(command).length > 0 && this.#awaitsCount(command.bucket);
     const usage = this.#usageOf(command.bucket);
-    if (this.#isFull(usage, quota)) return usage.isCounted && this.awaitsCount(command.bucket);
+    if (this.#isFull(usage, quota)) return usage.isCounted && this.#awaitsCount(command.bucket);
     const hasCopies = this.#growth.copyCount > 0 && quota.bytes > 0;
     const lacksSources = hasCopies && !usage.lengths.hasAll(command, false);
-    if (this.awaitsCount(command.bucket) || lacksSources) return true;
+    if (this.#awaitsCount(command.bucket) || lacksSources) return true;
     const growth = hasCopies ? usage.lengths.growthOf(command, false).gross : this.#growth;
-    return this.#overshoots(usage, quota, growth) && !usage.lengths.hasAll(command, true);
+    if (!this.#overshoots(usage, quota, growth)) return false;
+    if (!usage.lengths.hasAll(command, true)) return true;
+    const { net } = usage.lengths.growthOf(command, false);
+    return this.#awaitsCount(command.bucket, (size) => this.#overshoots(size, quota, net));
   }
 
-  /** Whether writes to the bucket wait for a count: the first one, or one that may show that it is not full. */
-  awaitsCount(bucket: number): boolean {
+  /** As `mustWait`, for the keys that a two-phase commit locks. */
+  lockMustWait(keys: readonly LockedKey[]): boolean {
+    return [...growthsOf(keys)].some(([bucket, growth]) =>
+      this.#awaitsCount(bucket, (size, quota) => this.#refusesLock(size, quota, growth)),
+    );
+  }
+
+  /** Whether a write waits for a count: the first one, or one that may show that the bucket has room for it. */
+  #awaitsCount(bucket: number, refuses: Verdict = (size, quota) => this.#isFull(size, quota)): boolean {
     const quota = this.#quotas.quotaOf(bucket);
     if (quota === null) return false;
     const usage = this.#usageOf(bucket);
     const nowMs = this.#clock.monotonicMs();
     if (usage.isCounted) {
-      const hadRoom = this.#parts(quota, usage.counted, NOTHING) < this.#partsMax(quota);
-      if (!hadRoom || !this.#isFull(usage, quota)) return false;
+      if (!refuses(usage, quota) || refuses({ counted: usage.counted, since: NOTHING }, quota)) return false;
       usage.pauseUntilMs = usage.restUntilMs;
     }
     if (usage.countDeadlineMs === null) {
@@ -170,13 +192,36 @@ export class BucketUsage {
     return refusal;
   }
 
-  /** As `refusal`, for a key that a two-phase commit locks and lengthens by at most `byteCount`. */
-  lockRefusal(bucket: number, key: Uint8Array, byteCount: number): Result | null {
-    const quota = this.#quotas.hasQuotas ? this.#quotas.quotaOf(bucket) : null;
-    if (quota === null) return null;
-    const growth = { byteCount, keyCount: 1, largestBytes: byteCount };
-    this.#usageOf(bucket).lengths.lengthen(key, byteCount);
-    return this.#admit(bucket, quota, { gross: growth, net: growth });
+  /** As `refusal`, for the keys that a two-phase commit locks. If one is refused, none is counted. */
+  lockRefusal(keys: readonly LockedKey[]): Result | null {
+    const limited = this.#limitedBy(keys);
+    for (const { bucket, usage, quota, growth } of limited)
+      if (this.#refusesLock(usage, quota, growth)) return this.#refuse(bucket, usage, quota);
+    for (const { bucket, usage, quota, growth } of limited) {
+      for (const one of keys)
+        if (one.bucket === bucket && one.addedBytes > 0) usage.lengths.lengthen(one.key, one.addedBytes);
+      this.#accept(bucket, usage, quota, growth);
+    }
+    return null;
+  }
+
+  /** Takes back the growth of a lock that ends without writes. */
+  lockAborted(keys: readonly LockedKey[]): void {
+    for (const { usage, growth } of this.#limitedBy(keys)) {
+      // The lock of an earlier leader is missing from these amounts until a count includes it.
+      for (const amount of [usage.since, usage.underway]) {
+        amount.byteCount = Math.max(0, amount.byteCount - growth.byteCount);
+        amount.keyCount = Math.max(0, amount.keyCount - growth.keyCount);
+      }
+    }
+  }
+
+  #limitedBy(keys: readonly LockedKey[]): readonly LimitedGrowth[] {
+    if (!this.#quotas.hasQuotas) return [];
+    return [...growthsOf(keys)].flatMap(([bucket, growth]) => {
+      const quota = this.#quotas.quotaOf(bucket);
+      return quota === null ? [] : { bucket, usage: this.#usageOf(bucket), quota, growth };
+    });
   }
 
   /** What may certainly be added before the bucket is full in this shard. Null if its size is unknown. */
@@ -204,15 +249,22 @@ export class BucketUsage {
 
   #admit(bucket: number, quota: BucketQuota, { gross, net }: SizedGrowth): Result | null {
     const usage = this.#usageOf(bucket);
-    const isRefused = this.#isFull(usage, quota) || this.#overshoots(usage, quota, net);
-    const halfway = (this.#partsMax(quota) + this.#parts(quota, usage.counted, NOTHING)) / 2;
-    if (isRefused || !usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway)
-      this.#count(bucket, usage);
-    if (isRefused) return fullError(quota);
-    if (usage.isCounted) usage.countDeadlineMs = null;
-    addTo(usage.since, gross);
-    addTo(usage.underway, gross);
+    if (this.#isFull(usage, quota) || this.#overshoots(usage, quota, net)) return this.#refuse(bucket, usage, quota);
+    this.#accept(bucket, usage, quota, gross);
     return null;
+  }
+
+  #refuse(bucket: number, usage: Usage, quota: BucketQuota): Result {
+    this.#count(bucket, usage);
+    return fullError(quota);
+  }
+
+  #accept(bucket: number, usage: Usage, quota: BucketQuota, growth: Amount): void {
+    const halfway = (this.#partsMax(quota) + this.#parts(quota, usage.counted, NOTHING)) / 2;
+    if (!usage.isCounted || this.#parts(quota, usage.counted, usage.since) >= halfway) this.#count(bucket, usage);
+    if (usage.isCounted) usage.countDeadlineMs = null;
+    addTo(usage.since, growth);
+    addTo(usage.underway, growth);
   }
 
   /** The limit of this shard, in equal parts. */
@@ -220,11 +272,18 @@ export class BucketUsage {
     return width === 1 ? 1 : SLACK;
   }
 
-  #isFull({ counted, since }: Usage, quota: BucketQuota): boolean {
+  #isFull({ counted, since }: Size, quota: BucketQuota): boolean {
     return this.#parts(quota, counted, since) >= this.#partsMax(quota);
   }
 
-  #overshoots({ counted, since }: Usage, quota: BucketQuota, growth: Growth): boolean {
+  /** The keys of a lock are judged like single writes, so the bucket must not be full before the last one. */
+  #refusesLock(size: Size, quota: BucketQuota, growth: Growth): boolean {
+    const since = { byteCount: growth.byteCount - growth.largestBytes, keyCount: growth.keyCount - 1 };
+    addTo(since, size.since);
+    return this.#isFull({ counted: size.counted, since }, quota) || this.#overshoots(size, quota, growth);
+  }
+
+  #overshoots({ counted, since }: Size, quota: BucketQuota, growth: Growth): boolean {
     const after = { byteCount: since.byteCount + growth.byteCount, keyCount: since.keyCount + growth.keyCount };
     if (this.#parts(quota, counted, after) <= SLACK) return false;
     const beforeLast = { byteCount: after.byteCount - growth.largestBytes, keyCount: after.keyCount - 1 };
@@ -310,6 +369,17 @@ export class BucketUsage {
     const walk = { type: "page", bucket, after, examineMax: PAGE_KEYS, bytesMax: PAGE_BYTES_MAX } as const;
     if (group.term !== term || !group.readLatest({ ...walk, pattern: null, mode: "count" }, waiterOf(take))) giveUp();
   }
+}
+
+/** The growth that locked keys announce, by the id of their bucket. `largestBytes` is the growth of the last key. */
+export function growthsOf(keys: readonly LockedKey[]): ReadonlyMap<number, Growth> {
+  const growths = new Map<number, Growth>();
+  for (const { bucket, addedBytes } of keys) {
+    if (addedBytes === 0) continue;
+    const { byteCount, keyCount } = growths.get(bucket) ?? NOTHING;
+    growths.set(bucket, { byteCount: byteCount + addedBytes, keyCount: keyCount + 1, largestBytes: addedBytes });
+  }
+  return growths;
 }
 
 function fullError(quota: BucketQuota): Result {

@@ -1,15 +1,16 @@
 import { expect, test } from "bun:test";
-import { BucketUsage, type UsageGroup } from "../../../src/cluster/writes/bucket-usage.ts";
 import type { BucketQuota } from "../../../src/cluster/api/request.ts";
+import { BucketUsage, type UsageGroup } from "../../../src/cluster/writes/bucket-usage.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { type ByteRange, CommandType } from "../../../src/record/command-format.ts";
-import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
 import { NIL } from "../../../src/record/result.ts";
+import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
 import { encodeTransaction, type TransactionOperation } from "../../../src/record/transaction-format.ts";
 
 const BUCKET = 70;
 const VALUE_BYTES_MAX = 1_000_000;
 const { put } = CommandType;
+const LOCKED_KEYS = [{ bucket: BUCKET, key: utf8("k"), addedBytes: 1 }];
 
 function whole(bytes: Uint8Array): ByteRange {
   return { bytes, start: 0, end: bytes.length };
@@ -264,6 +265,7 @@ test("a copy counts with the length that its source has by then", () => {
   expect(copies("small", 10)).toBe(10);
   expect(shard.transact(write(put, "small", "x".repeat(95)))).toBe(true);
   expect(copies("small", 2)).toBe(2);
+  shard.bytes = 394;
   const chain = [
     write(CommandType.rename, "large", "a"),
     ...["b", "c", "d", "e"].map((to) => write(CommandType.copy, "a", to)),
@@ -309,11 +311,11 @@ test.each([
   shard.now += 1_000;
   shard.settle();
   expect(shard.write(100)).toBe(true);
-  expect(shard.usage.awaitsCount(BUCKET)).toBe(true);
+  expect(shard.usage.lockMustWait(LOCKED_KEYS)).toBe(true);
   shard.now += 60_000;
-  expect(shard.usage.awaitsCount(BUCKET)).toBe(waitsOn);
+  expect(shard.usage.lockMustWait(LOCKED_KEYS)).toBe(waitsOn);
   shard.settle();
-  expect(shard.usage.awaitsCount(BUCKET)).toBe(false);
+  expect(shard.usage.lockMustWait(LOCKED_KEYS)).toBe(false);
   expect(shard.write(100)).toBe(true);
 });
 
@@ -322,8 +324,18 @@ test("locks that fill a small bucket let a write wait for one count only", () =>
   shard.locked.byteCount = 1_000;
   shard.write(0);
   shard.settle();
-  expect(shard.usage.awaitsCount(BUCKET)).toBe(true);
+  expect(shard.usage.lockMustWait(LOCKED_KEYS)).toBe(true);
   shard.settle();
   shard.now += 60_000;
-  expect(shard.usage.awaitsCount(BUCKET)).toBe(false);
+  expect(shard.usage.lockMustWait(LOCKED_KEYS)).toBe(false);
+});
+
+test("a refused or aborted lock leaves its room to others, although no count has ended", () => {
+  const shard = new Shard();
+  const keysOf = (count: number) => Array(count).fill({ ...LOCKED_KEYS[0], addedBytes: 100 });
+  expect(shard.usage.lockRefusal(keysOf(11))).toMatchObject({ code: "QUOTA_EXCEEDED" });
+  expect(shard.usage.lockRefusal(keysOf(10))).toBeNull();
+  expect(shard.write(1)).toBe(false);
+  shard.usage.lockAborted(keysOf(10));
+  expect(shard.usage.lockRefusal(keysOf(10))).toBeNull();
 });
