@@ -3,8 +3,18 @@ import type { Cell, Cost } from "./cells.ts";
 
 export type Outcome = { readonly cost: Cost } | { readonly error: string };
 
-/** The highest tier of the compiler costs more time than it saves here. */
-const CHILD_ENVIRONMENT = { BUN_JSC_useFTLJIT: "0", BUN_JSC_useWasmFastMemory: "0", ...process.env };
+/** The cores are busy with cells, so the optimizing compilers and helper threads cost more time than they save. */
+const CHILD_ENVIRONMENT = {
+  ...process.env,
+  BUN_JSC_useFTLJIT: "0",
+  BUN_JSC_useConcurrentJIT: "0",
+  BUN_JSC_useConcurrentGC: "0",
+  BUN_JSC_numberOfGCMarkers: "1",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "5000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "5000",
+  BUN_JSC_thresholdForOptimizeSoon: "5000",
+  BUN_JSC_useWasmFastMemory: "0",
+};
 
 export async function measureAll(
   cells: readonly Cell[],

@@ -1,23 +1,22 @@
 /** Measures one cell. Each has a new cluster, so its figures do not depend on the cells that ran before it. */
-import { SET_UPS, SetUpCluster } from "../server/resp/set-ups.ts";
+import { SET_UPS } from "../server/resp/set-ups.ts";
 import { SYNC_MS } from "../server/resp/simulated-ports.ts";
 import { type Cell, CLIENTS, type Cost, figureText } from "./cells.ts";
 import { counters } from "./counters.ts";
 import { BUCKET, COUNT, type Exchange, type Load, LOADS, type Turn } from "./loads.ts";
 import { SimulatedClients } from "./simulated-clients.ts";
+import { SteadyCluster } from "./steady-cluster.ts";
 
 /** The number of requests of each client. A crowd makes fewer, to save time. */
 const ROUNDS = 8;
 const CROWD_ROUNDS = 3;
-/** A simulated shard writes its memtable to a table within this time. */
-const FLUSH_MS = 2_000;
 
 /** Makes one request, and returns the values of the shared counter that it got. */
 type Requester = (turn: Turn) => Promise<number[]>;
 
 /** Rejects if a reply is wrong. */
 export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promise<Cost> {
-  const cluster = new SetUpCluster(SET_UPS[cell.setUp]);
+  const cluster = new SteadyCluster(SET_UPS[cell.setUp]);
   using clients = new SimulatedClients(cluster);
   cluster.createBucket(BUCKET);
   const peer = cluster.client(cell.place, BUCKET);
@@ -25,7 +24,8 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
   for (const exchange of [["SET first 1", "OK"] as const, ...(load.before ?? [])]) ask(exchange);
   const connecting = Array.from({ length: cell.clients }, () => requesterOf(load, cell, cluster, clients));
   const requesters = await clients.finish(Promise.all(connecting));
-  cluster.settle(FLUSH_MS);
+  // A compaction of the earlier tables would otherwise count as a cost of the load.
+  cluster.maintain("compact");
 
   const rounds = cell.clients > CLIENTS ? CROWD_ROUNDS : ROUNDS;
   const turns: Turn[] = [];
@@ -41,7 +41,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
   const startMs = cluster.scheduler.nowMs;
   await clients.finish(Promise.all(requesters.map(work)));
   const elapsedMs = cluster.scheduler.nowMs - startMs;
-  cluster.settle(FLUSH_MS);
+  cluster.maintain("flush");
   const cost = {
     waits: Number(figureText("waits", elapsedMs / SYNC_MS / rounds)),
     runs: Number(figureText("runs", counters.runs / turns.length)),
@@ -57,7 +57,7 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
 async function requesterOf(
   load: Load,
   cell: Cell,
-  cluster: SetUpCluster,
+  cluster: SteadyCluster,
   clients: SimulatedClients,
 ): Promise<Requester> {
   if ("call" in load) {
