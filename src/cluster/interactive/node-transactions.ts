@@ -54,6 +54,7 @@ export class NodeTransactions implements Interactive {
       conflictCount: 0,
       locks: [],
       rangeLocks: [],
+      rangeDefeatCount: 0,
       needsMoment: false,
     });
   }

@@ -36,6 +36,11 @@ const HELD_VALUES_MAX = 8;
 const PORTION_KEYS = 32;
 /** The ranges that a repeated attempt locks. */
 const RANGE_LOCKS_MAX = 32;
+/**
+ * Plain writes do not wait for a range lock. After this many conflicts in spite of one, further attempts lock no
+ * ranges, because that would only keep other transactions out.
+ */
+const RANGE_DEFEATS_MAX = 2;
 const NOTHING_DONE = "nothing was done";
 
 const NOT_AGREED = errorResult("CONFIG", "interactive transactions need all members to run a build that has them");
@@ -47,6 +52,8 @@ export interface Lineage {
   readonly conflictCount: number;
   readonly locks: readonly WantedLock[];
   readonly rangeLocks: readonly WantedLock[];
+  /** The number of attempts that held range locks and still met a conflict. */
+  readonly rangeDefeatCount: number;
   /** Its reads have met conflicts repeatedly, so it begins with a moment. */
   readonly needsMoment: boolean;
 }
@@ -318,7 +325,10 @@ export class OpenTransaction implements InteractiveTransaction {
   #noteConflict(code: "CONFLICT" | "DEADLOCK"): void {
     const locks = this.#locks;
     const isExclusive = !this.#isCommitting;
-    const rangeLocks = this.#nextRangeLocks();
+    // After a DEADLOCK the attempt has only given way to an older transaction, so its locks have not failed it.
+    const isRangeDefeat = code === "CONFLICT" && this.#inherited.some(({ range }) => range !== undefined);
+    const rangeDefeatCount = this.#lineage.rangeDefeatCount + Number(isRangeDefeat);
+    const rangeLocks = rangeDefeatCount < RANGE_DEFEATS_MAX ? this.#nextRangeLocks() : [];
     for (const [name, { bucket, key }] of this.#reads.keys) {
       if (!locks.wanted.has(name) && locks.wanted.size < TRANSACTION_LOCKS_MAX)
         locks.want({ bucket, key, isExclusive });
@@ -331,6 +341,7 @@ export class OpenTransaction implements InteractiveTransaction {
       conflictCount: conflictCount + 1,
       locks: [...locks.wanted.values()],
       rangeLocks,
+      rangeDefeatCount,
       needsMoment,
     };
   }

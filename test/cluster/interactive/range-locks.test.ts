@@ -115,6 +115,22 @@ describe.each([1, 4])("%d shards", (shards) => {
     await Promise.all([first.end(), second.end()]);
   });
 
+  test("a transaction stops locking its range after two attempts that plain inserts defeated in spite of it", async () => {
+    const name = await newBucket(host);
+    const isLocked: boolean[] = [];
+    const count = await client.transaction(async (tx) => {
+      const { length } = await Array.fromAsync(tx.bucket(name).scan({ prefix: "a/" }));
+      isLocked.push((await rangeLocks(address)).length > 0);
+      if (tx.attempt < 5) await client.bucket(name).put(`a/plain${tx.attempt}`, true);
+      // It would wait for a range lock, and so for this attempt.
+      if (tx.attempt === 5 && !isLocked.at(-1)) await write(name, "a/other");
+      await tx.bucket(name).put("count", length);
+      return length;
+    });
+    expect(isLocked).toEqual([false, true, true, false, false, false]);
+    expect(count).toBe(5);
+  });
+
   test("while a member runs an older release, a transaction is repeated without range locks", async () => {
     const { isAgreed } = FeatureAgreement.prototype;
     using _ = spyOn(FeatureAgreement.prototype, "isAgreed").mockImplementation(function (feature) {
