@@ -4,8 +4,12 @@
  * key. Any thread.
  */
 import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { Random } from "../core/random.ts";
 import { slabBytes, slabCopy } from "../core/bytes/slab-bytes.ts";
+import { Random } from "../core/random.ts";
+import { encodeArgs, isCall } from "../record/collections/call-format.ts";
+import { collectionBytes, idOf } from "../record/collections/head-format.ts";
+import { type Pages, u40Text } from "../record/collections/page-format.ts";
+import { encodePatch } from "../record/collections/patch-format.ts";
 import {
   CommandReader,
   CommandType,
@@ -16,13 +20,9 @@ import {
 } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
-import { encodeArgs, isCall } from "../record/collections/call-format.ts";
-import { collectionBytes, idOf } from "../record/collections/head-format.ts";
-import { type Pages, u40Text } from "../record/collections/page-format.ts";
-import { encodePatch } from "../record/collections/patch-format.ts";
+import { type Condition, type TransactionOperation, transactionIn } from "../record/transaction-format.ts";
 import type { Call } from "./collections/commands.ts";
 import { isCollectionWrite } from "./collections/writes.ts";
-import { type Condition, transactionIn, type TransactionOperation } from "../record/transaction-format.ts";
 import { Evaluation } from "./evaluation.ts";
 import { RESULT_VALUES_MAX, refused, TOO_LARGE } from "./key-context.ts";
 import { LoadedKeys, type LoadOptions, MissingPage, type Surroundings } from "./loaded-keys.ts";
@@ -66,7 +66,7 @@ type Writing = Extract<TransactionOperation, { kind: "write" }>;
 interface Space {
   readonly bucket: string;
   readonly loaded: LoadedKeys;
-  readonly evaluation: Evaluation;
+  evaluation: Evaluation;
 }
 
 export class Workspace {
@@ -128,6 +128,8 @@ export class Workspace {
   }
 
   holds(bucket: string, condition: Condition): boolean {
+    // The stamp 0 stands for that of a sealed write, which no client can know yet.
+    if (condition.kind === "stamp" && condition.high === 0 && condition.low === 0) return false;
     return this.#of(condition.bucket ?? bucket).evaluation.hold([condition]);
   }
 
@@ -246,6 +248,13 @@ export class Workspace {
       }
       changes.clear();
     }
+  }
+
+  /** Begins another transaction, with its own limits and failures. Writes that are not sealed are dropped. */
+  restart(): void {
+    for (const space of this.#spaces) space.evaluation = new Evaluation(space.loaded);
+    this.#readFailure = null;
+    this.pageBytes = 0;
   }
 
   /** The changed pages of all collections, by their ids. */

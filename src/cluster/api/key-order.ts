@@ -11,10 +11,11 @@ import type { ByteRange } from "../../record/command-format.ts";
 /** Submits an operation, and calls `done` when later ones on its keys may follow. */
 type Start = (done: () => void) => void;
 
-interface Entry {
+export interface Entry {
   readonly hashes: readonly number[];
   readonly start: Start;
-  readonly followers: Entry[];
+  /** The next entry on each of its keys, and the number of open entries whose follower it is. */
+  readonly followers: this[];
   awaitedCount: number;
 }
 
@@ -47,10 +48,15 @@ export function inHashOrder(
   start: Start,
   followsAll = false,
 ): void {
-  connection.keyOrder ??= new KeyOrder(() => {
-    connection.keyOrder = null;
+  keyOrderOf(connection).add({ hashes, start, followers: [], awaitedCount: 0 }, followsAll);
+}
+
+/** The owner keeps its order while that has open entries. */
+export function keyOrderOf(owner: { keyOrder: KeyOrder | null }): KeyOrder {
+  owner.keyOrder ??= new KeyOrder(() => {
+    owner.keyOrder = null;
   });
-  connection.keyOrder.add(hashes, start, followsAll);
+  return owner.keyOrder;
 }
 
 export class KeyOrder {
@@ -79,10 +85,9 @@ export class KeyOrder {
     return !this.#isStarting;
   }
 
-  add(hashes: readonly number[], start: Start, followsAll: boolean): void {
-    const entry: Entry = { hashes, start, followers: [], awaitedCount: 0 };
+  add(entry: Entry, followsAll: boolean): void {
     this.#openCount += 1;
-    for (const hash of hashes) follow(entry, this.#last.set(hash, entry));
+    for (const hash of entry.hashes) follow(entry, this.#last.set(hash, entry));
     if (followsAll) {
       for (const earlier of this.#recent) follow(entry, earlier);
       this.#recent.clear();
@@ -93,7 +98,8 @@ export class KeyOrder {
     this.#startReady();
   }
 
-  #end(entry: Entry): void {
+  /** An entry may end before its turn. Its `start` is still called then. */
+  end(entry: Entry): void {
     this.#recent.delete(entry);
     for (const hash of entry.hashes) this.#last.delete(hash, entry);
     for (const follower of entry.followers) {
@@ -109,7 +115,7 @@ export class KeyOrder {
   #startReady(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
-    for (const entry of this.#ready) entry.start(() => this.#end(entry));
+    for (const entry of this.#ready) entry.start(() => this.end(entry));
     this.#ready.length = 0;
     this.#isStarting = false;
   }

@@ -6,23 +6,23 @@
  */
 import { kindRefusal } from "../../core/bucket-kinds.ts";
 import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { type AttemptId, newStream } from "../../record/system/commit-format.ts";
+import type { Level } from "../../core/levels.ts";
 import { run, type Waiting } from "../../core/waiting.ts";
 import { type Done, errorAmong, errorResult, type Result } from "../../record/result.ts";
-import { type Transaction, TRANSACTION_OPERATIONS_MAX, type Words } from "../../record/transaction-format.ts";
+import { type AttemptId, newStream } from "../../record/system/commit-format.ts";
+import { TRANSACTION_OPERATIONS_MAX, type Transaction, type Words } from "../../record/transaction-format.ts";
+import { Feature } from "../api/features.ts";
 import { inHashOrder } from "../api/key-order.ts";
+import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { WriteOptions } from "../api/write.ts";
-import type { Dispatcher, Origin, RoutingParts } from "../routing/dispatcher.ts";
 import { FENCED } from "../catalog/fence-set.ts";
-import { Feature } from "../api/features.ts";
-import type { Level } from "../../core/levels.ts";
-import { ABANDONED, ALL_NEEDS_QUORUM_BUCKET, type ConnectionOrdering } from "../api/operation.ts";
+import type { Dispatcher, Origin, RoutingParts } from "../routing/dispatcher.ts";
 import { Attempt, type Ending } from "./attempt.ts";
-import { runBucketWork, runJob } from "./job-steps.ts";
 import { runBulk } from "./bulk-steps.ts";
 import { versionsPerKey } from "./bulk-weight.ts";
 import type { BucketWork, Bulk, CommitJob } from "./job.ts";
+import { runBucketWork, runJob } from "./job-steps.ts";
 import { LargeTurns } from "./large-turns.ts";
 import { MergeQueue } from "./merge-queue.ts";
 import { type Member, runMerged } from "./merged-steps.ts";
@@ -79,11 +79,13 @@ export class Commits {
     this.#queue = new MergeQueue(node, {
       alone: (ordering, job, done) => this.#start(ordering, taskOf(job), node.settings.requestTimeoutMs, done),
       together: (members, timeoutMs, done) => this.#start(null, mergedTask(members), timeoutMs, done),
+      followsOthers: (ordering) =>
+        ordering.slowCount > 0 || ordering.readingShardCount > 0 || this.#dispatcher.lookUps.any,
     });
   }
 
   run(ordering: ConnectionOrdering, job: CommitJob, answer: Done): void {
-    if (job.isMergeable && this.#mayQueue(ordering)) this.#enqueue(ordering, job, this.#opened(job.options, answer));
+    if (job.isMergeable && this.#mayQueue(ordering)) this.#queue.add(ordering, job, this.#opened(job.options, answer));
     else run(this.#run(ordering, taskOf(job), answer));
   }
 
@@ -109,18 +111,13 @@ export class Commits {
         waiter.resolve(tag, result);
         done();
       };
-      this.#enqueue(ordering, puts, this.#opened(options, answer));
+      this.#queue.add(ordering, puts, this.#opened(options, answer));
     });
     return true;
   }
 
   #mayQueue({ writeLevel }: ConnectionOrdering): boolean {
     return writeLevel !== "all" && this.#node.features.isAgreed(Feature.twoPhaseCommit);
-  }
-
-  #enqueue(ordering: ConnectionOrdering, work: CommitJob | PackedPuts, answer: Done): void {
-    const followsOthers = ordering.slowCount > 0 || ordering.readingShardCount > 0 || this.#dispatcher.lookUps.any;
-    this.#queue.add(ordering, work, followsOthers, answer);
   }
 
   runBulk(ordering: ConnectionOrdering, bucket: BucketRef, bulk: Bulk, answer: Done): void {

@@ -1,31 +1,32 @@
 /**
  * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
  */
-import { hasSizeQuota, refusingBytes } from "../../core/bucket-settings.ts";
-import { isLedger } from "../../core/bucket-kinds.ts";
+
 import { assert } from "../../core/assert.ts";
+import { isLedger } from "../../core/bucket-kinds.ts";
+import { hasSizeQuota, refusingBytes } from "../../core/bucket-settings.ts";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
-import { bytesOfString, byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Wait, Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
-import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
-import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
-import { isLiveLedger } from "../api/request.ts";
-import { expiryBy } from "../routing/own-times.ts";
-import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
-import { type BucketWork, type CommitJob, transactionJob, VERSION_END } from "./job.ts";
-import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
-import { type CommitPart, partBytes, Plan, type PlannedKey } from "./plan.ts";
-import type { Transaction } from "../../record/transaction-format.ts";
-import { UNCHARGED } from "../../core/memory-pool.ts";
-import { valueOrigin } from "../writes/schema-gate.ts";
 import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { eventCode } from "../../record/notice-format.ts";
+import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
+import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { isLiveLedger } from "../api/request.ts";
+import { expiryBy } from "../routing/own-times.ts";
+import { valueOrigin } from "../writes/schema-gate.ts";
+import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
+import { type BucketWork, type CommitJob, transactionJob, VERSION_END } from "./job.ts";
+import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
+import { type CommitPart, Plan, type PlannedKey, partBytes } from "./plan.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;
@@ -37,7 +38,18 @@ const GROWTH_MARGIN = 1 + 1 / 32;
 const GROWTH_MARGIN_BYTES = 16;
 
 export const NO_BUCKET = errorResult("NO_BUCKET", "a bucket of the transaction was dropped; nothing was done");
+/** The result of a member for whose writes a merged commit has no room. */
+export const POSTPONED = errorResult("UNAVAILABLE", "the shared commit was full; nothing was done");
 const NO_KEYS = errorResult("INVALID_ARGUMENT", "a transaction locks at least one key");
+
+/** The place of a job in a merged commit. */
+interface Share {
+  readonly workspace: Workspace;
+  /** Its version is so many stamps before that of the commit. */
+  readonly stampsBack: number;
+  /** The most `writtenBytes` for which the commit has room. */
+  readonly bytesMax: number;
+}
 
 export function* runJob(attempt: Attempt, job: CommitJob): Waiting<Ending> {
   const plan = yield* planOf(attempt, job);
@@ -84,28 +96,13 @@ export function* planOf({ node, partBytesMax, growths }: Attempt, job: CommitJob
     plan.add(use);
     if (++count % KEYS_PER_TURN === 0) yield afterKeys(node);
   }
-  for (const [bucket, keys] of growths) {
-    for (const [name, byteCount] of keys) {
-      const planned = plan.find(bucket, bytesOfString(name));
-      if (planned?.isExclusive === true) planned.addedBytes = Math.max(planned.addedBytes, byteCount);
-    }
-  }
+  plan.announce(growths);
   plan.cut(job.ranges, partBytesMax);
   return plan;
 }
 
-/**
- * Adds the job's writes to the locked parts. `keys` are those of the job. It works with this node's times, like its
- * client.
- */
-export function* evaluateJob(
-  attempt: Attempt,
-  plan: Plan,
-  job: CommitJob,
-  keys: readonly PlannedKey[] = plan.keys,
-): Waiting<Result> {
-  const { node, dispatcher, nowMs, valueBytesMax, isUnlogged } = attempt;
-  if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
+/** Returns a workspace with the versions that the locks have found. It works with this node's times, like a client. */
+export function* workspaceOf({ node, nowMs, valueBytesMax }: Attempt, plan: Plan): Waiting<Workspace> {
   const { aheadMs } = node.time;
   const workspace = new Workspace(
     nowMs - aheadMs,
@@ -113,13 +110,21 @@ export function* evaluateJob(
     (name) => isLiveLedger(node.catalog.ref(name)),
     surroundingsOf(node),
   );
-  const nextTurn = afterKeys(node);
   let count = 0;
-  for (const { ref, key, wanted, part, position } of keys) {
+  for (const { ref, key, wanted, part, position } of plan.keys) {
     if (wanted === Wanted.nothing) continue;
     workspace.load(ref.name, key, versionIn(plan.parts[part]!.found[position]!, -aheadMs));
-    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+    if (++count % KEYS_PER_TURN === 0) yield afterKeys(node);
   }
+  return workspace;
+}
+
+/** Adds the job's writes to the locked parts, unless it returns an error. */
+export function* evaluateJob(attempt: Attempt, plan: Plan, job: CommitJob, share?: Share): Waiting<Result> {
+  const { node, dispatcher, nowMs, valueBytesMax, isUnlogged } = attempt;
+  if (!job.ranges.every(({ count }, range) => countOf(plan, range) === count)) return CONFLICT;
+  const workspace = share?.workspace ?? (yield* workspaceOf(attempt, plan));
+  let count = 0;
   const reading = { node, dispatcher, account: UNCHARGED, hasRead: (byteCount: number) => attempt.hasRead(byteCount) };
   const evaluation = job.evaluate(workspace);
   const versions: Iterable<PlainWrite>[] = [];
@@ -135,12 +140,13 @@ export function* evaluateJob(
     } else if (step.value !== null) result = yield* executeWithPages(reading, workspace, ...step.value);
     if (result === NO_ROOM) return result;
     step = evaluation.next(result);
-    if (++count % KEYS_PER_TURN === 0) yield nextTurn;
+    if (++count % KEYS_PER_TURN === 0) yield afterKeys(node);
   }
   if (isUnlogged && workspace.isIncomplete) return INCOMPLETE;
   if (step.value.kind === "error") return step.value;
+  if (share !== undefined && workspace.writtenBytes > share.bytesMax) return POSTPONED;
   if (workspace.writtenCount > 0) versions.push(workspace.writes());
-  return (yield* addWrites(attempt, plan, versions, aheadMs)) ?? step.value;
+  return (yield* addWrites(attempt, plan, versions, nowMs - workspace.nowMs, share?.stampsBack ?? 0)) ?? step.value;
 }
 
 /** Gives the locked parts the writes of consecutive versions. If it returns a refusal, it has added none. */
@@ -149,13 +155,14 @@ function* addWrites(
   plan: Plan,
   versions: readonly Iterable<PlainWrite>[],
   aheadMs: number,
+  lastStampsBack: number,
 ): Waiting<Result | null> {
   const { node } = attempt;
   const earlierCounts = plan.parts.map(({ writes }) => writes.length);
   const ledgerKeys = new Set<PlannedKey>();
   let count = 0;
   for (const [place, version] of versions.entries()) {
-    const stampsBack = versions.length - 1 - place;
+    const stampsBack = lastStampsBack + versions.length - 1 - place;
     for (const { bucket, key, value, expiryMs, cause } of version) {
       const planned = plan.find(bucket, key);
       assert(planned?.isExclusive === true, "a transaction writes only keys that it has locked exclusively");

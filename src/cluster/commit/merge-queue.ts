@@ -1,26 +1,32 @@
 /**
- * Merges the small transactions of a turn into one two-phase commit (merged-steps.ts, packed-puts.ts), so that they
- * share its locks, log commands and records.
+ * Merges small transactions into one two-phase commit (merged-steps.ts, packed-puts.ts), so that they share its locks,
+ * log commands and records.
  *
  *   add ──► earlier ones that write its keys ──► next turn ──► merged commit ──► answer
- *                        └─ may not merge ──────────────────► alone ◄──┘ refused: nothing was done
+ *                        ├─ all of them are in one commit ─────►┘    │
+ *                        └─ may not merge ──► alone ◄────────────────┘ refused: nothing was done
  *
- * A transaction first waits for this node's earlier ones that write the same keys. That is cheaper than a conflict at a
- * leader, and it keeps the written keys of a commit's members distinct. Only transactions on the same buckets are
- * merged. If a merged commit is refused, each member runs again alone and so gets its own answer. Main thread only.
+ * A transaction waits for this node's earlier ones that write the same keys, or it joins their commit. That is cheaper
+ * than a conflict at a leader, whose locks alone decide about isolation. Only transactions on the same buckets are
+ * merged. If a merged commit is refused, each member is queued again, runs alone and so gets its own answer. Main
+ * thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { isLedger } from "../../core/bucket-kinds.ts";
-import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { hasSizeQuota } from "../../core/bucket-settings.ts";
 import { NO_NODE } from "../../core/ids.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
-import { inHashOrder, type KeyOrder, orderHash } from "../api/key-order.ts";
+import { Feature } from "../api/features.ts";
+import { type Entry, type KeyOrder, keyOrderOf, orderHash } from "../api/key-order.ts";
 import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
+import type { Amount } from "../writes/bucket-usage.ts";
+import { Gathering } from "../writes/gathering.ts";
+import { mergeableGrowth } from "../writes/quota-room.ts";
 import type { CommitJob } from "./job.ts";
-import { DECISION_BYTES_MAX } from "./job-steps.ts";
+import { DECISION_BYTES_MAX, POSTPONED } from "./job-steps.ts";
 import { LEFT_OUT, type Member } from "./merged-steps.ts";
 import { PackedPuts } from "./packed-puts.ts";
 
@@ -47,6 +53,8 @@ export interface Committer {
   alone(ordering: ConnectionOrdering, job: CommitJob, done: Done): void;
   /** All members are of one type. No attempt begins after `timeoutMs`. */
   together(members: readonly Member[] | readonly PackedPuts[], timeoutMs: number, done: Done): void;
+  /** Whether a lock that belongs to no connection could overtake an operation of this one. */
+  followsOthers(ordering: ConnectionOrdering): boolean;
 }
 
 /** The facts by which a transaction is queued. PackedPuts has the same. */
@@ -58,22 +66,37 @@ interface Described extends Member {
   readonly byteCount: number;
 }
 
-interface Queued {
+/** How transactions are committed: by packed-puts.ts, by merged-steps.ts, or one by itself. */
+type Way = "packed" | "general" | "alone";
+
+interface Request {
   readonly member: Described | PackedPuts;
   readonly ordering: ConnectionOrdering;
-  readonly group: Group;
+  readonly buckets: readonly BucketRef[];
   readonly answer: Done;
-  /** Lets later transactions on its keys follow. Null once it has been called. */
-  release: (() => void) | null;
+}
+
+interface Queued extends Request, Entry {
+  readonly group: Group;
+  readonly deadlineMs: number;
+  readonly runsAlone: boolean;
+  /** Whether earlier operations of its connection were under way when it arrived. */
+  readonly followsOthers: boolean;
+  /** `merging`: it counts in `runningCount`. `released`: later transactions on its keys may follow. */
+  state: "queued" | "merging" | "alone" | "released";
 }
 
 /** The transactions on one set of buckets. */
 interface Group {
   keyOrder: KeyOrder | null;
+  /** The queued transactions that wait for no earlier one. */
   readonly ready: Queued[];
+  queuedCount: number;
   /** The launched transactions that could be merged, and have neither ended nor stalled. */
   runningCount: number;
   awaitsTurn: boolean;
+  /** Lets the clients of a contended key return, which would otherwise form two groups that take turns. */
+  readonly gathering: Gathering;
 }
 
 export class MergeQueue {
@@ -93,30 +116,58 @@ export class MergeQueue {
     return Math.min(DECISION_BYTES_MAX, this.#node.commonValueBytesMax);
   }
 
-  /** `followsOthers`: its locks have to queue behind earlier operations of its connection, so it runs alone. */
-  add(ordering: ConnectionOrdering, work: CommitJob | PackedPuts, followsOthers: boolean, answer: Done): void {
-    const { time, settings, catalog } = this.#node;
+  add(ordering: ConnectionOrdering, work: CommitJob | PackedPuts, answer: Done): void {
+    const { catalog } = this.#node;
     const member = work instanceof PackedPuts ? work : this.#describe(work);
     const buckets =
       work instanceof PackedPuts ? [work.bucket] : [...work.buckets].sort().map((name) => catalog.ref(name));
     // A leader refuses the whole lock if a mark is gone.
     const hasMark = !(member instanceof PackedPuts) && member.uses.some(({ mark }) => mark !== null);
-    const runsAlone = followsOthers || hasMark || buckets.some(judgesEachCommit);
+    this.#enqueue({ member, ordering, buckets, answer }, hasMark || buckets.some(judgesEachCommit));
+  }
+
+  #enqueue({ member, ordering, buckets, answer }: Request, runsAlone: boolean): void {
     const group = this.#groupOf(buckets);
-    const deadlineMs = time.monotonicMs() + settings.requestTimeoutMs;
-    let hasWaited = false;
-    inHashOrder(group, member.hashes, (release) => {
-      const queued = { member, ordering, group, answer, release };
-      if (ordering.hasEnded || (hasWaited && time.monotonicMs() > deadlineMs)) {
-        release();
-        answer(ordering.hasEnded ? ABANDONED : WAITED_TOO_LONG);
-      } else if (runsAlone) this.#launch([queued], false);
-      else {
-        group.ready.push(queued);
-        this.#flushIfDue(group);
-      }
-    });
-    hasWaited = true;
+    const queued: Queued = {
+      member,
+      ordering,
+      buckets,
+      answer,
+      group,
+      deadlineMs: this.#node.time.monotonicMs() + this.#node.settings.requestTimeoutMs,
+      runsAlone,
+      followsOthers: this.#committer.followsOthers(ordering),
+      state: "queued",
+      hashes: member.hashes,
+      followers: [],
+      awaitedCount: 0,
+      start: () => this.#start(queued),
+    };
+    group.queuedCount += 1;
+    keyOrderOf(group).add(queued, false);
+    if (queued.awaitedCount > 0) this.#flushIfDue(group);
+  }
+
+  /** The earlier transactions on its keys have been released. It may have joined their commit. */
+  #start(queued: Queued): void {
+    if (queued.state !== "queued" || this.#dropIfStale(queued)) return;
+    if (!this.#mayMerge(queued)) return this.#launch([queued], "alone");
+    queued.group.ready.push(queued);
+    this.#flushIfDue(queued.group);
+  }
+
+  #dropIfStale(queued: Queued): boolean {
+    const { hasEnded } = queued.ordering;
+    if (!hasEnded && this.#node.time.monotonicMs() <= queued.deadlineMs) return false;
+    this.#release(queued);
+    queued.answer(hasEnded ? ABANDONED : WAITED_TOO_LONG);
+    return true;
+  }
+
+  #mayMerge({ runsAlone, followsOthers, ordering, member }: Queued): boolean {
+    if (runsAlone || (followsOthers && this.#committer.followsOthers(ordering))) return false;
+    // The others must not wait for a shard without a leader that they do not use.
+    return member.byteCount <= this.bytesMax && !member.shards.some((shard) => this.#lacksLeader(shard));
   }
 
   #describe(job: CommitJob): Described {
@@ -136,11 +187,12 @@ export class MergeQueue {
 
   #groupOf(buckets: readonly BucketRef[]): Group {
     const name = buckets.length === 1 ? buckets[0]!.name : JSON.stringify(buckets.map(({ name }) => name));
-    let group = this.#groups.get(name);
-    if (group !== undefined) return group;
+    const known = this.#groups.get(name);
+    if (known !== undefined) return known;
     if (this.#groups.size >= GROUPS_MAX)
       for (const [other, { keyOrder }] of this.#groups) if (keyOrder === null) this.#groups.delete(other);
-    group = { keyOrder: null, ready: [], runningCount: 0, awaitsTurn: false };
+    const gathering = new Gathering(this.#node.time, () => this.#flushIfDue(group));
+    const group: Group = { keyOrder: null, ready: [], queuedCount: 0, runningCount: 0, awaitsTurn: false, gathering };
     this.#groups.set(name, group);
     return group;
   }
@@ -149,42 +201,53 @@ export class MergeQueue {
   #flushIfDue(group: Group): void {
     const { ready, runningCount } = group;
     const neededCount = runningCount < FEW_RUNNING ? 1 : Math.min(runningCount, GATHERED_MAX);
-    if (group.awaitsTurn || ready.length < neededCount) return;
+    if (group.awaitsTurn || ready.length < neededCount || group.gathering.waits(group.queuedCount, 0)) return;
     const { turns } = this.#node;
     group.awaitsTurn = true;
     turns.backlog.onRelief(() => {
       const taken = ready.splice(0);
       group.awaitsTurn = false;
-      this.#flush(taken.filter(({ member }) => member instanceof PackedPuts));
-      this.#flush(taken.filter(({ member }) => !(member instanceof PackedPuts)));
+      const { packed = [], general = [] } = Object.groupBy(taken, (one) => (staysPacked(one) ? "packed" : "general"));
+      this.#flush(packed, "packed");
+      this.#flush(general, "general");
     });
     turns.wake();
   }
 
-  #flush(ready: readonly Queued[]): void {
-    let members: Queued[] = [];
-    const shards = new Set<number>();
-    const { bytesMax } = this;
-    let byteCount = 0;
+  #flush(ready: readonly Queued[], way: Way): void {
+    const takesFollowers = way === "general" && this.#node.features.isAgreed(Feature.series);
+    let draft: CommitDraft | null = null;
     for (const queued of ready) {
-      const { member } = queued;
-      // The others must not wait for a shard without a leader that they do not use.
-      if (member.byteCount > bytesMax || member.shards.some((shard) => this.#lacksLeader(shard))) {
-        this.#launch([queued], false);
+      // A shard may have lost its leader since the transaction became ready.
+      if (!this.#mayMerge(queued)) {
+        this.#launch([queued], "alone");
         continue;
       }
-      for (const shard of member.shards) shards.add(shard);
-      byteCount += member.byteCount;
-      if (members.length > 0 && (byteCount > bytesMax || shards.size > MERGED_SHARDS_MAX)) {
-        this.#launch(members, true);
-        members = [];
-        shards.clear();
-        for (const shard of member.shards) shards.add(shard);
-        byteCount = member.byteCount;
+      if (draft?.take(queued) !== true) {
+        if (draft !== null) this.#launch(draft.members, way);
+        const rooms = queued.buckets.filter(({ settings }) => hasSizeQuota(settings));
+        draft = new CommitDraft(
+          this.bytesMax,
+          rooms.map((bucket) => mergeableGrowth(this.#node.lanes, bucket)),
+        );
+        draft.take(queued);
       }
-      members.push(queued);
+      if (takesFollowers) this.#takeFollowers(draft);
     }
-    if (members.length > 0) this.#launch(members, true);
+    if (draft !== null) this.#launch(draft.members, way);
+  }
+
+  /** Adds the transactions that wait only for the draft's last member, or for it and other members, and so on. */
+  #takeFollowers(draft: CommitDraft): void {
+    const { members, metCounts } = draft;
+    for (let i = members.length - 1; i < members.length; i++) {
+      for (const follower of members[i]!.followers) {
+        const metCount = (metCounts.get(follower) ?? 0) + 1;
+        metCounts.set(follower, metCount);
+        if (metCount < follower.awaitedCount || this.#dropIfStale(follower)) continue;
+        if (this.#mayMerge(follower)) draft.take(follower);
+      }
+    }
   }
 
   #lacksLeader(shard: number): boolean {
@@ -192,61 +255,114 @@ export class MergeQueue {
     return !lane.group.accepting && lane.leader === NO_NODE;
   }
 
-  #launch(members: readonly Queued[], mayMerge: boolean): void {
-    assert(mayMerge || members.length === 1, "a transaction that may not merge runs alone");
-    const stallMs = STALL_SHARE * this.#node.settings.requestTimeoutMs;
-    const timer = this.#node.time.after(stallMs, () => {
-      for (const queued of members) this.#release(queued, mayMerge);
+  #launch(members: readonly Queued[], way: Way): void {
+    assert(way !== "alone" || members.length === 1, "a transaction that may not merge runs alone");
+    const { time, settings } = this.#node;
+    const { group, ordering, member } = members[0]!;
+    for (const queued of members) if (queued.state === "queued") enter(queued, way === "alone" ? "alone" : "merging");
+    const stallMs = STALL_SHARE * settings.requestTimeoutMs;
+    const timer = time.after(stallMs, () => {
+      for (const queued of members) this.#release(queued);
     });
-    if (mayMerge) members[0]!.group.runningCount += members.length;
-    let openCount = members.length;
-    const answer = (queued: Queued, result: Result): void => {
-      if (--openCount === 0) timer.cancel();
-      this.#release(queued, mayMerge);
-      queued.answer(result);
+    const launchedMs = time.monotonicMs();
+    const end = (resultAt: (place: number) => Result): void => {
+      timer.cancel();
+      if (members.some(({ followers }) => followers.length > 0))
+        group.gathering.committed(members.length, group.queuedCount, launchedMs);
+      this.#answer(members, resultAt);
     };
-    const alone = (queued: Queued): void =>
-      this.#committer.alone(queued.ordering, queued.member.job, (result) => answer(queued, result));
     // A client may close its connection directly after a request. The request is still executed, like a plain write.
-    if (!mayMerge || (members.length === 1 && !members[0]!.ordering.hasEnded)) return alone(members[0]!);
-    const merged = members.map(({ member }) => member) as Described[] | PackedPuts[];
-    this.#committer.together(merged, stallMs, (outcome) => {
-      for (let i = 0; i < members.length; i++) {
-        const own = resultOfMember(outcome, i);
-        if (own === LEFT_OUT) alone(members[i]!);
-        else {
-          if (own.kind !== "error" && members.length > 1) this.mergedCount += 1;
-          answer(members[i]!, own);
-        }
-      }
-    });
+    if (way === "alone" || (members.length === 1 && !ordering.hasEnded))
+      return this.#committer.alone(ordering, member.job, (result) => end(() => result));
+    const given = members.map(({ member }) => member);
+    const merged =
+      way === "packed"
+        ? (given as PackedPuts[])
+        : given.map((one) => (one instanceof PackedPuts ? this.#describe(one.job) : one));
+    this.#committer.together(merged, stallMs, (outcome) => end((place) => resultOfMember(outcome, place)));
   }
 
-  #release(queued: Queued, isCounted: boolean): void {
-    const { release, group } = queued;
-    if (release === null) return;
-    queued.release = null;
-    if (isCounted) group.runningCount -= 1;
-    assert(group.runningCount >= 0, "a transaction stops running once");
-    release();
+  #answer(members: readonly Queued[], resultAt: (place: number) => Result): void {
+    for (const [place, queued] of members.entries()) {
+      const result = resultAt(place);
+      // The remaining members keep their places before later transactions.
+      if (result === POSTPONED) return this.#launch(members.slice(place), "general");
+      this.#release(queued);
+      if (result.kind !== "error" && members.length > 1) this.mergedCount += 1;
+      if (result === LEFT_OUT) this.#enqueue(queued, true);
+      else queued.answer(result);
+    }
+  }
+
+  #release(queued: Queued): void {
+    const { group } = queued;
+    if (queued.state === "released") return;
+    enter(queued, "released");
+    group.keyOrder!.end(queued);
     this.#flushIfDue(group);
   }
 }
 
-/**
- * Whether the shards judge the writes of a commit as a whole. A merged commit could then pass where its members would
- * fail, or use up a quota without writing.
- */
-function judgesEachCommit({ id, settings, indexes }: BucketRef): boolean {
-  if (id === 0 || hasSizeQuota(settings) || isLedger(settings)) return true;
-  return indexes.some(({ isUnique }) => isUnique);
+/** The members of a commit that is being formed. */
+class CommitDraft {
+  readonly members: Queued[] = [];
+  /** For each follower of the members: the number of members that it follows. */
+  readonly metCounts = new Map<Queued, number>();
+  readonly #bytesMax: number;
+  readonly #rooms: readonly Amount[];
+  readonly #shards = new Set<number>();
+  #byteCount = 0;
+  /** The written keys and their growth. They are counted only under a quota. */
+  readonly #hashes = new Set<number>();
+  #addedBytes = 0;
+
+  /** `rooms` has the `mergeableGrowth` of each bucket with a quota. */
+  constructor(bytesMax: number, rooms: readonly Amount[]) {
+    this.#bytesMax = bytesMax;
+    this.#rooms = rooms;
+  }
+
+  /** Returns false if the commit is full, and then takes no later transaction either. The first one always fits. */
+  take(queued: Queued): boolean {
+    const { member } = queued;
+    for (const shard of member.shards) this.#shards.add(shard);
+    this.#byteCount += member.byteCount;
+    if (this.#rooms.length > 0) {
+      for (const hash of member.hashes) this.#hashes.add(hash);
+      const keyCount = member instanceof PackedPuts ? member.hashes.length : member.uses.length;
+      this.#addedBytes += member.byteCount - keyCount * KEY_OVERHEAD_BYTES;
+    }
+    const hasRoom = this.#rooms.every((room) => this.#addedBytes < room.byteCount && this.#hashes.size < room.keyCount);
+    const fits = hasRoom && this.#byteCount <= this.#bytesMax && this.#shards.size <= MERGED_SHARDS_MAX;
+    if (!fits && this.members.length > 0) return false;
+    this.members.push(queued);
+    return true;
+  }
 }
 
-/** LEFT_OUT if nothing was done for this member. */
+function enter(queued: Queued, state: Exclude<Queued["state"], "queued">): void {
+  const { group } = queued;
+  if (queued.state === "queued") group.queuedCount -= 1;
+  if (queued.state === "merging") group.runningCount -= 1;
+  if (state === "merging") group.runningCount += 1;
+  queued.state = state;
+}
+
+/**
+ * Packed puts cannot share a key. The general path costs more, so they take it only with a row of followers, and not
+ * for a key that two of them have by chance.
+ */
+function staysPacked({ member, followers }: Queued): boolean {
+  return member instanceof PackedPuts && followers.every((one) => one.followers.length === 0);
+}
+
+/** Whether the shards judge the writes of a commit as a whole, so that it could pass where its members would fail. */
+function judgesEachCommit({ id, settings, indexes }: BucketRef): boolean {
+  return id === 0 || isLedger(settings) || indexes.some(({ isUnique }) => isUnique);
+}
+
+/** LEFT_OUT if nothing was done for any member. */
 function resultOfMember(outcome: Result, place: number): Result {
-  if (outcome.kind === "error" && outcome.code === "UNKNOWN_OUTCOME") return outcome;
-  if (outcome.kind !== "written" || outcome.result.kind !== "results") return LEFT_OUT;
-  const result = outcome.result.results[place]!;
-  const { stampHigh, stampLow } = outcome;
-  return result.kind === "error" ? result : { kind: "written", stampHigh, stampLow, result };
+  if (outcome.kind === "results") return outcome.results[place]!;
+  return outcome.kind === "error" && outcome.code === "UNKNOWN_OUTCOME" ? outcome : LEFT_OUT;
 }

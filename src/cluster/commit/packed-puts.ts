@@ -15,8 +15,8 @@ import { OK, type Result } from "../../record/result.ts";
 import { WaitPolicy } from "../../record/system/commit-format.ts";
 import { PutLists } from "../../record/system/commit-lists-format.ts";
 import {
-  type Transaction,
   TRANSACTION_OPERATIONS_MAX,
+  type Transaction,
   type TransactionOperation,
   type Words,
 } from "../../record/transaction-format.ts";
@@ -25,8 +25,8 @@ import { type BucketRef, isLiveLedger, layoutOf } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { type CommitJob, transactionJob } from "./job.ts";
-import { LEFT_OUT } from "./merged-steps.ts";
-import { newPart, type CommitPart } from "./plan.ts";
+import { endingOfMembers, LEFT_OUT } from "./merged-steps.ts";
+import { type CommitPart, newPart } from "./plan.ts";
 
 type Put = Extract<TransactionOperation, { kind: "write" }>;
 
@@ -141,7 +141,7 @@ export function* runPacked(attempt: Attempt, members: readonly PackedPuts[]): Wa
   attempt.allowFor(parts.length, 0);
   const refusal = yield* attempt.lock(parts);
   if (refusal !== null) return refusal;
-  return yield* attempt.decide({ kind: "results", results: members.map(allOk) });
+  return endingOfMembers(yield* attempt.decide({ kind: "results", results: members.map(allOk) }));
 }
 
 function partOf(shard: number, members: readonly PackedPuts[], time: Attempt["node"]["time"]): CommitPart {

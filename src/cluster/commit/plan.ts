@@ -7,9 +7,9 @@ import { byteString } from "../../core/bytes/bytes.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { isPatch, measurePatch, PATCHED_PAGE_BYTES } from "../../record/collections/patch-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
+import type { Result } from "../../record/result.ts";
 import { type LockedMove, WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
 import type { EncodedList, LockedKey, LockedRange, PartWrite } from "../../record/system/commit-lists-format.ts";
-import type { Result } from "../../record/result.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import type { CommitJob, KeyUse } from "./job.ts";
@@ -26,8 +26,8 @@ export interface PlannedKey extends Mutable<LockedKey> {
   /** The index of its part in the plan, and its position there. */
   part: number;
   position: number;
-  /** In a merged commit: the first member that uses it. */
-  firstUser: object | null;
+  /** In a merged commit: the last version that may write it, counted from 0; else -1. */
+  lastVersion: number;
 }
 
 export interface CommitPart {
@@ -94,7 +94,7 @@ export class Plan {
         shard,
         part: 0,
         position: 0,
-        firstUser: null,
+        lastVersion: -1,
       };
       keys.set(name, planned);
       this.keys.push(planned);
@@ -105,6 +105,16 @@ export class Plan {
     planned.addedBytes = Math.min(U32_MAX, planned.addedBytes + addedBytes);
     planned.mark ??= mark;
     return planned;
+  }
+
+  /** Raises the announced growth of keys to `Attempt.growths`, after all keys are added. */
+  announce(growths: ReadonlyMap<string, ReadonlyMap<string, number>>): void {
+    for (const [bucket, keys] of growths) {
+      for (const [name, byteCount] of keys) {
+        const planned = this.#buckets.get(bucket)?.keys.get(name);
+        if (planned?.isExclusive === true) planned.addedBytes = Math.max(planned.addedBytes, byteCount);
+      }
+    }
   }
 
   /** Makes the parts, after all keys are added. */

@@ -56,15 +56,15 @@ export const PLANTED_COMMIT_BUGS = {
     "yield* deliver(dispatcher, finishesOf(decision, decision.stamp, features))",
     "true",
   ),
-  "write skew: a merged transaction reads what another one writes": bug(
+  "a merged transaction does not see the writes of an earlier member": bug(
     "cluster/commit/merged-steps",
-    "conflicts ||= planned.isExclusive",
-    "conflicts ||= false",
+    "workspace.seal();",
+    "",
   ),
   "a merged transaction gets the results of another": bug(
     "cluster/commit/merge-queue",
-    "outcome.result.results[place]!",
-    "outcome.result.results[0]!",
+    "outcome.results[place]!",
+    "outcome.results[0]!",
   ),
   "the failed condition of a merged transaction fails the others": bug(
     "cluster/commit/merged-steps",
