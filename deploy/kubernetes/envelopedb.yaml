@@ -91,6 +91,8 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # With fewer than three machines, two replicas share one. Enable this to leave a pod pending instead:
+          # minDomains: 3
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: envelopedb

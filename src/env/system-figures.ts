@@ -36,16 +36,19 @@ export function blockBytesOf({ frsize, bsize }: { readonly frsize: number; reado
 
 // The memory limit of this process's control group on Linux, in version 1 or 2.
 
+/** Above `memory.high`, which systemd's `MemoryHigh` sets, the kernel throttles the process instead of killing it. */
+const LIMITS_OF_VERSION_2 = ["memory.max", "memory.high"];
+
 /** The lowest limit of the group and of those above it. Null if none is below the memory of the machine. */
 export function memoryLimit(root = "/"): number | null {
   const read = (...path: string[]): string => nullOn("any", () => readFileSync(join(root, ...path), "latin1")) ?? "";
   let least = totalmem();
   for (const [, version1, group = ""] of read("proc/self/cgroup").matchAll(/^\d+:(.*\bmemory\b[^:]*)?:(.*)$/gm)) {
-    const [mount, file] = version1 === undefined ? ["", "memory.max"] : ["memory", "memory.limit_in_bytes"];
+    const [mount, files] = version1 === undefined ? ["", LIMITS_OF_VERSION_2] : ["memory", ["memory.limit_in_bytes"]];
     const names = group.split("/");
     for (let depth = 1; depth <= names.length; depth++) {
-      const limit = Number(read("sys/fs/cgroup", mount, ...names.slice(0, depth), file));
-      if (limit > 0 && limit < least) least = limit;
+      const limits = files.map((file) => Number(read("sys/fs/cgroup", mount, ...names.slice(0, depth), file)));
+      least = Math.min(least, ...limits.filter((limit) => limit > 0));
     }
   }
   return least < totalmem() ? least : null;

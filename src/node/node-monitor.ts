@@ -100,7 +100,7 @@ export class NodeMonitor implements NodeReports {
     const setShare = (share: number): void => port.intake.limit({ bytesMax: requestBytes(settings.requested), share });
     setShare(1);
     if (memory === null || isEmbedded || environment.disk instanceof MemoryDisk) return;
-    this.#governor = new Governor(environment, memory.memoryBytes, { anonymousBytes, setShare });
+    this.#governor = new Governor(environment, memory, { anonymousBytes, setShare });
   }
 
   async stop(): Promise<void> {

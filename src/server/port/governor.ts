@@ -28,26 +28,29 @@ export interface Governed {
   setShare(share: number): void;
 }
 
+/** `wholeBytes` is the cgroup's limit if the plan follows from that, and otherwise equals `memoryBytes`. */
+type Plan = Readonly<Record<"memoryBytes" | "wholeBytes", number>>;
+
 export class Governor {
   /** The share of their room that requests may use. */
   share = 1;
   isPlanTooSmall = false;
   readonly #environment: Pick<Environment, "clock" | "log">;
-  readonly #plannedBytes: number;
+  readonly #plan: Plan;
   readonly #governed: Governed;
   #timer: Timer;
   /** When the memory was last low, on the monotonic clock. */
   #lowMs: number;
   #collectedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(environment: Pick<Environment, "clock" | "log">, plannedBytes: number, governed: Governed) {
+  constructor(environment: Pick<Environment, "clock" | "log">, plan: Plan, governed: Governed) {
     this.#environment = environment;
-    this.#plannedBytes = plannedBytes;
+    this.#plan = plan;
     this.#governed = governed;
     if (governed.anonymousBytes() === null)
       environment.log.warn(
         "this system does not report the memory in use, so requests are not slowed near memoryBytes",
-        { plannedBytes },
+        { plannedBytes: plan.memoryBytes },
       );
     this.#lowMs = environment.clock.monotonicMs();
     this.#timer = environment.clock.after(LOOK_MS, this.#look);
@@ -58,9 +61,9 @@ export class Governor {
   }
 
   readonly #look = (): void => {
-    const { clock, log } = this.#environment;
+    const { clock } = this.#environment;
     const anonymousBytes = this.#governed.anonymousBytes() ?? 0;
-    const excess = (anonymousBytes / this.#plannedBytes - SLOWING_FROM) / (SLOWEST_FROM - SLOWING_FROM);
+    const excess = (anonymousBytes / this.#plan.memoryBytes - SLOWING_FROM) / (SLOWEST_FROM - SLOWING_FROM);
     const share = SHARE_MIN ** Math.min(1, Math.max(0, excess));
     if (share !== this.share) this.#governed.setShare(share);
     this.share = share;
@@ -68,11 +71,18 @@ export class Governor {
     if (share === 1) this.#lowMs = nowMs;
     else this.#collectIfDue(nowMs);
     const isTooSmall = nowMs - this.#lowMs >= TOO_SMALL_MS;
-    const fields = { anonymousBytes, plannedBytes: this.#plannedBytes };
-    if (isTooSmall && !this.isPlanTooSmall) log.warn("memoryBytes is too small, so requests are slowed", fields);
+    if (isTooSmall && !this.isPlanTooSmall) this.#warn(anonymousBytes);
     this.isPlanTooSmall = isTooSmall;
     this.#timer = clock.after(LOOK_MS, this.#look);
   };
+
+  #warn(anonymousBytes: number): void {
+    const { log } = this.#environment;
+    const { memoryBytes: plannedBytes, wholeBytes: limitBytes } = this.#plan;
+    const fields = { anonymousBytes, plannedBytes };
+    if (limitBytes === plannedBytes) log.warn("memoryBytes is too small, so requests are slowed", fields);
+    else log.warn("the memory limit of the cgroup is too small, so requests are slowed", { ...fields, limitBytes });
+  }
 
   #collectIfDue(nowMs: number): void {
     const pauseMs = Math.min(COLLECTION_MS.max, Math.max(COLLECTION_MS.min, this.#collectedMs - this.#lowMs));
