@@ -34,6 +34,7 @@ import { splitAddress } from "../core/address.ts";
 import { withDataKey } from "../env/encryption/encrypted-disk.ts";
 import { createDataKey, findDataKey, masterKeyOf } from "./directory-keys.ts";
 import { roomObjection } from "./added-shards.ts";
+import { OWN_ADDRESS } from "./early-joins.ts";
 import { NODE_MODULES } from "./modules.ts";
 import type { Refused } from "../cluster/members/peer-refusals.ts";
 
@@ -69,7 +70,7 @@ export interface Claim {
 export async function claimDirectory(
   given: NodeSettings,
   environment: Environment,
-  beforeJoin: () => Promise<void>,
+  beforeJoin: (identity: Identity) => Promise<void>,
   stop?: AbortSignal,
 ): Promise<Claim> {
   const lock = lockedDirectory(given, environment, masterKeyOf(given, given.data));
@@ -398,7 +399,7 @@ function claimedBy(settings: NodeSettings, { disk, seed }: Environment, adopts: 
 async function memberOf(
   settings: NodeSettings,
   environment: Environment,
-  beforeJoin: () => Promise<void>,
+  beforeJoin: (identity: Identity) => Promise<void>,
   stop: AbortSignal | undefined,
 ): Promise<Identity> {
   const { join, joinTimeoutMs, requestTimeoutMs, rack, valueBytesMax, electionMs, replicationFactor } = settings;
@@ -406,7 +407,8 @@ async function memberOf(
   if (identity.nodeId !== NO_NODE || join === undefined) return identity;
   const peerAddress = settings.peers.find(({ name }) => name === settings.id)?.address ?? settings.peer;
   if (splitAddress(peerAddress).port === 0) throw new EnvelopeError("CONFIG", "peer must say the port: others dial it");
-  await beforeJoin();
+  if (join === peerAddress) throw new EnvelopeError("CONFIG", `cannot join through ${join}: ${OWN_ADDRESS}`);
+  await beforeJoin(identity);
   const { nodeName: name, incarnation } = identity;
   const shared = { valueBytesMax, electionMs, replicationFactor };
   const request = { name, incarnation, peerAddress, rack, ...shared };

@@ -7,6 +7,7 @@ import { type NodeSettings, settingsForShards } from "./config.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import type { Environment } from "../env/environment.ts";
 import { ReservingNetwork } from "../env/network/reserving-network.ts";
+import { refuseEarlyJoins } from "./early-joins.ts";
 import { takeFirstLead } from "./first-lead.ts";
 import { firstUserOf } from "./node-access.ts";
 import { claimDirectory, openCore } from "./node-core.ts";
@@ -63,8 +64,8 @@ export async function startNode(
   using forHttp = new ReservingNetwork(opened.http, outside.clock);
   const networks = { ...opened, client: forClients, peer: forPeers, http: forHttp };
   const peerEnvironment = { ...environment, network: networks.peer };
-  const beforeJoin = async (): Promise<void> => {
-    forPeers.reserve(given.peer);
+  const beforeJoin = async ({ incarnation }: Identity): Promise<void> => {
+    forPeers.reserve(given.peer, refuseEarlyJoins(incarnation, outside.clock));
     forClients.reserve(given.client);
     forHttp.reserve(given.http);
     if (given.redisCluster !== undefined) forClients.reserve(given.redisCluster);

@@ -23,10 +23,10 @@ export class ReservingNetwork implements Network {
     };
   }
 
-  /** Throws as `listen`. */
-  reserve(address: string): void {
+  /** `accept` takes the connections until a server listens. Throws as `listen`. */
+  reserve(address: string, accept: Accept = this.#refuse): void {
     const listener = this.#network.listen(address, (connection) => reservation.accept(connection));
-    const reservation: Reservation = { address, listener, accept: this.#refuse };
+    const reservation: Reservation = { address, listener, accept };
     this.#reserved.push(reservation);
   }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { replyText } from "../../../src/cli/resp/reply.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { TestCluster } from "../test-cluster.ts";
+import { PeerLink } from "./peer-links.ts";
 import { until } from "../../until.ts";
 
 let cluster: TestCluster | null = null;
@@ -111,6 +112,18 @@ test("a member that is not there yet is waited for, and not for ever; settings t
   await cluster.restart(0);
   await late;
   await allConnected([0, 1], 2);
+});
+
+test("a node that is told to join its own address says so, also behind a proxy", async () => {
+  cluster = await TestCluster.prepare({ nodes: 2, founders: 1, shards: 1, workers: 0 });
+  const own = cluster.peerAddressOf(1);
+  const same = await cluster.startInVain(1, ["--join", own, "--join-timeout-ms", "2000"]);
+  expect([same.code, same.errors]).toEqual([2, expect.stringContaining("this node's own address")]);
+  const proxy = await PeerLink.open();
+  proxy.targetPort = Number(own.split(":")[1]);
+  const other = await cluster.startInVain(1, ["--join", `127.0.0.1:${proxy.port}`, "--join-timeout-ms", "500"]);
+  proxy.stop();
+  expect([other.code, other.errors]).toEqual([1, expect.stringContaining("this node's own address")]);
 });
 
 test("a node whose first attempt came to nothing is the same one at the next", async () => {
