@@ -65,8 +65,6 @@ spec:
   # With Parallel, a RollingUpdate may stop a second pod while one is down. Replace the pods with roll.sh.
   updateStrategy:
     type: OnDelete
-  # Time for a restarted node to catch up before the next one stops.
-  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: envelopedb
@@ -172,9 +170,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A drain evicts the next pod as soon as this one is ready, so it must have caught up by then.
           readinessProbe:
             httpGet:
-              path: /health/ready
+              path: /health/caught-up
               port: http
               # scheme: HTTPS # for TLS
             periodSeconds: 2

@@ -21,6 +21,7 @@ import type { ToldAddress } from "../server/messages/sentinel-places.ts";
 import { Drain } from "../server/port/drain.ts";
 import type { NodeControl } from "../server/port/node-control.ts";
 import type { NodeSettings } from "./config.ts";
+import { FirstCatchUp } from "./first-catch-up.ts";
 import { NodeAccess } from "./node-access.ts";
 import type { NodeCore } from "./node-core.ts";
 import { NodeMonitor } from "./node-monitor.ts";
@@ -91,10 +92,12 @@ export async function openPorts(
   let listener: Listener | null = null;
   let http: HttpPort | undefined;
   let status: () => NodeStatus;
-  const httpPort = (): HttpPort =>
-    (http ??= loadHttp({ port: clients, settings: httpSettings(settings), status: () => status() }));
+  const catchUp = new FirstCatchUp(node);
+  const health = { status: () => status(), shardsBehind: () => catchUp.look() };
+  const httpPort = (): HttpPort => (http ??= loadHttp({ port: clients, settings: httpSettings(settings), ...health }));
   const drain = new Drain(new RealClock(), () => core.failure !== null);
   const close = (): Promise<void> => {
+    catchUp.stop();
     listener?.close();
     networks.stop();
     return drain.answer(http === undefined ? [clients] : [clients, http]);
@@ -120,6 +123,7 @@ export async function openPorts(
     const state = (): PortState => ({ addresses, certificate: networks.certificate(), encryption });
     status = () => statusOf(core.node, settings, state());
     monitor.start(clients, state);
+    catchUp.start();
     log.info("serving", { ...addresses, shards: settings.shards });
     const hasUsers = (): boolean => door.access.content.users.size > 0;
     return { addresses, status, hasUsers, onShutdown, close, end };

@@ -66,7 +66,7 @@ export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): E
         GET /v1/roles, POST /v1/roles, GET /v1/roles/{name}, PUT /v1/roles/{name}, DELETE /v1/roles/{name}
         GET /v1/tokens, POST /v1/tokens, DELETE /v1/tokens/{id}, POST /v1/token-keys
         GET /, GET /console, GET /v1/console/commands, GET /v1/openapi.json, GET /v1/envelopedb.proto
-        GET /health/live, GET /health/ready, GET /health, GET /status, GET /metrics
+        GET /health/live, GET /health/ready, GET /health/caught-up, GET /health, GET /status, GET /metrics
         POST /grpc.health.v1.Health/Check, POST /grpc.health.v1.Health/Watch
         GET /v1/cluster/figures, GET /v1/cluster/day, GET /v1/cluster/slow, GET /v1/cluster/events
         GET /v1/cluster/settings, GET /v1/settings, PATCH /v1/settings, GET /v1/cluster/roots

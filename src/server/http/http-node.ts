@@ -44,4 +44,6 @@ export interface HttpNode {
   readonly port: ClientPort;
   readonly settings: HttpSettings;
   status(): NodeStatus;
+  /** The shards whose replica on this node has not caught up since the node started. */
+  shardsBehind(): readonly number[];
 }

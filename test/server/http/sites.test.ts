@@ -40,7 +40,7 @@ test("only a named origin passes the preflight and may read replies, errors incl
 });
 
 test("supervisors may use any host name", async () => {
-  for (const path of ["/health", "/health/live", "/health/ready", "/status?any=%"]) {
+  for (const path of ["/health", "/health/live", "/health/ready", "/health/caught-up", "/status?any=%"]) {
     expect((await served.ask(`GET ${path}`, undefined, { host: "other.example" })).status).toBe(200);
   }
 });

@@ -1,7 +1,8 @@
 /** Routes for supervisors and operators: whether the node lives, whether it can serve, and its state. */
 import { z } from "zod";
+import { showShards } from "../../../core/reports/lag-report.ts";
 import type { HttpNode, NodeStatus } from "../http-node.ts";
-import { jsonReply } from "../http-reply.ts";
+import { type HttpReply, jsonReply } from "../http-reply.ts";
 import { type Route, route } from "../route.ts";
 
 const HEALTH = z.object({
@@ -12,6 +13,18 @@ const HEALTH = z.object({
   problem: z.string().optional().describe("What keeps the node from taking part in its cluster."),
 });
 
+const READINESS = {
+  access: "public",
+  query: {
+    for: z
+      .enum(["quorum"])
+      .optional()
+      .describe("Asks only whether clients can log in and use quorum buckets, which needs no majority."),
+  },
+  reply: HEALTH.extend({ reason: z.string().optional() }).meta({ id: "Readiness" }),
+  otherStatuses: { 503: "Not ready; `reason` says why" },
+} as const;
+
 export const HEALTH_ROUTES: readonly Route[] = [
   route("getLiveness", "GET /health/live", {
     summary: "Succeeds while the process answers, whatever the state of its cluster",
@@ -20,23 +33,14 @@ export const HEALTH_ROUTES: readonly Route[] = [
     handle: ({ node }) => ({ status: "ok" as const, node: node.port.coordinator.status.nodeName }),
   }),
   route("getReadiness", "GET /health/ready", {
+    ...READINESS,
     summary: "Whether clients can log in and read every shard through this node",
-    access: "public",
-    query: {
-      for: z
-        .enum(["quorum"])
-        .optional()
-        .describe("Asks only whether clients can log in and use quorum buckets, which needs no majority."),
-    },
-    reply: HEALTH.extend({ reason: z.string().optional() }).meta({ id: "Readiness" }),
-    otherStatuses: { 503: "Not ready; `reason` says why" },
-    handle: ({ node, query }) => {
-      const status = node.status();
-      const health = healthOf(status);
-      const reason = reasonOf(health, node, query.for === "quorum" ? status.servesQuorumBuckets : undefined);
-      if (reason !== null) return jsonReply(503, { ...health, status: "unavailable", reason });
-      return { ...health, status: "ok" as const };
-    },
+    handle: ({ node, query }) => readinessOf(node, query.for, []),
+  }),
+  route("getCaughtUp", "GET /health/caught-up", {
+    ...READINESS,
+    summary: "Whether this node is ready, and each of its replicas has caught up once since its start",
+    handle: ({ node, query }) => readinessOf(node, query.for, node.shardsBehind()),
   }),
   route("getHealth", "GET /health", {
     summary: "Whether reads of every shard are answered through this node",
@@ -58,6 +62,15 @@ export const HEALTH_ROUTES: readonly Route[] = [
 
 export function isReady(node: HttpNode): boolean {
   return reasonOf(healthOf(node.status()), node) === null;
+}
+
+function readinessOf(node: HttpNode, purpose: "quorum" | undefined, shardsBehind: readonly number[]): HttpReply {
+  const status = node.status();
+  const health = healthOf(status);
+  const lag = shardsBehind.length === 0 ? null : `this node has not caught up yet in ${showShards(shardsBehind)}`;
+  const reason = reasonOf(health, node, purpose === "quorum" ? status.servesQuorumBuckets : undefined) ?? lag;
+  if (reason !== null) return jsonReply(503, { ...health, status: "unavailable", reason });
+  return jsonReply(200, { ...health, status: "ok" });
 }
 
 function healthOf({ node, shards, problem }: NodeStatus): z.infer<typeof HEALTH> {
