@@ -1,24 +1,30 @@
 /**
  * Operations on their way to a leader: each is answered exactly once, executed at most once, never when it was said to
  * be not executed, and those of one node in the order in which they came, whatever happens to leadership meanwhile.
+ * The cases run on today's protocol, and on the one without receipts, which a cluster uses during an upgrade.
  */
 import { expect, test } from "bun:test";
 import type { ReadMode, Waiter } from "../../../src/cluster/api/request.ts";
 import { FENCED } from "../../../src/cluster/catalog/fence-set.ts";
+import { decodeForwarded, decodeFrameHead } from "../../../src/cluster/routing/forward-format.ts";
 import { ForwardServer } from "../../../src/cluster/routing/forward-server.ts";
 import { Forwarder, type ForwardTransport } from "../../../src/cluster/routing/forwarder.ts";
 import { ConnectionOrdering, type Operation } from "../../../src/cluster/api/operation.ts";
 import { VersionWaiter } from "../../../src/cluster/writes/pending-writes.ts";
 import { Write } from "../../../src/cluster/api/write.ts";
+import { ByteReader } from "../../../src/core/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../src/core/bytes/byte-writer.ts";
 import { EMPTY_BYTES, text, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
 import { NO_NODE, nodeId, term } from "../../../src/core/ids.ts";
 import { UNCHARGED } from "../../../src/core/memory-pool.ts";
 import { Random } from "../../../src/core/random.ts";
 import type { Role } from "../../../src/raft/ready.ts";
-import { CommandType, copyOf } from "../../../src/record/command-format.ts";
+import { CommandReader, CommandType, copyOf } from "../../../src/record/command-format.ts";
+import { FOUND_RECEIPTS, type Receipt } from "../../../src/record/receipt-format.ts";
 import { NIL, OK, type Result } from "../../../src/record/result.ts";
-import type { FrameType } from "../../../src/wire/peer-frame-format.ts";
+import { RESULT } from "../../../src/record/result-format.ts";
+import { FrameType } from "../../../src/wire/peer-frame-format.ts";
 import { LeadingGroup, linkOver } from "../leading-group.ts";
 import { scaled } from "../../scale.ts";
 
@@ -27,13 +33,34 @@ const REQUESTER = nodeId(1);
 const OTHER = nodeId(3);
 const SESSION = 77;
 
+/** The features that all members know. */
+const TODAY = { hasReceipts: true, namesConnections: true, hasReservations: true, hasWithdrawals: true };
+const OLD = { hasReceipts: false, namesConnections: false, hasReservations: false, hasWithdrawals: false };
+
+function testBoth(name: string, run: (protocol: typeof TODAY) => void): void {
+  test(name, () => run(TODAY));
+  test(`without receipts: ${name}`, () => run(OLD));
+}
+
 /** Frames queue here until a test delivers them. */
 class Line implements ForwardTransport {
   up = true;
   /** Whether every member can tell versions. */
   tellsVersions = true;
-  hasReceipts = false;
   readonly frames: Uint8Array[] = [];
+  /** The frames that were sent as `forwardEpoch`. */
+  readonly ofEpochs = new WeakSet<Uint8Array>();
+
+  /** The operations in the queued frames, without questions about receipts. */
+  get operationCount(): number {
+    let count = 0;
+    for (const frame of this.frames) {
+      const reader = new ByteReader("PROTOCOL", "a test").over(frame);
+      decodeFrameHead(reader, this.ofEpochs.has(frame));
+      while (reader.remaining > 0) if ("work" in decodeForwarded(reader, new CommandReader())) count += 1;
+    }
+    return count;
+  }
 
   backlogBytes(): number {
     return this.frames.reduce((sum, { length }) => sum + length, 0);
@@ -43,11 +70,12 @@ class Line implements ForwardTransport {
     return this.up;
   }
 
-  frame(_to: number, _type: FrameType, _shard: number, write: (writer: ByteWriter) => void): boolean {
+  frame(_to: number, type: FrameType, _shard: number, write: (writer: ByteWriter) => void): boolean {
     if (!this.up) return false;
     const writer = new ByteWriter();
     write(writer);
     this.frames.push(writer.copy());
+    if (type === FrameType.forwardEpoch) this.ofEpochs.add(this.frames.at(-1)!);
     return true;
   }
 }
@@ -66,6 +94,7 @@ class FakeGroup {
   readonly requesters: number[] = [];
   readonly sources: number[] = [];
   readonly #unanswered: (() => void)[] = [];
+  readonly #receipts = new Set<string>();
 
   fence: "none" | "underway" | "applied" = "none";
 
@@ -80,6 +109,18 @@ class FakeGroup {
   }
 
   foresee(): void {}
+
+  leadsIn(term: number): boolean {
+    return this.accepting && term === this.term;
+  }
+
+  /** Like a real group, it answers after the writes that it has admitted. */
+  readReceipts(epoch: number, numbers: readonly number[], waiter: Waiter, tag: number): void {
+    const outcome = { answers: [encodeWhole(RESULT, OK)], past: null };
+    const outcomes = numbers.map((number) => (this.#receipts.has(`${epoch}/${number}`) ? outcome : null));
+    const bytes = encodeWhole(FOUND_RECEIPTS, { wholeFromIndex: 1, outcomes });
+    this.#unanswered.push(() => waiter.resolve(tag, { kind: "bytes", bytes }));
+  }
 
   /** The leader's pool is overdrawn, which must hold up no forwarded operation. */
   isTooHeavy(_work, origin): boolean {
@@ -96,8 +137,9 @@ class FakeGroup {
     return null;
   }
 
-  write({ key, isVersioned }, waiter: Waiter, tag: number) {
+  write({ key, isVersioned }, waiter: Waiter, tag: number, receipt?: Receipt) {
     if (this.fence !== "none") return FENCED;
+    if (receipt !== undefined) this.#receipts.add(`${receipt.epoch}/${receipt.number}`);
     const index = this.executed.push(Number(text(copyOf(key))));
     const told = isVersioned ? new VersionWaiter(waiter, { high: 7, low: index }) : waiter;
     this.#unanswered.push(() => told.resolve(tag, OK));
@@ -142,7 +184,7 @@ function read(waiter: Waiter): Operation {
   return { sequence: number, work, waiter, tag: number, readMode: "linearizable", account: UNCHARGED, ...rest };
 }
 
-function setUp(group = new FakeGroup()) {
+function setUp(protocol: typeof TODAY, group = new FakeGroup()) {
   const outcomes = new Map<number, string>();
   const local: number[] = [];
   const waiter: Waiter = {
@@ -151,7 +193,7 @@ function setUp(group = new FakeGroup()) {
       outcomes.set(tag, result.kind === "error" ? result.code : result.kind);
     },
   };
-  const there = new Line();
+  const there = Object.assign(new Line(), protocol);
   const back = new Line();
   const events = {
     congested: false,
@@ -170,10 +212,11 @@ function setUp(group = new FakeGroup()) {
     nowMs: () => nowMs,
     leader: () => known,
     committedIndex: () => 0,
+    readReceipts: () => undefined,
     wake: () => undefined,
   });
   const pump = (node, isSelf): void => {
-    known = { node, term: 1, isSelf };
+    known = { node, term: group.term, isSelf };
     forwarder.pump();
   };
   const tick = (atMs: number): void => {
@@ -182,7 +225,7 @@ function setUp(group = new FakeGroup()) {
   };
   const server = new ForwardServer(group, REQUESTER, SESSION, linkOver(back));
   const deliver = (): void => {
-    for (const frame of there.frames.splice(0)) server.onForward(frame);
+    for (const frame of there.frames.splice(0)) server.onForward(frame, there.ofEpochs.has(frame));
     server.flush();
   };
   const reply = (): void => {
@@ -191,8 +234,8 @@ function setUp(group = new FakeGroup()) {
   return { outcomes, local, waiter, there, back, group, events, forwarder, pump, tick, server, deliver, reply };
 }
 
-test("a node that becomes the leader between two frames does not reorder them", () => {
-  const { waiter, group, forwarder, pump, tick, deliver, reply, outcomes } = setUp();
+testBoth("a node that becomes the leader between two frames does not reorder them", (protocol) => {
+  const { waiter, group, forwarder, pump, tick, deliver, reply, outcomes } = setUp(protocol);
   const first = write(waiter);
   const second = write(waiter);
   group.accepting = false;
@@ -215,8 +258,8 @@ test("a node that becomes the leader between two frames does not reorder them", 
   expect([...outcomes.values()]).toEqual(["ok", "ok"]);
 });
 
-test("a forwarded write comes with its version, unless a member runs an older build", () => {
-  const { there, group, forwarder, pump, deliver, reply } = setUp();
+testBoth("a forwarded write comes with its version, unless a member runs an older build", (protocol) => {
+  const { there, group, forwarder, pump, deliver, reply } = setUp(protocol);
   const results: Result[] = [];
   const submit = (tellsVersions: boolean): void => {
     there.tellsVersions = tellsVersions;
@@ -233,10 +276,10 @@ test("a forwarded write comes with its version, unless a member runs an older bu
   expect(results).toEqual([{ ...written, stampLow: 1 }, OK, { ...written, stampLow: 3 }]);
 });
 
-test("in any order of events: one answer, one execution, the order of arrival", () => {
+testBoth("in any order of events: one answer, one execution, the order of arrival", (protocol) => {
   for (let seed = 1; seed <= scaled(60); seed++) {
     const random = new Random(seed);
-    const { outcomes, waiter, there, back, group, forwarder, pump, tick, server, reply, deliver } = setUp();
+    const { outcomes, waiter, there, back, group, forwarder, pump, tick, server, reply, deliver } = setUp(protocol);
     const submitted: number[] = [];
     const step = (): void => {
       const choice = random.below(9);
@@ -247,7 +290,7 @@ test("in any order of events: one answer, one execution, the order of arrival", 
       } else if (choice === 2) pump(LEADER, false);
       else if (choice === 3) {
         const frame = there.frames.shift();
-        if (frame !== undefined) server.onForward(frame);
+        if (frame !== undefined) server.onForward(frame, there.ofEpochs.has(frame));
       } else if (choice === 4) {
         const frame = back.frames.shift();
         if (frame !== undefined) forwarder.onReply(LEADER, frame);
@@ -281,8 +324,8 @@ test("in any order of events: one answer, one execution, the order of arrival", 
   }
 });
 
-test("an operation whose client has gone before there was a leader is dropped, and said to be so", () => {
-  const { outcomes, local, waiter, group, forwarder, pump, deliver } = setUp();
+testBoth("an operation whose client has gone before there was a leader is dropped, and said to be so", (protocol) => {
+  const { outcomes, local, waiter, group, forwarder, pump, deliver } = setUp(protocol);
   const gone = new ConnectionOrdering(1, 1);
   const here = new ConnectionOrdering(1, 1);
   const operations = [write(waiter, gone), write(waiter, here), write(waiter, gone)];
@@ -295,15 +338,15 @@ test("an operation whose client has gone before there was a leader is dropped, a
   expect(outcomes.get(operations[0]!.tag)).toBe("UNAVAILABLE");
   expect(outcomes.get(operations[2]!.tag)).toBe("UNAVAILABLE");
 
-  const own = setUp();
+  const own = setUp(protocol);
   const late = write(own.waiter, gone);
   own.forwarder.hold(late);
   own.pump(nodeId(1), true);
   expect([own.local, own.outcomes.get(late.tag), local]).toEqual([[], "UNAVAILABLE", []]);
 });
 
-test("a damaged answer loses nobody: what it refused before the damage is sent again", () => {
-  const { outcomes, waiter, group, back, forwarder, pump, tick, deliver, reply } = setUp();
+testBoth("a damaged answer loses nobody: what it refused before the damage is sent again", (protocol) => {
+  const { outcomes, waiter, group, back, forwarder, pump, tick, deliver, reply } = setUp(protocol);
   const operation = write(waiter);
   group.accepting = false;
   forwarder.hold(operation);
@@ -321,8 +364,8 @@ test("a damaged answer loses nobody: what it refused before the damage is sent a
   expect(outcomes.get(operation.tag)).toBe("ok");
 });
 
-test("a congested shard lets forwarded operations wait in order, and what is held here too", () => {
-  const { waiter, group, events, local, forwarder, pump, server, deliver } = setUp();
+testBoth("a congested shard lets forwarded operations wait in order, and what is held here too", (protocol) => {
+  const { waiter, group, events, local, forwarder, pump, server, deliver } = setUp(protocol);
   const [first, second] = [write(waiter), write(waiter)];
   group.congested = true;
   forwarder.hold(first);
@@ -335,7 +378,7 @@ test("a congested shard lets forwarded operations wait in order, and what is hel
   expect(group.executed).toEqual([first.tag, second.tag]);
 
   group.answer(2);
-  const own = setUp();
+  const own = setUp(protocol);
   own.events.congested = true;
   const third = write(own.waiter);
   own.forwarder.hold(third);
@@ -346,8 +389,8 @@ test("a congested shard lets forwarded operations wait in order, and what is hel
   expect([own.local, own.forwarder.busy, local, events.congested]).toEqual([[third.tag], false, [], false]);
 });
 
-test("what has waited at the leader for so long that its asker has given it up is never executed", () => {
-  const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp();
+testBoth("what has waited at the leader for so long that its asker has given it up is never executed", (protocol) => {
+  const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp(protocol);
   const [late, later, inTime] = [write(waiter, null, 5000), write(waiter, null, 5000), write(waiter)];
   group.congested = true;
   for (const operation of [late, later]) forwarder.hold(operation);
@@ -371,70 +414,78 @@ test("what has waited at the leader for so long that its asker has given it up i
   expect([outcomes.get(inTime.tag), server.isWaiting]).toEqual(["ok", false]);
 });
 
-test("who has just been elected lets operations wait until it is ready, and refuses them if that never comes", () => {
-  for (const outcome of ["ok", "refused"]) {
-    const { outcomes, waiter, group, forwarder, pump, server, deliver, reply } = setUp();
-    const operation = write(waiter);
+testBoth(
+  "who has just been elected lets operations wait until it is ready, and refuses them if that never comes",
+  (protocol) => {
+    for (const outcome of ["ok", "refused"]) {
+      const { outcomes, waiter, group, forwarder, pump, server, deliver, reply } = setUp(protocol);
+      const operation = write(waiter);
+      group.accepting = false;
+      group.role = "leader";
+      forwarder.hold(operation);
+      pump(LEADER, false);
+      deliver();
+      server.pump();
+      expect(group.executed).toEqual([]);
+      if (outcome === "ok") group.accepting = true;
+      else group.role = "follower";
+      server.pump();
+      group.answer(1);
+      server.flush();
+      reply();
+      expect([outcomes.get(operation.tag), forwarder.count]).toEqual(outcome === "ok" ? ["ok", 0] : [undefined, 1]);
+    }
+  },
+);
+
+testBoth(
+  "that a bucket is fenced is said when the fence is applied; until then nobody knows, and a new leader may not",
+  (protocol) => {
+    const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp(protocol);
+    const [first, second] = [write(waiter), write(waiter)];
+    group.fence = "underway";
+    forwarder.hold(first);
+    pump(LEADER, false);
+    deliver();
+    reply();
+    expect(outcomes.size).toBe(0);
+    // The fence is lost with the leadership, and what comes later is not carried out before what came first.
     group.accepting = false;
-    group.role = "leader";
-    forwarder.hold(operation);
+    group.fence = "none";
+    forwarder.hold(second);
     pump(LEADER, false);
     deliver();
     server.pump();
-    expect(group.executed).toEqual([]);
-    if (outcome === "ok") group.accepting = true;
-    else group.role = "follower";
-    server.pump();
-    group.answer(1);
     server.flush();
     reply();
-    expect([outcomes.get(operation.tag), forwarder.count]).toEqual(outcome === "ok" ? ["ok", 0] : [undefined, 1]);
-  }
-});
+    group.accepting = true;
+    tick(0);
+    pump(LEADER, false);
+    deliver();
+    expect(group.executed).toEqual([first.tag, second.tag]);
 
-test("that a bucket is fenced is said when the fence is applied; until then nobody knows, and a new leader may not", () => {
-  const { outcomes, waiter, group, forwarder, pump, tick, server, deliver, reply } = setUp();
-  const [first, second] = [write(waiter), write(waiter)];
-  group.fence = "underway";
-  forwarder.hold(first);
-  pump(LEADER, false);
-  deliver();
-  reply();
-  expect(outcomes.size).toBe(0);
-  // The fence is lost with the leadership, and what comes later is not carried out before what came first.
-  group.accepting = false;
-  group.fence = "none";
-  forwarder.hold(second);
-  pump(LEADER, false);
-  deliver();
-  server.pump();
-  server.flush();
-  reply();
-  group.accepting = true;
-  tick(0);
-  pump(LEADER, false);
-  deliver();
-  expect(group.executed).toEqual([first.tag, second.tag]);
+    const third = write(waiter);
+    group.fence = "underway";
+    forwarder.hold(third);
+    pump(LEADER, false);
+    deliver();
+    group.fence = "applied";
+    server.pump();
+    server.flush();
+    reply();
+    expect(outcomes.get(third.tag)).toBe("FENCED");
+  },
+);
 
-  const third = write(waiter);
-  group.fence = "underway";
-  forwarder.hold(third);
-  pump(LEADER, false);
-  deliver();
-  group.fence = "applied";
-  server.pump();
-  server.flush();
-  reply();
-  expect(outcomes.get(third.tag)).toBe("FENCED");
-});
-
-test("a read does not wait for a write of an earlier term, which may never stand where it stood", () => {
-  const { waiter, group, forwarder, pump, deliver, reply } = setUp();
+testBoth("a read does not wait for a write of an earlier term, which may never stand where it stood", (protocol) => {
+  const { waiter, group, forwarder, pump, deliver, reply } = setUp(protocol);
   forwarder.hold(write(waiter));
   forwarder.hold(read(waiter));
   pump(LEADER, false);
   deliver();
   group.answer(1);
+  deliver();
+  reply();
   group.term = term(3);
   forwarder.hold(read(waiter));
   pump(LEADER, false);
@@ -443,29 +494,35 @@ test("a read does not wait for a write of an earlier term, which may never stand
   expect(group.readIndexes).toEqual([1, 0]);
 });
 
-test("a read waits for what an earlier read of the same node has waited for, though no write of its own is under way", () => {
-  const { waiter, group, forwarder, pump, deliver, reply } = setUp();
-  const waitsForWrite = (afterOwnWrite: boolean): Operation => ({ ...read(waiter), afterOwnWrite });
-  forwarder.hold(write(waiter));
-  forwarder.hold(waitsForWrite(false));
-  forwarder.hold(waitsForWrite(true));
-  forwarder.hold(write(waiter));
-  forwarder.hold(waitsForWrite(false));
-  pump(LEADER, false);
-  deliver();
-  expect(group.readIndexes).toEqual([0, 1, 1]);
-  // What an older term's log had at an index is nothing to wait for.
-  group.term = term(2);
-  forwarder.hold(write(waiter));
-  forwarder.hold(waitsForWrite(false));
-  pump(LEADER, false);
-  deliver();
-  reply();
-  expect(group.readIndexes).toEqual([0, 1, 1, 0]);
-});
+testBoth(
+  "a read waits for what an earlier read of the same node has waited for, though no write of its own is under way",
+  (protocol) => {
+    const { waiter, group, forwarder, pump, deliver, reply } = setUp(protocol);
+    const waitsForWrite = (afterOwnWrite: boolean): Operation => ({ ...read(waiter), afterOwnWrite });
+    forwarder.hold(write(waiter));
+    forwarder.hold(waitsForWrite(false));
+    forwarder.hold(waitsForWrite(true));
+    forwarder.hold(write(waiter));
+    forwarder.hold(waitsForWrite(false));
+    pump(LEADER, false);
+    deliver();
+    expect(group.readIndexes).toEqual([0, 1, 1]);
+    group.answer(2);
+    deliver();
+    reply();
+    // What an older term's log had at an index is nothing to wait for.
+    group.term = term(2);
+    forwarder.hold(write(waiter));
+    forwarder.hold(waitsForWrite(false));
+    pump(LEADER, false);
+    deliver();
+    reply();
+    expect(group.readIndexes).toEqual([0, 1, 1, 0]);
+  },
+);
 
-test("a read is carried out in the mode its connection asked for", () => {
-  const { waiter, group, forwarder, pump, deliver } = setUp();
+testBoth("a read is carried out in the mode its connection asked for", (protocol) => {
+  const { waiter, group, forwarder, pump, deliver } = setUp(protocol);
   const ordering = new ConnectionOrdering(1, 1);
   for (const readMode of ["linearizable", "lease", "follower", "stale"] as const) {
     forwarder.hold({ ...read(waiter), ordering, readMode });
@@ -476,8 +533,8 @@ test("a read is carried out in the mode its connection asked for", () => {
   expect(group.readModes).toEqual(["linearizable", "lease", "linearizable", "lease"]);
 });
 
-test("only who follows the leader in its term confirms it by asking", () => {
-  const { waiter, group, events, forwarder, pump, deliver } = setUp();
+testBoth("only who follows the leader in its term confirms it by asking", (protocol) => {
+  const { waiter, group, events, forwarder, pump, deliver } = setUp(protocol);
   for (const followed of [1, 0, 2]) {
     events.term = followed;
     forwarder.hold(read(waiter));
@@ -488,17 +545,20 @@ test("only who follows the leader in its term confirms it by asking", () => {
   expect(group.requesters).toEqual([REQUESTER, REQUESTER, NO_NODE, NO_NODE, NO_NODE, NO_NODE]);
 });
 
-test("reads of unnamed connections keep their order as one connection, which is none of the leader's", () => {
-  const { waiter, group, forwarder, pump, deliver } = setUp();
-  for (let i = 0; i < 2; i++) forwarder.hold(read(waiter));
-  pump(LEADER, false);
-  deliver();
-  expect(group.sources[0]).toBeGreaterThan(0xffff_ffff);
-  expect(group.sources[1]).toBe(group.sources[0]);
-});
+testBoth(
+  "reads of unnamed connections keep their order as one connection, which is none of the leader's",
+  (protocol) => {
+    const { waiter, group, forwarder, pump, deliver } = setUp(protocol);
+    for (let i = 0; i < 2; i++) forwarder.hold(read(waiter));
+    pump(LEADER, false);
+    deliver();
+    expect(group.sources[0]).toBeGreaterThan(0xffff_ffff);
+    expect(group.sources[1]).toBe(group.sources[0]);
+  },
+);
 
-test("an index asked for covers the writes that an earlier read has waited for", () => {
-  const { waiter, group, outcomes, forwarder, pump, deliver, reply } = setUp();
+testBoth("an index asked for covers the writes that an earlier read has waited for", (protocol) => {
+  const { waiter, group, outcomes, forwarder, pump, deliver, reply } = setUp(protocol);
   const question: Operation = { ...read(waiter), work: { kind: "index" }, afterOwnWrite: false };
   forwarder.hold(write(waiter));
   forwarder.hold(read(waiter));
@@ -510,8 +570,8 @@ test("an index asked for covers the writes that an earlier read has waited for",
   expect(outcomes.get(question.tag)).toBe("integer");
 });
 
-test("large results leave in frames of bounded size", () => {
-  const { waiter, back, group, forwarder, pump, deliver } = setUp();
+testBoth("large results leave in frames of bounded size", (protocol) => {
+  const { waiter, back, group, forwarder, pump, deliver } = setUp(protocol);
   const megabyte = { kind: "bytes", bytes: new Uint8Array(1024 * 1024) } as const;
   group.read = (_work, _terms, waiter, tag) => waiter.resolve(tag, megabyte) ?? null;
   for (let i = 0; i < 5; i++) forwarder.hold(read(waiter));
@@ -520,8 +580,8 @@ test("large results leave in frames of bounded size", () => {
   expect(back.frames.length).toBe(5);
 });
 
-test("operations refused at the head of the queue are not executed when time runs out", () => {
-  const { outcomes, waiter, group, forwarder, pump, tick, deliver, reply } = setUp();
+testBoth("operations refused at the head of the queue are not executed when time runs out", (protocol) => {
+  const { outcomes, waiter, group, forwarder, pump, tick, deliver, reply } = setUp(protocol);
   const operation = write(waiter, null, 100);
   group.accepting = false;
   forwarder.hold(operation);
@@ -532,8 +592,8 @@ test("operations refused at the head of the queue are not executed when time run
   expect(outcomes.get(operation.tag)).toBe("UNAVAILABLE");
 });
 
-test("answers that cannot leave at once leave later", () => {
-  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply, server } = setUp();
+testBoth("answers that cannot leave at once leave later", (protocol) => {
+  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply, server } = setUp(protocol);
   const operation = write(waiter);
   forwarder.hold(operation);
   pump(LEADER, false);
@@ -555,7 +615,7 @@ test("without receipts, a write whose answer is lost is unknown and is never sen
     [({ tick }) => tick(5000), "UNAVAILABLE"],
   ];
   for (const [lose, readOutcome] of lost) {
-    const parts = setUp();
+    const parts = setUp(OLD);
     const { outcomes, waiter, there, group, forwarder, pump, deliver, reply } = parts;
     there.connected = (node) => node === LEADER;
     const [sent, asked, held] = [write(waiter, null, 5000), { ...read(waiter), deadlineMs: 5000 }, write(waiter)];
@@ -580,29 +640,61 @@ test("without receipts, a write whose answer is lost is unknown and is never sen
   }
 });
 
-test("nothing goes to another leader, or is carried out here, before everything sent is settled", () => {
+test.each([
+  ["its frame", false],
+  ["its answer", true],
+])("a write is executed once and gets its result, although %s is lost", (_, hasArrived) => {
+  const { outcomes, waiter, there, back, group, forwarder, pump, deliver, reply } = setUp(TODAY);
+  const [sent, asked, held] = [write(waiter), read(waiter), write(waiter)];
+  forwarder.hold(sent);
+  forwarder.hold(asked);
+  pump(LEADER, false);
+  forwarder.hold(held);
+  if (hasArrived) deliver();
+  group.answer(1);
+  const late = there.frames.splice(0);
+  deliver();
+  back.frames.length = 0;
+  forwarder.onLost(LEADER);
+  for (let round = 0; round < 2; round++) {
+    pump(LEADER, false);
+    deliver();
+    group.answer(2);
+    deliver();
+    reply();
+  }
+  // The frame may arrive after all.
+  there.frames.push(...late);
+  deliver();
+  expect(group.executed).toEqual([sent.tag, held.tag]);
+  expect([sent, asked, held].map(({ tag }) => outcomes.get(tag))).toEqual(["ok", "nil", "ok"]);
+});
+
+testBoth("nothing goes to another leader, or is carried out here, before everything sent is settled", (protocol) => {
   for (const [leader, self] of [
     [OTHER, false],
     [REQUESTER, true],
   ] as const) {
-    const { waiter, there, group, local, forwarder, pump, deliver, reply } = setUp();
+    const { waiter, there, group, local, forwarder, pump, deliver, reply } = setUp(protocol);
     const [first, second] = [write(waiter), write(waiter)];
     forwarder.hold(first);
     pump(LEADER, false);
     deliver();
     forwarder.hold(second);
     pump(leader, self);
-    expect([there.frames.length, local]).toEqual([0, []]);
+    expect([there.operationCount, local]).toEqual([0, []]);
+    // A question about receipts is for the next leader.
+    there.frames.length = 0;
     group.answer(1);
     deliver();
     reply();
     pump(leader, self);
-    expect([there.frames.length, local]).toEqual(self ? [0, [second.tag]] : [1, []]);
+    expect([there.operationCount, local]).toEqual(self ? [0, [second.tag]] : [1, []]);
   }
 });
 
-test("an answer from somebody else than who was asked, or to a former process, is nobody's", () => {
-  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply } = setUp();
+testBoth("an answer from somebody else than who was asked, or to a former process, is nobody's", (protocol) => {
+  const { outcomes, waiter, back, group, forwarder, pump, deliver, reply } = setUp(protocol);
   const operation = write(waiter);
   forwarder.hold(operation);
   pump(LEADER, false);
@@ -619,9 +711,9 @@ test("an answer from somebody else than who was asked, or to a former process, i
   expect(outcomes.get(operation.tag)).toBe("ok");
 });
 
-test("a full disk refuses forwarded writes before they are executed, and answers reads", () => {
+testBoth("a full disk refuses forwarded writes before they are executed, and answers reads", (protocol) => {
   const leading = new LeadingGroup();
-  const { outcomes, waiter, group, forwarder, pump, deliver, reply } = setUp(leading.group);
+  const { outcomes, waiter, group, forwarder, pump, deliver, reply } = setUp(protocol, leading.group);
   const [refused, asked] = [write(waiter), read(waiter)];
   leading.fill(true);
   forwarder.hold(refused);
