@@ -2,7 +2,6 @@
 import { afterEach, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { replyText } from "../../../src/cli/resp/reply.ts";
-import { connect } from "../../../src/client.ts";
 import { runMain } from "../../cli/run-main.ts";
 import { textOf } from "../../docs/pages.ts";
 import { until } from "../../until.ts";
@@ -16,8 +15,8 @@ let cluster: TestCluster;
 
 afterEach(() => cluster.stop());
 
-function probe(node: number, path = PROBE): Promise<Response> {
-  return fetch(`http://${cluster.httpAddressOf(node)}${path}`);
+function probe(node: number): Promise<Response> {
+  return fetch(`http://${cluster.httpAddressOf(node)}${PROBE}`);
 }
 
 async function allReady(): Promise<void> {
@@ -26,7 +25,8 @@ async function allReady(): Promise<void> {
 
 async function ask(node: number, ...command: string[]): Promise<string | null> {
   using client = await cluster.client([node]);
-  return replyText(await client.command(...command));
+  const reply = await client.command(...command);
+  return reply.kind === "error" ? reply.code : replyText(reply);
 }
 
 async function fill(node: number, count: number): Promise<void> {
@@ -49,33 +49,33 @@ test("a drain that follows the probe fails no write, although one node is far be
   const missed = await appliedAt(0);
   for (const link of cluster.links.to(2)) link.bytesPerSecond = 600_000;
 
-  const database = await connect({ nodes: cluster.targets.split(","), timeoutMs: 30_000 });
-  const errors = [];
-  let count = 0;
-  let isOver = false;
+  // The writer retries nothing. As behind a service, it leaves a node before that stops.
+  const writer = { node: 0, count: 0, errors: [], isOver: false };
   const writing = (async () => {
-    for (; !isOver; count++, await Bun.sleep(20))
-      await database
-        .bucket("0")
-        .increment(`count ${count % 8}`)
-        .catch((error) => errors.push(String(error)));
+    for (; !writer.isOver; writer.count++, await Bun.sleep(20)) {
+      const reply = await ask(writer.node, "SET", `write ${writer.count}`, "1").catch(String);
+      if (reply !== "OK") writer.errors.push(reply);
+    }
   })();
+  const passWrites = (count: number, goal = writer.count + count) => until(() => writer.count >= goal);
   try {
     for (const node of [2, 0, 1]) {
+      writer.node = node === 0 ? 1 : 0;
+      await passWrites(2);
       if (node !== 2) await cluster.end(node, "SIGTERM");
+      await passWrites(10);
       await cluster.restart(node);
       await until(async () => (await probe(node)).ok);
       for (const [shard, index] of (await appliedAt(node)).entries())
         expect(index).toBeGreaterThanOrEqual(missed[shard]);
     }
   } finally {
-    isOver = true;
+    writer.isOver = true;
     await writing;
-    await database.close();
   }
-  expect(errors).toEqual([]);
-  const counts = await Promise.all(Array.from({ length: 8 }, (_, key) => ask(0, "GET", `count ${key}`)));
-  expect(counts.reduce((sum, text) => sum + Number(text), 0)).toBe(count);
+  expect(writer.errors).toEqual([]);
+  const keys = Array.from({ length: writer.count }, (_, key) => `write ${key}`);
+  expect(await ask(2, "EXISTS", ...keys)).toBe(String(writer.count));
 });
 
 test("the guide's steps bring back the first pod after the loss of its volume", async () => {
