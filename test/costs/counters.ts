@@ -1,36 +1,49 @@
-/** Counts the runs of scripts, and the bytes that simulated nodes store. Importing this file installs the counting. */
+/** Counts the runs of scripts, and the bytes that simulated nodes store. */
 import { GroupBuffer } from "../../src/engine/wal/group-buffer.ts";
 import { ScriptRun } from "../../src/modules/scripts/ports/script-run.ts";
 import { SimDisk } from "../../src/sim/world/sim-disk.ts";
 
-/** The sums over all nodes. */
-export const counters = { runs: 0, bytes: 0 };
-
-// A script that waits for a key continues with another call of `run`.
-const started = new WeakSet<ScriptRun>();
 const { run } = ScriptRun.prototype;
-ScriptRun.prototype.run = function (...args) {
-  if (!started.has(this)) counters.runs += 1;
-  started.add(this);
-  return run.apply(this, args);
-};
-
-// The files of the log also contain padding and preallocated zeros, so its entries are counted before they get there.
 const { add } = GroupBuffer.prototype;
-GroupBuffer.prototype.add = function (entry) {
-  counters.bytes += entry.length;
-  add.call(this, entry);
-};
-
 const { open } = SimDisk.prototype;
-SimDisk.prototype.open = function (path, mode) {
-  const file = open.call(this, path, mode);
-  if (!path.includes(".sst")) return file;
-  return {
-    ...file,
-    write(bytes, position) {
+
+/** The sums over all nodes. They grow until they are disposed of. */
+export interface Counters extends Disposable {
+  runs: number;
+  bytes: number;
+}
+
+export function startCounting(): Counters {
+  const counters = { runs: 0, bytes: 0, [Symbol.dispose]: stopCounting };
+
+  // A script that has waited for a key continues with another call of `run`.
+  const started = new WeakSet<ScriptRun>();
+  ScriptRun.prototype.run = function (...args) {
+    if (!started.has(this)) counters.runs += 1;
+    started.add(this);
+    return run.apply(this, args);
+  };
+
+  // The files of the log also contain padding and preallocated zeros, so entries are counted before they get there.
+  GroupBuffer.prototype.add = function (entry) {
+    counters.bytes += entry.length;
+    add.call(this, entry);
+  };
+
+  SimDisk.prototype.open = function (path, mode) {
+    const file = open.call(this, path, mode);
+    if (!path.includes(".sst")) return file;
+    const write = (bytes: Uint8Array, position: number): void => {
       counters.bytes += bytes.length;
       file.write(bytes, position);
-    },
+    };
+    return { ...file, write };
   };
-};
+  return counters;
+}
+
+function stopCounting(): void {
+  ScriptRun.prototype.run = run;
+  GroupBuffer.prototype.add = add;
+  SimDisk.prototype.open = open;
+}

@@ -30,6 +30,8 @@ interface Common {
   readonly after: (turns: readonly Turn[]) => readonly Exchange[];
   /** A bucket with a schema refuses collections. */
   readonly usesCollections?: true;
+  /** Its requests take long to simulate, so each client makes fewer. */
+  readonly isHeavy?: true;
 }
 
 export interface RespLoad extends Common {
@@ -85,11 +87,13 @@ export const LOADS: Record<string, Load> = {
   script: { pipeline: ({ key }) => [[script("set", key, 1), "OK"]], after: hasOwnKeys },
   "shared counter": { pipeline: () => [[script("incr", "counter"), COUNT]], after: hasCounted },
   "shared large value": {
+    isHeavy: true,
     before: [[`SET large ${letters(20_000)}`, "OK"]],
     pipeline: ({ serial }) => [[script("setrange", "large", 1 + serial, "c"), "20000"]],
     after: hasLetters,
   },
   bitmap: {
+    isHeavy: true,
     before: [[`SET large ${letters(100_000)}`, "OK"]],
     pipeline: ({ serial }) => [[script("setbit", "large", 8 * (1 + serial) + 6, 1), "0"]],
     after: hasLetters,
@@ -170,7 +174,11 @@ export const LOADS: Record<string, Load> = {
     },
     after: hasOwnCounters,
   },
-  "update of one key": { call: (db, _, attempted) => updateCounter(db, "counter", attempted), after: hasCounted },
+  "update of one key": {
+    isHeavy: true,
+    call: (db, _, attempted) => updateCounter(db, "counter", attempted),
+    after: hasCounted,
+  },
   "transaction on own keys": {
     async call(db, { key, client, round }, attempted) {
       return expectEqual(await transact(db, `n${client}`, key, attempted), round + 1);
@@ -178,6 +186,7 @@ export const LOADS: Record<string, Load> = {
     after: (turns) => [...hasOwnKeys(turns), ...hasOwnCounters(turns)],
   },
   "transaction on one key": {
+    isHeavy: true,
     call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
     after: hasBoth,
   },

@@ -2,17 +2,17 @@
 import { SET_UPS } from "../server/resp/set-ups.ts";
 import { SYNC_MS } from "../server/resp/simulated-ports.ts";
 import { type Cell, CLIENTS, type Cost, figureText } from "./cells.ts";
-import { counters } from "./counters.ts";
+import { startCounting } from "./counters.ts";
 import { BUCKET, COUNT, type Exchange, type Load, LOADS, type Turn } from "./loads.ts";
 import { SimulatedClients } from "./simulated-clients.ts";
 import { SteadyCluster } from "./steady-cluster.ts";
 
 /** The number of requests of each client. A crowd makes fewer, to save time. */
-const ROUNDS = 8;
-const CROWD_ROUNDS = 3;
+const ROUNDS = { usual: 8, crowd: 3 };
+const HEAVY_ROUNDS = { usual: 2, crowd: 1 };
 
 /** Makes one request, and returns the values of the shared counter that it got. */
-type Requester = (turn: Turn) => Promise<number[]>;
+type Requester = (turn: Turn, attempted: () => void) => Promise<number[]>;
 
 /** Rejects if a reply is wrong. */
 export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promise<Cost> {
@@ -27,17 +27,20 @@ export async function measure(cell: Cell, load: Load = LOADS[cell.load]): Promis
   // A compaction of the earlier tables would otherwise count as a cost of the load.
   cluster.maintain("compact");
 
-  const rounds = cell.clients > CLIENTS ? CROWD_ROUNDS : ROUNDS;
+  using counters = startCounting();
+  const attempted = (): void => {
+    counters.runs += 1;
+  };
+  const rounds = (load.isHeavy ? HEAVY_ROUNDS : ROUNDS)[cell.clients > CLIENTS ? "crowd" : "usual"];
   const turns: Turn[] = [];
   const counts: number[] = [];
   const work = async (request: Requester, client: number): Promise<void> => {
     for (let round = 0; round < rounds; round++) {
       const turn = { client, round, serial: turns.length, key: `k${client}:${round}` };
       turns.push(turn);
-      counts.push(...(await request(turn)));
+      counts.push(...(await request(turn, attempted)));
     }
   };
-  Object.assign(counters, { runs: 0, bytes: 0 });
   const startMs = cluster.scheduler.nowMs;
   await clients.finish(Promise.all(requesters.map(work)));
   const elapsedMs = cluster.scheduler.nowMs - startMs;
@@ -64,10 +67,7 @@ async function requesterOf(
     const db = await clients.connect(cluster.nodeAt(cell.place));
     // The first write of a client opens its session.
     await db.bucket(BUCKET).put("first", 1);
-    const attempted = (): void => {
-      counters.runs += 1;
-    };
-    return async (turn) => {
+    return async (turn, attempted) => {
       const count = await load.call(db, turn, attempted);
       return count === undefined ? [] : [count];
     };

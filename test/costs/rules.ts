@@ -3,8 +3,8 @@ import { type Cell, CELLS, CLIENTS, type Cost, type Costs, MEASURES, type Measur
 
 const RECORD_FACTOR_MAX = 1.25;
 const RULE_FACTOR_MAX = 3;
-/** The rules compare a figure with at least these, because a request may run no script and write nothing. */
-const LEAST: Cost = { waits: 1, runs: 1, bytes: 50 };
+/** The rules compare a figure with at least the cost of one small script, because a request may cost nothing. */
+const LEAST: Cost = { waits: 1, runs: 1, bytes: 64 };
 
 /** The most waits of a load in a set-up, with the usual number of clients in either place. */
 export interface Limit {
