@@ -1,15 +1,18 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
-import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
+
 import { at } from "../core/assert.ts";
+import { LOCAL_SHARD, nodeId } from "../core/ids.ts";
 import type {
   ConnectionFigures,
   NodeFigures,
+  PeerFigures,
   ShardFigures,
   StoreFigures,
   ThreadFigures,
 } from "../core/reports/node-figures.ts";
+import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
@@ -18,7 +21,6 @@ import { threadTimes } from "../env/threads/system-thread.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownMemory } from "./own-memory.ts";
-import { LOCAL_SHARD, nodeId } from "../core/ids.ts";
 
 /** The addresses and the certificate of the open ports. */
 export interface PortState {
@@ -46,7 +48,6 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
   const local = core.shards.plan.meters.get(LOCAL_SHARD)?.read();
   const { user, system } = process.cpuUsage();
   const openFilesMax = descriptorsMax();
-  const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
   const stalls = coordinator.members.list().flatMap(({ name, stall }) => (stall === undefined ? [] : { name, stall }));
   const lagging = coordinator.members.list().flatMap(({ name, lag }) => (lag === undefined ? [] : { name, ...lag }));
   return {
@@ -69,12 +70,7 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     replicationFactor: core.node.members.catalogList.replicationFactor ?? core.settings.replicationFactor,
     electionMs: core.settings.electionMs,
     leaderPriority: core.settings.leaderPriority,
-    peers: peers.map(({ id, name, connected, roundTripMs }) => ({
-      name,
-      connected,
-      isHeard: core.node.questions.hears(nodeId(id)),
-      ...(roundTripMs !== undefined && { roundTripMs }),
-    })),
+    peers: peerFigures(core.node),
     ...(stalls.length > 0 && { stalls }),
     ...(lagging.length > 0 && { lagging }),
     ...series.read(),
@@ -91,6 +87,21 @@ export function ownFigures(core: NodeCore, port: ClientPort, ports: PortState): 
     ...quorumFigures(core, local),
     ...dropFigures(coordinator.inRing?.unconfirmedDrops ?? []),
   };
+}
+
+export function peerFigures({ coordinator, groups }: NodeCore["node"]): readonly PeerFigures[] {
+  const peers = coordinator.members.list().filter(({ name }) => name !== coordinator.status.nodeName);
+  return peers.map(({ id, name, connected, roundTripMs }) => {
+    const handicap = groups.leaders.handicapOf(nodeId(id));
+    return {
+      name,
+      connected,
+      isHeard: groups.links.hears(nodeId(id)),
+      ...(roundTripMs !== undefined && { roundTripMs }),
+      ...groups.links.verdictOf(nodeId(id)),
+      ...(handicap !== null && { handicap }),
+    };
+  });
 }
 
 function dropFigures(unconfirmedDrops: readonly UnconfirmedDrop[]): Pick<NodeFigures, "unconfirmedDrops"> {

@@ -7,6 +7,7 @@
  * short entry takes a whole block there.
  */
 import type { LagCause } from "../../core/reports/lag-report.ts";
+import { REPEATED_RESTARTS_MIN } from "../../core/reports/link-report.ts";
 import type { MemberProgress } from "../../raft/progress.ts";
 
 /** Gains are measured over at least this time. */
@@ -29,8 +30,10 @@ export interface LagSample {
   /** The bytes that the member has fetched of the snapshot that it is offered. */
   readonly fetchedBytes: number;
   readonly isMakingSnapshot: boolean;
-  /** "breaking": the member connects again and again. */
+  /** These two are the verdict of peers/link-watch.ts. */
   readonly link: "up" | "breaking" | "down";
+  readonly restartCount: number;
+  /** "full": it refuses entries. */
   readonly disk: "well" | "full" | "hung";
 }
 
@@ -50,6 +53,7 @@ export class MemberLag {
   /** Why the member does not catch up; null if it does, or may. */
   cause: LagCause | null = null;
   readonly #slackBytes: number;
+  readonly #firstRestartCount: number;
   #last: Pick<LagSample, "nowMs"> & Pick<MemberProgress, "matchIndex">;
   #transfer: Transfer | null = null;
   /** The bytes of all snapshots that it has fetched. */
@@ -67,6 +71,7 @@ export class MemberLag {
   constructor(sample: LagSample, slackBytes: number) {
     const { nowMs, progress } = sample;
     this.#slackBytes = slackBytes;
+    this.#firstRestartCount = sample.restartCount;
     this.#last = { nowMs, matchIndex: progress.matchIndex };
     this.#movedMs = nowMs;
     this.#gainedMs = nowMs;
@@ -138,6 +143,8 @@ export class MemberLag {
     const isStill = nowMs - this.#movedMs >= GAIN_MS;
     const isLosing = nowMs - this.#gainedMs >= NO_GAIN_MS;
     if (disk !== "well") return disk === "full" ? "room" : "disk";
+    if (sample.restartCount - this.#firstRestartCount >= REPEATED_RESTARTS_MIN) return "restarts";
+    if (isStill && progress.receivedIndex < progress.matchIndex) return "copy";
     if (link === "breaking" && (isStill || isLosing)) return "mtu";
     if (!isLosing) return this.#waste !== null && nowMs < this.#waste.untilMs ? this.#waste.cause : null;
     if (progress.state !== "snapshot") return isMostlyReceived(progress) ? "disk" : "bandwidth";

@@ -27,8 +27,8 @@ export interface LagParts {
   readonly log: Logger;
 }
 
-/** What this node knows of a member apart from the shard. */
-export type PeerState = (node: NodeId) => Pick<LagSample, "link" | "disk">;
+/** What this node knows of a member apart from Raft. */
+export type PeerState = (node: NodeId, shard: number) => Pick<LagSample, "link" | "restartCount" | "disk">;
 
 export class ShardLags {
   /** The first entry that the log should keep; 0 for none. */
@@ -59,7 +59,7 @@ export class ShardLags {
       if (!this.#lags.has(progress) && !this.#isBehind(progress)) continue;
       const fetchedBytes = source.fetchedBytesOf(progress.id, progress.snapshot?.id ?? 0);
       const known = { nowMs, progress, appendedBytes, fetchedBytes, isMakingSnapshot: source.isMaking };
-      const sample = { ...known, ...stateOf(progress.id) };
+      const sample = { ...known, ...stateOf(progress.id, shard) };
       const lag = this.#lags.get(progress) ?? new MemberLag(sample, retainedBytes);
       const wasHindered = lag.cause !== null;
       this.#lags.set(progress, lag);
@@ -74,10 +74,10 @@ export class ShardLags {
 
   get reports(): readonly ShardLag[] {
     const { shard, raft, source } = this.#parts;
-    return Array.from(this.#lags, ([{ id, matchIndex, snapshot }, { cause }]) => ({
+    return Array.from(this.#lags, ([{ id, matchIndex, receivedIndex, snapshot }, { cause }]) => ({
       shard,
       node: id,
-      entries: Math.max(0, raft.commitIndex - matchIndex),
+      entries: Math.max(0, raft.commitIndex - Math.min(matchIndex, receivedIndex)),
       ...(snapshot !== null && {
         fetchedBytes: Math.min(source.byteCount, source.fetchedBytesOf(id, snapshot.id)),
         snapshotBytes: source.byteCount,
@@ -95,12 +95,20 @@ export class ShardLags {
     }
   }
 
-  #isBehind({ state, matchIndex }: MemberProgress): boolean {
-    return state === "snapshot" || (this.#marks.length === MARKS_MAX && matchIndex < this.#marks[0]!);
+  #isBehind(progress: MemberProgress): boolean {
+    return progress.state === "snapshot" || (this.#marks.length === MARKS_MAX && !holds(progress, this.#marks[0]!));
   }
 
   /** It has been sent all committed entries, and lacks only recent ones. */
-  #hasCaughtUp({ state, matchIndex, nextIndex }: MemberProgress): boolean {
-    return state === "replicate" && nextIndex > this.#parts.raft.commitIndex && matchIndex >= (this.#marks.at(-2) ?? 0);
+  #hasCaughtUp(progress: MemberProgress): boolean {
+    const { state, nextIndex } = progress;
+    return (
+      state === "replicate" && nextIndex > this.#parts.raft.commitIndex && holds(progress, this.#marks.at(-2) ?? 0)
+    );
   }
+}
+
+/** A member that was restored from an old copy has less than it has acknowledged. */
+function holds({ matchIndex, receivedIndex }: MemberProgress, index: number): boolean {
+  return matchIndex >= index && receivedIndex >= index;
 }

@@ -93,7 +93,7 @@ export class GroupCatchUp {
 
   /** Called at every tick. See `ShardLags.tick`. */
   watchMembers(nowMs: number, stateOf: PeerState): boolean {
-    this.#raft.noteFull((member) => stateOf(member).disk === "full");
+    this.#raft.noteFull((member) => stateOf(member, this.#context.options.shard).disk === "full");
     return this.lags.tick(nowMs, stateOf);
   }
 

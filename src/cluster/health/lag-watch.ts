@@ -9,19 +9,10 @@ import type { NodeParts } from "../node-parts.ts";
 import type { Subsystem, Tick } from "../subsystem.ts";
 import { GOSSIP_MS } from "./gossip.ts";
 
-/** A link is breaking after so many losses of a connection, each soon after the one before. */
-const LOSSES_MIN = 3;
-/** A silent connection is closed after ten election timeouts, so this leaves time to connect again. */
-const SOON_ELECTIONS = 30;
-/** The two connections of a link often end together. Losses within this many election timeouts count as one. */
-const SAME_LOSS_ELECTIONS = 3;
-
-type WatchedParts = Pick<NodeParts, "settings" | "lanes" | "health" | "transport">;
+type WatchedParts = Pick<NodeParts, "lanes" | "health" | "transport" | "groups">;
 
 export class LagWatch implements Subsystem {
   readonly #node: WatchedParts;
-  readonly #losses = new Map<NodeId, { readonly count: number; readonly lastMs: number }>();
-  #nowMs = 0;
 
   constructor(node: WatchedParts) {
     this.#node = node;
@@ -29,16 +20,10 @@ export class LagWatch implements Subsystem {
 
   lost(peer: NodeId): void {
     for (const { group } of this.#node.lanes) group.catchUp?.lost(peer);
-    const { count = 0, lastMs = Number.NEGATIVE_INFINITY } = this.#losses.get(peer) ?? {};
-    if (this.#nowMs - lastMs < SAME_LOSS_ELECTIONS * this.#node.settings.electionMs) return;
-    this.#losses.set(peer, { count: count + 1, lastMs: this.#nowMs });
   }
 
   tick({ nowMs, isDue }: Tick): void {
-    const { lanes, health, settings } = this.#node;
-    this.#nowMs = nowMs;
-    for (const [peer, { lastMs }] of this.#losses)
-      if (nowMs - lastMs > SOON_ELECTIONS * settings.electionMs) this.#losses.delete(peer);
+    const { lanes, health } = this.#node;
     let hasNews = false;
     let keeperCount = 0;
     for (const { group } of lanes) {
@@ -49,17 +34,20 @@ export class LagWatch implements Subsystem {
     if (!hasNews && !isDue(GOSSIP_MS)) return;
     // A member that is down is reported as such.
     const lags = lanes.flatMap(({ group }) => group.catchUp?.lags.reports ?? []);
-    health.lags = lags.filter(({ node }) => this.#stateOf(node as NodeId).link !== "down");
+    health.lags = lags.filter(({ node, shard }) => this.#stateOf(node as NodeId, shard).link !== "down");
     health.hasNews ||= hasNews;
   }
 
-  readonly #stateOf: PeerState = (node) => {
-    const { health, transport } = this.#node;
+  readonly #stateOf: PeerState = (node, shard) => {
+    const { health, transport, groups } = this.#node;
     const report = health.reportOf(node);
-    const isBreaking = (this.#losses.get(node)?.count ?? 0) >= LOSSES_MIN;
+    const { link, restarts } = groups.links.verdictOf(node);
+    // An older release reports only whether it has room for clients.
+    const isFull = report?.tightShards?.includes(shard) ?? report?.isWritable === false;
     return {
-      link: isBreaking ? "breaking" : transport.connected(node) ? "up" : "down",
-      disk: report?.isWritable === false ? "full" : report?.isHung === true ? "hung" : "well",
+      link: link === "breaking" ? link : transport.connected(node) ? "up" : "down",
+      restartCount: restarts?.count ?? 0,
+      disk: isFull ? "full" : report?.isHung === true ? "hung" : "well",
     };
   };
 }

@@ -3,11 +3,13 @@
  * carries out what members/leader-choice.ts decides. Main thread only.
  */
 import { NO_NODE, type NodeId, nodeId } from "../../core/ids.ts";
+import type { Handicap } from "../../core/reports/link-report.ts";
 import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { ShardGroup } from "../group/shard-group.ts";
 import {
   ableSuccessors,
+  handicapOf,
   type LinkCounts,
   mayDepose,
   nextHandOvers,
@@ -26,6 +28,8 @@ import type { NodeReport } from "./node-report-format.ts";
 const BALANCE_MS = 5_000;
 /** A voter that lacks an entry one period (link-watch.ts) after its commit counts as late for so many periods. */
 const LATE_PERIODS = 4;
+/** Nodes see a member return at different times, so a link stays in its state for the reports of so many periods. */
+const REMEMBERED_PERIODS = 2;
 
 interface KeeperHost {
   readonly identity: { readonly nodeId: NodeId };
@@ -45,6 +49,7 @@ export class LeaderKeeper implements Subsystem {
   readonly #latePeriods = new Map<NodeId, number>();
   /** For each shard, the writes that had ended without an answer a period ago. */
   #unknownCounts: readonly number[] = [];
+  #pastLinks: readonly LinkReports[] = [];
 
   constructor(node: KeeperHost, links: LinkWatch, widths: LinkWidths) {
     this.#links = links;
@@ -57,6 +62,7 @@ export class LeaderKeeper implements Subsystem {
     if (isDue(this.#links.periodMs)) {
       this.#findLateVoters();
       this.#findSuspects();
+      this.#pastLinks = [...this.#pastLinks, this.#presentLinks].slice(-REMEMBERED_PERIODS);
     }
     const isBalancing = isDue(BALANCE_MS);
     const isCut = this.#links.cutCount > 0 && isDue(GOSSIP_MS);
@@ -75,6 +81,12 @@ export class LeaderKeeper implements Subsystem {
     );
   }
 
+  handicapOf(member: NodeId): Handicap | null {
+    const { standings } = this;
+    const standing = standings.find(({ node }) => node === member);
+    return standing === undefined ? null : handicapOf(standing, this.#ownStanding, standings);
+  }
+
   /** The standings of the other members that have sent a report. */
   get standings(): readonly Standing[] {
     const { members, health } = this.#node;
@@ -88,8 +100,9 @@ export class LeaderKeeper implements Subsystem {
         node,
         canVote,
         isWell: canVote && isSound && !report.isStopping,
-        ...linkCountsOf(node, reports),
+        ...linkCountsOf(report.impaired === undefined ? null : node, reports),
         isLate: this.#latePeriods.has(node),
+        hasJustRestarted: this.#links.hasJustRestarted(node),
         priority: leaderPriorityOf(report),
         leading: report.leads.length,
         cloggedPeers: report.clogged ?? [],
@@ -107,20 +120,17 @@ export class LeaderKeeper implements Subsystem {
     };
   }
 
-  /**
-   * A node of an older release reports no links, and is taken to agree with this node. So it gets no shard for its
-   * links, which it would hand back. The last report of a member that is gone says nothing about its links now.
-   */
   get #linkReports(): LinkReports {
+    return [...this.#pastLinks.flat(), ...this.#presentLinks];
+  }
+
+  /** The last report of a member that is gone says nothing about its links now. */
+  get #presentLinks(): LinkReports {
     const { members, health, identity } = this.#node;
-    const own = this.#links.report;
-    const reportOf = (id: NodeId): LinkReport => {
-      if (id === identity.nodeId) return own;
-      if (!health.isThere(id)) return { doubted: [], impaired: [] };
-      const { doubted = own.doubted, impaired = own.impaired } = health.reportOf(id) ?? {};
-      return { doubted, impaired };
-    };
-    return new Map(members.list().map(({ id }) => [id, reportOf(id)]));
+    return members.list().map(({ id }) => {
+      if (id === identity.nodeId) return [id, this.#links.report];
+      return [id, (health.isThere(id) && health.reportOf(id)) || {}];
+    });
   }
 
   #findLateVoters(): void {
@@ -174,13 +184,19 @@ export class LeaderKeeper implements Subsystem {
   }
 }
 
-type LinkReports = ReadonlyMap<NodeId, LinkReport>;
+type LinkReports = readonly (readonly [reporter: NodeId, LinkReport])[];
 
-function linkCountsOf(node: NodeId, reports: LinkReports): LinkCounts {
-  const own = reports.get(node);
-  const count = (state: keyof LinkReport): number =>
-    [...reports].filter(
-      ([other, theirs]) => other !== node && (own?.[state].includes(other) || theirs[state].includes(node)),
-    ).length;
+/**
+ * `node` is null for a member of a release that reports no links. It ignores them too, so it would pass a shard on to a
+ * node that must give it up. Every bad link of the cluster therefore counts against it.
+ */
+function linkCountsOf(node: NodeId | null, reports: LinkReports): LinkCounts {
+  const count = (state: keyof LinkReport): number => {
+    const otherEnds = reports.flatMap(([reporter, { [state]: peers = [] }]) => {
+      if (node === null || reporter === node) return peers;
+      return peers.includes(node) ? reporter : [];
+    });
+    return new Set(otherEnds).size;
+  };
   return { doubtedCount: count("doubted"), impairedCount: count("impaired") };
 }

@@ -18,7 +18,7 @@ import type { Members } from "../members/members.ts";
 import type { ShardView } from "../members/removal.ts";
 import type { ClusterTime } from "../peers/cluster-time.ts";
 import type { Distances } from "../peers/distances.ts";
-import type { LinkWatch } from "../peers/link-watch.ts";
+import type { LinkReport, LinkWatch } from "../peers/link-watch.ts";
 import { PeerContact } from "../peers/peer-contact.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { Frames, Subsystem, Tick } from "../subsystem.ts";
@@ -38,7 +38,7 @@ interface Comparisons {
 }
 
 /** The others learn at once when this part of a report changes. */
-type Fitness = Pick<OwnReport, "isWritable" | "isHung" | "isOnProbation" | "clogged">;
+type Fitness = Pick<OwnReport, "isWritable" | "tightShards" | "isHung" | "isOnProbation" | keyof LinkReport>;
 
 interface HealthParts extends LoadParts {
   readonly identity: { readonly nodeId: NodeId };
@@ -135,7 +135,7 @@ export class NodeHealth implements Subsystem {
 
   /**
    * Called at every tick: lets the shards that this node leads refuse writes while full disks prevent a majority. The
-   * others learn at once when the state of this node's disk changes, or a link is clogged.
+   * others learn at once when the state of this node's disk or links changes.
    */
   tickFitness(): void {
     for (const { group } of this.#node.lanes)
@@ -147,12 +147,13 @@ export class NodeHealth implements Subsystem {
 
   get #fitness(): Fitness {
     const { lanes, groups } = this.#node;
-    const { cloggedPeers } = groups.links;
+    const isWritable = lanes.every(({ group }) => group.hasRoom || !group.opened);
     return {
-      isWritable: lanes.every(({ group }) => group.hasRoom || !group.opened),
+      isWritable,
+      ...(!isWritable && { tightShards: lanes.flatMap(({ group }) => (group.port.state.isTight ? group.shard : [])) }),
       isHung: lanes.some(({ group }) => group.ownDisk.isHung),
       isOnProbation: lanes.some(({ group }) => group.ownDisk.isOnProbation),
-      ...(cloggedPeers.length === 0 ? {} : { clogged: [...cloggedPeers] }),
+      ...groups.links.report,
     };
   }
 
@@ -326,7 +327,6 @@ export class NodeHealth implements Subsystem {
       debtBytes: this.load.debtBytes,
       quarantined: this.load.sum(({ group }) => group.quarantinedCount),
       ...this.#fitness,
-      ...this.#node.groups.links.report,
       leaderPriority: leaderPriorityOf(this.#node.settings),
       clientAddress: this.clientAddress,
       clientPort: this.clientPort,

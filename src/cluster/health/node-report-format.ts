@@ -73,6 +73,8 @@ const REPORT = mapOf(
     /** Its disk hangs, or has not been prompt since a hand-over (link/own-disk.ts). */
     isHung: anyBoolean,
     isOnProbation: anyBoolean,
+    /** The shards whose disk is too full even for the entries of a leader. Absent while it is writable. */
+    tightShards: arrayOf(count),
     /** The members whose links are in these states (peers/link-watch.ts). `clogged` is absent if it is empty. */
     doubted: nodeIds,
     impaired: nodeIds,

@@ -6,15 +6,16 @@
  *   3. its priority  It has the higher `leaderPriority`.
  *   4. its work      It leads fewer shards, because a leader does more work than a follower and fails with its node.
  *
- * A leader hands over to a voter with a better standing. A doubt is enough to withhold a shard from a node, but a
- * leader gives one up only for a disk or link that fails now. Standings are only compared, so the lead stays where it
- * is if all nodes are equally unfit, and a member that is down counts against all others alike.
+ * A leader hands over to a voter with a better standing. A doubt or a recent restart is enough to withhold a shard from
+ * a node, but a leader gives one up only for a disk or link that fails now. Standings are only compared, so the lead
+ * stays where it is if all nodes are equally unfit, and a member that is down counts against all others alike.
  *
  * Elections ignore the standing, and the winner hands over afterwards. A leader whose links are clogged cannot do that,
  * so its followers replace it (`mayDepose`). Any thread.
  */
 import { unreachable } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
+import type { Handicap } from "../../core/reports/link-report.ts";
 import type { DiskCondition } from "../../core/reports/node-figures.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 
@@ -33,6 +34,8 @@ export interface Standing extends LinkCounts {
   readonly isWell: boolean;
   /** It has lately been slow to store entries of this node. A disk that has never led shows itself only so. */
   readonly isLate: boolean;
+  /** Its process is too new to be relied on. The time grows with each restart. */
+  readonly hasJustRestarted: boolean;
   readonly priority: number;
   /** The number of shards that it leads. */
   readonly leading: number;
@@ -80,10 +83,17 @@ export function nextHandOvers(
   if (urgent.length > 0 || !isBalancing) return urgent;
   const choices = led.map(({ shard, readyVoters, feedsMember }) => {
     const ready = feedsMember ? [] : readyAmong(readyVoters, others);
-    return { shard, candidates: steadiest(ready).filter((other) => steadiestFirst(other, own) <= 0) };
+    return { shard, candidates: ready.filter((other) => handicapOf(other, own, ready) === null) };
   });
   const preferred = toPreferred(own, choices);
   return preferred.length > 0 ? preferred : toEqual(own, choices);
+}
+
+/** Why priorities and balance move no shard to a node, apart from its disk; null if they may. */
+export function handicapOf(standing: Standing, own: LinkCounts, others: readonly Standing[]): Handicap | null {
+  if (standing.hasJustRestarted) return "restart";
+  if (standing.isLate) return "late";
+  return [own, ...others.filter(isReady)].some((rival) => steadiestFirst(rival, standing) < 0) ? "links" : null;
 }
 
 /** Null if the shard has no obstacle, or no other voter would serve it better. */
@@ -91,7 +101,7 @@ export function fromObstacle(led: Led, others: readonly Standing[]): HandOver | 
   const { shard, readyVoters, obstacle } = led;
   if (obstacle === null) return null;
   const able = ableSuccessors(obstacle, led.voters, others);
-  const ready = able.filter(({ node, isLate }) => readyVoters.includes(node) && !isLate);
+  const ready = readyAmong(readyVoters, able);
   const to = steadiest(ready.length > 0 ? ready : able).map(({ node }) => node);
   return to.length > 0 ? { shard, to, reason: obstacle } : null;
 }
@@ -171,7 +181,11 @@ function toEqual({ priority }: OwnStanding, choices: readonly Choice[]): readonl
 }
 
 function readyAmong(readyVoters: readonly NodeId[], others: readonly Standing[]): Standing[] {
-  return others.filter(({ node, isWell, isLate }) => isWell && !isLate && readyVoters.includes(node));
+  return others.filter((other) => isReady(other) && readyVoters.includes(other.node));
+}
+
+function isReady({ isWell, isLate, hasJustRestarted }: Standing): boolean {
+  return isWell && !isLate && !hasJustRestarted;
 }
 
 function steadiest(standings: readonly Standing[]): Standing[] {

@@ -16,12 +16,11 @@ import { decodePack } from "../../record/decode-pack.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import { Feature, type Features } from "../api/features.ts";
 import type { Members } from "../members/members.ts";
+import type { LinkWatch } from "./link-watch.ts";
 import type { PeerCall, PeerCalls } from "./peer-calls.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
 const ANSWER_MS_MAX = 1_000;
-/** Less than the whole wait, because bytes that were sent before an answer still arrive after the question. */
-const HEARD_SHARE = 3 / 4;
 
 type Message = readonly [id: number, unknown, unknown];
 
@@ -52,6 +51,7 @@ interface QuestionHost {
   readonly features: Features;
   readonly transport: PeerTransport;
   readonly peerCalls: PeerCalls;
+  readonly groups: { readonly links: LinkWatch };
 }
 
 type Handler = (argument: unknown, answer: (value: unknown) => void) => void;
@@ -73,13 +73,6 @@ export class NodeQuestions {
 
   get answerMsMax(): number {
     return ANSWER_MS_MAX * this.#node.times.timeoutFactor;
-  }
-
-  /** Whether bytes of a peer have arrived lately. A sound link carries several probes in that time (distances.ts). */
-  hears(peer: NodeId): boolean {
-    const { transport, environment } = this.#node;
-    const silentMs = environment.clock.monotonicMs() - transport.heardMs(peer);
-    return transport.connected(peer) && silentMs < HEARD_SHARE * this.answerMsMax;
   }
 
   /** `answer` must check its argument, and return a plain value other than null. */
@@ -120,7 +113,7 @@ export class NodeQuestions {
     done: (outcome: Outcome) => void,
     waitMsMax = this.answerMsMax,
   ): void {
-    const { transport, features, environment, peerCalls } = this.#node;
+    const { transport, features, environment, peerCalls, groups } = this.#node;
     const { clock } = environment;
     if (!transport.connected(node)) return done(failure("unreachable"));
     if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
@@ -128,7 +121,7 @@ export class NodeQuestions {
     const question = [++this.#lastId, topic, argument] as const;
     const isOver = (waitedMs: number): boolean => waitedMs > waitMsMax;
     peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
-      if (answer === null) return done({ ...failure("timeout"), isHeard: this.hears(node) });
+      if (answer === null) return done({ ...failure("timeout"), isHeard: groups.links.hears(node) });
       const roundTripMs = clock.monotonicMs() - sentMs;
       done(outcomeOf(answer[2], roundTripMs, Math.round(Number(answer[1]) + roundTripMs / 2 - clock.wallMs())));
     });

@@ -5,11 +5,11 @@
  * dialed again, because the system would keep a dead one for many minutes. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Connection, Network } from "../../env/network.ts";
-import { text } from "../../core/bytes/bytes.ts";
 import {
   beginFrame,
   endFrame,
@@ -55,6 +55,7 @@ export class PeerOutbox {
   readonly #options: OutboxOptions;
   #connection: Connection | null = null;
   #welcomed = false;
+  #peerSession = 0;
   #stopped = false;
   /** Set during the pause before the next dial. */
   #redial: Timer | null = null;
@@ -164,8 +165,12 @@ export class PeerOutbox {
     this.#redialMs = Math.min(this.#redialMs * 2, REDIAL_MS_MAX);
   }
 
-  /** The peer has connected to this node, so it is reachable: dial it without further delay. */
-  peerIsUp(): void {
+  /**
+   * This process of the peer has connected to this node, so it is reachable: dial it without further delay. A
+   * connection to an earlier process is dead, even if its machine has not said so.
+   */
+  peerIsUp(session: number): void {
+    if (this.#welcomed && session !== this.#peerSession) this.#connection?.terminate();
     if (this.#redial === null) return;
     this.#redial.cancel();
     this.#dial();
@@ -213,9 +218,11 @@ export class PeerOutbox {
         connection,
         frame.type === FrameType.refused ? text(frame.body) : "an answer that is no welcome",
       );
-    const complaint = this.#options.check(decodeHello(frame.body), connection);
+    const hello = decodeHello(frame.body);
+    const complaint = this.#options.check(hello, connection);
     if (complaint !== null) return this.#reject(connection, complaint);
     this.#welcomed = true;
+    this.#peerSession = hello.session;
     this.#redialMs = REDIAL_MS_MIN;
     this.#lastComplaint = "";
     this.#options.onConnected();

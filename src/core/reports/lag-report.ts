@@ -1,5 +1,6 @@
 /** The progress of a member that is behind, as the leaders of its shards report it, and its words for operators. */
 import { showBytes, showCount } from "../text/quantities.ts";
+import { RESTARTS_ADVICE } from "./link-report.ts";
 
 export const MTU_ADVICE =
   "Compare the MTU of the machines with that of the path, and let ICMP pass. To test: ping -M do -s 1472 HOST";
@@ -22,6 +23,11 @@ const CAUSES = {
   mtu: {
     phrase: "it keeps reconnecting, so its link probably drops packets above a certain size (MTU)",
     advice: MTU_ADVICE,
+  },
+  restarts: { phrase: "it keeps restarting", advice: RESTARTS_ADVICE },
+  copy: {
+    phrase: "it lacks entries that it has acknowledged, so its data directory is probably an old copy",
+    advice: "Stop it, remove it with envelopedb cluster remove, and let it join again with an empty directory.",
   },
   leader: {
     phrase: "the leader's disk cannot provide a snapshot and the log after it",

@@ -4,6 +4,7 @@
  * start of the node.
  */
 import type { LagReport } from "./lag-report.ts";
+import type { Handicap, LinkVerdict } from "./link-report.ts";
 import type { QuorumStatus, UnconfirmedDrop } from "./quorum-report.ts";
 
 /** Upper bounds of the buckets of every histogram. */
@@ -104,14 +105,8 @@ export interface NodeFigures {
   /** These two are settings. Older releases do not report them. */
   readonly electionMs?: number;
   readonly leaderPriority?: number;
-  /** The other members. A round trip is absent while it is not known. */
-  readonly peers: readonly {
-    readonly name: string;
-    readonly connected: boolean;
-    /** Whether its bytes have just arrived. Older releases do not report it. */
-    readonly isHeard?: boolean;
-    readonly roundTripMs?: number;
-  }[];
+  /** The other members. */
+  readonly peers: readonly PeerFigures[];
   /** The members whose removal or whose new replicas make no progress, each with a sentence. Absent without any. */
   readonly stalls?: readonly { readonly name: string; readonly stall: string }[];
   /** The members that are behind. Absent without any. */
@@ -133,6 +128,17 @@ export interface NodeFigures {
   readonly quorum?: NodeQuorumFigures;
   /** Absent if there are none. They may outlast the last quorum bucket. */
   readonly unconfirmedDrops?: readonly UnconfirmedDrop[];
+}
+
+/** Older releases report no verdict and no handicap. */
+export interface PeerFigures extends Partial<LinkVerdict> {
+  readonly name: string;
+  readonly connected: boolean;
+  /** Whether its bytes have just arrived. Older releases do not report it. */
+  readonly isHeard?: boolean;
+  /** Absent while it is not known. */
+  readonly roundTripMs?: number;
+  readonly handicap?: Handicap;
 }
 
 /** How long a thread has run, and how long it was ready to run but had no core. */

@@ -5,7 +5,7 @@
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type CacheLimit, fillLimitOf } from "../../core/bucket-settings.ts";
-import { runAll, type Waiting } from "../../core/waiting.ts";
+import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
 import {
   type ClusterReport,
   type NodeFigures,
@@ -16,10 +16,10 @@ import {
   type ThreadFigures,
 } from "../../core/reports/node-figures.ts";
 import { hintTotals, type QuorumStatus } from "../../core/reports/quorum-report.ts";
-import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
-import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { Principal } from "../access/principal.ts";
+import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
 
 /** `read` gives one value, several with labels, or nothing. */
 type Metric<Source> = readonly [
@@ -96,7 +96,7 @@ const OF_NODE: readonly Metric<NodeFigures>[] = [
   ["disk_free_bytes", "Free space of the file system with the data.", (n) => n.disk?.freeBytes],
   ["disk_size_bytes", "Size of the file system with the data.", (n) => n.disk?.totalBytes],
   ["peer_connected", "1 if the member is connected to this node.", (n) => n.peers.map(({ name, connected }) => [{ peer: name }, Number(connected)])],
-  ["peer_stuck", "1 while the member does not catch up. The cause is room, disk, bandwidth, mtu or leader.", (n) => n.lagging?.flatMap(({ name, cause }) => (cause === undefined ? [] : [[{ peer: name, cause }, 1] as const]))],
+  ["peer_stuck", "1 while the member does not catch up. The cause is room, disk, restarts, copy, bandwidth, mtu or leader.", (n) => n.lagging?.flatMap(({ name, cause }) => (cause === undefined ? [] : [[{ peer: name, cause }, 1] as const]))],
   ["peer_round_trip_seconds", "The round trip from this node to the member.", (n) => n.peers.flatMap(({ name, roundTripMs }) => (roundTripMs === undefined ? [] : [[{ peer: name }, roundTripMs / 1000] as const]))],
   ["clock_behind_seconds", "How far the wall clock is behind the time of the cluster.", (n) => (n.figures["clock_behind_ms"] ?? 0) / 1000],
   ["certificate_expiry_timestamp_seconds", "The earliest end of a certificate that the node depends on, since 1970.", (n) => n.certificateExpiryMs && n.certificateExpiryMs / 1000],

@@ -1,11 +1,26 @@
-/** Judges a member whose figures have not arrived in time by what the other nodes know of it. */
+/**
+ * Shows the verdicts of the nodes on their links and on restarts (cluster/peers/link-watch.ts), and explains missing
+ * figures with them.
+ */
 import { MTU_ADVICE, showShards } from "../../core/reports/lag-report.ts";
+import { type LinkState, REPEATED_RESTARTS_MIN, RESTARTS_ADVICE } from "../../core/reports/link-report.ts";
 import type { NodeFigures } from "../../core/reports/node-figures.ts";
-import { error, type Finding, warning } from "./finding.ts";
-import { type Figures, figuresOf, laggingIn, shardRows } from "./shard-rows.ts";
+import { showMs } from "../../core/text/quantities.ts";
+import { error, type Finding, type Remark, warning } from "./finding.ts";
+import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "./shard-rows.ts";
 
 /** Figures are late if they take this much longer than the round trip of their link. */
 const LATE_MS = 250;
+
+const CHECK_NETWORK = "Check the network between the two, and whether one of them is paused or overloaded.";
+/** The state that says most about the cause comes first. */
+const LINK_WORDS: readonly (readonly [LinkState, meaning: string, advice: string])[] = [
+  ["breaking", "its connections are lost again and again", `It may drop large packets. ${MTU_ADVICE}`],
+  ["cut", "it has failed for seconds", CHECK_NETWORK],
+  ["clogged", "requests wait too long behind other bytes", "Check its bandwidth, or write smaller values."],
+  ["impaired", "it fails, or has just failed", CHECK_NETWORK],
+  ["doubted", "it has lately failed or been clogged", `The doubt ends after a steady minute. ${CHECK_NETWORK}`],
+];
 
 /**
  *   prompt    Its figures have arrived, or its release has none.
@@ -44,11 +59,29 @@ export function cutPeers(figures: Figures, name: string): readonly string[] {
   return peers.filter((peer) => !peer.connected && isRunning(figures, peer.name)).map((peer) => peer.name);
 }
 
-/** The findings for all members but the absent ones. */
+/** Null unless the member has restarted again and again. */
+function restartsOf(figures: Figures, name: string): Remark | null {
+  const [most] = viewsOf(figures, name)
+    .flatMap(({ restarts }) => restarts ?? [])
+    .sort((a, b) => b.count - a.count);
+  if (most === undefined || most.count < REPEATED_RESTARTS_MIN) return null;
+  const message = `${name} has restarted ${most.count} times in the last ${showMs(most.withinMs)}.`;
+  return { node: name, message, advice: RESTARTS_ADVICE };
+}
+
+/** Whether the member is of no use now, so that its restarts are more than a notice. */
+function isFailing(figures: Figures, name: string): boolean {
+  if (!["prompt", "late", "cut"].includes(contactOf(figures, name))) return true;
+  return laggingIn(figures).some((lag) => lag.name === name && lag.cause === "restarts");
+}
+
+/** The findings about contact, except that a member is absent. */
 export function* contactFindings(figures: Figures): Iterable<Finding> {
   for (const { name } of figures.nodes) {
     const contact = contactOf(figures, name);
-    if (contact === "blocked") {
+    const restarts = restartsOf(figures, name);
+    if (restarts !== null && isFailing(figures, name)) yield error(name, restarts.message, restarts.advice);
+    else if (contact === "blocked") {
       const message = `${name} runs, but its large answers do not reach ${figures.node}, so its link probably drops packets above a certain size (MTU).`;
       yield error(name, message, MTU_ADVICE);
     } else if (contact === "mute") {
@@ -65,8 +98,27 @@ export function* contactFindings(figures: Figures): Iterable<Finding> {
   }
 }
 
+export function restartedMembers(figures: Figures): readonly Remark[] {
+  return figures.nodes.flatMap(({ name }) => (isFailing(figures, name) ? [] : (restartsOf(figures, name) ?? [])));
+}
+
+/** The links between running members that either end does not find sound, unless a finding names them. */
+export function* badLinks(figures: Figures): Iterable<Remark> {
+  const running = figures.nodes.map(({ name }) => name).filter((name) => isRunning(figures, name));
+  const viewOf = (from: string, to: string) => figuresOf(figures, from)?.peers.find(({ name }) => name === to);
+  for (const [position, one] of running.entries()) {
+    for (const other of running.slice(position + 1)) {
+      const views = [viewOf(one, other), viewOf(other, one)];
+      const words = LINK_WORDS.find(([state]) => views.some((view) => view?.link === state));
+      if (words === undefined || views.some((view) => view?.connected === false)) continue;
+      const [state, meaning, advice] = words;
+      yield { node: null, message: `The link between ${one} and ${other} is ${state}: ${meaning}.`, advice };
+    }
+  }
+}
+
 /** Leaves out a member that does not catch up, because its leader names the cause. */
-export function* lateMembers(figures: Figures): Iterable<Pick<Finding, "node" | "message" | "advice">> {
+export function* lateMembers(figures: Figures): Iterable<Remark> {
   for (const { name } of figures.nodes) {
     if (contactOf(figures, name) !== "late") continue;
     if (laggingIn(figures).some((lag) => lag.name === name && lag.cause !== undefined)) continue;

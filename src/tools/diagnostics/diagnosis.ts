@@ -1,13 +1,13 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
 import { quarantineAdvice } from "../../core/reports/damage-advice.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
 import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
-import { leaderPriorityOf } from "../../core/settings/leader-priority.ts";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { busyThreads, emptyNodes } from "./capacity-findings.ts";
-import { contactFindings, contactOf, cutPeers } from "./contact.ts";
+import { contactFindings, contactOf } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
 import { error, type Finding, warning } from "./finding.ts";
-import { sumOf } from "../../core/reports/latencies.ts";
+import { leaderBalance } from "./leader-findings.ts";
 import { intervalOf, isSilent } from "./overview.ts";
 import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
 import { IF_REFUSED, recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";
@@ -54,7 +54,7 @@ const CHECKS: Readonly<Record<string, (evidence: Evidence) => Iterable<Finding>>
   storage,
   "file-limits": fileLimits,
   versions,
-  "leader-balance": leaderBalance,
+  "leader-balance": ({ figures }) => leaderBalance(figures),
   "shard-balance": shardBalance,
   capacity: ({ earlier, figures, shards, ring }) => [
     ...busyThreads(earlier, figures),
@@ -324,29 +324,6 @@ function* versions({ figures }: Evidence): Iterable<Finding> {
     `The nodes run different versions: ${list.join("; ")}.`,
     "Finish the upgrade, one node at a time. New features stay off until all nodes have them.",
   );
-}
-
-/** A node with a bad disk, a cut link or a lag should lead less than the others. */
-function* leaderBalance({ figures, nodes, shards }: Evidence): Iterable<Finding> {
-  const led = Map.groupBy(shards, ({ leader }) => leader);
-  const countOf = (node: string): number => led.get(node)?.length ?? 0;
-  const isFit = (node: Evidence["nodes"][number]): boolean =>
-    storesOf(node).every(({ disk }) => disk === "well") &&
-    cutPeers(figures, node.name).length === 0 &&
-    !laggingIn(figures).some(({ name }) => name === node.name);
-  const priorities = new Map(nodes.filter(isFit).map((node) => [node.name, leaderPriorityOf(node)]));
-  for (const [name, priority] of priorities) {
-    const followers = (led.get(name) ?? []).flatMap(({ replicas }) =>
-      replicas.filter(({ node, role }) => role === "follower" && priorities.get(node) === priority),
-    );
-    const [idlest] = followers.sort((a, b) => countOf(a.node) - countOf(b.node));
-    if (idlest === undefined || countOf(name) - countOf(idlest.node) < 2) continue;
-    yield warning(
-      name,
-      `Leaders are unbalanced: ${name} leads ${showCount(countOf(name), "shard")}, ${idlest.node} leads ${countOf(idlest.node)}.`,
-      `They normally spread within a minute. If not: envelopedb cluster transfer ${idlest.shard} ${idlest.node}`,
-    );
-  }
 }
 
 function* shardBalance({ nodes, shards }: Evidence): Iterable<Finding> {

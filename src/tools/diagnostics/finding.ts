@@ -9,6 +9,9 @@ export interface Finding {
   readonly advice: string;
 }
 
+/** The words of a finding or a notice. */
+export type Remark = Omit<Finding, "severity">;
+
 export function warning(node: string | null, message: string, advice: string): Finding {
   return { severity: "warning", node, message, advice };
 }

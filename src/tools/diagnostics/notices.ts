@@ -1,5 +1,6 @@
 /** Advice of `doctor` and of the console about machines, space and stalled work. It changes no status. */
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
 import {
   type NodeFigures,
   planWithin,
@@ -8,10 +9,11 @@ import {
   storesOf,
 } from "../../core/reports/node-figures.ts";
 import { showBytes, showMs, showPercent } from "../../core/text/quantities.ts";
-import { isHeldBack, lateMembers } from "./contact.ts";
+import { badLinks, isHeldBack, lateMembers, restartedMembers } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
+import type { Remark } from "./finding.ts";
 import { stallText } from "./growth-text.ts";
-import { sumOf } from "../../core/reports/latencies.ts";
+import { passedOverMembers } from "./leader-findings.ts";
 import { intervalOf } from "./overview.ts";
 import { type Figures, figuresOf, laggingIn } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
@@ -45,22 +47,25 @@ const HOLDS = [
 export const MEMBERS_ADVICE =
   "Start or remove the members that are not connected. Then check the disks and the logs of the shards' leaders and learners.";
 
-export interface Notice {
-  readonly topic: "elections" | "memory" | "processor" | "progress" | "space";
-  /** Null if it concerns the whole cluster. */
-  readonly node: string | null;
-  readonly message: string;
-  readonly advice: string;
+export interface Notice extends Remark {
+  readonly topic: "elections" | "leaders" | "links" | "memory" | "processor" | "progress" | "restarts" | "space";
+}
+
+function about(topic: Notice["topic"], remarks: Iterable<Remark>): readonly Notice[] {
+  return Array.from(remarks, (remark) => ({ topic, ...remark }));
 }
 
 export function noticesIn(earlier: Figures | null, figures: Figures): readonly Notice[] {
   const starved = [...starvedNodes(earlier, figures)];
   return [
     ...frequentElections(figures, starved.length > 0),
+    ...about("restarts", restartedMembers(figures)),
+    ...about("links", badLinks(figures)),
+    ...about("leaders", passedOverMembers(figures)),
     ...starved,
     ...shortMemory(figures),
     ...stalledMembers(figures),
-    ...Array.from(lateMembers(figures), (late): Notice => ({ topic: "progress", ...late })),
+    ...about("progress", lateMembers(figures)),
     ...advancingMembers(figures),
     ...heldSpace(figures),
   ];

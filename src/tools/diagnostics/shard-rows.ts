@@ -1,5 +1,5 @@
 /** The shards of a cluster and their replicas, put together from the reports of all nodes. */
-import type { ClusterReport, NodeFigures, ShardFigures } from "../../core/reports/node-figures.ts";
+import type { ClusterReport, NodeFigures, PeerFigures, ShardFigures } from "../../core/reports/node-figures.ts";
 
 export type Figures = ClusterReport<NodeFigures>;
 
@@ -34,6 +34,11 @@ export interface ShardRow {
 
 export function figuresOf(figures: Figures | null, node: string): NodeFigures | null {
   return figures?.nodes.find(({ name }) => name === node)?.report ?? null;
+}
+
+/** What the other nodes report about a member. */
+export function viewsOf({ nodes }: Figures, member: string): readonly PeerFigures[] {
+  return nodes.flatMap(({ report }) => report?.peers.find(({ name }) => name === member) ?? []);
 }
 
 /** The members that are behind. The node that was asked may be cut off from a leader, so every view counts. */

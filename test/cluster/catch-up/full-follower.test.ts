@@ -1,5 +1,6 @@
 /** A follower without room is sent no entries and no snapshot until it has room. Links and disks are simulated. */
 import { expect, test } from "bun:test";
+import { SEGMENT_BYTES } from "../../../src/sim/sim-shard.ts";
 import { KIB, LaggingCluster } from "./lagging-cluster.ts";
 
 function fullFollower(shape) {
@@ -37,4 +38,18 @@ test("a full follower fetches no piece of a snapshot until all of it fits", () =
   cluster.late.disk.giveRoom();
   cluster.until(() => cluster.lagEntries === 0, 3_000);
   expect(cluster.errors).toEqual([]);
+});
+
+test("a follower that has too little room for clients, but enough for entries, catches up after a restart", () => {
+  const cluster = new LaggingCluster({ hasModules: false, logRetainBytes: 1 << 30 });
+  const { late } = cluster;
+  late.disk.leaveRoom(1.9 * 16 * SEGMENT_BYTES);
+  cluster.write(80, 10, 5);
+  cluster.settle(200);
+  late.kill();
+  cluster.write(5, 10, 100);
+  cluster.start(late.name);
+  cluster.write(5, 10, 300);
+  const { hasRoom, port } = late.lanes[0].group;
+  expect([hasRoom, port.state.isTight, cluster.lagEntries]).toEqual([false, false, 0]);
 });

@@ -445,6 +445,22 @@ test("a member behind one cut link is not called dead, and no end of the cut is 
   expect(findingsOf(now)).toEqual([expect.stringMatching(/^members: n1 cannot reach n3/)]);
 });
 
+test("a member that hangs after each of its restarts is not suspected of a wrong MTU", () => {
+  const now = withoutThird("quiet", "quiet", ["n1", "n2"]);
+  now.nodes[1].report.peers[0].restarts = { count: 4, withinMs: 20_000 };
+  expect(findingsOf(now)).toEqual([
+    expect.stringMatching(/^members: n3 has restarted 4 times in the last 20 s(?!.*MTU)/),
+  ]);
+});
+
+test("the verdicts of nodes on links, restarts and leaders are notices", () => {
+  const now = figuresAt(1000, ["n1", "n1", "n2"]);
+  const restarts = { count: 3, withinMs: 60_000 };
+  now.nodes[0].report.peers = [{ name: "n3", connected: true, link: "doubted", handicap: "links", restarts }];
+  const topics = noticesIn(null, now).map(({ topic }) => topic);
+  expect([findingsOf(now), topics]).toEqual([[], ["restarts", "links", "leaders"]]);
+});
+
 test("a node with a full disk does not count for the balance of leaders", () => {
   const now = figuresAt(1000, ["n2", "n2", "n3"]);
   now.nodes[0].report.shards[0].disk = "full";
