@@ -63,7 +63,7 @@ test("all kinds of client do work in one encrypted cluster, and it breaks no pro
 test.each([
   ["shards are added under faults, and new buckets use them", "growth", 13],
   ["long frames on narrow links cause no election and no error", "distances", 2],
-  ["the others serve while the links of a leader stay clogged", "lasting", 11],
+  ["the others serve while the links of a leader stay clogged", "lasting", 13],
   ["a growth ends although the second member is lost before it has ever voted", "growth", 216],
   ["writes do not wait for the lock of a mover that was back before its absence was noticed", "growth", 829],
   ["a transaction does not wait for locks whose lease has ended without a leader", "everything", 53_012],

@@ -3,9 +3,11 @@
  * every node that should serve. The cluster gets some time to adapt, and is then observed for as long again:
  *
  *   - every write through those nodes succeeds
- *   - elections have ended
+ *   - there are few elections
  *   - a member whose link and disk suffice has caught up
  *   - no node is sent the same bytes again and again
+ *
+ * The observation continues until elections and hand-overs have ended.
  */
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { CommandType } from "../../record/command-format.ts";
@@ -22,6 +24,11 @@ const KEY_COUNT = 24;
 const VALUE_BYTES = 300;
 /** A late hand-over, and one that spreads the leaders after it. */
 const TERMS_MAX = 2;
+/** Beyond these, a shard may still be spread, and passed on by a node with a cut link. */
+const FEW_SHARDS = 3;
+/** Hand-overs have ended if two rounds of balancing begin no term. */
+const QUIET_MS = 11_000;
+const UNREST_MS_MAX = 45_000;
 /** A member has caught up when it has applied what was committed so long ago. */
 const LAG_MS = 1_000;
 /** The healthy nodes together get every entry at least once, and so may any other node. */
@@ -42,15 +49,20 @@ export class ProgressWatch {
   readonly violations: string[] = [];
   /** The writes that have succeeded during the observation. */
   servedCount = 0;
-  /** The observation has ended with its verdicts. */
-  isJudged = false;
   readonly #world: World;
   #writeCount = 0;
   #isObserving = false;
+  #isObserved = false;
+  #isAtRest = false;
   #isOver = false;
 
   constructor(world: World) {
     this.#world = world;
+  }
+
+  /** The observation has ended with its verdicts. */
+  get isJudged(): boolean {
+    return this.#isObserved && this.#isAtRest;
   }
 
   /** The faults stay as they are from now on. */
@@ -105,7 +117,7 @@ export class ProgressWatch {
   }
 
   #observe({ healthy, current }: Roles): void {
-    const { nodes, wire } = this.#world;
+    const { nodes, wire, shape } = this.#world;
     const termSum = (): number => sum(this.#highest(healthy, "term"));
     const firstTermSum = termSum();
     const firstBytes = new Map(nodes.map((node) => [node, wire.bytesSentTo(node.name)]));
@@ -113,16 +125,31 @@ export class ProgressWatch {
     const behind = new Set(current);
     this.#isObserving = true;
     this.#awaitCatchUp(healthy, behind);
+    this.#awaitRest(termSum);
     this.#later(OBSERVED_MS, () => {
       const found = (text: string): unknown => this.violations.push(`under lasting faults, ${text}`);
       const termCount = termSum() - firstTermSum;
-      if (termCount > TERMS_MAX) found(`elections do not end: ${termCount} new terms in ${OBSERVED_MS} ms`);
+      const termsMax = TERMS_MAX + 2 * Math.max(0, shape.shardCount - FEW_SHARDS);
+      if (termCount > termsMax) found(`elections do not end: ${termCount} new terms in ${OBSERVED_MS} ms`);
       for (const { name } of behind) found(`${name} does not catch up`);
       const healthyBytes = sum(healthy.map(bytesOf));
       for (const node of nodes.filter((one) => bytesOf(one) > BYTES_FACTOR_MAX * healthyBytes))
         found(`${node.name} was sent ${bytesOf(node)} bytes, and all healthy nodes together ${healthyBytes}`);
-      this.isJudged = true;
+      this.#isObserved = true;
     });
+  }
+
+  #awaitRest(termSum: () => number): void {
+    const { scheduler } = this.#world;
+    const beganMs = scheduler.nowMs;
+    let last = { termSum: termSum(), ms: beganMs };
+    const look = (): void => {
+      if (termSum() !== last.termSum) last = { termSum: termSum(), ms: scheduler.nowMs };
+      if (last.ms - beganMs > UNREST_MS_MAX) this.violations.push("under lasting faults, hand-overs do not end");
+      else if (scheduler.nowMs - last.ms >= QUIET_MS) this.#isAtRest = true;
+      else this.#later(WRITE_INTERVAL_MS, look);
+    };
+    look();
   }
 
   /** Removes the nodes that have caught up from the set. */

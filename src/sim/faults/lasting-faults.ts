@@ -27,6 +27,8 @@ const KINDS = [
   "oneWay",
   "isolated",
   "down",
+  "restarts",
+  "mixedCut",
 ] as const;
 type Kind = (typeof KINDS)[number];
 /** These only take a node away, so they suit a second victim. */
@@ -38,6 +40,13 @@ const STEP_MS = 100;
 const LEADER_CHANCE = 0.7;
 const OUTAGE_MS: Range = { min: 1_800, max: 2_500 };
 const BETWEEN_OUTAGES_MS: Range = { min: 1_000, max: 2_000 };
+/** A process of a crash loop stores nothing. One that restarts less often lives long enough to be handed a shard. */
+const CRASHING_LIFE_MS: Range = { min: 50, max: 800 };
+const LONGER_LIFE_MS: Range = { min: 3_000, max: 8_000 };
+const DEAD_MS: Range = { min: 500, max: 7_000 };
+const ENDLESS_SYNC_MS: Range = { min: 60_000, max: 60_000 };
+/** The smallest cluster in which balance can lead a shard through the linkless member and an end of the cut link. */
+const MIXED_SHAPE = { memberNames: ["n1", "n2", "n3", "n4", "n5"], replicationFactor: 5, shardCount: 6 };
 const SLOW_SYNC_MS: Range = { min: 500, max: 1_500 };
 /** A large value takes longer than a request may, but its bytes are enough for signs of life. */
 const TRICKLE_BYTES_PER_MS: Range = { min: 14, max: 20 };
@@ -60,8 +69,9 @@ export function lastingShapeOf(seed: number): Partial<SimClusterShape> {
   const kind = firstKindOf(seed);
   if (kind === "trickle") return { sizeFactor: TRICKLE_SIZE_FACTOR };
   if (kind === "behind") return { logRetainBytes: 0, shardCount: 1 + (seed % 2) };
+  if (kind === "mixedCut") return { ...MIXED_SHAPE, linklessName: `n${1 + (seed % 5)}` };
   // With a shard for each node, the others want to hand one to the victim.
-  return kind === "flaps" || kind === "pauses" ? { shardCount: 3 } : {};
+  return kind === "flaps" || kind === "pauses" || kind === "restarts" ? { shardCount: 3 } : {};
 }
 
 export class LastingFaults {
@@ -94,7 +104,7 @@ export class LastingFaults {
 
   /** A cluster that has not been founded needs all its nodes. */
   #beginWhenFounded(): void {
-    const { nodes, faults, trace } = this.#stage;
+    const { nodes, faults, trace, shape } = this.#stage;
     const isFounded = nodes.every((node) => node.coordinator !== null && !node.isFounding && !node.awaitsWelcome);
     const leader = nodes.find((node) => node.lanes[0]?.group.accepting);
     if (!isFounded || leader === undefined) return this.#later(STEP_MS, () => this.#beginWhenFounded());
@@ -103,9 +113,10 @@ export class LastingFaults {
       const fault = faults.next();
       if (fault === null) continue;
       const { random, number } = fault;
-      const kind = count === 0 ? this.#firstKind : random.pick(PLAIN_KINDS);
+      const kind = count === 0 || this.#firstKind === "mixedCut" ? this.#firstKind : random.pick(PLAIN_KINDS);
       const hitsLeader = count === 0 && (kind === "trickle" || random.chance(LEADER_CHANCE));
-      const victim = hitsLeader ? leader : random.pick(nodes.filter((node) => !victims.has(node)));
+      const eligible = nodes.filter((node) => !victims.has(node) && node.name !== shape.linklessName);
+      const victim = hitsLeader && eligible.includes(leader) ? leader : random.pick(eligible);
       victims.set(victim, kind);
       trace.note(`nemesis: ${number} ${kind} ${victim.name}, for good`);
       this.#strike(kind, victim, victims, random);
@@ -136,6 +147,12 @@ export class LastingFaults {
       }
       case "cutLink":
         return this.#keep(() => this.#setBlocked(victim, one, true));
+      case "mixedCut": {
+        const firstEnd = others.filter((node) => victims.has(node));
+        return this.#keep(() => this.#setBlocked(victim, firstEnd, true));
+      }
+      case "restarts":
+        return this.#keepRestarting(victim, random, random.chance(0.5));
       case "flappingLink":
         return this.#repeatOutages(random, (ms) => this.#blockFor(ms, victim, one));
       case "flaps":
@@ -165,6 +182,17 @@ export class LastingFaults {
   #keep(apply: () => void): void {
     apply();
     this.#later(STEP_MS, () => this.#keep(apply));
+  }
+
+  #keepRestarting(victim: SimNode, random: Random, isCrashLoop: boolean): void {
+    if (victim.isUp) victim.kill();
+    victim.disk.endSlowSyncs();
+    this.#later(drawn(random, DEAD_MS), () => {
+      if (!victim.isUp) victim.start();
+      if (isCrashLoop) victim.disk.slowSyncs(ENDLESS_SYNC_MS);
+      const lifeMs = drawn(random, isCrashLoop ? CRASHING_LIFE_MS : LONGER_LIFE_MS);
+      this.#later(lifeMs, () => this.#keepRestarting(victim, random, isCrashLoop));
+    });
   }
 
   #repeatOutages(random: Random, outage: (ms: number) => void): void {

@@ -208,7 +208,7 @@ export const SCENARIOS: Readonly<Record<Scenario, Readonly<typeof ORDINARY>>> = 
     thinkMsMax: 1000,
     giveUpMs: 5000,
     paddingBytes: 1000,
-    troubledMs: 60_000,
+    troubledMs: 90_000,
     calmMs: 800,
     betweenMs: { min: 200, max: 1200 },
     timings: { heartbeatMs: 150, electionMs: 300, requestTimeoutMs: 2000 },

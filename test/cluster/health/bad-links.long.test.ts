@@ -192,6 +192,41 @@ test("if one link is cut, the node that reaches both ends leads for them", () =>
   cluster.awaitSpread(20_000);
 });
 
+test("the lead does not circle through a member that reports no links", () => {
+  const cluster = new Cluster({ shardCount: 10, replicationFactor: 5, sizeFactor: 4, linklessName: "n5" }, 5);
+  cluster.lead("n1", "n1", "n2", "n2", "n3", "n3", "n4", "n4", "n5", "n5").cut("n1", "n2");
+  cluster.settle(20_000);
+  const { termCount } = cluster;
+  cluster.settle(11_000);
+  expect([cluster.termCount, new Set(cluster.leaders)]).toEqual([termCount, new Set(["n3", "n4", "n5"])]);
+});
+
+test("a member that keeps restarting is handed a shard at most once, and again when it runs steadily", () => {
+  const cluster = new Cluster({ shardCount: 3 }).lead("n1", "n2", "n3");
+  const { termCount } = cluster;
+  for (let life = 0; life < 5; life++) {
+    cluster.nodes.n3.kill();
+    cluster.settle(2_000);
+    cluster.start("n3");
+    cluster.settle(7_000);
+  }
+  expect(cluster.termCount).toBeLessThanOrEqual(termCount + 3);
+  cluster.awaitSpread(70_000);
+});
+
+test("a sound leader stays if it reaches a restarted member a second later than the others do", () => {
+  const cluster = new Cluster({ leaderPriorities: { n1: 5 } }).lead("n1");
+  const { termCount } = cluster;
+  cluster.nodes.n3.kill();
+  cluster.settle(6_000);
+  cluster.cut("n1", "n3");
+  cluster.start("n3");
+  cluster.settle(1_000);
+  cluster.wire.healAll();
+  cluster.settle(3_000);
+  expect(cluster.termCount).toBe(termCount);
+});
+
 test("a link that keeps failing counts as cut, whatever the priorities say", () => {
   const cluster = new Cluster({ leaderPriorities: { n1: 5, n2: 0 } }).lead("n1");
   const { termCount } = cluster;

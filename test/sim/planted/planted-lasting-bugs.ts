@@ -1,9 +1,9 @@
 /** Mistakes that keep a cluster degraded while a fault lasts, which the weather `lasting` must find. */
 const CHOICE = "src/cluster/members/leader-choice.ts";
 
-/** Each kind of fault comes once in eleven seeds. */
+/** Each kind of fault comes once in thirteen seeds. */
 function bug(file: string, text: string, replacement: string) {
-  return { changes: [{ file, text, replacement }], seedCount: 44, weather: "lasting" } as const;
+  return { changes: [{ file, text, replacement }], seedCount: 52, weather: "lasting" } as const;
 }
 
 export const PLANTED_LASTING_BUGS = {
@@ -13,6 +13,16 @@ export const PLANTED_LASTING_BUGS = {
     CHOICE,
     "a.impairedCount - b.impairedCount || a.doubtedCount - b.doubtedCount",
     "0",
+  ),
+  "a member that keeps restarting is handed shards": bug(
+    "src/cluster/health/leader-keeper.ts",
+    "this.#links.hasJustRestarted(node)",
+    "false",
+  ),
+  "a member that reports no links is handed shards beside a cut link": bug(
+    "src/cluster/health/leader-keeper.ts",
+    "report.impaired === undefined ? null : node",
+    "node",
   ),
   "a leader releases the log that a member needs after its snapshot": bug(
     "src/cluster/catch-up/shard-lags.ts",
