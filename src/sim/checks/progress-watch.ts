@@ -3,7 +3,7 @@
  * every node that should serve. The cluster gets some time to adapt, and is then observed for as long again:
  *
  *   - every write through those nodes succeeds
- *   - there are few elections
+ *   - there are few elections, and a node that comes and goes leads nothing
  *   - a member whose link and disk suffice has caught up
  *   - no node is sent the same bytes again and again
  *
@@ -41,6 +41,8 @@ export interface Roles {
   readonly served: readonly SimNode[];
   /** The nodes that must catch up. */
   readonly current: readonly SimNode[];
+  /** The nodes that come and go, and must not lead. */
+  readonly unsteady: readonly SimNode[];
 }
 
 type World = Pick<NodeWorld, "scheduler" | "wire" | "shape"> & { readonly nodes: readonly SimNode[] };
@@ -116,7 +118,7 @@ export class ProgressWatch {
     this.#later(WRITE_INTERVAL_MS, () => this.#probe(node, number + 1));
   }
 
-  #observe({ healthy, current }: Roles): void {
+  #observe({ healthy, current, unsteady }: Roles): void {
     const { nodes, wire, shape } = this.#world;
     const termSum = (): number => sum(this.#highest(healthy, "term"));
     const firstTermSum = termSum();
@@ -126,6 +128,7 @@ export class ProgressWatch {
     this.#isObserving = true;
     this.#awaitCatchUp(healthy, behind);
     this.#awaitRest(termSum);
+    for (const node of unsteady) this.#forbidLead(node);
     this.#later(OBSERVED_MS, () => {
       const found = (text: string): unknown => this.violations.push(`under lasting faults, ${text}`);
       const termCount = termSum() - firstTermSum;
@@ -137,6 +140,12 @@ export class ProgressWatch {
         found(`${node.name} was sent ${bytesOf(node)} bytes, and all healthy nodes together ${healthyBytes}`);
       this.#isObserved = true;
     });
+  }
+
+  #forbidLead(node: SimNode): void {
+    if (node.lanes.some(({ group }) => group.accepting))
+      this.violations.push(`under lasting faults, ${node.name} leads although it comes and goes`);
+    else this.#later(WRITE_INTERVAL_MS, () => this.#forbidLead(node));
   }
 
   #awaitRest(termSum: () => number): void {

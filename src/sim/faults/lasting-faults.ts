@@ -33,6 +33,8 @@ const KINDS = [
 type Kind = (typeof KINDS)[number];
 /** These only take a node away, so they suit a second victim. */
 const PLAIN_KINDS: readonly Kind[] = ["isolated", "down"];
+/** The victim works from time to time. */
+const UNSTEADY_KINDS: readonly Kind[] = ["flaps", "pauses", "restarts"];
 
 const ORDINARY_MS = 2_500;
 /** Repairs that the ordinary faults have planned may undo a fault, so it is applied again at this interval. */
@@ -42,8 +44,8 @@ const OUTAGE_MS: Range = { min: 1_800, max: 2_500 };
 const BETWEEN_OUTAGES_MS: Range = { min: 1_000, max: 2_000 };
 /** A process of a crash loop stores nothing. One that restarts less often lives long enough to be handed a shard. */
 const CRASHING_LIFE_MS: Range = { min: 50, max: 800 };
-const LONGER_LIFE_MS: Range = { min: 3_000, max: 8_000 };
-const DEAD_MS: Range = { min: 500, max: 7_000 };
+const LONGER_LIFE_MS: Range = { min: 5_500, max: 7_800 };
+const DEAD_MS: Range = { min: 500, max: 6_000 };
 const ENDLESS_SYNC_MS: Range = { min: 60_000, max: 60_000 };
 /** The smallest cluster in which balance can lead a shard through the linkless member and an end of the cut link. */
 const MIXED_SHAPE = { memberNames: ["n1", "n2", "n3", "n4", "n5"], replicationFactor: 5, shardCount: 6 };
@@ -71,7 +73,7 @@ export function lastingShapeOf(seed: number): Partial<SimClusterShape> {
   if (kind === "behind") return { logRetainBytes: 0, shardCount: 1 + (seed % 2) };
   if (kind === "mixedCut") return { ...MIXED_SHAPE, linklessName: `n${1 + (seed % 5)}` };
   // With a shard for each node, the others want to hand one to the victim.
-  return kind === "flaps" || kind === "pauses" || kind === "restarts" ? { shardCount: 3 } : {};
+  return UNSTEADY_KINDS.includes(kind) ? { shardCount: 3 } : {};
 }
 
 export class LastingFaults {
@@ -79,12 +81,15 @@ export class LastingFaults {
   readonly #stage: Stage;
   readonly #nemesis: Nemesis;
   readonly #firstKind: Kind;
+  /** The seeds with restarts take turns in this. */
+  readonly #isCrashLoop: boolean;
   #isOver = false;
 
   constructor(seed: number, stage: Stage, nemesis: Nemesis) {
     this.#stage = stage;
     this.#nemesis = nemesis;
     this.#firstKind = firstKindOf(seed);
+    this.#isCrashLoop = seed % 2 === 0;
     this.progress = new ProgressWatch(stage);
     this.#later(ORDINARY_MS, () => {
       nemesis.end();
@@ -127,6 +132,7 @@ export class LastingFaults {
       healthy: sparedBy(),
       served: sparedBy("cutLink", "flappingLink", "fullDisk"),
       current: sparedBy("cutLink", "flappingLink", "behind"),
+      unsteady: nodes.filter((node) => UNSTEADY_KINDS.includes(victims.get(node)!)),
     });
   }
 
@@ -152,7 +158,7 @@ export class LastingFaults {
         return this.#keep(() => this.#setBlocked(victim, firstEnd, true));
       }
       case "restarts":
-        return this.#keepRestarting(victim, random, random.chance(0.5));
+        return this.#keepRestarting(victim, random);
       case "flappingLink":
         return this.#repeatOutages(random, (ms) => this.#blockFor(ms, victim, one));
       case "flaps":
@@ -184,14 +190,14 @@ export class LastingFaults {
     this.#later(STEP_MS, () => this.#keep(apply));
   }
 
-  #keepRestarting(victim: SimNode, random: Random, isCrashLoop: boolean): void {
+  #keepRestarting(victim: SimNode, random: Random): void {
     if (victim.isUp) victim.kill();
     victim.disk.endSlowSyncs();
     this.#later(drawn(random, DEAD_MS), () => {
       if (!victim.isUp) victim.start();
-      if (isCrashLoop) victim.disk.slowSyncs(ENDLESS_SYNC_MS);
-      const lifeMs = drawn(random, isCrashLoop ? CRASHING_LIFE_MS : LONGER_LIFE_MS);
-      this.#later(lifeMs, () => this.#keepRestarting(victim, random, isCrashLoop));
+      if (this.#isCrashLoop) victim.disk.slowSyncs(ENDLESS_SYNC_MS);
+      const lifeMs = drawn(random, this.#isCrashLoop ? CRASHING_LIFE_MS : LONGER_LIFE_MS);
+      this.#later(lifeMs, () => this.#keepRestarting(victim, random));
     });
   }
 
