@@ -43,6 +43,8 @@ const STALL_SHARE = 0.1;
  */
 const GATHERED_MAX = 64;
 const FEW_RUNNING = 4;
+/** The interval at which a commit that waits for the connections of its members checks them. */
+const CHECK_MS = 1;
 /** Groups without transactions are forgotten when there are more than this many. */
 const GROUPS_MAX = 256;
 
@@ -97,6 +99,8 @@ interface Group {
   awaitsTurn: boolean;
   /** Lets the clients of a contended key return, which would otherwise form two groups that take turns. */
   readonly gathering: Gathering;
+  /** After a contended commit, the next one may wait as long again for the connections of its members. */
+  awaitsUntilMs: number;
 }
 
 export class MergeQueue {
@@ -151,7 +155,7 @@ export class MergeQueue {
   /** The earlier transactions on its keys have been released. It may have joined their commit. */
   #start(queued: Queued): void {
     if (queued.state !== "queued" || this.#dropIfStale(queued)) return;
-    if (!this.#mayMerge(queued)) return this.#launch([queued], "alone");
+    if (queued.runsAlone) return this.#launch([queued], "alone");
     queued.group.ready.push(queued);
     this.#flushIfDue(queued.group);
   }
@@ -164,8 +168,21 @@ export class MergeQueue {
     return true;
   }
 
-  #mayMerge({ runsAlone, followsOthers, ordering, member }: Queued): boolean {
-    if (runsAlone || (followsOthers && this.#committer.followsOthers(ordering))) return false;
+  #followsOthers({ followsOthers, ordering }: Queued): boolean {
+    return followsOthers && this.#committer.followsOthers(ordering);
+  }
+
+  /** Whether a row of transactions on one key could share a commit if earlier operations of its clients had ended. */
+  #awaitsConnections(first: Queued): boolean {
+    if (first.followers.length === 0 || this.#node.time.monotonicMs() >= first.group.awaitsUntilMs) return false;
+    for (let one: Queued | undefined = first; one?.runsAlone === false; one = one.followers[0])
+      if (this.#followsOthers(one)) return true;
+    return false;
+  }
+
+  #mayMerge(queued: Queued): boolean {
+    const { runsAlone, member } = queued;
+    if (runsAlone || this.#followsOthers(queued)) return false;
     // The others must not wait for a shard without a leader that they do not use.
     return member.byteCount <= this.bytesMax && !member.shards.some((shard) => this.#lacksLeader(shard));
   }
@@ -192,7 +209,15 @@ export class MergeQueue {
     if (this.#groups.size >= GROUPS_MAX)
       for (const [other, { keyOrder }] of this.#groups) if (keyOrder === null) this.#groups.delete(other);
     const gathering = new Gathering(this.#node.time, () => this.#flushIfDue(group));
-    const group: Group = { keyOrder: null, ready: [], queuedCount: 0, runningCount: 0, awaitsTurn: false, gathering };
+    const group: Group = {
+      keyOrder: null,
+      ready: [],
+      queuedCount: 0,
+      runningCount: 0,
+      awaitsTurn: false,
+      gathering,
+      awaitsUntilMs: 0,
+    };
     this.#groups.set(name, group);
     return group;
   }
@@ -218,7 +243,10 @@ export class MergeQueue {
     const takesFollowers = way === "general" && this.#node.features.isAgreed(Feature.series);
     let draft: CommitDraft | null = null;
     for (const queued of ready) {
-      // A shard may have lost its leader since the transaction became ready.
+      if (takesFollowers && this.#awaitsConnections(queued)) {
+        this.#node.time.after(CHECK_MS, () => this.#start(queued));
+        continue;
+      }
       if (!this.#mayMerge(queued)) {
         this.#launch([queued], "alone");
         continue;
@@ -267,8 +295,11 @@ export class MergeQueue {
     const launchedMs = time.monotonicMs();
     const end = (resultAt: (place: number) => Result): void => {
       timer.cancel();
-      if (members.some(({ followers }) => followers.length > 0))
+      if (members.some(({ followers }) => followers.length > 0)) {
+        const nowMs = time.monotonicMs();
         group.gathering.committed(members.length, group.queuedCount, launchedMs);
+        group.awaitsUntilMs = nowMs + Math.min(nowMs - launchedMs, stallMs);
+      }
       this.#answer(members, resultAt);
     };
     // A client may close its connection directly after a request. The request is still executed, like a plain write.

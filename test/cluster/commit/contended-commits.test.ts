@@ -55,6 +55,13 @@ describe.each(PLACES)("through %s", (place) => {
   });
 });
 
+test("through a follower, an increment behind a write of its connection waits for it and then shares a commit", () => {
+  const { together } = clientsIn(SET_UPS["a schema"], "a follower");
+  const [, { replies, waits }] = [0, 1].map(() => together((i) => [`SET k${i} 1`, "INCR n"]));
+  expect(replies).toEqual(NUMBERS.map((number) => `${Number(number) + CLIENTS}`));
+  expect(waits).toBeLessThan(4.5);
+});
+
 test("a member that the schema refuses leaves no trace for the next ones", () => {
   const { peers, together } = clientsIn(SET_UPS["a schema"]);
   const { replies, waits } = together((i) => ["MULTI", "INCR n", ...(i % 2 === 0 ? [] : ["APPEND n x"]), "EXEC"]);

@@ -57,7 +57,7 @@ function newQueue({ hasSeries = true } = {}) {
   }
   /** Answers the oldest commit. */
   const end = (result: Result): void => open.shift()(result);
-  return { add, nextTurn, stall, end, answers, following };
+  return { add, nextTurn, stall, end, answers, following, clock };
 }
 
 test("a merged commit has one set of buckets, a limit of bytes, and only shards with a leader", () => {
@@ -67,7 +67,7 @@ test("a merged commit has one set of buckets, a limit of bytes, and only shards 
   add("c0 c1", { bucket: "1" });
   for (const name of "def") add(`${name}1 ${name}2`, { valueBytes: 600 });
   add("g0 g1", { valueBytes: 3000 });
-  expect(nextTurn()).toBe("b0 g0 (a0 d1 e1) f1 c0");
+  expect(nextTurn()).toBe("b0 (a0 d1 e1) g0 f1 c0");
 });
 
 test("while many transactions are running, the next commit gathers as many", () => {
@@ -145,4 +145,18 @@ test("members for which a commit has no room go before later transactions", () =
   add("d0 hot1");
   end({ kind: "results", results: [OK, POSTPONED, POSTPONED] });
   expect(nextTurn()).toBe("(b0 c0)");
+});
+
+test("a commit waits for the connections of its members, but not longer than the last one took", () => {
+  const { add, nextTurn, stall, end, clock } = newQueue();
+  add("a0 hot1");
+  expect(nextTurn()).toBe("a0");
+  add("b0 hot1");
+  add("c0 hot1", { follows: true });
+  clock.nowMs += 10;
+  end(OK);
+  for (const begun of ["", "", "b0"]) {
+    expect(nextTurn()).toBe(begun);
+    stall(5);
+  }
 });
