@@ -12,7 +12,7 @@ import type { Condition, TransactionOperation } from "../record/transaction-form
 import { keyTypeOf } from "../record/version.ts";
 import { transactionKeys } from "./command-keys.ts";
 import { writeRow } from "./command-table.ts";
-import { type Kept, type UnstampedVersion, Workspace, writtenVersionOf } from "./workspace.ts";
+import { type Kept, Workspace } from "./workspace.ts";
 
 export interface BucketKey {
   readonly bucket: string;
@@ -44,12 +44,6 @@ export class Overlay extends Workspace {
     if (found.kind === "error") return this.entryOf(bucket, key, true);
     if (found.kind !== "version") return null;
     return withKeyType({ key, expiryMs: found.expiryMs, value: found.value.slice() }, keyTypeOf(found.type ?? 0));
-  }
-
-  /** The version that the commit gives a key, without its stamp. Null: it removes the key, or does not write it. */
-  writtenVersion(bucket: string, key: Uint8Array): UnstampedVersion | null {
-    const version = this.changesIn(bucket).get(byteString(key));
-    return version === undefined ? null : writtenVersionOf(version);
   }
 
   /** The operations of the commit. */

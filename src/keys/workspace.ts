@@ -8,7 +8,7 @@ import { slabBytes, slabCopy } from "../core/bytes/slab-bytes.ts";
 import { Random } from "../core/random.ts";
 import { encodeArgs, isCall } from "../record/collections/call-format.ts";
 import { collectionBytes, idOf } from "../record/collections/head-format.ts";
-import { type Pages, u40Text } from "../record/collections/page-format.ts";
+import { u40Text } from "../record/collections/page-format.ts";
 import { encodePatch } from "../record/collections/patch-format.ts";
 import {
   CommandReader,
@@ -58,7 +58,7 @@ export interface PlainWrite {
  */
 export type Kept = "values" | "versions" | "causes";
 
-export type UnstampedVersion = Omit<StampedResult, "stampHigh" | "stampLow">;
+type UnstampedVersion = Omit<StampedResult, "stampHigh" | "stampLow">;
 
 type Writing = Extract<TransactionOperation, { kind: "write" }>;
 
@@ -118,6 +118,12 @@ export class Workspace {
   loadedVersion(bucket: string, key: Uint8Array): StampedResult | null {
     const { loaded } = this.#of(bucket);
     return loaded.isPresentAt(key) ? loaded.versions.get(byteString(key))! : null;
+  }
+
+  /** The string that the key had before the unsealed writes. Null if it had none, or is not loaded. */
+  loadedValue(bucket: string, key: Uint8Array): Uint8Array | null {
+    const version = this.#of(bucket).loaded.versions.has(byteString(key)) ? this.loadedVersion(bucket, key) : null;
+    return version === null || version.type !== undefined ? null : version.value;
   }
 
   /** The size of the key's value or whole collection before all operations; 0 if it is absent or not loaded. */
@@ -257,20 +263,11 @@ export class Workspace {
     this.pageBytes = 0;
   }
 
-  /** The changed pages of all collections, by their ids. */
-  changedPages(): ReadonlyMap<string, Pages> {
-    const byId = new Map<string, Pages>();
-    for (const { evaluation } of this.#spaces)
-      for (const { collection } of evaluation.changes.versions.values())
-        if (collection?.pages) byId.set(idOf(collection.head), collection.pages);
-    return byId;
-  }
-
   protected hasDefaultExpiry(bucket: string): boolean {
     return this.#of(bucket).loaded.defaultExpiryMs !== 0;
   }
 
-  protected changesIn(bucket: string): ReadonlyMap<string, PendingVersion> {
+  changesIn(bucket: string): ReadonlyMap<string, PendingVersion> {
     return this.#of(bucket).evaluation.changes.versions;
   }
 
@@ -305,7 +302,7 @@ export class Workspace {
 }
 
 /** The version that a write gives its key, without a stamp. Null if it removes the key. */
-export function writtenVersionOf({ value: string, collection, expiryMs }: PendingVersion): UnstampedVersion | null {
+function writtenVersionOf({ value: string, collection, expiryMs }: PendingVersion): UnstampedVersion | null {
   const value = collection?.head ?? string?.toBytes();
   return value ? { kind: "stamped", type: collection?.kind, valueBytes: value.length, expiryMs, value } : null;
 }

@@ -26,6 +26,8 @@ import type { NodeParts } from "../../cluster/node-parts.ts";
 import { expiryBy } from "../../cluster/routing/own-times.ts";
 import { hasLateChecks, isEncodable } from "../../cluster/routing/transaction-command.ts";
 import type { ModuleHost, NodeModule } from "../../cluster/node-module.ts";
+import type { Amount } from "../../cluster/writes/bucket-usage.ts";
+import { mergeableGrowth } from "../../cluster/writes/quota-room.ts";
 import type { Subsystem } from "../../cluster/subsystem.ts";
 
 /** Longer values take the ordinary read, which measures them first. */
@@ -102,6 +104,10 @@ export class ScriptRoutes implements Subsystem {
   isOneCommand(bucket: BucketRef, transaction: Transaction): boolean {
     const isInOneShard = this.#onlyLane(bucket) !== undefined;
     return isInOneShard && isEncodable(bucket.name, transaction) && !hasLateChecks(bucket, transaction);
+  }
+
+  mergeableGrowth(bucket: BucketRef): Amount {
+    return mergeableGrowth(this.#node.lanes, bucket);
   }
 
   shardOf(bucket: BucketRef, key: Uint8Array): number {

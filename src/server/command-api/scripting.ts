@@ -63,8 +63,11 @@ export interface BatchNote extends Note {
   committed(): void;
 }
 
-/** Returns the note for the commit of a batch, from the results that its jobs will get, in their order. */
-export type NoteOf = (results: ReadonlyMap<Job, Result>, isSeries: boolean) => BatchNote;
+/**
+ * Returns the note for the commit of a batch, from the results that its jobs will get. If the commit is a series, a
+ * job's result holds only if its `neededCount` of transactions is applied.
+ */
+export type NoteOf = (results: ReadonlyMap<Job, Result>, neededCounts?: ReadonlyMap<Job, number>) => BatchNote;
 
 /** The most operations of a joined command that shares a commit. */
 export const JOINED_STEPS_MAX = 256;
@@ -81,14 +84,6 @@ export interface Job {
   readonly noteOf?: NoteOf | undefined;
   /** The size of the job's arguments. */
   readonly byteCount: number;
-  /**
-   * Set by the queue after a failed commit:
-   *
-   *   hindered  its commit over shards has met a lock or a silent shard, so scripts and commands now commit separately
-   *   suspect   its merged commit was refused, so it is not merged again
-   *   culprit   it has stopped a batch, and runs alone
-   */
-  blame?: "hindered" | "suspect" | "culprit";
   /**
    * Gets an error, or `results` with one result for each step. The result of a script is `bytes`, its encoded reply.
    */

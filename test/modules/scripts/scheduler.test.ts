@@ -27,7 +27,7 @@ test("the memory of a view includes its pages and its writes", () => {
   const routes = { newPeeks: () => null, newSurroundings: () => surroundings };
   const coordinator = { wallMs: () => 0, partOf: () => routes };
   const host = { coordinator, settings: { valueBytesMax: 1 << 20, notifyKeyspaceEvents: "" } };
-  const view = new KeyView({ host, micros: { nowMs: 0 } } as never, {} as never, "guesses", null);
+  const view = new KeyView({ host, micros: { nowMs: 0 } } as never, {} as never, "guesses");
   const [key, value] = [new Uint8Array(1), new Uint8Array(100_000)];
   view.execute("0", { kind: "write", type: CommandType.put, modifiers: 0, key, value, expiryMs: 0 } as never);
   const writtenBytes = view.heldBytes;

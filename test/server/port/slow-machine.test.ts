@@ -61,7 +61,7 @@ function startScript(scheduler: ScriptScheduler, source: string, ends: string[] 
   const script = new ScriptCache(new Topics()).add(source);
   const caller = { login: { principal: ANYBODY }, share: { worked() {} } };
   const step = { kind: "script", script, bucket: "0", keys: [], args: [], version: 2 };
-  const batch = new Batch(scheduler, { ordering: {}, haste: "guesses", series: null, onSlow() {} } as never);
+  const batch = new Batch(scheduler, { ordering: {}, haste: "guesses", onSlow() {} } as never);
   function* runJob() {
     const failure = yield* batch.run([{ caller, steps: [step] }] as never);
     ends.push(failure?.message ?? "done");

@@ -31,7 +31,7 @@ export const PLANTED_SCRIPT_BUGS = {
   ),
   "scripts share a version in a bucket with a history": bug(
     50,
-    "modules/scripts/ports/job-series",
+    "modules/scripts/ports/merge-limits",
     "settings.historyMs > 0 || settings.changesMs > 0",
     "false",
   ),
@@ -44,14 +44,14 @@ export const PLANTED_SCRIPT_BUGS = {
   "a refused command fails the scripts and commands that share its commit": bug(
     20,
     "modules/scripts/ports/job-queue",
-    "isJoined(first)) this.#blame(jobs, isFirstToBlame);",
-    "isJoined(first)) this.finish(jobs.map(() => error));",
+    'isKnown ? blamed(outcome, jobs, stop).culprit : "unknown"',
+    '"own"',
   ),
   "a script overtakes a joined write": bug(20, "modules/scripts/ports/key-view", "this.passed.wrongGuesses()", "[]"),
   "a joined read overtakes a script": bug(
     20,
     "modules/scripts/ports/passed-jobs",
-    "this.#view.hasWritten(key)",
+    "this.#view.hasWritten(one)",
     "false",
   ),
   "the receipt of a joined command lacks its result": bug(

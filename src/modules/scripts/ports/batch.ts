@@ -3,9 +3,9 @@
  * committed the view. A view cannot undo a job, so if a job fails or is slow, the queue runs the others again without
  * it. Main thread only.
  */
+import { Feature } from "../../../cluster/api/features.ts";
 import type { Ordering } from "../../../cluster/api/request.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
-import type { MemoryAccount } from "../../../core/memory-pool.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
 import { type BucketKey, isBlind, keysOf } from "../../../keys/overlay.ts";
@@ -14,9 +14,11 @@ import { errorResult, type Result } from "../../../record/result.ts";
 import { resultBytes } from "../../../record/result-bytes.ts";
 import type { TransactionOperation } from "../../../record/transaction-format.ts";
 import { bytesOf } from "./conversions.ts";
-import { type JobSeries, seesEachWrite } from "./job-series.ts";
+import { JobSeries } from "./job-series.ts";
 import { type Haste, KeyView } from "./key-view.ts";
 import { IN_PARTS } from "./listings.ts";
+import { MergeLimits } from "./merge-limits.ts";
+import { DELAYS_OTHERS, HISTORIES, NO_MEMORY } from "./next-step.ts";
 import type { ScriptScheduler, SlowJob } from "./scheduler.ts";
 import { ScriptRun, type Stage } from "./script-run.ts";
 import { isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
@@ -45,17 +47,11 @@ function stopped(reason: string, advice?: string): Result {
   return errorResult("INVALID_ARGUMENT", advice === undefined ? message : `${message}; ${advice}`);
 }
 
-/** No client gets this. The job runs again when it may overdraw. */
-export const NO_MEMORY = errorResult("OVERLOADED", "the running scripts need too much memory together");
 const KILLED = errorResult("INVALID_ARGUMENT", "Script killed by user with SCRIPT KILL; nothing was done");
-/** No client gets this. The job runs again in a narrower queue. */
-export const DELAYS_OTHERS = stopped("it delays the scripts before it");
-const NOT_AT_HOME = stopped("it must run on the node of its client");
 
 export interface BatchOptions {
   readonly ordering: Ordering;
   readonly haste: Haste;
-  readonly series: JobSeries | null;
   /** Whether it runs in the queue of a whole bucket, in which no job may list keys, select or wait for memory. */
   readonly isOfBucket: boolean;
   /** The first job has become slow, and stays the only one. */
@@ -71,13 +67,16 @@ export class Batch implements Stage {
   /** For each of those jobs, the number of effects up to its end. */
   readonly effectEnds: number[] = [];
   outputBytes = 0;
-  /** Whether it continues although the scripts together have too much memory. */
-  mayOverdraw = false;
-  readonly #account: MemoryAccount;
+  readonly #options: BatchOptions;
   /** A batch that holds locks does not wait for memory. */
   readonly #isLocked: boolean;
-  readonly #isOfBucket: boolean;
-  readonly #onSlow: () => void;
+  readonly #limits: MergeLimits;
+  /** The jobs of the present transaction. */
+  readonly #merged: Job[] = [];
+  /** Whether no jobs are merged, so that the commit shows which one fails. */
+  #isSuspect = false;
+  /** Whether it continues although the scripts together have too much memory. */
+  #mayOverdraw = false;
   #slow: SlowJob | null = null;
   #spentMs = 0;
   #isPassable: boolean | undefined;
@@ -85,13 +84,12 @@ export class Batch implements Stage {
   #guessCount = 0;
   #quietSliceCount = 0;
 
-  constructor(scheduler: ScriptScheduler, { ordering, haste, series, isOfBucket, onSlow }: BatchOptions) {
+  constructor(scheduler: ScriptScheduler, options: BatchOptions) {
     this.scheduler = scheduler;
-    this.view = new KeyView(scheduler, ordering, haste, series);
-    this.#isOfBucket = isOfBucket;
-    this.#account = ordering.account;
-    this.#isLocked = haste === "none";
-    this.#onSlow = onSlow;
+    this.#options = options;
+    this.view = new KeyView(scheduler, options.ordering, options.haste);
+    this.#limits = new MergeLimits(scheduler.host, this.view);
+    this.#isLocked = options.haste === "none";
   }
 
   /**
@@ -99,8 +97,12 @@ export class Batch implements Stage {
    * or MISREAD.
    */
   *run(jobs: readonly Job[]): Waiting<Result | null> {
+    this.#isSuspect = jobs.some((job) => HISTORIES.get(job)?.blame === "suspect");
+    this.#mayOverdraw = HISTORIES.get(jobs[0]!)?.needsOverdraft === true;
     yield* this.#runJobs(jobs);
-    if (this.view.failure !== KILLED) yield* this.view.checkGuesses();
+    const { series, failure } = this.view;
+    if (series !== null && failure === null && this.#merged.length > 0) this.#endTransaction(series);
+    if (failure !== KILLED) yield* this.view.checkGuesses();
     return this.view.failure;
   }
 
@@ -112,15 +114,16 @@ export class Batch implements Stage {
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     const notifies = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents);
-    const keptOfCommands = notifies ? "causes" : view.series === null ? "values" : "versions";
+    const { ordering, isOfBucket } = this.#options;
     for (const job of jobs) {
       const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
-      if (replyBytes > 0 && !this.#account.tryKeep(replyBytes)) {
+      if (replyBytes > 0 && !ordering.account.tryKeep(replyBytes)) {
         if (this.results.length > 0) break;
-        if (this.#isOfBucket) view.failure ??= DELAYS_OTHERS;
-        else yield* this.#account.keepInTurn(replyBytes);
+        if (isOfBucket) view.failure ??= DELAYS_OTHERS;
+        else yield* ordering.account.keepInTurn(replyBytes);
       }
-      const passed = isJoined(job) && this.#mayPass(job) ? view.passed.add(job, view.series?.operations.length) : null;
+      const passed =
+        isJoined(job) && this.#mayPass(job) ? view.passed.add(job, view.series?.operations.length ?? 0) : null;
       const results: Result[] = [];
       for (const step of passed === null ? job.steps : []) {
         if (view.failure !== null) return;
@@ -131,43 +134,49 @@ export class Batch implements Stage {
             : yield* this.#operation(job, step),
         );
       }
-      if (job.caller.forwarded?.isGone === true) view.failure ??= NOT_AT_HOME;
-      if (view.listings.isUsed && this.#mayNotList) view.failure ??= DELAYS_OTHERS;
+      if (job.caller.forwarded?.isGone === true) view.failure ??= DELAYS_OTHERS;
+      // A listing would not show the sealed writes of earlier jobs, and its commit locks a range.
+      if (view.series === null ? isOfBucket && view.hasListed : view.listings.isUsed) view.failure ??= DELAYS_OTHERS;
       if (view.failure !== null) return;
       const result = passed ?? { kind: "results", results };
       // In the next batch the read passes the view, so its reply is not logged.
       if (job.noteOf !== undefined && this.results.length > 0 && isLongRead(job, result)) break;
-      view.kept = isJoined(job) ? keptOfCommands : "values";
-      if (view.series !== null && !view.endJob(view.series, isJoined(job) && job.isPlain)) break;
+      this.#merged.push(job);
+      // A client may have read a key that one job has added and another has removed.
+      view.kept =
+        isJoined(job) && notifies ? "causes" : isJoined(job) || this.#merged.length > 1 ? "versions" : "values";
       if (isJoined(job)) this.outputBytes += resultBytes(result);
       this.results.push(result);
       this.effectEnds.push(this.effects.length);
-      if (this.#isClosed) break;
+      const next = jobs[this.results.length];
+      if (next === undefined || !this.#makeWay(job, next)) break;
       if (this.#slow !== null || this.outputBytes > OUTPUT_BYTES || this.#spentMs > this.#slowMs || view.isFull) break;
     }
   }
 
-  /** A listing would not show the sealed writes of earlier jobs, and its commit locks a range. */
-  get #mayNotList(): boolean {
-    const { series, hasListed } = this.view;
-    return (this.#isOfBucket && hasListed) || (series !== null && this.results.length > 0);
+  /** Ends the present transaction if the next job may not be merged. False if the commit can take no further job. */
+  #makeWay(job: Job, next: Job): boolean {
+    const { host } = this.scheduler;
+    if (!this.#isSuspect && !this.#limits.endsTransaction(job, next)) return true;
+    const ref = host.coordinator.buckets.ref(job.bucket);
+    // The shards of an unknown bucket are unknown too, so its commit could not be one command.
+    const hasSeries = ref.id !== 0 && host.coordinator.status.features.isAgreed(Feature.series);
+    if (!hasSeries || this.#isLocked || this.view.listings.isUsed) return false;
+    return this.#endTransaction(this.view.series ?? new JobSeries(host, ref, this.#isSuspect));
   }
 
-  /** Whether the commit can take no further job. A write that is seen by itself must not be merged with later ones. */
-  get #isClosed(): boolean {
-    const { series, listings, workspace } = this.view;
-    if (series !== null) return listings.isUsed || series.isFull;
-    return workspace.hasWrittenIn((bucket) => seesEachWrite(this.scheduler.host, bucket));
+  /** Jobs that do not fit into the series are left to the next batch. */
+  #endTransaction(series: JobSeries): boolean {
+    const fits = this.view.endTransaction(series, this.#merged.splice(0));
+    this.results.length = series.places.length;
+    return fits && !series.isFull;
   }
 
   /** A read that meets damage would stop the commit. The shard cannot run a command that is checked late. */
   #mayPass({ bucket, steps }: JoinedJob): boolean {
     const { host } = this.scheduler;
     const ref = host.coordinator.buckets.ref(bucket);
-    this.#isPassable ??=
-      !this.#isLocked &&
-      (this.view.series !== null || !seesEachWrite(host, bucket)) &&
-      !host.coordinator.partOf(ScriptRoutes).isDamaged(ref);
+    this.#isPassable ??= !this.#isLocked && !host.coordinator.partOf(ScriptRoutes).isDamaged(ref);
     return this.#isPassable && !hasLateChecks(ref, { conditions: [], operations: steps });
   }
 
@@ -204,7 +213,7 @@ export class Batch implements Stage {
     for (let spentMs = 0, pauseCount = 0, waitCount = 0; view.failure === null; scheduler.start()) {
       const stop = run.run();
       spentMs += scheduler.stop();
-      if (this.#isOfBucket && view.hasSelected) view.failure ??= DELAYS_OTHERS;
+      if (this.#options.isOfBucket && view.hasSelected) view.failure ??= DELAYS_OTHERS;
       if (stop === "done") {
         this.#spentMs += spentMs;
         run.caller.share.worked(1000 * Math.min(spentMs, CHARGED_MS_MAX));
@@ -249,7 +258,7 @@ export class Batch implements Stage {
     if (this.results.length > 0 || caller.forwarded !== undefined) this.view.failure = DELAYS_OTHERS;
     else if (this.#slow === null) {
       this.#slow = { user: caller.login.principal.name, invocation, startedMs, isKilled: false };
-      this.#onSlow();
+      this.#options.onSlow();
     }
   }
 
@@ -260,7 +269,7 @@ export class Batch implements Stage {
     const { principal } = run.caller.login;
     scheduler.hold(principal.name, bytes);
     if (slow !== null) scheduler.slowJobs.add(slow);
-    const lacksMemory = bytes > MODEST_BYTES && !this.mayOverdraw && !scheduler.hasMemoryFor(principal, bytes);
+    const lacksMemory = bytes > MODEST_BYTES && !this.#mayOverdraw && !scheduler.hasMemoryFor(principal, bytes);
     if (lacksMemory) view.failure = NO_MEMORY;
     else if (awaited !== null) yield* awaited;
     if (view.failure === null && !scheduler.hasTime) yield scheduler.nextSlice(slow !== null);

@@ -8,10 +8,6 @@ import { OK } from "../../../record/result.ts";
 import { BATCH_JOBS_MAX, isOwnCommand, ScriptQueue } from "./script-queue.ts";
 
 export class DirectQueue extends ScriptQueue {
-  protected override get hasBatch(): boolean {
-    return true;
-  }
-
   protected *attempt(): Waiting {
     const end = this.jobs.findIndex((job) => !isOwnCommand(job));
     const jobs = this.jobs.slice(0, Math.min(end < 0 ? this.jobs.length : end, BATCH_JOBS_MAX)).filter(isOwnCommand);

@@ -114,7 +114,7 @@ class CallReplies {
     const { receipt = null } = call;
     this.#call = call;
     this.#callers = callers;
-    this.noteOf = receipt === null ? undefined : (batch, isSeries) => this.#note(receipt, batch, isSeries);
+    this.noteOf = receipt === null ? undefined : (batch, counts) => this.#note(receipt, batch, counts);
     this.#timer = host.clock.after(WAIT_SHARE_MAX * host.coordinator.partOf(ScriptRoutes).requestTimeoutMs, () => {
       for (const forwarded of callers) forwarded.postpone();
       // Their batch may wait for memory for a long time, and will commit nothing for them any more.
@@ -138,7 +138,7 @@ class CallReplies {
   }
 
   /** A batch that writes nothing has no note, so the next note has its replies too. A long read is not repeated. */
-  #note(receipt: Receipt, batch: ReadonlyMap<Job, Result>, isOfSeries: boolean): BatchNote {
+  #note(receipt: Receipt, batch: ReadonlyMap<Job, Result>, neededCounts?: ReadonlyMap<Job, number>): BatchNote {
     const results = this.jobs.map((job, place) => {
       const result = batch.get(job);
       if (result !== undefined) this.#noted.add(job);
@@ -149,16 +149,11 @@ class CallReplies {
       for (const [place, job] of this.jobs.entries()) if (results[place] !== NIL) this.#logged.add(job);
     };
     const replies: Result = { kind: "results", results };
+    const isOfSeries = neededCounts !== undefined;
     const answer = isOfSeries
-      ? encodeWhole(SERIES_NOTE, { neededCounts: this.#neededCounts(batch), answer: replies })
+      ? encodeWhole(SERIES_NOTE, { neededCounts: this.jobs.map((job) => neededCounts.get(job) ?? 0), answer: replies })
       : encodeWhole(RESULT, replies);
     return { receipt, answer, isAwaited: this.#call.isCurrent, isOfSeries, committed };
-  }
-
-  /** Each job of the batch is one transaction of the series. */
-  #neededCounts(batch: ReadonlyMap<Job, Result>): number[] {
-    const counts = new Map(batch.keys().map((job, place) => [job, place + 1]));
-    return this.jobs.map((job) => counts.get(job) ?? 0);
   }
 
   #answer(): void {

@@ -1,47 +1,55 @@
 /** What a queue can tell from the keys of its jobs: their queue, their shards and their locks. Main thread only. */
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { shardsOf } from "../../../core/token-table.ts";
-import { keysOf } from "../../../keys/overlay.ts";
-import type { Transaction } from "../../../record/transaction-format.ts";
+import { type BucketKey, keysOf } from "../../../keys/overlay.ts";
+import type { Condition, Transaction } from "../../../record/transaction-format.ts";
 import { type Invocation, isJoined, type Job, type Step } from "../../../server/command-api/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
 import { bytesOf } from "./conversions.ts";
+import { HISTORIES, historyOf } from "./next-step.ts";
 import type { ScriptHost } from "./scheduler.ts";
 
 /** A commit over shards takes about so many waits in a row: for its locks, its decision and its finish. */
 const WAITS_OVER_SHARDS = 3;
+/** For each script, the key on which its jobs have last had a conflict with another queue. */
+const sharedKeys = new WeakMap<object, string>();
 
 function leadingStep({ steps }: Job): Step {
   return steps.find(({ kind }) => kind === "script") ?? steps[0]!;
 }
 
-/** Undefined for a script that declares no keys. */
-export function firstKeyOf(job: Job): string | undefined {
+/** The key that names the job's queue in the way `byKey`. Undefined for a script that declares no keys. */
+export function queueKeyOf(job: Job): string | undefined {
   const step = leadingStep(job);
-  return step.kind === "script" ? step.keys[0] : byteString(step.key);
+  const own = HISTORIES.get(job)?.sharedKey;
+  if (step.kind !== "script") return own ?? byteString(step.key);
+  const key = sharedKeys.get(step.script ?? step);
+  const isQuoted = (quote: string): boolean => step.script!.source.includes(quote + key + quote);
+  const isNamed = key !== undefined && (step.keys.includes(key) || isQuoted("'") || isQuoted('"'));
+  return own ?? (isNamed ? key : step.keys[0]);
 }
 
-/** The name of the job's queue in the way `byKey`. Without declared keys, the script is the best hint at them. */
+/** Without declared keys, the script is the best hint at them. */
 export function keyQueueName(job: Job): string {
-  return `${job.bucket}/${firstKeyOf(job) ?? (leadingStep(job) as Invocation).sha}`;
+  return `${job.bucket}/${queueKeyOf(job) ?? (leadingStep(job) as Invocation).sha}`;
+}
+
+/** Gives the job the queue of this key. Later jobs of its script go there too, if they declare or spell the key. */
+export function shareKey(job: Job, key: string): void {
+  const step = leadingStep(job);
+  historyOf(job).sharedKey = key;
+  if (step.kind === "script" && step.script !== null) sharedKeys.set(step.script, key);
 }
 
 /** Whether one commit over shards takes fewer waits than the scripts and the commands would take in turns. */
 export function paysOverShards(jobs: readonly Job[]): boolean {
   let waitCount = 0;
-  let last: "script" | "write" | null = null;
+  let last = "";
   for (const job of jobs) {
-    if (!isJoined(job)) {
-      if (last !== "script") waitCount += 1;
-      last = "script";
-    } else if (!job.isPlain || job.isReadOnly) {
-      // The writes behind a transaction wait for it.
-      if (!job.isPlain && !job.isReadOnly) waitCount += 1;
-      if (!job.isPlain || last === "script") last = null;
-    } else {
-      if (last !== "write") waitCount += 1;
-      last = "write";
-    }
+    const kind = !isJoined(job) ? "script" : job.isReadOnly ? "read" : job.isPlain ? "write" : "transaction";
+    // Neighbours of one kind share a wait, unless they are transactions. A plain read does not separate writes.
+    if (kind === "transaction" || (kind !== "read" && kind !== last)) waitCount += 1;
+    if (!isJoined(job) || !job.isPlain || kind !== "read" || last !== "write") last = kind;
   }
   return waitCount > WAITS_OVER_SHARDS;
 }
@@ -57,31 +65,24 @@ export function neededShards({ coordinator }: ScriptHost, { bucket, steps }: Job
 }
 
 /**
- * The first transaction of a commit that would wait for a lock, or null. It is 0 unless the commit is a series. Locks
- * that delay a write for at most `ms` do not count.
+ * The place of the first transaction in a commit that would wait for a lock, or -1. Locks that delay a write for at
+ * most `ms` do not count.
  */
-export function firstLocked(
-  { coordinator }: ScriptHost,
-  bucket: string,
-  commit: Transaction,
-  ms: number,
-): number | null {
+export function firstLocked({ coordinator }: ScriptHost, bucket: string, commit: Transaction, ms: number): number {
   const routes = coordinator.partOf(ScriptRoutes);
-  if (!routes.hasLocks(coordinator.buckets.ref(bucket))) return null;
-  const { conditions, operations } = commit;
-  const isLocked = (name: string | undefined, key: Uint8Array, isWrite: boolean): boolean =>
-    routes.isLocked(coordinator.buckets.ref(name ?? bucket), key, isWrite, ms);
+  if (!routes.hasLocks(coordinator.buckets.ref(bucket))) return -1;
+  const { conditions, operations, series } = commit;
+  const isLocked = (one: Condition | BucketKey, isWrite: boolean): boolean =>
+    routes.isLocked(coordinator.buckets.ref(one.bucket ?? bucket), one.key, isWrite, ms);
   // A logged transaction claims the keys of its conditions like those that it writes.
-  const isLogged = commit.series !== undefined || writes(commit);
-  const condition = conditions.findIndex((one) => isLocked(one.bucket, one.key, isLogged));
+  const isLogged = series !== undefined || writes(commit);
+  const condition = conditions.findIndex((one) => isLocked(one, isLogged));
   const operation = operations.findIndex((one) =>
-    keysOf(bucket, one).some((used) => isLocked(used.bucket, used.key, one.kind === "write")),
+    keysOf(bucket, one).some((key) => isLocked(key, one.kind === "write")),
   );
-  if (condition < 0 && operation < 0) return null;
   const isIn = (place: number, count: number): boolean => place >= 0 && place < count;
-  return (
-    commit.series?.findIndex((end) => isIn(condition, end.conditionCount) || isIn(operation, end.operationCount)) ?? 0
-  );
+  const ends = series ?? [{ conditionCount: conditions.length, operationCount: operations.length }];
+  return ends.findIndex((end) => isIn(condition, end.conditionCount) || isIn(operation, end.operationCount));
 }
 
 export function writes({ operations }: Transaction): boolean {

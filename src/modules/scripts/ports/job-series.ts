@@ -1,14 +1,12 @@
 /**
- * The commit of a batch in which each job has its own version, events and verdict. Where it can be one command of one
- * log, it is a series (record/series-format.ts). Over several shards it is one two-phase commit with a stamp for each
- * job. Main thread only.
+ * The commit of a batch whose jobs cannot all be merged (merge-limits.ts). Each transaction has its own version, events
+ * and verdict. Where the commit can be one command of one log, it is a series (record/series-format.ts). Over several
+ * shards it is one two-phase commit with a stamp for each transaction. Main thread only.
  */
-import { Feature } from "../../../cluster/api/features.ts";
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import { hasLateChecks, isEncodable } from "../../../cluster/routing/transaction-command.ts";
-import { hasSizeQuota } from "../../../core/bucket-settings.ts";
 import { transactionKeys } from "../../../keys/command-keys.ts";
-import { type BucketKey, keysOf } from "../../../keys/overlay.ts";
+import { type BucketKey, keysOf, nameOf } from "../../../keys/overlay.ts";
 import {
   type Condition,
   type SeriesEnd,
@@ -16,7 +14,7 @@ import {
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../../record/transaction-format.ts";
-import { notifiesOfWrites } from "../../../server/messages/keyspace-notifications.ts";
+import { isJoined, type Job } from "../../../server/command-api/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
 import type { ScriptHost } from "./scheduler.ts";
 
@@ -25,31 +23,16 @@ const BYTES_SHARE = 1 / 2;
 /** The most bytes that the encoding adds to a condition or an operation. */
 const ITEM_BYTES = 64;
 
-/** Whether anything records or judges the single writes of the bucket, so that merging them would be noticed. */
-export function seesEachWrite(host: ScriptHost, bucket: string): boolean {
-  const { settings, schema, indexes } = host.coordinator.buckets.ref(bucket);
-  const isRecorded = settings.historyMs > 0 || settings.changesMs > 0;
-  const isJudged = hasSizeQuota(settings) || (schema?.text ?? null) !== null || indexes.some((one) => one.isUnique);
-  return isRecorded || isJudged || notifiesOfWrites(host.settings.notifyKeyspaceEvents);
-}
-
-/** The shards of an unknown bucket are unknown too, so its commit could not be one command. */
-export function hasSeries({ coordinator }: ScriptHost, { id }: BucketRef): boolean {
-  return id !== 0 && coordinator.status.features.isAgreed(Feature.series);
-}
-
 export class JobSeries {
   readonly conditions: Condition[] = [];
   readonly operations: TransactionOperation[] = [];
-  /** The keys that the view has written. A key may come more than once. */
-  readonly writtenKeys: BucketKey[] = [];
-  /** The number of operations that have passed the view. */
-  passedCount = 0;
+  /** The keys that the view has written, by their names. */
+  readonly writtenKeys = new Map<string, BucketKey>();
+  /** For each job, the place of its transaction. */
+  readonly places: number[] = [];
   byteCount = 0;
-  readonly isSuspect: boolean;
+  readonly #isSuspect: boolean;
   readonly #ends: SeriesEnd[] = [];
-  /** The number of operations at the end of each job that writes. */
-  readonly #writerEnds: number[] = [];
   readonly #host: ScriptHost;
   readonly #bucket: BucketRef;
   #isOneCommand = true;
@@ -62,35 +45,35 @@ export class JobSeries {
   constructor(host: ScriptHost, bucket: BucketRef, isSuspect: boolean) {
     this.#host = host;
     this.#bucket = bucket;
-    this.isSuspect = isSuspect;
+    this.#isSuspect = isSuspect;
     this.#shard = this.#bucket.shard;
     this.#mayShareLocks = !isSuspect && this.#shard === null;
   }
 
   /** Undefined if the commit is one transaction. Reads alone need no log, unless one of them is suspect. */
   get ends(): readonly SeriesEnd[] | undefined {
-    const isLogged = this.isSuspect || this.operations.some(({ kind }) => kind === "write");
+    const isLogged = this.#isSuspect || this.operations.some(({ kind }) => kind === "write");
     return this.#isOneCommand && this.#ends.length > 1 && isLogged ? this.#ends : undefined;
   }
 
-  /** Undefined unless the commit has two phases and several jobs that write. */
+  /** Undefined unless the commit has two phases and several transactions. */
   get versionEnds(): Transaction["versionEnds"] {
-    const ends = this.#writerEnds;
-    return this.#isOneCommand || ends.length <= 1 ? undefined : new Set(ends.slice(0, -1));
+    const ends = this.#ends.map(({ operationCount }) => operationCount);
+    return this.#isOneCommand || ends.length <= 1 ? undefined : new Set(ends);
   }
 
   get isFull(): boolean {
     return !this.#isOneCommand && !this.#mayShareLocks;
   }
 
-  /** Adds the transaction of the next job. Returns false if the commit cannot take it. The first one always fits. */
+  /** Adds the transaction of the next jobs. Returns false if the commit cannot take it. The first one always fits. */
   add(
     conditions: readonly Condition[],
     passed: readonly TransactionOperation[],
     writes: readonly (TransactionOperation & BucketKey)[],
-    isPlain: boolean,
+    jobs: readonly Job[],
   ): boolean {
-    const operations = passed.length > 0 ? passed : writes;
+    const operations = passed.concat(writes);
     let byteCount = this.byteCount;
     for (const { key } of conditions) byteCount += ITEM_BYTES + key.length;
     for (const one of operations)
@@ -103,12 +86,11 @@ export class JobSeries {
     this.#mayShareLocks = mayShareLocks;
     this.#isOneCommand = isOneCommand;
     this.byteCount = byteCount;
-    this.passedCount += passed.length;
+    for (const _ of jobs) this.places.push(this.#ends.length);
     for (const condition of conditions) this.conditions.push(condition);
     for (const operation of operations) this.operations.push(operation);
-    for (const write of writes) this.writtenKeys.push(write);
-    if (operations.some(({ kind }) => kind === "write")) this.#writerEnds.push(this.operations.length);
-    const isIndependent = isPlain && passed.length === 1;
+    for (const write of writes) this.writtenKeys.set(nameOf(write), write);
+    const isIndependent = jobs.length === 1 && isJoined(jobs[0]!) && jobs[0].isPlain && passed.length === 1;
     this.#ends.push({ conditionCount: this.conditions.length, operationCount: this.operations.length, isIndependent });
     return true;
   }

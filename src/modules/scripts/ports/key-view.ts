@@ -7,8 +7,8 @@
  * memtable is *guessed* to be absent. So is one that cannot be peeked, once the view has waited for many keys one by
  * one. The guesses are checked together after the run.
  *
- * The writes of the jobs are merged, so that the commit has only the last value of each key, unless the view has a
- * series (job-series.ts). Main thread only.
+ * The writes of the jobs are merged, so that a transaction has only the last value of each key. If the batch needs
+ * several transactions, the view gets a series (job-series.ts). Main thread only.
  */
 import { ownedResult } from "../../../cluster/commit/read-results.ts";
 import { isLiveLedger, type Ordering } from "../../../cluster/api/request.ts";
@@ -23,19 +23,21 @@ import { MissingPage } from "../../../keys/loaded-keys.ts";
 import { type BucketKey, conditionOn, hasOneKey, isBlind, keysOf, nameOf, Overlay } from "../../../keys/overlay.ts";
 import { KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
 import { type Kept, PAGE_COPIES, type Workspace } from "../../../keys/workspace.ts";
+import { hashTimesIn } from "../../../record/collections/field-expiry-format.ts";
 import { rangeOf } from "../../../record/command-format.ts";
-import { errorResult, NIL, type Result, type StampedResult } from "../../../record/result.ts";
+import { NIL, type Result, type StampedResult } from "../../../record/result.ts";
 import {
   type Condition,
   type Transaction,
   TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
 } from "../../../record/transaction-format.ts";
+import type { Job } from "../../../server/command-api/scripting.ts";
 import { bytesOf } from "./conversions.ts";
 import type { JobSeries } from "./job-series.ts";
 import { KEYS_MAX, Listings, TOO_MUCH } from "./listings.ts";
+import { MISREAD } from "./next-step.ts";
 import { PassedJobs } from "./passed-jobs.ts";
-import type { Predecessor } from "./predecessor.ts";
 import type { ScriptHost, ScriptScheduler } from "./scheduler.ts";
 
 const READS_AT_ONCE = 256;
@@ -48,9 +50,6 @@ const FULL_KEYS = (3 / 4) * TRANSACTION_OPERATIONS_MAX;
 const KEY_WAITS_MAX = 32;
 const FIRST_LENGTHS = 32;
 const SHORT_VALUE_BYTES = 64 * 1024;
-
-/** The failure of a view that has guessed wrongly. Its jobs run again. */
-export const MISREAD = errorResult("CONFLICT", "a key that was taken for absent exists");
 
 /** The most that a view may do instead of reading. */
 export type Haste = "guesses" | "peeks" | "none";
@@ -72,14 +71,13 @@ export class KeyView {
   readonly coldKeys: BucketKey[] = [];
   readonly listings: Listings;
   readonly passed: PassedJobs;
-  readonly series: JobSeries | null;
+  series: JobSeries | null = null;
   /** The unsealed writes of a command must have the versions and events that a shard would give them. */
   kept: Kept = "values";
   /** Whether a script has selected another bucket. */
   hasSelected = false;
   readonly #guessed: BucketKey[] = [];
-  /** Set before the first use if the view begins while another is committed. */
-  predecessor: Predecessor | null = null;
+  readonly #expiringHashes = new Set<string>();
   readonly #peeks: Peeks | null;
   #missingPage: MissingPage | null = null;
   readonly #mayGuess: boolean;
@@ -96,8 +94,7 @@ export class KeyView {
   #shardTimeMs = 0;
   #firstExpiryMs = Number.POSITIVE_INFINITY;
 
-  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste, series: JobSeries | null) {
-    this.series = series;
+  constructor(scheduler: ScriptScheduler, ordering: Ordering, haste: Haste) {
     this.#host = scheduler.host;
     this.#micros = scheduler.micros;
     this.#ordering = ordering;
@@ -107,12 +104,12 @@ export class KeyView {
     this.passed = new PassedJobs(this, this.#mayGuess);
   }
 
-  /** Makes all that was done since the last call the next transaction of the series. False if that does not fit. */
-  endJob(series: JobSeries, isPlain: boolean): boolean {
+  /** Makes all that these jobs have done the next transaction of the series. False if that does not fit. */
+  endTransaction(series: JobSeries, jobs: readonly Job[]): boolean {
     const { workspace } = this;
     const conditions = this.#conditions.slice(series.conditions.length);
-    const passed = this.passed.operations.slice(series.passedCount);
-    if (!series.add(conditions, passed, workspace.plainWrites(this.kept), isPlain)) return false;
+    this.series = series;
+    if (!series.add(conditions, this.passed.operations.splice(0), workspace.plainWrites(this.kept), jobs)) return false;
     workspace.seal();
     return true;
   }
@@ -148,9 +145,7 @@ export class KeyView {
       {
         ...surroundings,
         peekPage: (bucket, key, id, number) =>
-          this.predecessor?.page(id, number) ??
-          this.#peeks?.peekPage(coordinator.buckets.ref(bucket), bytesOf(key), id, number) ??
-          null,
+          this.#peeks?.peekPage(coordinator.buckets.ref(bucket), bytesOf(key), id, number) ?? null,
       },
     );
   }
@@ -166,7 +161,11 @@ export class KeyView {
   }
 
   hasWritten({ bucket, key }: BucketKey): boolean {
-    return this.workspace.hasWritten(bucket, key);
+    return this.workspace.hasWritten(bucket, key) || this.series?.writtenKeys.has(nameOf({ bucket, key })) === true;
+  }
+
+  hasExpiringFields({ key }: BucketKey): boolean {
+    return this.#expiringHashes.size > 0 && this.#expiringHashes.has(byteString(key));
   }
 
   /** Like `has`, for a key with one character for each byte. */
@@ -240,9 +239,8 @@ export class KeyView {
 
   #peek(bucket: string, key: Uint8Array, mayGuess: boolean): Result | undefined {
     const { coordinator } = this.#host;
-    const written = this.predecessor?.find(bucket, key, coordinator);
     const unpeeked = this.#keyWaitCount < KEY_WAITS_MAX ? null : "unseen";
-    const found = written ?? this.#peeks?.peek(coordinator.buckets.ref(bucket), key) ?? unpeeked;
+    const found = this.#peeks?.peek(coordinator.buckets.ref(bucket), key) ?? unpeeked;
     if (found === null || (found === "unseen" && !mayGuess)) return undefined;
     if (found === "unseen") this.#guessed.push({ bucket, key });
     else this.#hasPeeked = true;
@@ -264,6 +262,19 @@ export class KeyView {
     if (this.coldKeys.length > 0) this.failure = MISREAD;
   }
 
+  /** After a conflict, it returns a key that the batch has updated and that another has changed. Null for `own`. */
+  *changedKey(own: string): Waiting<string | null> {
+    const updated = this.#conditions.slice(0, READS_AT_ONCE).filter((one) => this.hasWritten(one));
+    if (updated.every(({ key }) => byteString(key) === own)) return null;
+    const changed: string[] = [];
+    const take = (used: Condition & BucketKey, result: Result): void => {
+      const present = conditionOn(used, result.kind === "stamped" ? result : null);
+      if (!Bun.deepEquals(present, used)) changed.push(byteString(used.key));
+    };
+    yield (resume) => this.#read(updated, true, take, resume);
+    return changed.includes(own) ? null : (changed.sort()[0] ?? null);
+  }
+
   /** For a view without a transaction. Returns null if its reads were current, or else CONFLICT or an error. */
   *confirm(): Waiting<Result | null> {
     const peeks = this.#hasPeeked && this.#conditions.length > 0 ? this.#peeks : null;
@@ -275,7 +286,7 @@ export class KeyView {
   get isFull(): boolean {
     if (this.#micros.isUsedUp(this.workspace.nowMs)) return true;
     const operationCount =
-      this.series?.operations.length ?? this.workspace.writtenCount + this.passed.operations.length;
+      (this.series?.operations.length ?? 0) + this.workspace.writtenCount + this.passed.operations.length;
     const keyCount = Math.max(this.#conditions.length + this.listings.conditions.length, operationCount);
     return keyCount >= FULL_KEYS && keyCount <= TRANSACTION_OPERATIONS_MAX;
   }
@@ -298,10 +309,10 @@ export class KeyView {
     }
   }
 
-  #read(
-    keys: readonly BucketKey[],
+  #read<Key extends BucketKey>(
+    keys: readonly Key[],
     metadataOnly: boolean,
-    take: (key: BucketKey, result: Result) => void,
+    take: (key: Key, result: Result) => void,
     done: () => void,
   ): void {
     const { coordinator } = this.#host;
@@ -341,13 +352,13 @@ export class KeyView {
     const operations = series?.operations ?? this.passed.operations.concat(this.workspace.plainWrites(this.kept));
     const isUnchanged = this.#peeks?.isOneMoment === true && this.#firstExpiryMs > this.#host.coordinator.wallMs();
     const isOneMoment = this.#conditions.length <= 1 || isUnchanged;
-    const needsCheck = !isOneMoment || this.predecessor?.isRead === true || this.workspace.isIncomplete;
+    const needsCheck = !isOneMoment || this.workspace.isIncomplete;
     if (operations.length + watched.length + this.listings.ranges.length === 0 && !needsCheck) return null;
     const conditions = [...watched, ...(series?.conditions ?? this.#conditions), ...this.listings.conditions];
     return {
-      conditions: this.predecessor?.stamped(conditions) ?? conditions,
+      conditions,
       operations,
-      isJoined: this.passed.operations.length > 0,
+      isJoined: this.passed.keys.length > 0,
       ranges: this.listings.ranges,
       series: series?.ends,
       versionEnds: series?.versionEnds,
@@ -362,7 +373,7 @@ export class KeyView {
     const note = ({ bucket, key }: BucketKey, isExclusive: boolean) =>
       used.set(nameOf({ bucket, key }), { bucket, key, isExclusive });
     for (const condition of this.#conditions) note(condition, false);
-    for (const write of this.series?.writtenKeys ?? this.workspace.writtenNames()) note(write, true);
+    for (const write of this.series?.writtenKeys.values() ?? this.workspace.writtenNames()) note(write, true);
     return [...used.values()];
   }
 
@@ -389,6 +400,8 @@ export class KeyView {
     const version = result.kind === "stamped" ? result : null;
     if (version !== null && version.expiryMs !== 0)
       this.#firstExpiryMs = Math.min(this.#firstExpiryMs, version.expiryMs);
+    if (version?.type !== undefined && hashTimesIn(version.type, version.value))
+      this.#expiringHashes.add(byteString(key));
     return version;
   }
 

@@ -6,15 +6,14 @@
 import type { BucketWork, LockedWork } from "../../../cluster/commit/job.ts";
 import { run, type Waiting } from "../../../core/waiting.ts";
 import { CONFLICT } from "../../../keys/evaluation.ts";
-import { keysOf, nameOf } from "../../../keys/overlay.ts";
+import { nameOf } from "../../../keys/overlay.ts";
 import type { Workspace } from "../../../keys/workspace.ts";
 import { OK, type Result } from "../../../record/result.ts";
 import type { Transaction } from "../../../record/transaction-format.ts";
 import { type Batch, declaredKeys } from "./batch.ts";
-import { isJoined, type Job } from "../../../server/command-api/scripting.ts";
+import type { Job } from "../../../server/command-api/scripting.ts";
 
-export function lockedWork(used: LockedWork["keys"], jobs: readonly Job[], newBatch: () => Batch): LockedWork {
-  const keys = withJoinedKeys(used, jobs);
+export function lockedWork(keys: LockedWork["keys"], jobs: readonly Job[], newBatch: () => Batch): LockedWork {
   const runJobs = (workspace: Workspace): Result => {
     const batch = newBatch();
     const { view, scheduler } = batch;
@@ -28,19 +27,6 @@ export function lockedWork(used: LockedWork["keys"], jobs: readonly Job[], newBa
     return OK;
   };
   return { keys, run: runJobs };
-}
-
-/** No job passes the view of a locked batch, so it needs the keys of joined commands too. */
-function withJoinedKeys(used: LockedWork["keys"], jobs: readonly Job[]): LockedWork["keys"] {
-  const locks = new Map(used.map((lock) => [nameOf(lock), lock]));
-  for (const { bucket, steps } of jobs.filter(isJoined)) {
-    for (const step of steps) {
-      const isExclusive = step.kind === "write";
-      for (const key of keysOf(bucket, step))
-        if (isExclusive || !locks.has(nameOf(key))) locks.set(nameOf(key), { ...key, isExclusive });
-    }
-  }
-  return [...locks.values()];
 }
 
 /**

@@ -6,9 +6,14 @@
  *
  * So their keys are neither fetched nor conditions, and their results are not in the log. The commit has the effect of
  * the jobs in their own order if no passed read follows a write of its key in the view, and if the view never uses the
- * key of a passed write. The second is a guess, which is checked after the run. In a series, each job's operations have
- * their own place. Main thread only.
+ * key of a passed write. The second is a guess, which is checked after the run. A series has this layout in each of its
+ * transactions.
+ *
+ * The shard executes them at a later time than that of the view, so the view could still find what a passed read has
+ * seen expire. The conditions prevent that for stored keys, but neither for the view's own writes nor for the fields of
+ * a hash. Main thread only.
  */
+import type { WantedLock } from "../../../cluster/interactive/lock-set.ts";
 import { type BucketKey, keysOf } from "../../../keys/overlay.ts";
 import { placeholder } from "../../../record/receipt-format.ts";
 import type { Result } from "../../../record/result.ts";
@@ -19,12 +24,15 @@ interface View {
   /** Whether the view has fetched or used the key. */
   knows(key: BucketKey): boolean;
   hasWritten(key: BucketKey): boolean;
+  hasExpiringFields(key: BucketKey): boolean;
   readonly listings: { readonly isUsed: boolean };
 }
 
 export class PassedJobs {
+  /** The operations of the present transaction. */
   readonly operations: TransactionOperation[] = [];
-  readonly writtenKeys: BucketKey[] = [];
+  /** The keys of all passed operations. Those of writes are exclusive. */
+  readonly keys: WantedLock[] = [];
   readonly #view: View;
   readonly #mayGuess: boolean;
 
@@ -34,24 +42,26 @@ export class PassedJobs {
   }
 
   /**
-   * Returns the placeholder of the job's results, or null if the job must run over the view. `place` is that of its
-   * first operation in the commit.
+   * Returns the placeholder of the job's results, or null if the job must run over the view. `earlierCount` operations
+   * come before the present transaction.
    */
-  add({ bucket, steps }: JoinedJob, place: number = this.operations.length): Result | null {
-    const written: BucketKey[] = [];
-    for (const step of steps) {
-      for (const key of keysOf(bucket, step)) {
-        if (step.kind === "read" ? this.#view.hasWritten(key) : !this.#mayGuess || this.#view.knows(key)) return null;
-        if (step.kind === "write") written.push(key);
-      }
-    }
-    for (const key of written) this.writtenKeys.push(key);
+  add({ bucket, steps }: JoinedJob, earlierCount: number): Result | null {
+    const keys = steps.flatMap((step) =>
+      keysOf(bucket, step).map((one) => ({ bucket: one.bucket, key: one.key, isExclusive: step.kind === "write" })),
+    );
+    const mayPass = (one: WantedLock): boolean => (one.isExclusive ? this.#mayGuess : !this.#view.hasWritten(one));
+    if (!keys.every((one) => mayPass(one) && !this.#isInDoubt(one))) return null;
+    for (const one of keys) this.keys.push(one);
     for (const step of steps) this.operations.push(step);
-    return placeholder(place, steps.length);
+    return placeholder(earlierCount + this.operations.length - steps.length, steps.length);
   }
 
-  /** The keys whose writes the view may have missed. */
+  /** The keys of which the view may have missed a write or an expiry. */
   wrongGuesses(): readonly BucketKey[] {
-    return this.writtenKeys.filter((key) => this.#view.listings.isUsed || this.#view.knows(key));
+    return this.keys.filter((one) => this.#isInDoubt(one) || (one.isExclusive && this.#view.listings.isUsed));
+  }
+
+  #isInDoubt(one: WantedLock): boolean {
+    return one.isExclusive ? this.#view.knows(one) : this.#view.hasExpiringFields(one);
   }
 }

@@ -58,32 +58,35 @@ export function scriptSettingsOf({ settings, maxMemoryBytes, coordinator }: Scri
 
 export class RemoteQueue extends ScriptQueue {
   protected *attempt(): Waiting {
-    const jobs = this.takeBatch(BATCH_JOBS_MAX, CALL_BYTES);
+    const jobs = this.takeBatch(BATCH_JOBS_MAX, CALL_BYTES, (job) => this.owner.wayOf(job) === "away");
     if (jobs.length > 0) yield* this.#send(jobs);
-  }
-
-  protected override belongsHere(job: Job): boolean {
-    return this.owner.wayOf(job) === "away";
   }
 
   *#send(jobs: readonly Job[]): Waiting {
     const { host } = this.scheduler;
     const bucket = host.coordinator.buckets.ref(jobs[0]!.bucket);
     const leader = host.coordinator.partOf(ScriptRoutes).leaderOf(bucket);
-    const scripts = new Numbering<Script>();
-    const users = new Numbering<Caller>();
+    const scripts = new Map<Script, number>();
+    const users = new Map<Caller, number>();
     const sent = jobs.map((job): SentJob => {
-      const user = users.of(job.caller);
+      const user = users.getOrInsert(job.caller, users.size);
       if (isJoined(job))
         return { script: null, user, isPlain: job.isPlain, isReadOnly: job.isReadOnly, operations: job.steps };
       const { script, isReadOnly, version, keys, args } = job.steps[0] as Invocation;
-      return { script: scripts.of(script!), user, isReadOnly, isResp3: version === 3, keys, args };
+      return {
+        script: scripts.getOrInsert(script!, scripts.size),
+        user,
+        isReadOnly,
+        isResp3: version === 3,
+        keys,
+        args,
+      };
     });
     const body = encodeWhole(SCRIPT_CALL, {
       bucket: bucket.name,
       scriptSettings: scriptSettingsOf(host),
-      scripts: scripts.values.map((script) => introduced(script, leader)),
-      users: users.values.map(({ login }) => userOf(login.principal)),
+      scripts: Array.from(scripts.keys(), (script) => introduced(script, leader)),
+      users: Array.from(users.keys(), ({ login }) => userOf(login.principal)),
       jobs: sent,
     });
     const routes = host.coordinator.partOf(ScriptRoutes);
@@ -132,17 +135,4 @@ function introduced(script: Script, leader: unknown): SentScripts["scripts"][num
 
 function userOf(principal: Principal): SentScripts["users"][number] {
   return principal === ANYBODY ? null : { name: principal.name, grants: principal.grants, limits: principal.limits };
-}
-
-/** Numbers values in the order of their first use. */
-class Numbering<Value> {
-  readonly #numbers = new Map<Value, number>();
-
-  get values(): Value[] {
-    return [...this.#numbers.keys()];
-  }
-
-  of(value: Value): number {
-    return this.#numbers.getOrInsert(value, this.#numbers.size);
-  }
 }

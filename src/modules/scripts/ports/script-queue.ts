@@ -15,13 +15,12 @@ import type { Waiting } from "../../../core/waiting.ts";
 import { errorResult, type Result } from "../../../record/result.ts";
 import { type Caller, isJoined, type Job, type JoinedJob } from "../../../server/command-api/scripting.ts";
 import type { JobGathering } from "./job-gathering.ts";
+import { HISTORIES, type Way } from "./next-step.ts";
 import type { ScriptScheduler } from "./scheduler.ts";
 
 export const BATCH_JOBS_MAX = 512;
 /** The result of a job that was not executed, because its caller is gone. */
 export const ABANDONED = errorResult("CANCELLED", "the client has gone");
-
-export type Way = "together" | "away" | "byKey" | "own" | "direct";
 
 export interface QueueOwner {
   wayOf(job: Job): Way;
@@ -41,8 +40,8 @@ export interface QueuePlace {
 }
 
 /** Whether the job must share no batch. Its conditions, for example, would fail the other jobs. */
-export function isAlone(job: Job): boolean {
-  return job.blame === "culprit" || (isJoined(job) ? job.isAlone : job.conditions.length > 0);
+function isAlone(job: Job): boolean {
+  return HISTORIES.get(job)?.blame === "culprit" || (isJoined(job) ? job.isAlone : job.conditions.length > 0);
 }
 
 /** Whether the job is a joined command of a client of this node. */
@@ -51,7 +50,7 @@ export function isOwnCommand(job: Job): job is JoinedJob {
 }
 
 /** Whether these are joined commands that the coordinator would also execute with one wait. */
-export function needsNoBatch(jobs: readonly Job[]): boolean {
+function needsNoBatch(jobs: readonly Job[]): boolean {
   if (!jobs.every(isOwnCommand)) return false;
   return jobs.length === 1 || jobs.every((job) => job.isReadOnly) || jobs.every((job) => job.isPlain);
 }
@@ -82,9 +81,8 @@ export abstract class ScriptQueue {
 
   *run(): Waiting {
     const { clock } = this.scheduler.host;
-    // A job that is being repeated stays, because its queue counts its conflicts.
     do {
-      if (!this.hasBatch) yield* this.#gather();
+      if (this.way !== "direct") yield* this.#gather();
       this.#served.clear();
       this.#dropAbandoned();
       this.attemptBeganMs = clock.monotonicMs();
@@ -94,29 +92,19 @@ export abstract class ScriptQueue {
     this.release([]);
   }
 
-  /** Whether the next batch waits for no further jobs. */
-  protected get hasBatch(): boolean {
-    return false;
-  }
-
   /** Runs the first jobs. It need not finish any. */
   protected abstract attempt(): Waiting;
 
-  /** If not, the job's caller leaves the queue when that job is due. */
-  protected belongsHere(_job: Job): boolean {
-    return true;
-  }
-
-  /** The first of these jobs that may run together. The last one may exceed the bytes. */
-  protected nextJobs(waiting: readonly Job[], countMax: number, bytesMax: number): Job[] {
+  /** The first jobs that may run together. The last one may exceed the bytes. */
+  #nextJobs(countMax: number, bytesMax: number, belongsHere: (job: Job) => boolean): Job[] {
     const jobs: Job[] = [];
     const stopped = new Set<Caller>();
     let byteCount = 0;
-    for (const job of waiting) {
+    for (const job of this.jobs) {
       if (stopped.size > 0 && stopped.has(job.caller)) continue;
-      const isHere = this.belongsHere(job);
+      const isHere = belongsHere(job);
       if (!isHere || isAlone(job)) {
-        if (isHere && job === waiting[0]) return [job];
+        if (isHere && job === this.jobs[0]) return [job];
         stopped.add(job.caller);
         continue;
       }
@@ -128,24 +116,18 @@ export abstract class ScriptQueue {
 
   /**
    * Chooses the next batch, and moves it to the front. It may be empty. Callers whose commands run directly leave the
-   * queue, because such a command may wait for its own socket.
+   * queue, because such a command may wait for its own socket. So do callers whose next job belongs elsewhere.
    */
-  protected takeBatch(countMax: number, bytesMax: number): Job[] {
-    let jobs = this.nextJobs(this.jobs, countMax, bytesMax);
+  protected takeBatch(countMax: number, bytesMax: number, belongsHere: (job: Job) => boolean): Job[] {
+    let jobs = this.#nextJobs(countMax, bytesMax, belongsHere);
     if (jobs.length < this.jobs.length) {
-      const firsts = this.#firstJobs();
-      this.sendDirectly(firsts.filter((job) => isOwnCommand(job) && (isAlone(job) || !this.belongsHere(job))));
-      this.#sendOff(this.#firstJobs().filter((job) => !this.belongsHere(job)));
-      jobs = this.nextJobs(this.jobs, countMax, bytesMax);
+      const isDirect = (job: Job): boolean => isOwnCommand(job) && (isAlone(job) || !belongsHere(job));
+      this.sendOff(this.#firstJobs().filter(isDirect), "direct");
+      this.sendOff(this.#firstJobs().filter((job) => !belongsHere(job)));
+      jobs = this.#nextJobs(countMax, bytesMax, belongsHere);
       this.putFirst(jobs);
     }
-    return needsNoBatch(jobs) ? this.sendDirectly(jobs) : jobs;
-  }
-
-  /** The callers of these joined commands leave. Returns the batch that is left, which is empty. */
-  protected sendDirectly(jobs: readonly Job[]): Job[] {
-    this.#sendOff(jobs, "direct");
-    return [];
+    return needsNoBatch(jobs) ? this.sendOff(jobs, "direct") : jobs;
   }
 
   /** The callers of these jobs leave this way for a while. A caller that has a queue for itself stays in it. */
@@ -154,14 +136,14 @@ export abstract class ScriptQueue {
       caller.forwarded?.dismiss();
       this.owner.expelled(caller, this.way);
     }
-    if (this.way !== "own") this.#sendOff(jobs);
+    if (this.way !== "own") this.sendOff(jobs);
   }
 
   /** Keeps the queue for the callers of a batch that is under way. All others continue in a new one. */
   protected release(batched: readonly Job[]): void {
     const kept = new Set(batched.map(({ caller }) => caller));
     this.owner.closed(this);
-    this.#sendOff(this.jobs.filter(({ caller }) => !kept.has(caller)));
+    this.sendOff(this.jobs.filter(({ caller }) => !kept.has(caller)));
   }
 
   /** Moves these jobs to the front, in this order. */
@@ -182,13 +164,14 @@ export abstract class ScriptQueue {
     }
   }
 
-  /** Gives back all jobs of the callers of these. */
-  #sendOff(jobs: readonly Job[], way?: "direct"): void {
-    if (jobs.length === 0) return;
+  /** Gives back all jobs of the callers of these. Returns what is left of such a batch, which is nothing. */
+  protected sendOff(jobs: readonly Job[], way?: "direct"): Job[] {
+    if (jobs.length === 0) return [];
     const leaving = new Set(jobs.map(({ caller }) => caller));
     const returned = this.jobs.filter(({ caller }) => leaving.has(caller));
     this.jobs = this.jobs.filter(({ caller }) => !leaving.has(caller));
     this.owner.returned(returned, way);
+    return [];
   }
 
   /** The first job of each caller. */

@@ -16,7 +16,8 @@ import { DirectQueue } from "./direct-queue.ts";
 import { keyQueueName } from "./job-keys.ts";
 import { JobGathering } from "./job-gathering.ts";
 import { JobQueue } from "./job-queue.ts";
-import { ABANDONED, type ScriptQueue, type QueueOwner, type Way } from "./script-queue.ts";
+import { HISTORIES, SETBACKS_MAX, type Way } from "./next-step.ts";
+import { ABANDONED, type ScriptQueue, type QueueOwner } from "./script-queue.ts";
 import { isPortable, RemoteQueue } from "./remote-queue.ts";
 import type { Caller, Invocation, Job, Scripting, Step } from "../../../server/command-api/scripting.ts";
 import { ScriptRoutes } from "../node.ts";
@@ -107,6 +108,7 @@ export class Scripts implements Scripting, QueueOwner {
   wayOf(job: Job): Way {
     const expelledTo = this.#expelledTo(this.#stateOf(job.caller));
     if (expelledTo !== null) return expelledTo;
+    if ((HISTORIES.get(job)?.setbackCount ?? 0) > SETBACKS_MAX) return "byKey";
     if (job.conditions.length > 0 || job.steps.some(({ bucket = job.bucket }) => bucket !== job.bucket)) return "byKey";
     const { coordinator } = this.#scheduler.host;
     const scripts = coordinator.partOf(ScriptRoutes);
