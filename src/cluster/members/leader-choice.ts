@@ -101,8 +101,7 @@ export function fromObstacle(led: Led, others: readonly Standing[]): HandOver | 
   const { shard, readyVoters, obstacle } = led;
   if (obstacle === null) return null;
   const able = ableSuccessors(obstacle, led.voters, others);
-  const ready = readyAmong(readyVoters, able);
-  const to = steadiest(ready.length > 0 ? ready : able).map(({ node }) => node);
+  const to = steadiest(preferReady(readyVoters, able)).map(({ node }) => node);
   return to.length > 0 ? { shard, to, reason: obstacle } : null;
 }
 
@@ -129,8 +128,9 @@ export function ableSuccessors(
 
 /** The successor must be better even if all its impaired links turn out to be cut, so the shard does not come back. */
 function fromCutLinks(own: OwnStanding, { shard, readyVoters }: Led, others: readonly Standing[]): HandOver | null {
-  const better = readyAmong(readyVoters, others).filter(({ impairedCount }) => impairedCount < own.cutCount);
-  const [best] = steadiest(better).sort(bestFirst);
+  const prompt = others.filter(({ node, isWell, isLate }) => isWell && !isLate && readyVoters.includes(node));
+  const better = prompt.filter(({ impairedCount }) => impairedCount < own.cutCount);
+  const [best] = steadiest(preferReady(readyVoters, better)).sort(bestFirst);
   return best === undefined ? null : { shard, to: [best.node], reason: "links" };
 }
 
@@ -182,6 +182,11 @@ function toEqual({ priority }: OwnStanding, choices: readonly Choice[]): readonl
 
 function readyAmong(readyVoters: readonly NodeId[], others: readonly Standing[]): Standing[] {
   return others.filter((other) => isReady(other) && readyVoters.includes(other.node));
+}
+
+function preferReady(readyVoters: readonly NodeId[], able: readonly Standing[]): readonly Standing[] {
+  const ready = readyAmong(readyVoters, able);
+  return ready.length > 0 ? ready : able;
 }
 
 function isReady({ isWell, isLate, hasJustRestarted }: Standing): boolean {

@@ -15,7 +15,7 @@ const LATE_MS = 250;
 const CHECK_NETWORK = "Check the network between the two, and whether one of them is paused or overloaded.";
 /** The state that says most about the cause comes first. */
 const LINK_WORDS: readonly (readonly [LinkState, meaning: string, advice: string])[] = [
-  ["breaking", "its connections are lost again and again", `It may drop large packets. ${MTU_ADVICE}`],
+  ["breaking", "its connections are lost again and again", "Check the network between the two, and its MTU."],
   ["cut", "it has failed for seconds", CHECK_NETWORK],
   ["clogged", "requests wait too long behind other bytes", "Check its bandwidth, or write smaller values."],
   ["impaired", "it fails, or has just failed", CHECK_NETWORK],

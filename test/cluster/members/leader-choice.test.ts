@@ -78,6 +78,14 @@ test("a doubt withholds a shard whatever the priority, but only a cut link takes
   expect(successors({ impairedCount: 1, cutCount: 1 }, { node: 2, isWell: false })).toEqual([]);
 });
 
+test("a member that has just restarted gets a shard from a cut link only if no other can", () => {
+  const restarted = { node: 2, hasJustRestarted: true, priority: 9 };
+  const successors = (own, ...others) => handOversOf(own, ledBy(1), others).map(({ to }) => to);
+  const cut = { impairedCount: 1, cutCount: 1 };
+  expect([successors({}, restarted), successors(cut, restarted)]).toEqual([[], [2]]);
+  expect(successors(cut, restarted, { node: 3 })).toEqual([3]);
+});
+
 test("a bad disk counts before bad links, which choose among the successors", () => {
   const led = [{ shard: 0, voters: everybody, obstacle: "full" }];
   const others = [
