@@ -7,52 +7,18 @@ import { Random } from "../../../src/core/random.ts";
 import { scaled } from "../../scale.ts";
 import { FIRST_SEED } from "../../seed.ts";
 import { CALL, times } from "./counted-node.ts";
+import { KEYS, pipelineOf, SEVERAL } from "./random-pipelines.ts";
 import { PLACES, SET_UPS, SetUpCluster } from "./set-ups.ts";
 import type { SimulatedPeer } from "./simulated-ports.ts";
 
 const PIPELINES = scaled(60);
-const KEYS_MAX = 6;
 const PAIRS = 20;
 const STAMP = /\b[\da-f]{16,}\b/;
-/** A small letter stands for a key of its type, x for any key, # for a number and @ for a document. */
-// biome-ignore format: a list
-const COMMANDS = [
-  "SET s @", "SET s @", "SET s # NX", "SET s # GET", "SET x # PXAT 9000000000000", "SET s no-json", "GET x", "GET s",
-  "INCR s", "APPEND s #", "GETDEL s", "MGET s x s", "MSET s # s @", "DEL x x", "RENAME s x", "RENAME l l", "ADD s 1",
-  "PEXPIREAT x 9000000000001", "PERSIST x", "JSON.SET s $.id #", "HSET h # @", "HDEL h #", "HLEN x", "RPUSH l # #",
-  "LPOP l", "LRANGE l 0 -1", "LMOVE l l LEFT RIGHT", `RPUSH l ${"long".repeat(500)}`,
-];
-
-/** Calls the commands between the semicolons of its arguments. It has tabs, because the test splits at spaces. */
-const SEVERAL = `local replies, words = {}, {} for _, word in ipairs(ARGV) do
-  if word == ';' then replies[#replies + 1] = redis.pcall(unpack(words)) words = {} else words[#words + 1] = word end
-end return replies`.replace(/\s+/g, "\t");
-
-/** Each entry is a command, or a MULTI with its commands. */
-function pipelineOf(random: Random): string[][] {
-  const keyCount = random.pick([1, 2, KEYS_MAX]);
-  const word = (letter: string): string => {
-    if (letter === "#") return String(random.below(4));
-    if (letter === "@") return `{"${random.chance(0.1) ? "bad" : "id"}":${random.below(4)}}`;
-    return (letter === "x" ? random.pick([..."shl"]) : letter) + random.below(keyCount);
-  };
-  const plain = (): string => random.pick(COMMANDS).replace(/(?<= )[shlx#@](?= |$)/g, word);
-  const script = (command: string): string =>
-    `EVAL ${CALL.replace("call", "pcall")} ${random.chance(0.3) ? "0" : `1 ${command.split(" ")[1]}`} ${command}`;
-  const several = (): string => `EVAL ${SEVERAL} 0 ${times(3, () => [`${plain()} ;`]).join(" ")}`;
-  const entry = (): string[] => {
-    if (random.chance(0.2)) return [several()];
-    if (random.chance(0.3)) return [script(plain())];
-    return random.chance(0.1) ? ["MULTI", plain(), plain(), "EXEC"] : [plain()];
-  };
-  return [[script("GET s0")], ...times(random.between(5, 40), () => [entry()])];
-}
 
 /** The values of each key, and all its versions, without their stamps. */
 function stateOf(peer: SimulatedPeer, hasHistory: boolean): string[] {
-  const keys = times(KEYS_MAX, (i) => [`s${i}`, `h${i}`, `l${i}`]);
-  const reads = keys.flatMap((key) => [`DUMP ${key}`, `PEXPIRETIME ${key}`]);
-  const versions = hasHistory ? keys.map((key) => `VERSIONS ${key} COUNT 1000`) : [];
+  const reads = KEYS.flatMap((key) => [`DUMP ${key}`, `PEXPIRETIME ${key}`]);
+  const versions = hasHistory ? KEYS.map((key) => `VERSIONS ${key} COUNT 1000`) : [];
   return peer.pipeline(...reads, ...versions).map((reply) => reply.replace(/\b[\da-f]{16,}\b|\b17\d{11}\b/g, "#"));
 }
 
