@@ -11,4 +11,59 @@ export const LIMITS: readonly Limit[] = [
   { load: "pipeline", setUp: "four shards with a quota and a schema", waitsMax: 25 },
 ];
 
-export const EXCEPTIONS: readonly Exception[] = [];
+const HISTORY = ["history", "four shards with history and changes"];
+const NOTIFICATIONS = ["notifications", "four shards with notifications"];
+const EACH_VERSION = ["changes", ...HISTORY, ...NOTIFICATIONS];
+const WITHOUT_FEATURES = ["plain", "four shards"];
+
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    rule: "set-ups",
+    loads: ["shared large value"],
+    setUps: EACH_VERSION,
+    cost: { bytes: 100_000 },
+    reason: "History, changes and notifications need each version of the value. A plain bucket stores one per commit.",
+  },
+  {
+    rule: "set-ups",
+    loads: ["bitmap"],
+    setUps: EACH_VERSION,
+    cost: { waits: 8, bytes: 870_000 },
+    reason: "They need each version of the bitmap too, and twenty of these take several commits.",
+  },
+  {
+    rule: "set-ups",
+    loads: ["collections in a script"],
+    setUps: EACH_VERSION,
+    cost: { bytes: 3_100 },
+    reason: "Each script logs the pages that it has changed. In a plain bucket, the scripts of a commit share them.",
+  },
+  {
+    rule: "set-ups",
+    loads: ["collections", "blocked pop"],
+    setUps: HISTORY,
+    cost: { bytes: 5_000 },
+    reason: "A history keeps each version of a collection's pages in the tables, although a write changes one member.",
+  },
+  {
+    rule: "set-ups",
+    loads: ["own key and counter", "counter and own key", "multi with script"],
+    setUps: ["changes"],
+    cost: { bytes: 330 },
+    reason: "The feed stores both writes of each request. A plain bucket stores the counter once per commit.",
+  },
+  {
+    rule: "crowds",
+    loads: ["transaction on one key"],
+    setUps: WITHOUT_FEATURES,
+    cost: { waits: 1_000 },
+    reason: "Typed transactions on one key take turns, so each waits for a commit of every other client.",
+  },
+  {
+    rule: "crowds",
+    loads: ["update of one key"],
+    setUps: WITHOUT_FEATURES,
+    cost: { waits: 570, runs: 21, bytes: 4_800 },
+    reason: "Only one update of a key wins in each commit. The others log a condition that fails, pause and repeat.",
+  },
+];
