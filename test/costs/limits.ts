@@ -53,6 +53,20 @@ export const EXCEPTIONS: readonly Exception[] = [
     reason: "The feed stores both writes of each request. A plain bucket stores the counter once per commit.",
   },
   {
+    rule: "set-ups",
+    loads: ["typed increment", "typed setPath"],
+    setUps: ["a schema", "four shards with a quota and a schema"],
+    cost: { waits: 31, bytes: 460 },
+    reason: "A schema needs a two-phase commit for them, and its decision records the outcome of one session only.",
+  },
+  {
+    rule: "crowds",
+    loads: ["refused"],
+    setUps: WITHOUT_FEATURES,
+    cost: { waits: 9.5 },
+    reason: "A refusal waits for no sync. These waits are processor time, because each refused script runs by itself.",
+  },
+  {
     rule: "crowds",
     loads: ["transaction on one key"],
     setUps: WITHOUT_FEATURES,

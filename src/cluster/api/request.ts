@@ -54,6 +54,10 @@ export interface Waiter {
   resolve(tag: number, result: Result): void;
 }
 
+export function hasUniqueIndex({ indexes }: BucketRef): boolean {
+  return indexes.some(({ isUnique }) => isUnique);
+}
+
 export function isLiveLedger({ id, settings }: BucketRef): boolean {
   return id !== 0 && isLedger(settings);
 }

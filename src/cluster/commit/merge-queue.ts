@@ -20,7 +20,7 @@ import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
 import { type Entry, type KeyOrder, keyOrderOf, orderHash } from "../api/key-order.ts";
 import { ABANDONED, type ConnectionOrdering } from "../api/operation.ts";
-import type { BucketRef } from "../api/request.ts";
+import { type BucketRef, hasUniqueIndex } from "../api/request.ts";
 import type { RoutingParts } from "../routing/dispatcher.ts";
 import type { Amount } from "../writes/bucket-usage.ts";
 import { Gathering } from "../writes/gathering.ts";
@@ -388,8 +388,8 @@ function staysPacked({ member, followers }: Queued): boolean {
 }
 
 /** Whether the shards judge the writes of a commit as a whole, so that it could pass where its members would fail. */
-function judgesEachCommit({ id, settings, indexes }: BucketRef): boolean {
-  return id === 0 || isLedger(settings) || indexes.some(({ isUnique }) => isUnique);
+function judgesEachCommit(bucket: BucketRef): boolean {
+  return bucket.id === 0 || isLedger(bucket.settings) || hasUniqueIndex(bucket);
 }
 
 /** LEFT_OUT if nothing was done for any member. */

@@ -7,7 +7,7 @@ import { shardsOf } from "../../core/token-table.ts";
 import type { BucketRef } from "../api/request.ts";
 import type { Amount } from "./bucket-usage.ts";
 
-/** A node that does not know the size of a shard merges at most this share of the shard's limit. */
+/** A node that does not know the size of a shard merges this share of its limit, and may exceed it by as much. */
 const UNKNOWN_SHARE = 1 / 64;
 
 interface RoomLane {

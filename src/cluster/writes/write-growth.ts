@@ -4,7 +4,8 @@
  */
 import { writeRow } from "../../keys/command-table.ts";
 import { plainCommands, rolesOf } from "../../keys/command-keys.ts";
-import { type ByteRange, type Command, CommandType } from "../../record/command-format.ts";
+import { type ByteRange, type Command, CommandType, rangeOf } from "../../record/command-format.ts";
+import type { TransactionOperation } from "../../record/transaction-format.ts";
 import { isCollectionWrite } from "../../keys/collections/writes.ts";
 import { collectionGrowth, hasUnknownSize, storesResult } from "./collection-growth.ts";
 
@@ -71,4 +72,17 @@ export class WriteGrowth implements Growth {
     this.keyCount += 1;
     this.largestBytes = Math.max(this.largestBytes, keyBytes + valueBytes);
   }
+}
+
+const GROWTH = new WriteGrowth();
+
+/** The most bytes that an operation of a transaction adds. Infinite if it copies a value. */
+export function growthMax(write: Extract<TransactionOperation, { kind: "write" }>): number {
+  const { byteCount, copyCount } = GROWTH.of({
+    ...write,
+    bucket: 0,
+    key: rangeOf(write.key),
+    value: rangeOf(write.value),
+  });
+  return copyCount > 0 ? Infinity : byteCount;
 }

@@ -57,6 +57,26 @@ test("a quota refuses a key although the next script would free another", () => 
   expect(codesOf(replies)).toEqual(["OK", "QUOTA", "1", "0"]);
 });
 
+test.each(["SETRANGE big 22000 x", "COPY source big"])("a quota sees the growth of %s among scripts", (command) => {
+  const { peer } = started("plain", "QUOTA 20000");
+  if (command.startsWith("COPY")) peer.ask("SETRANGE source 11000 x");
+  const replies = peer.pipeline(script("set a 1"), command, script("set b 1"), "SET c 1");
+  expect(codesOf(replies).slice(2)).toEqual(["QUOTA", "QUOTA"]);
+});
+
+test("a batch whose guesses fail again and again stops guessing", () => {
+  const { cluster, peer } = started("plain");
+  const greedy = cluster.client("a leader", "b");
+  const keys = times(5, (i) => [`big${i}`]);
+  peer.ask("HSET h f 1", "HEXPIRE h 3600 FIELDS 1 f");
+  for (const key of keys) peer.ask(`SETRANGE ${key} 1048000 x`);
+  // The keys of this script are too much for one fetch, so the batch never has the keys of its wrong guess at hand.
+  peer.send(script("incr n"), "HGET h f", script("hget h f"));
+  greedy.send(`EVAL return(1) 5 ${keys.join(" ")}`);
+  cluster.settle(500);
+  expect([peer.arrived, greedy.arrived]).toEqual([["1", "1", "1"], ["1"]]);
+});
+
 test("a tracking client learns that a key was deleted in the commit that added it", () => {
   const { cluster, peer } = started("plain");
   peer.ask("HELLO 3", "CLIENT TRACKING ON");

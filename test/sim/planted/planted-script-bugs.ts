@@ -44,7 +44,7 @@ export const PLANTED_SCRIPT_BUGS = {
   "a refused command fails the scripts and commands that share its commit": bug(
     20,
     "modules/scripts/ports/job-queue",
-    'isKnown ? blamed(outcome, jobs, stop).culprit : "unknown"',
+    'failedCount === 1 ? blamed(outcome, jobs, stop).culprit : "unknown"',
     '"own"',
   ),
   "a script overtakes a joined write": bug(20, "modules/scripts/ports/key-view", "this.passed.wrongGuesses()", "[]"),

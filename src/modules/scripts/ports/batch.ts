@@ -68,8 +68,6 @@ export class Batch implements Stage {
   readonly effectEnds: number[] = [];
   outputBytes = 0;
   readonly #options: BatchOptions;
-  /** A batch that holds locks does not wait for memory. */
-  readonly #isLocked: boolean;
   readonly #limits: MergeLimits;
   /** The jobs of the present transaction. */
   readonly #merged: Job[] = [];
@@ -89,7 +87,6 @@ export class Batch implements Stage {
     this.#options = options;
     this.view = new KeyView(scheduler, options.ordering, options.haste);
     this.#limits = new MergeLimits(scheduler.host, this.view);
-    this.#isLocked = options.haste === "none";
   }
 
   /**
@@ -114,9 +111,10 @@ export class Batch implements Stage {
   *#runJobs(jobs: readonly Job[]): Waiting {
     const { view, scheduler } = this;
     const notifies = notifiesOfWrites(scheduler.host.settings.notifyKeyspaceEvents);
-    const { ordering, isOfBucket } = this.#options;
+    const { ordering, haste, isOfBucket } = this.#options;
     for (const job of jobs) {
-      const replyBytes = this.#isLocked ? 0 : this.#expectedBytes(job);
+      // A batch that holds locks does not wait for memory.
+      const replyBytes = haste === "none" ? 0 : this.#expectedBytes(job);
       if (replyBytes > 0 && !ordering.account.tryKeep(replyBytes)) {
         if (this.results.length > 0) break;
         if (isOfBucket) view.failure ??= DELAYS_OTHERS;
@@ -161,7 +159,7 @@ export class Batch implements Stage {
     const ref = host.coordinator.buckets.ref(job.bucket);
     // The shards of an unknown bucket are unknown too, so its commit could not be one command.
     const hasSeries = ref.id !== 0 && host.coordinator.status.features.isAgreed(Feature.series);
-    if (!hasSeries || this.#isLocked || this.view.listings.isUsed) return false;
+    if (!hasSeries || this.#options.haste === "none" || this.view.listings.isUsed) return false;
     return this.#endTransaction(this.view.series ?? new JobSeries(host, ref, this.#isSuspect));
   }
 
@@ -172,11 +170,11 @@ export class Batch implements Stage {
     return fits && !series.isFull;
   }
 
-  /** A read that meets damage would stop the commit. The shard cannot run a command that is checked late. */
+  /** To pass is a guess. A read that meets damage would stop the commit. A shard cannot run what is checked late. */
   #mayPass({ bucket, steps }: JoinedJob): boolean {
     const { host } = this.scheduler;
     const ref = host.coordinator.buckets.ref(bucket);
-    this.#isPassable ??= !this.#isLocked && !host.coordinator.partOf(ScriptRoutes).isDamaged(ref);
+    this.#isPassable ??= this.#options.haste === "guesses" && !host.coordinator.partOf(ScriptRoutes).isDamaged(ref);
     return this.#isPassable && !hasLateChecks(ref, { conditions: [], operations: steps });
   }
 

@@ -11,8 +11,8 @@ import type { ScriptHost } from "./scheduler.ts";
 
 /** A commit over shards takes about so many waits in a row: for its locks, its decision and its finish. */
 const WAITS_OVER_SHARDS = 3;
-/** For each script, the key on which its jobs have last had a conflict with another queue. */
-const sharedKeys = new WeakMap<object, string>();
+/** For each script, the key of its last conflict with another queue: a place in KEYS, or a key in its source. */
+const sharedKeys = new WeakMap<object, number | string>();
 
 function leadingStep({ steps }: Job): Step {
   return steps.find(({ kind }) => kind === "script") ?? steps[0]!;
@@ -23,10 +23,8 @@ export function queueKeyOf(job: Job): string | undefined {
   const step = leadingStep(job);
   const own = HISTORIES.get(job)?.sharedKey;
   if (step.kind !== "script") return own ?? byteString(step.key);
-  const key = sharedKeys.get(step.script ?? step);
-  const isQuoted = (quote: string): boolean => step.script!.source.includes(quote + key + quote);
-  const isNamed = key !== undefined && (step.keys.includes(key) || isQuoted("'") || isQuoted('"'));
-  return own ?? (isNamed ? key : step.keys[0]);
+  const usual = sharedKeys.get(step.script ?? step) ?? 0;
+  return own ?? (typeof usual === "string" ? usual : (step.keys[usual] ?? step.keys[0]));
 }
 
 /** Without declared keys, the script is the best hint at them. */
@@ -34,11 +32,14 @@ export function keyQueueName(job: Job): string {
   return `${job.bucket}/${queueKeyOf(job) ?? (leadingStep(job) as Invocation).sha}`;
 }
 
-/** Gives the job the queue of this key. Later jobs of its script go there too, if they declare or spell the key. */
+/** Gives the job the queue of this key. Later jobs of its script use their corresponding key, if that is known. */
 export function shareKey(job: Job, key: string): void {
   const step = leadingStep(job);
   historyOf(job).sharedKey = key;
-  if (step.kind === "script" && step.script !== null) sharedKeys.set(step.script, key);
+  if (step.kind !== "script" || step.script === null) return;
+  const { keys, script } = step;
+  if (keys.includes(key)) sharedKeys.set(script, keys.indexOf(key));
+  else if (script.source.includes(`'${key}'`) || script.source.includes(`"${key}"`)) sharedKeys.set(script, key);
 }
 
 /** Whether one commit over shards takes fewer waits than the scripts and the commands would take in turns. */

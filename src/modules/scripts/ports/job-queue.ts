@@ -196,9 +196,9 @@ export class JobQueue extends ScriptQueue {
       for (const note of notes ?? []) note.committed();
       return null;
     }
-    const isKnown = jobs.length === 1 || (places !== undefined && places[stop + 1] !== appliedCount);
-    const culprit = isKnown ? blamed(outcome, jobs, stop).culprit : "unknown";
-    // A leader that cuts a series does not report its reason.
+    const failedCount = (places?.filter((place) => place === appliedCount) ?? jobs).length;
+    const culprit = failedCount === 1 ? blamed(outcome, jobs, stop).culprit : "unknown";
+    // A leader that cuts a series does not report its reason, so OK stands for that refusal.
     return yield* this.#examined({ error: failure ?? OK, culprit, jobs: jobs.slice(stop), isHasty }, hasWrites);
   }
 
@@ -373,6 +373,12 @@ export class JobQueue extends ScriptQueue {
     super.finish(results, before);
   }
 
+  /** The keys of a former batch may lie in a shard that the job does not need. */
+  protected override expel(jobs: readonly Job[]): void {
+    for (const job of jobs) Object.assign(historyOf(job), { usedKeys: [], coldKeys: [] });
+    super.expel(jobs);
+  }
+
   #bucketOf({ bucket }: Job): BucketRef {
     return this.scheduler.host.coordinator.buckets.ref(bucket);
   }
@@ -416,10 +422,10 @@ function isUnhindered(job: Job): boolean {
   return history === undefined || (history.blame === null && history.setbackCount === 0);
 }
 
-/** A joined command gets its errors from the coordinator, and a dismissed script from its own node. */
+/** A joined command gets its errors from the coordinator, and a forwarded script from its own node. */
 function blamed(error: Result, jobs: readonly Job[], place: number): Unapplied {
   const job = jobs[place]!;
-  const isOwn = jobs.length === 1 && !isJoined(job) && !job.caller.isGone;
+  const isOwn = jobs.length === 1 && !isJoined(job) && job.caller.forwarded === undefined;
   return { error, culprit: isOwn ? "own" : "first", jobs: [job, ...jobs.toSpliced(place, 1)] };
 }
 

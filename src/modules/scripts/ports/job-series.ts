@@ -66,7 +66,7 @@ export class JobSeries {
     return !this.#isOneCommand && !this.#mayShareLocks;
   }
 
-  /** Adds the transaction of the next jobs. Returns false if the commit cannot take it. The first one always fits. */
+  /** Adds the transaction of the next jobs. Returns false if the commit cannot take it. An empty series takes any. */
   add(
     conditions: readonly Condition[],
     passed: readonly TransactionOperation[],

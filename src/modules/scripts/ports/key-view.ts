@@ -101,7 +101,7 @@ export class KeyView {
     this.listings = new Listings(this, scheduler.host.coordinator);
     this.#peeks = haste === "none" ? null : scheduler.host.coordinator.partOf(ScriptRoutes).newPeeks();
     this.#mayGuess = haste === "guesses";
-    this.passed = new PassedJobs(this, this.#mayGuess);
+    this.passed = new PassedJobs(this);
   }
 
   /** Makes all that these jobs have done the next transaction of the series. False if that does not fit. */

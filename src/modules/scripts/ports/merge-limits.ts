@@ -4,8 +4,9 @@
  * breaks the schema or takes a unique value. The earlier jobs can fail none of these checks, so the verdict on the
  * transaction is that on its last job. Main thread only.
  */
-import type { BucketRef } from "../../../cluster/api/request.ts";
+import { type BucketRef, hasUniqueIndex } from "../../../cluster/api/request.ts";
 import { compiledSchema } from "../../../cluster/writes/schema-gate.ts";
+import { growthMax } from "../../../cluster/writes/write-growth.ts";
 import { hasSizeQuota } from "../../../core/bucket-settings.ts";
 import { byteString } from "../../../core/bytes/bytes.ts";
 import { caught } from "../../../core/errors.ts";
@@ -38,8 +39,7 @@ export class MergeLimits {
     if (isJudgedByShard(job, bucket) || isJudgedByShard(next, bucket)) return true;
     if (!isSeen(job.bucket)) return this.#view.workspace.hasWrittenIn(isSeen);
     if (this.#isRecorded(bucket) || this.#view.workspace.hasWrittenIn((name) => name !== job.bucket)) return true;
-    if (isJoined(job) && !job.isReadOnly) this.#commandBytes += job.byteCount;
-    return this.#mayReachQuota(bucket) || this.#mayRefuseValue(bucket);
+    return this.#mayReachQuota(bucket, job) || this.#mayRefuseValue(bucket);
   }
 
   #isRecorded({ settings }: BucketRef): boolean {
@@ -48,8 +48,9 @@ export class MergeLimits {
   }
 
   /** Like a leader, it counts every written key as new. */
-  #mayReachQuota(bucket: BucketRef): boolean {
+  #mayReachQuota(bucket: BucketRef, job: Job): boolean {
     if (!hasSizeQuota(bucket.settings)) return false;
+    for (const step of isJoined(job) ? job.steps : []) if (step.kind === "write") this.#commandBytes += growthMax(step);
     const { series, workspace, passed } = this.#view;
     const room = this.#host.coordinator.partOf(ScriptRoutes).mergeableGrowth(bucket);
     const keyCount = (series?.writtenKeys.size ?? 0) + workspace.writtenCount + passed.keys.length;
@@ -59,7 +60,7 @@ export class MergeLimits {
 
   #mayRefuseValue(bucket: BucketRef): boolean {
     const schema = bucket.schema?.text ?? null;
-    if (schema === null && !hasUnique(bucket)) return false;
+    if (schema === null && !hasUniqueIndex(bucket)) return false;
     const { workspace } = this.#view;
     for (const version of workspace.changesIn(bucket.name).values()) {
       if (version.value === null || this.#judged.has(version)) continue;
@@ -75,15 +76,11 @@ export class MergeLimits {
 /** Whether only the shard can tell that it refuses this command. A transaction of its own then stops no other job. */
 function isJudgedByShard(job: Job, bucket: BucketRef): boolean {
   const isRecord = (step: Step): boolean => step.kind === "write" && step.type === CommandType.addRecord;
-  return isJoined(job) && !job.isReadOnly && (hasUnique(bucket) || job.steps.some(isRecord));
-}
-
-function hasUnique({ indexes }: BucketRef): boolean {
-  return indexes.some(({ isUnique }) => isUnique);
+  return isJoined(job) && !job.isReadOnly && (hasUniqueIndex(bucket) || job.steps.some(isRecord));
 }
 
 function isJudged(bucket: BucketRef): boolean {
-  return hasSizeQuota(bucket.settings) || (bucket.schema?.text ?? null) !== null || hasUnique(bucket);
+  return hasSizeQuota(bucket.settings) || (bucket.schema?.text ?? null) !== null || hasUniqueIndex(bucket);
 }
 
 /** Whether a value has unique fields that the earlier one lacked. To give up a unique value cannot make a duplicate. */

@@ -98,10 +98,10 @@ export function nextStep(outcome: Outcome, history: JobHistory, way: Way): Step 
   return conflictCount === 1 ? "repeat with locks" : "repeat with the locks of a commit";
 }
 
-/** The jobs of a key's queue would conflict if they all left it. */
 function singleOut({ culprit }: Outcome, { setbackCount }: JobHistory, way: Way): Step {
   if (culprit === "unknown") return "split into transactions";
   if (way !== "own" && setbackCount < SETBACKS_MAX) return "move aside";
+  // The jobs of a key's queue would conflict if they all left it.
   return way === "together" ? "move all aside" : "move aside and shrink the batch";
 }
 

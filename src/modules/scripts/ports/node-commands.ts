@@ -91,7 +91,6 @@ function select({ client, caller }: ScriptProgram, request: RequestArguments): V
 
 /** Subscribers and cursors are those of the client's node, and a listing would hold up the leader's queue. */
 function requireOwnNode({ caller }: ScriptProgram): void {
-  caller.forwarded?.dismiss();
   if (caller.forwarded !== undefined) throw new Halt("it must run on the node of its client");
 }
 

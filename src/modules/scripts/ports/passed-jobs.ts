@@ -34,11 +34,9 @@ export class PassedJobs {
   /** The keys of all passed operations. Those of writes are exclusive. */
   readonly keys: WantedLock[] = [];
   readonly #view: View;
-  readonly #mayGuess: boolean;
 
-  constructor(view: View, mayGuess: boolean) {
+  constructor(view: View) {
     this.#view = view;
-    this.#mayGuess = mayGuess;
   }
 
   /**
@@ -49,8 +47,8 @@ export class PassedJobs {
     const keys = steps.flatMap((step) =>
       keysOf(bucket, step).map((one) => ({ bucket: one.bucket, key: one.key, isExclusive: step.kind === "write" })),
     );
-    const mayPass = (one: WantedLock): boolean => (one.isExclusive ? this.#mayGuess : !this.#view.hasWritten(one));
-    if (!keys.every((one) => mayPass(one) && !this.#isInDoubt(one))) return null;
+    const followsWrite = (one: WantedLock): boolean => !one.isExclusive && this.#view.hasWritten(one);
+    if (keys.some((one) => followsWrite(one) || this.#isInDoubt(one))) return null;
     for (const one of keys) this.keys.push(one);
     for (const step of steps) this.operations.push(step);
     return placeholder(earlierCount + this.operations.length - steps.length, steps.length);
