@@ -4,12 +4,8 @@
  * key. Any thread.
  */
 import { byteString, EMPTY_BYTES } from "../core/bytes/bytes.ts";
-import { slabBytes, slabCopy } from "../core/bytes/slab-bytes.ts";
 import { Random } from "../core/random.ts";
-import { encodeArgs, isCall } from "../record/collections/call-format.ts";
-import { collectionBytes, idOf } from "../record/collections/head-format.ts";
-import { u40Text } from "../record/collections/page-format.ts";
-import { encodePatch } from "../record/collections/patch-format.ts";
+import { slabBytes, slabCopy } from "../core/bytes/slab-bytes.ts";
 import {
   CommandReader,
   CommandType,
@@ -20,9 +16,13 @@ import {
 } from "../record/command-format.ts";
 import { Cause } from "../record/notice-format.ts";
 import { integerResult, type Result, type StampedResult } from "../record/result.ts";
-import { type Condition, type TransactionOperation, transactionIn } from "../record/transaction-format.ts";
+import { encodeArgs, isCall } from "../record/collections/call-format.ts";
+import { collectionBytes, idOf } from "../record/collections/head-format.ts";
+import { u40Text } from "../record/collections/page-format.ts";
+import { encodePatch } from "../record/collections/patch-format.ts";
 import type { Call } from "./collections/commands.ts";
 import { isCollectionWrite } from "./collections/writes.ts";
+import { type Condition, transactionIn, type TransactionOperation } from "../record/transaction-format.ts";
 import { Evaluation } from "./evaluation.ts";
 import { RESULT_VALUES_MAX, refused, TOO_LARGE } from "./key-context.ts";
 import { LoadedKeys, type LoadOptions, MissingPage, type Surroundings } from "./loaded-keys.ts";

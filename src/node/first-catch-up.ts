@@ -54,6 +54,7 @@ export class FirstCatchUp {
   #mayBeNeeded({ shard, self }: ShardGroup): boolean {
     const { health, membership } = this.#node;
     const lead = health.leadOf(shard);
-    return lead === null || lead.voters.includes(self) || membership.aims.of(shard).placed.includes(self);
+    const { placed } = membership.aims.of(shard);
+    return lead === null || lead.voters.includes(self) || placed.length === 0 || placed.includes(self);
   }
 }

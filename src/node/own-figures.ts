@@ -1,9 +1,8 @@
 /**
  * Collects the figures of this node from its parts and from shared memory. It waits for no other thread. Main thread.
  */
-
+import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import { at } from "../core/assert.ts";
-import { LOCAL_SHARD, nodeId } from "../core/ids.ts";
 import type {
   ConnectionFigures,
   NodeFigures,
@@ -12,7 +11,6 @@ import type {
   StoreFigures,
   ThreadFigures,
 } from "../core/reports/node-figures.ts";
-import type { UnconfirmedDrop } from "../core/reports/quorum-report.ts";
 import type { CertificateStatus } from "../env/credentials.ts";
 import { descriptorsMax } from "../env/disk/descriptors.ts";
 import { MemoryDisk } from "../env/disk/memory-disk.ts";
@@ -21,6 +19,7 @@ import { threadTimes } from "../env/threads/system-thread.ts";
 import type { ClientPort } from "../server/client-port.ts";
 import type { NodeCore } from "./node-core.ts";
 import { ownMemory } from "./own-memory.ts";
+import { LOCAL_SHARD, nodeId } from "../core/ids.ts";
 
 /** The addresses and the certificate of the open ports. */
 export interface PortState {

@@ -30,6 +30,7 @@ test.each([
   ["lacks an entry", { appliedIndex: 9 }, [0]],
   ["still votes, although its replica is to move", { appliedIndex: 9, placed: [2, 3, 4] }, [0]],
   ["has joined and does not vote yet", { lead: { ...LEAD, voters: [2, 3] } }, [0]],
+  ["has joined and does not know its place yet", { lead: { ...LEAD, voters: [2, 3] }, placed: [] }, [0]],
   ["knows only the report of an earlier leader", { followedTerm: 3 }, [0]],
   ["knows no leader", { followedTerm: 0, lead: null, placed: [] }, [0]],
 ])("a node that %s", (_, changes, behind) => {

@@ -143,7 +143,8 @@ export class MemberLag {
     const isStill = nowMs - this.#movedMs >= GAIN_MS;
     const isLosing = nowMs - this.#gainedMs >= NO_GAIN_MS;
     if (disk !== "well") return disk === "full" ? "room" : "disk";
-    if (sample.restartCount - this.#firstRestartCount >= REPEATED_RESTARTS_MIN) return "restarts";
+    const isRestarting = sample.restartCount - this.#firstRestartCount >= REPEATED_RESTARTS_MIN;
+    if (isRestarting && (isStill || isLosing) && link !== "breaking") return "restarts";
     if (isStill && progress.receivedIndex < progress.matchIndex) return "copy";
     if (link === "breaking" && (isStill || isLosing)) return "mtu";
     if (!isLosing) return this.#waste !== null && nowMs < this.#waste.untilMs ? this.#waste.cause : null;

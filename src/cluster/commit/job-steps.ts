@@ -1,32 +1,31 @@
 /**
  * Takes a job through one attempt: plans its parts, locks them, computes its writes and commits them. Main thread only.
  */
-
-import { assert } from "../../core/assert.ts";
-import { isLedger } from "../../core/bucket-kinds.ts";
 import { hasSizeQuota, refusingBytes } from "../../core/bucket-settings.ts";
+import { isLedger } from "../../core/bucket-kinds.ts";
+import { assert } from "../../core/assert.ts";
 import { noteAllocated } from "../../core/bytes/allocation.ts";
 import { byteString, EMPTY_BYTES } from "../../core/bytes/bytes.ts";
-import { UNCHARGED } from "../../core/memory-pool.ts";
 import type { Wait, Waiting } from "../../core/waiting.ts";
 import { INCOMPLETE } from "../../keys/collections/collection.ts";
 import { CONFLICT } from "../../keys/evaluation.ts";
 import { TOO_LARGE } from "../../keys/key-context.ts";
 import { APPEND_ONLY, isAddition } from "../../keys/strings/ledger.ts";
 import { type PlainWrite, Workspace } from "../../keys/workspace.ts";
-import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
-import { rangeOf } from "../../record/command-format.ts";
-import { eventCode } from "../../record/notice-format.ts";
-import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import { WaitPolicy, Wanted } from "../../record/system/commit-format.ts";
-import type { Transaction } from "../../record/transaction-format.ts";
+import { errorResult, NIL, type Result, type StampedResult } from "../../record/result.ts";
 import { isLiveLedger } from "../api/request.ts";
 import { expiryBy } from "../routing/own-times.ts";
-import { valueOrigin } from "../writes/schema-gate.ts";
 import { AGAIN, type Attempt, done, type Ending, NEEDS_LOCKS } from "./attempt.ts";
 import { type BucketWork, type CommitJob, transactionJob, VERSION_END } from "./job.ts";
 import { executeWithPages, NO_ROOM, surroundingsOf } from "./page-steps.ts";
-import { type CommitPart, Plan, type PlannedKey, partBytes } from "./plan.ts";
+import { type CommitPart, partBytes, Plan, type PlannedKey } from "./plan.ts";
+import type { Transaction } from "../../record/transaction-format.ts";
+import { UNCHARGED } from "../../core/memory-pool.ts";
+import { valueOrigin } from "../writes/schema-gate.ts";
+import { decodePatch, isPatch, measurePatch } from "../../record/collections/patch-format.ts";
+import { rangeOf } from "../../record/command-format.ts";
+import { eventCode } from "../../record/notice-format.ts";
 
 /** The number of keys that are processed before other clients get a turn. */
 const KEYS_PER_TURN = 2048;

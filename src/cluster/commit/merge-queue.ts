@@ -12,10 +12,10 @@
  * thread only.
  */
 import { assert } from "../../core/assert.ts";
-import { isLedger } from "../../core/bucket-kinds.ts";
 import { hasSizeQuota } from "../../core/bucket-settings.ts";
-import { NO_NODE } from "../../core/ids.ts";
+import { isLedger } from "../../core/bucket-kinds.ts";
 import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
+import { NO_NODE } from "../../core/ids.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { Feature } from "../api/features.ts";
 import { type Entry, type KeyOrder, keyOrderOf, orderHash } from "../api/key-order.ts";

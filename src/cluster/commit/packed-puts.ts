@@ -15,8 +15,8 @@ import { OK, type Result } from "../../record/result.ts";
 import { WaitPolicy } from "../../record/system/commit-format.ts";
 import { PutLists } from "../../record/system/commit-lists-format.ts";
 import {
-  TRANSACTION_OPERATIONS_MAX,
   type Transaction,
+  TRANSACTION_OPERATIONS_MAX,
   type TransactionOperation,
   type Words,
 } from "../../record/transaction-format.ts";
@@ -26,7 +26,7 @@ import { expiryBy } from "../routing/own-times.ts";
 import { type Attempt, done, type Ending } from "./attempt.ts";
 import { type CommitJob, transactionJob } from "./job.ts";
 import { endingOfMembers, LEFT_OUT } from "./merged-steps.ts";
-import { type CommitPart, newPart } from "./plan.ts";
+import { newPart, type CommitPart } from "./plan.ts";
 
 type Put = Extract<TransactionOperation, { kind: "write" }>;
 

@@ -5,7 +5,6 @@
 import { slabCopy } from "../../core/bytes/slab-bytes.ts";
 import type { HybridClock, Stamp } from "../../core/stamp.ts";
 import { bytesIn, type Command, CommandType } from "../../record/command-format.ts";
-import type { Result } from "../../record/result.ts";
 import {
   decodeDecision,
   decodeFinish,
@@ -16,12 +15,13 @@ import {
   stampIn,
 } from "../../record/system/commit-format.ts";
 import { type WritePlace, writePlaces } from "../../record/system/commit-lists-format.ts";
+import type { Result } from "../../record/result.ts";
+import { type Amount, addTo, type BucketUsage, growthsOf } from "../writes/bucket-usage.ts";
 import { FENCED } from "../catalog/fence-set.ts";
+import type { GroupState } from "./group-state.ts";
+import { WATCHED_CHANGED, type WatchedKeys } from "../writes/watched-keys.ts";
 import { lockClaim, ownClaim } from "../locks/claims.ts";
 import type { HeldLock } from "../locks/commit-locks.ts";
-import { type Amount, addTo, type BucketUsage, growthsOf } from "../writes/bucket-usage.ts";
-import { WATCHED_CHANGED, type WatchedKeys } from "../writes/watched-keys.ts";
-import type { GroupState } from "./group-state.ts";
 
 export class StepAdmission {
   readonly #group: GroupState;

@@ -185,8 +185,8 @@ function readyAmong(readyVoters: readonly NodeId[], others: readonly Standing[])
 }
 
 function preferReady(readyVoters: readonly NodeId[], able: readonly Standing[]): readonly Standing[] {
-  const ready = readyAmong(readyVoters, able);
-  return ready.length > 0 ? ready : able;
+  const prompt = able.filter(({ node, isLate }) => readyVoters.includes(node) && !isLate);
+  return [prompt.filter(isReady), prompt].find((some) => some.length > 0) ?? able;
 }
 
 function isReady({ isWell, isLate, hasJustRestarted }: Standing): boolean {

@@ -16,7 +16,6 @@ import { decodePack } from "../../record/decode-pack.ts";
 import { FrameType, NO_SHARD } from "../../wire/peer-frame-format.ts";
 import { Feature, type Features } from "../api/features.ts";
 import type { Members } from "../members/members.ts";
-import type { LinkWatch } from "./link-watch.ts";
 import type { PeerCall, PeerCalls } from "./peer-calls.ts";
 import type { PeerTransport } from "./peer-transport.ts";
 
@@ -51,7 +50,6 @@ interface QuestionHost {
   readonly features: Features;
   readonly transport: PeerTransport;
   readonly peerCalls: PeerCalls;
-  readonly groups: { readonly links: LinkWatch };
 }
 
 type Handler = (argument: unknown, answer: (value: unknown) => void) => void;
@@ -113,7 +111,7 @@ export class NodeQuestions {
     done: (outcome: Outcome) => void,
     waitMsMax = this.answerMsMax,
   ): void {
-    const { transport, features, environment, peerCalls, groups } = this.#node;
+    const { transport, features, environment, peerCalls } = this.#node;
     const { clock } = environment;
     if (!transport.connected(node)) return done(failure("unreachable"));
     if (!features.peerHas(node, Feature.questions)) return done(failure("outdated"));
@@ -121,7 +119,9 @@ export class NodeQuestions {
     const question = [++this.#lastId, topic, argument] as const;
     const isOver = (waitedMs: number): boolean => waitedMs > waitMsMax;
     peerCalls.ask(TOPIC_CALL, { node, shard: NO_SHARD, question, isOver }, (answer) => {
-      if (answer === null) return done({ ...failure("timeout"), isHeard: groups.links.hears(node) });
+      // Bytes that were on their way when the question left say nothing about the link.
+      const isHeard = transport.heardMs(node) > sentMs + waitMsMax / 4;
+      if (answer === null) return done({ ...failure("timeout"), isHeard });
       const roundTripMs = clock.monotonicMs() - sentMs;
       done(outcomeOf(answer[2], roundTripMs, Math.round(Number(answer[1]) + roundTripMs / 2 - clock.wallMs())));
     });

@@ -5,11 +5,11 @@
  * dialed again, because the system would keep a dead one for many minutes. Main thread only.
  */
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
-import { text } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Logger } from "../../env/environment.ts";
 import type { Connection, Network } from "../../env/network.ts";
+import { text } from "../../core/bytes/bytes.ts";
 import {
   beginFrame,
   endFrame,

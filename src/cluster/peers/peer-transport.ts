@@ -6,17 +6,16 @@
  * sends `alive` at every heartbeat, and the other end at every *beat*. Both close the connection if nothing has arrived
  * for several beats. Main thread only.
  */
-
-import { namesNode } from "../../core/address.ts";
 import { ByteWriter } from "../../core/bytes/byte-writer.ts";
 import { utf8 } from "../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
+import { namesNode } from "../../core/address.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { Connection, ConnectionHandler, Listener } from "../../env/network.ts";
 import {
-  FRAME_BYTES_MAX,
   type Frame,
+  FRAME_BYTES_MAX,
   FrameReader,
   FrameType,
   NO_SHARD,
@@ -24,11 +23,11 @@ import {
   UNAUTHENTICATED_FRAME_BYTES_MAX,
 } from "../../wire/peer-frame-format.ts";
 import { Feature, OWN_FEATURES } from "../api/features.ts";
-import type { MemberParts } from "../members/member-admin.ts";
 import { decodeHello, encodeHello, type PeerHello } from "../members/peer-hello-format.ts";
-import { newDirectory, otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
 import { PEER_SILENT, PeerOutbox, SILENT_BEATS_MAX } from "./peer-outbox.ts";
 import { SignsOfLife } from "./signs-of-life.ts";
+import { newDirectory, otherCluster, otherDirectory, otherShape } from "../members/peer-refusals.ts";
+import type { MemberParts } from "../members/member-admin.ts";
 
 /** The longest time until a new connection has introduced itself. */
 const HELLO_MS_MAX = 3000;

@@ -20,15 +20,15 @@
 import type { ReadRequest } from "../../bridge/shard-protocol.ts";
 import { showBytes, showCount } from "../../core/text/quantities.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { WriteRow } from "../../keys/command.ts";
 import { writeRow } from "../../keys/command-table.ts";
+import type { WriteRow } from "../../keys/command.ts";
 import { type Command, CommandType } from "../../record/command-format.ts";
 import { type Done, errorResult, type Result } from "../../record/result.ts";
 import type { LockedKey } from "../../record/system/commit-lists-format.ts";
 import { type BucketQuota, type Waiter, waiterOf } from "../api/request.ts";
-import type { ShardLimits } from "../members/log-limits.ts";
 import { ConsumerAllowance, groupReadsIn } from "./group-reads.ts";
 import { KeyLengths, type LengthReader, type SizedGrowth } from "./key-lengths.ts";
+import type { ShardLimits } from "../members/log-limits.ts";
 import { type Growth, WriteGrowth } from "./write-growth.ts";
 
 const PAGE_KEYS = 512;

@@ -5,7 +5,7 @@
 import type { BucketRef } from "../../cluster/api/request.ts";
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import { type CacheLimit, fillLimitOf } from "../../core/bucket-settings.ts";
-import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
+import { runAll, type Waiting } from "../../core/waiting.ts";
 import {
   type ClusterReport,
   type NodeFigures,
@@ -16,10 +16,10 @@ import {
   type ThreadFigures,
 } from "../../core/reports/node-figures.ts";
 import { hintTotals, type QuorumStatus } from "../../core/reports/quorum-report.ts";
-import { runAll, type Waiting } from "../../core/waiting.ts";
+import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
+import { addLatencies, NO_LATENCIES } from "../../core/reports/histogram.ts";
 import { Right } from "../../record/system/access-format.ts";
 import type { Principal } from "../access/principal.ts";
-import type { Family, Labels, Sample, Value } from "./metrics-format.ts";
 
 /** `read` gives one value, several with labels, or nothing. */
 type Metric<Source> = readonly [

@@ -80,7 +80,10 @@ export function* contactFindings(figures: Figures): Iterable<Finding> {
   for (const { name } of figures.nodes) {
     const contact = contactOf(figures, name);
     const restarts = restartsOf(figures, name);
-    if (restarts !== null && isFailing(figures, name)) yield error(name, restarts.message, restarts.advice);
+    // A restart resets the state "breaking", so that state belongs to the present process.
+    const isBreaking = contact === "blocked" && viewsOf(figures, name).some(({ link }) => link === "breaking");
+    if (restarts !== null && isFailing(figures, name) && !isBreaking)
+      yield error(name, restarts.message, restarts.advice);
     else if (contact === "blocked") {
       const message = `${name} runs, but its large answers do not reach ${figures.node}, so its link probably drops packets above a certain size (MTU).`;
       yield error(name, message, MTU_ADVICE);
@@ -112,6 +115,9 @@ export function* badLinks(figures: Figures): Iterable<Remark> {
       const words = LINK_WORDS.find(([state]) => views.some((view) => view?.link === state));
       if (words === undefined || views.some((view) => view?.connected === false)) continue;
       const [state, meaning, advice] = words;
+      // A process that has just started may be too busy to answer.
+      const isStarting = views.some((view) => view?.handicap === "restart");
+      if (isStarting && (state === "impaired" || state === "doubted")) continue;
       yield { node: null, message: `The link between ${one} and ${other} is ${state}: ${meaning}.`, advice };
     }
   }

@@ -1,6 +1,5 @@
 /** The checks of `doctor` and of the console's first page: from the figures of all nodes to findings with advice. */
 import { quarantineAdvice } from "../../core/reports/damage-advice.ts";
-import { sumOf } from "../../core/reports/latencies.ts";
 import { type NodeFigures, storesOf } from "../../core/reports/node-figures.ts";
 import { showBytes, showCount, showMs } from "../../core/text/quantities.ts";
 import { busyThreads, emptyNodes } from "./capacity-findings.ts";
@@ -8,6 +7,7 @@ import { contactFindings, contactOf } from "./contact.ts";
 import { distanceFindings } from "./distance-findings.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { leaderBalance } from "./leader-findings.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf, isSilent } from "./overview.ts";
 import { dropFindings, quorumFindings, startOrRemove } from "./quorum-findings.ts";
 import { IF_REFUSED, recoverySteps, START_OR_RECOVER } from "./recovery-steps.ts";

@@ -11,8 +11,8 @@ import { type Finding, type Remark, warning } from "./finding.ts";
 import { type Figures, figuresOf, laggingIn, shardRows, viewsOf } from "./shard-rows.ts";
 
 const HANDICAPS: readonly (readonly [Handicap, reason: string, advice: string])[] = [
+  ["restart", "it has just restarted", "It leads again within a minute, if it keeps running."],
   ["links", "other members have steadier links", "It leads again when its links have been steady for up to a minute."],
-  ["restart", "it has just restarted", "It leads again when it has run for up to a minute."],
   ["late", "it stores its entries late", "It leads again when it keeps up. Check its disk and its link."],
 ];
 

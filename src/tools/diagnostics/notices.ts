@@ -1,6 +1,5 @@
 /** Advice of `doctor` and of the console about machines, space and stalled work. It changes no status. */
 import type { GrowthProgress } from "../../core/reports/growth-report.ts";
-import { sumOf } from "../../core/reports/latencies.ts";
 import {
   type NodeFigures,
   planWithin,
@@ -14,6 +13,7 @@ import { distanceFindings } from "./distance-findings.ts";
 import type { Remark } from "./finding.ts";
 import { stallText } from "./growth-text.ts";
 import { passedOverMembers } from "./leader-findings.ts";
+import { sumOf } from "../../core/reports/latencies.ts";
 import { intervalOf } from "./overview.ts";
 import { type Figures, figuresOf, laggingIn } from "./shard-rows.ts";
 import { MORE_CORES, starvedShare } from "./starvation.ts";
@@ -128,7 +128,8 @@ function* shortMemory({ nodes }: Figures): Iterable<Notice> {
     const lower = `Give it more memory, or set memoryBytes to at most ${Math.floor(planMax / 2 ** 20)}MiB.`;
     if (report?.isPlanTooSmall === true) {
       const use = `${showBytes(anonymousBytes)} of the planned ${showBytes(plannedBytes)}`;
-      const raise = plannedBytes < planMax ? "Raise memoryBytes." : "Give it more memory, and raise memoryBytes.";
+      const raise =
+        plannedBytes < planMax ? "Raise memoryBytes." : "Give it more memory, and raise memoryBytes if it is set.";
       yield notice(`${name} slows its clients, because it keeps using ${use}.`, raise);
     } else if (anonymousBytes > NEAR_LIMIT_SHARE * limitBytes)
       yield notice(`${name} uses ${showBytes(anonymousBytes)} of the ${limit()}.`, lower);

@@ -6,8 +6,8 @@ import { open } from "../../../src/embedded.ts";
 import { bytesIn, CommandType } from "../../../src/record/command-format.ts";
 import { errorResult } from "../../../src/record/result.ts";
 import { decodeLock, lockAnswerResult, WaitPolicy } from "../../../src/record/system/commit-format.ts";
-import { longTest } from "../../scale.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
+import { longTest } from "../../scale.ts";
 
 let db: Awaited<ReturnType<typeof open>>;
 let port: number;

@@ -88,3 +88,19 @@ test.each([
   cluster.until(() => lagOfThird(cluster)?.cause !== undefined, 40_000);
   expect(lagOfThird(cluster)).toMatchObject({ cause: "copy", message: expect.stringContaining("old copy") });
 });
+
+test("a member that was restarted three times and now advances is not called stuck", () => {
+  const cluster = ledByFirst();
+  const { n1, n3 } = cluster.nodes;
+  n3.kill();
+  for (let i = 0; i < 60; i++) cluster.send(n1, setting(`key${i}`, 20_000), 10 * i);
+  cluster.settle(5_000);
+  for (const name of ["n1", "n2"]) cluster.wire.setLink(name, "n3", { delayMs: 1, bytesPerMs: 50 });
+  for (let i = 0; i < 3; i++) {
+    if (i > 0) n3.kill();
+    cluster.start("n3");
+    cluster.settle(2_000);
+  }
+  cluster.settle(10_000);
+  expect(lagOfThird(cluster).message).toContain("is catching up");
+});

@@ -132,3 +132,9 @@ test("from any distribution leaders come to rest, evenly spread, in no more move
     expect(moves).toBeLessThanOrEqual(needed + nodes.length * 2);
   }
 });
+
+test("a stopping leader prefers a voter that has restarted and caught up to one that is behind", () => {
+  const led = [{ shard: 0, voters: everybody, readyVoters: [nodeId(2)], obstacle: "stopping" }];
+  const restarted = { node: nodeId(2), hasJustRestarted: true, doubtedCount: 1 };
+  expect(handOversOf({}, led, [restarted, { node: nodeId(3), isLate: true }])).toEqual([{ shard: 0, to: nodeId(2) }]);
+});

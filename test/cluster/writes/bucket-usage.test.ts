@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import type { BucketQuota } from "../../../src/cluster/api/request.ts";
 import { BucketUsage, type UsageGroup } from "../../../src/cluster/writes/bucket-usage.ts";
+import type { BucketQuota } from "../../../src/cluster/api/request.ts";
 import { text, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { type ByteRange, CommandType } from "../../../src/record/command-format.ts";
-import { NIL } from "../../../src/record/result.ts";
 import { encodeBit, encodeRange } from "../../../src/record/strings/part-format.ts";
+import { NIL } from "../../../src/record/result.ts";
 import { encodeTransaction, type TransactionOperation } from "../../../src/record/transaction-format.ts";
 
 const BUCKET = 70;
