@@ -1855,6 +1855,7 @@ var package_default = {
     completion: "bun src/main.ts completion",
     sim: "BUN_JSC_useWasmFastMemory=0 bun src/main.ts sim",
     soak: "bun test/soak/main.ts",
+    costs: "bun test/costs/main.ts",
     build: "bun packaging/build.ts program",
     "build:lib": "bun packaging/build.ts lib",
     "build:client": "bun packaging/build.ts client",
