@@ -4,6 +4,7 @@
  *
  *   bun bench/two-builds.ts OTHER [BUILD…] [--workers 1] [--nodes 1] [--cluster-command] [--at all|leader|follower|first]
  *                                          [--rounds 7] [--scale 1] [--only set-1,set-16,get-1,get-16]
+ *                                          [--shards N] [--set-up "BUCKET ALTER 0 CHANGES 1h"]
  *
  * A build is a checkout or an executable. Each BUILD, by default this checkout, is compared with OTHER.
  * A row is `set`, `get`, `incr`, `hset` or `hget` (over 1,000 keys), `publish`, `script` or `mixed` with the depth of
@@ -18,6 +19,7 @@
  * `mixed` has as many GETs as SETs, on 100 zipfian keys. redis-benchmark sends all other commands.
  * `--cluster-command` measures the nodes of `bun run cluster`, and ignores `--workers` and `--nodes`.
  * The clients are spread over all nodes, or all use the leader, a follower or the first node.
+ * `--set-up` is a command that each build gets before the loads.
  * `--scale` multiplies the length of a warm round.
  */
 import { statSync } from "node:fs";
@@ -72,6 +74,8 @@ const { values, positionals } = parseArgs({
     workers: { type: "string", default: "1" },
     nodes: { type: "string", default: "1" },
     "cluster-command": { type: "boolean", default: false },
+    shards: { type: "string" },
+    "set-up": { type: "string" },
     at: { type: "string", default: "all" },
     rounds: { type: "string", default: "7" },
     scale: { type: "string", default: "1" },
@@ -99,7 +103,14 @@ async function start(program: string): Promise<Build> {
   }
   // The nodes share the cores with the load, which must not cause an election.
   const flags = ["--election-ms", "1000"];
-  const server = await startNodes({ workers: Number(values.workers), nodes: Number(values.nodes), flags, program });
+  const shape = { workers: Number(values.workers), nodes: Number(values.nodes) };
+  const server = await startNodes({
+    ...shape,
+    ...(values.shards && { shards: Number(values.shards) }),
+    flags,
+    program,
+  });
+  if (values["set-up"] !== undefined) await server.command(values["set-up"].split(" "));
   const target = async (): Promise<number> =>
     values.at === "first" ? 0 : ((await server.cluster.leader()) + afterLeader) % server.ports.length;
   return { server, targets: async () => (isSpread ? server.cluster.nodes : [await target()]) };
