@@ -209,10 +209,9 @@ export class JobQueue extends ScriptQueue {
     const locked = mayDelay ? firstLocked(this.scheduler.host, bucket.name, transaction, this.#patienceMs) : -1;
     const needsNotes = jobs.some(({ noteOf }) => noteOf !== undefined) && writes(transaction);
     if (locked < 0 && (!needsNotes || this.#routes.isOneCommand(bucket, transaction))) return null;
-    const suspects = jobs.filter((_, place) => (places?.[place] ?? 0) === Math.max(0, locked));
-    const isKnown = suspects.every(({ caller }) => caller === suspects[0]!.caller);
-    const error = DELAYS_OTHERS;
-    return isKnown ? blamed(error, jobs, jobs.indexOf(suspects[0]!)) : { error, culprit: "unknown", jobs };
+    const [first, ...rest] = jobs.filter((_, place) => (places?.[place] ?? 0) === Math.max(0, locked));
+    if (rest.some(({ caller }) => caller !== first!.caller)) return { error: DELAYS_OTHERS, culprit: "unknown", jobs };
+    return blamed(DELAYS_OTHERS, jobs, jobs.indexOf(first!));
   }
 
   /** Finds out what the error of a commit means. */

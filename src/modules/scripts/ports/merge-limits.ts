@@ -35,10 +35,9 @@ export class MergeLimits {
   endsTransaction(job: Job, next: Job): boolean {
     const { buckets } = this.#host.coordinator;
     const bucket = buckets.ref(job.bucket);
-    const isSeen = (name: string): boolean => this.#isRecorded(buckets.ref(name)) || isJudged(buckets.ref(name));
-    if (isJudgedByShard(job, bucket) || isJudgedByShard(next, bucket)) return true;
-    if (!isSeen(job.bucket)) return this.#view.workspace.hasWrittenIn(isSeen);
-    if (this.#isRecorded(bucket) || this.#view.workspace.hasWrittenIn((name) => name !== job.bucket)) return true;
+    if (this.#isRecorded(bucket) || isJudgedByShard(job, bucket) || isJudgedByShard(next, bucket)) return true;
+    const isSeen = (other: BucketRef): boolean => this.#isRecorded(other) || isJudged(other);
+    if (this.#view.workspace.hasWrittenIn((name) => name !== job.bucket && isSeen(buckets.ref(name)))) return true;
     return this.#mayReachQuota(bucket, job) || this.#mayRefuseValue(bucket);
   }
 

@@ -44,11 +44,14 @@ export class PassedJobs {
    * come before the present transaction.
    */
   add({ bucket, steps }: JoinedJob, earlierCount: number): Result | null {
-    const keys = steps.flatMap((step) =>
-      keysOf(bucket, step).map((one) => ({ bucket: one.bucket, key: one.key, isExclusive: step.kind === "write" })),
-    );
-    const followsWrite = (one: WantedLock): boolean => !one.isExclusive && this.#view.hasWritten(one);
-    if (keys.some((one) => followsWrite(one) || this.#isInDoubt(one))) return null;
+    const keys: WantedLock[] = [];
+    for (const step of steps) {
+      for (const { bucket: name, key } of keysOf(bucket, step)) {
+        const one = { bucket: name, key, isExclusive: step.kind === "write" };
+        if (this.#isInDoubt(one) || (!one.isExclusive && this.#view.hasWritten(one))) return null;
+        keys.push(one);
+      }
+    }
     for (const one of keys) this.keys.push(one);
     for (const step of steps) this.operations.push(step);
     return placeholder(earlierCount + this.operations.length - steps.length, steps.length);
