@@ -5,6 +5,7 @@
  * A node is *served* while it runs, and every shard has a sound leader with clear streams to this node and to a sound
  * majority of its voters. A new term ends a period of service.
  */
+import { GOSSIP_MS } from "../../cluster/health/gossip.ts";
 import type { HeldLock } from "../../cluster/locks/commit-locks.ts";
 import { mayCoordinate } from "../../record/system/commit-format.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -79,15 +80,21 @@ export class Reach {
   /**
    * Whether a leader since `sentMs` may lack receipts for which the requester looks. It is damaged, or has not applied
    * all entries behind the commit index that the requester knew. A requester knows an index after `learnMs` of service.
+   * If its own replica is too far behind, it learns the index only from the leader's next report.
    */
   hasForgetfulLeader(requester: SimNode, sentMs: number, learnMs: number): boolean {
-    const learnedMs = ({ untilMs }: Period): number => Math.min(untilMs, sentMs) - learnMs;
-    const period = this.#recordOf(requester).periods.findLast((one) => learnedMs(one) >= one.fromMs);
-    const known = period && this.#commits.findLast(({ atMs }) => atMs <= learnedMs(period));
+    const knownAfter = (ms: number, shard: number): number => {
+      const learnedMs = ({ untilMs }: Period): number => Math.min(untilMs, sentMs) - ms;
+      const period = this.#recordOf(requester).periods.findLast((one) => learnedMs(one) >= one.fromMs);
+      return (period && this.#commits.findLast(({ atMs }) => atMs <= learnedMs(period)))?.indexes[shard] ?? 0;
+    };
     return this.#nodes.some((node) =>
       this.#shards.some((shard) => {
         const hasLed = leads(node, shard) || (this.#recordOf(node).ledMs[shard] ?? -Infinity) >= sentMs;
-        return hasLed && (node.isDamaged || node.logOf(shard).bootIndex > (known?.indexes[shard] ?? 0));
+        if (!hasLed || node.isDamaged) return hasLed;
+        const { bootIndex } = node.logOf(shard);
+        const isBehind = (requester.lanes[shard]?.group.commitIndex ?? 0) < bootIndex;
+        return bootIndex > knownAfter(isBehind ? learnMs + GOSSIP_MS : learnMs, shard);
       }),
     );
   }
