@@ -6,11 +6,11 @@ import { CallDeadline } from "../../../src/client/transport/call-deadline.ts";
 import { Nodes } from "../../../src/client/transport/nodes.ts";
 import { until } from "../../until.ts";
 
-/** Two connected nodes. The first then goes silent, and cannot be reached again. */
+/** Two connected nodes. The one that connected first then goes silent, and cannot be reached again. */
 async function afterSilence() {
   const channels = [];
   const open = async (node: string, events) => {
-    if (node === "a:1" && channels.length >= 2) throw new UnavailableError("the host is gone");
+    if (node === channels[0]?.node) throw new UnavailableError("the host is gone");
     const pings = [];
     const goSilent = () => {
       events.silent();
@@ -24,7 +24,7 @@ async function afterSilence() {
   await until(() => ["a:1", "b:1"].every((name) => nodes.channelTo(name, null)?.node === name), 1);
   const [first, second] = channels;
   first.goSilent();
-  expect(nodes.channelTo("b:1", first)).toBeNull();
+  expect(nodes.channelTo(second.node, first)).toBeNull();
   const deadline = new CallDeadline(60_000, null, undefined);
   const found = nodes.wait(deadline, false).finally(() => {
     deadline.release();
