@@ -58,7 +58,8 @@ test("a read repairs its owners before it answers", () => {
   cluster.start("n3");
   // The sweep that a new connection causes could repair the key first.
   for (const { quorum } of cluster.running) quorum.sweeps.tick = () => undefined;
-  cluster.until(() => cluster.nodes.n3.quorum.links.canAsk(1));
+  // A node drops its answers until its own connection has been welcomed too.
+  cluster.until(() => cluster.nodes.n3.quorum.links.canAsk(1) && cluster.nodes.n1.quorum.links.canAsk(3));
   expect(cluster.stored("n3")).toEqual({ k: "old" });
   expect(cluster.ask("n3", "get k")).toBe("new");
   expect(cluster.stored("n3")).toEqual({ k: "new" });
