@@ -43,6 +43,8 @@ export interface Roles {
   readonly current: readonly SimNode[];
   /** The nodes that come and go, and must not lead. */
   readonly unsteady: readonly SimNode[];
+  /** Whether such a node has come and gone often enough for every healthy node to know that. */
+  isKnownUnsteady(node: SimNode): boolean;
 }
 
 type World = Pick<NodeWorld, "scheduler" | "wire" | "shape"> & { readonly nodes: readonly SimNode[] };
@@ -118,7 +120,7 @@ export class ProgressWatch {
     this.#later(WRITE_INTERVAL_MS, () => this.#probe(node, number + 1));
   }
 
-  #observe({ healthy, current, unsteady }: Roles): void {
+  #observe({ healthy, current, unsteady, isKnownUnsteady }: Roles): void {
     const { nodes, wire, shape } = this.#world;
     const termSum = (): number => sum(this.#highest(healthy, "term"));
     const firstTermSum = termSum();
@@ -128,7 +130,7 @@ export class ProgressWatch {
     this.#isObserving = true;
     this.#awaitCatchUp(healthy, behind);
     this.#awaitRest(termSum);
-    for (const node of unsteady) this.#forbidLead(node);
+    for (const node of unsteady) this.#forbidLead(node, isKnownUnsteady);
     this.#later(OBSERVED_MS, () => {
       const found = (text: string): unknown => this.violations.push(`under lasting faults, ${text}`);
       const termCount = termSum() - firstTermSum;
@@ -142,10 +144,10 @@ export class ProgressWatch {
     });
   }
 
-  #forbidLead(node: SimNode): void {
-    if (node.lanes.some(({ group }) => group.accepting))
+  #forbidLead(node: SimNode, isKnown: Roles["isKnownUnsteady"]): void {
+    if (isKnown(node) && node.lanes.some(({ group }) => group.accepting))
       this.violations.push(`under lasting faults, ${node.name} leads although it comes and goes`);
-    else this.#later(WRITE_INTERVAL_MS, () => this.#forbidLead(node));
+    else this.#later(WRITE_INTERVAL_MS, () => this.#forbidLead(node, isKnown));
   }
 
   #awaitRest(termSum: () => number): void {

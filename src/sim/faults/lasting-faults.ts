@@ -45,6 +45,8 @@ const BETWEEN_OUTAGES_MS: Range = { min: 1_000, max: 2_000 };
 /** A process of a crash loop stores nothing. One that restarts less often lives long enough to be handed a shard. */
 const CRASHING_LIFE_MS: Range = { min: 50, max: 800 };
 const LONGER_LIFE_MS: Range = { min: 5_500, max: 7_800 };
+/** A node that has only just started misses the first restart of a victim, and forgives the second in time. */
+const STARTS_UNTIL_KNOWN = 3;
 const DEAD_MS: Range = { min: 500, max: 6_000 };
 const ENDLESS_SYNC_MS: Range = { min: 60_000, max: 60_000 };
 /** The smallest cluster in which balance can lead a shard through the linkless member and an end of the cut link. */
@@ -83,6 +85,7 @@ export class LastingFaults {
   readonly #firstKind: Kind;
   /** The seeds with restarts take turns in this. */
   readonly #isCrashLoop: boolean;
+  readonly #startCounts = new Map<SimNode, number>();
   #isOver = false;
 
   constructor(seed: number, stage: Stage, nemesis: Nemesis) {
@@ -133,6 +136,7 @@ export class LastingFaults {
       served: sparedBy("cutLink", "flappingLink", "fullDisk"),
       current: sparedBy("cutLink", "flappingLink", "behind"),
       unsteady: nodes.filter((node) => UNSTEADY_KINDS.includes(victims.get(node)!)),
+      isKnownUnsteady: (node) => (this.#startCounts.get(node) ?? Infinity) >= STARTS_UNTIL_KNOWN,
     });
   }
 
@@ -195,6 +199,7 @@ export class LastingFaults {
     victim.disk.endSlowSyncs();
     this.#later(drawn(random, DEAD_MS), () => {
       if (!victim.isUp) victim.start();
+      this.#startCounts.set(victim, (this.#startCounts.get(victim) ?? 0) + 1);
       if (this.#isCrashLoop) victim.disk.slowSyncs(ENDLESS_SYNC_MS);
       const lifeMs = drawn(random, this.#isCrashLoop ? CRASHING_LIFE_MS : LONGER_LIFE_MS);
       this.#later(lifeMs, () => this.#keepRestarting(victim, random));
