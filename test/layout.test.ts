@@ -59,7 +59,7 @@ const ARROWS = listsOf({
   "client.ts": "client",
   sim: "keys indexing proofs core env record engine raft bridge shard wire cluster server client node",
   // The tools that look at files know every format on disk, and nothing that runs.
-  "tools/verify": "indexing core record engine cluster env-interfaces",
+  "tools/verify": "indexing core record keys engine cluster env-interfaces",
   "tools/salvage": "indexing core env record keys engine bridge shard cluster server node tools/verify",
   "tools/diagnostics": "core",
   "tools/backup": "record core env",

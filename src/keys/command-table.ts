@@ -68,6 +68,12 @@ for (const row of [...WRITES, ...JSON_EDIT_CALLS, ...READS]) {
   NAMED_ROWS.set(name, row as NamedRow);
 }
 
+/** The name of each type of command in the log. A write that `CommandType` does not list has the name of its row. */
+export const COMMAND_NAMES: ReadonlyMap<number, string> = new Map([
+  ...WRITES.flatMap(({ number, call }) => (call === null ? [] : [[number, call.syntax.split(" ")[0]!] as const])),
+  ...Object.entries(CommandType).map(([name, number]) => [number, name] as const),
+]);
+
 /** The features that commands need, each with the name of such a command if it has one. */
 export const COMMAND_FEATURES: ReadonlyMap<number, string | undefined> = new Map(
   WRITES.flatMap(({ feature, call }) => (feature === null ? [] : [[feature, call?.syntax.split(" ")[0]]])),

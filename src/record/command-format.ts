@@ -170,7 +170,7 @@ export const SessionCommand = {
   closeSession: 18,
 } as const;
 
-/** The commands on keys that other code names. Their rows in keys/ describe them. */
+/** The commands on keys that other code names. Their rows in keys/ describe them. A new row needs no entry here. */
 // biome-ignore format: a list
 export const NamedKeyCommand = {
   put: 1, delete: 2, conditionalPut: 5, increment: 6, append: 7, expire: 8, persist: 9, getDelete: 10, getExpire: 11,

@@ -9,7 +9,8 @@ import { viewOf } from "../../src/core/bytes/bytes.ts";
 import { ByteWriter } from "../../src/core/bytes/byte-writer.ts";
 import { fileNumber, logIndex, shardId, term } from "../../src/core/ids.ts";
 import { encodeRead } from "../../src/bridge/read-request-format.ts";
-import { Feature } from "../../src/cluster/api/features.ts";
+import { featureNames, OWN_FEATURES } from "../../src/cluster/api/features.ts";
+import { COMMAND_NAMES } from "../../src/keys/command-table.ts";
 import { encodeIdentity, encodeSigningSecret, NO_FEATURES } from "../../src/cluster/members/identity-format.ts";
 import { encodeRaftMessage } from "../../src/cluster/peers/raft-message-format.ts";
 import { encodeHardState } from "../../src/engine/wal/hard-state-format.ts";
@@ -17,7 +18,6 @@ import { encodeHintHeader } from "../../src/engine/wal/segments/hint-format.ts";
 import { encodeLogLoss } from "../../src/engine/wal/recovery/log-loss-format.ts";
 import { encodeQuarantine, QuarantineKind } from "../../src/engine/wal/recovery/quarantine-format.ts";
 import {
-  CommandType,
   MODIFIER_BULK,
   MODIFIER_GET,
   MODIFIER_GT,
@@ -65,9 +65,9 @@ function firstByte(write) {
 
 test("types of commands, frames, features and quarantine records", () => {
   const commands = rowsIn(sectionOf(DISK, "Command")).filter(([number]) => /^\d+$/.test(number));
-  expect(Object.fromEntries(commands.map(([number, name]) => [name, Number(number)]))).toEqual(CommandType);
+  expect(new Map(commands.map(([number, name]) => [Number(number), name]))).toEqual(COMMAND_NAMES);
   expect(numbered(PEER, "Frames")).toEqual(FrameType);
-  expect(numbered(PEER, "Features")).toEqual(Feature);
+  expect(numbered(PEER, "Features")).toEqual(Object.fromEntries(OWN_FEATURES.map((n) => [featureNames([n]), n])));
   expect(numbered(DISK, "Quarantine")).toEqual(QuarantineKind);
 });
 

@@ -3,10 +3,12 @@ import { afterAll, expect, test } from "bun:test";
 import { encodeRequest } from "../../src/cli/resp/request.ts";
 import { open } from "../../src/embedded.ts";
 import { COLLECTION_COMMANDS, isWrite, nameOf } from "../../src/keys/collections/commands.ts";
+import { NAMED_ROWS } from "../../src/keys/command-table.ts";
 import { PORT_MODULES } from "../../src/node/port-modules.ts";
 import { Crc64 } from "../../src/record/rdb/rdb-input.ts";
 import { commandTable } from "../../src/server/commands.ts";
 import { RespPeer } from "../cluster/changes/resp-peer.ts";
+import { sampleArguments } from "./sample-arguments.ts";
 
 const ROOM_BYTES = 40_000;
 const ROUNDS = 60;
@@ -78,7 +80,6 @@ const FREE = [
   ...all("zrem zpopmin zpopmax bzpopmin bzpopmax", "zset 1"),
   ...all("zremrangebyrank zremrangebyscore", "zset 0 1"),
   ...[
-    "delifeq text 1",
     "hdel hash 1",
     "hgetdel hash fields 1 2",
     "hpersist hash fields 1 3",
@@ -141,13 +142,22 @@ function repeat(line, count) {
   return peer.take(count);
 }
 
-test("every write has a case", () => {
-  const names = [
-    ...commandTable(PORT_MODULES).entries.flatMap((entry) => (entry.isWrite && entry.isOnKeys ? entry.name : [])),
-    ...COLLECTION_COMMANDS.filter(isWrite).map((row) => nameOf(row).replace("|", " ")),
-  ];
-  const lines = [...GROWING, ...FREE, ...EXPIRING, ...OTHERS];
-  expect(names.filter((name) => !lines.some((line) => `${line} `.startsWith(`${name} `)))).toEqual([]);
+const WITHOUT_CASE = [
+  ...commandTable(PORT_MODULES).entries.flatMap((entry) => (entry.isWrite && entry.isOnKeys ? entry.name : [])),
+  ...COLLECTION_COMMANDS.filter(isWrite).map((row) => nameOf(row).replace("|", " ")),
+].filter((name) => ![...GROWING, ...FREE, ...EXPIRING, ...OTHERS].some((line) => `${line} `.startsWith(`${name} `)));
+
+test.each(WITHOUT_CASE)("%s has no case above, so one is derived from its row", async (name) => {
+  expect(NAMED_ROWS.has(name), "only a row of the command table needs no case").toBe(true);
+  const { call, growth } = NAMED_ROWS.get(name);
+  await stock(growth === "none" ? 100 : ROOM_BYTES);
+  const before = await size();
+  for (const key of ["n%", "LONG"]) {
+    const line = sampleArguments(call.syntax, () => key, "LONG");
+    const refusal = growth === "none" ? /^(ERR|QUOTA)/ : /^ERR/;
+    expect((await repeat(line, ROUNDS)).filter((reply) => refusal.test(reply))).toEqual([]);
+  }
+  expect(await size()).toBeLessThanOrEqual(growth === "none" ? before : 1.25 * ROOM_BYTES);
 });
 
 test.each(GROWING.map((line) => [line.slice(0, 40), line]))("%s stops at the quota", async (_, line) => {

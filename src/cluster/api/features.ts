@@ -6,6 +6,8 @@
  * To add one, give it a free number here or in one of the lists that `Feature` includes. Ask `isAgreed` before
  * proposing the new command, or `peerHas` before sending the new frame to one peer. Do not ask when applying or
  * receiving, because another node may have agreed earlier.
+ *
+ * A command on keys or a bucket setting states its feature only in its row, and needs neither step.
  */
 import { READ_FEATURES } from "../../bridge/read-request-format.ts";
 import {

@@ -6,7 +6,8 @@ import { type FilePart, escapeBytes, type PartVisitor } from "../../core/reports
 import { corruption } from "../../core/errors.ts";
 import { stampMilliseconds } from "../../core/stamp.ts";
 import type { DiskFile } from "../../env/disk.ts";
-import { CommandReader, CommandType } from "../../record/command-format.ts";
+import { COMMAND_NAMES } from "../../keys/command-table.ts";
+import { CommandReader } from "../../record/command-format.ts";
 import { decodeEntryHeader, ENTRY_HEADER_BYTES, EntryKind } from "../../record/entry-format.ts";
 import {
   decodeSegmentHeader,
@@ -31,7 +32,6 @@ import { walkSegment } from "../../engine/wal/segments/segment-walk.ts";
 import { decoded } from "./check.ts";
 import type { LogIdentity } from "../../engine/wal/log-options.ts";
 
-const COMMAND_NAMES = namesOf(CommandType);
 const ENTRY_NAMES = namesOf(EntryKind);
 
 export function describeSegment(file: DiskFile, visit: PartVisitor): void {
@@ -90,7 +90,7 @@ function describeGroup(group: ScannedGroup, bytes: Uint8Array, visit: PartVisito
 function commandFields(command: CommandReader): FilePart["fields"] {
   const { type, bucket, modifiers, origin, stampHigh, stampLow, expiryMs, transactionId, sessionId } = command;
   return {
-    type: COMMAND_NAMES[type] ?? "",
+    type: COMMAND_NAMES.get(type) ?? "",
     bucket,
     key: escapeBytes(command.key()),
     valueBytes: command.valueEnd - command.valueStart,
@@ -128,7 +128,7 @@ export function describeHint(file: DiskFile, visit: PartVisitor, withEntries: bo
   const keysStart = entriesStart + entryBytes;
   const keys = decoded(readSection(file, keysStart, header.keySectionBytes, header.keysChecksum));
   for (const { key, type, bucket, offset } of withEntries ? decodeHintKeys(keys) : []) {
-    const fields = { type: COMMAND_NAMES[type] ?? "", bucket, key: escapeBytes(key), inSegment: offset };
+    const fields = { type: COMMAND_NAMES.get(type) ?? "", bucket, key: escapeBytes(key), inSegment: offset };
     visit({ kind: "key", depth: 1, offset: keysStart + key.byteOffset - keys.byteOffset, fields });
   }
 }

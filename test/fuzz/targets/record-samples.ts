@@ -13,12 +13,13 @@ import { emptyEntry, ENTRY_HEADER_BYTES, EntryKind, sealEntry } from "../../../s
 import type { MemberList } from "../../../src/record/system/member-format.ts";
 import { errorResult, NIL, OK, type Result } from "../../../src/record/result.ts";
 import { encodeWhole } from "../../../src/core/bytes/message-fields.ts";
+import { COMMAND_NAMES } from "../../../src/keys/command-table.ts";
 import { SERIES_NOTE } from "../../../src/record/series-format.ts";
 import { encodeTransaction, type Transaction } from "../../../src/record/transaction-format.ts";
 import { chanceBytes } from "../mutation.ts";
 import { anySize } from "./raft-samples.ts";
 
-const TYPES = Object.values(CommandType);
+const TYPES = [...COMMAND_NAMES.keys()];
 const KEY_BYTES_MAX = 12;
 
 /** A command without stamp and checksum. */

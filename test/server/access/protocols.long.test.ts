@@ -6,6 +6,7 @@ import type { Condition, KeyOperation } from "../../../src/wire/binary-messages.
 import type { BinaryRequest } from "../../../src/wire/binary-request-format.ts";
 import { commandTable } from "../../../src/server/commands.ts";
 import { BinaryClient, HELLO, operation } from "../binary/binary-client.ts";
+import { sampleArguments } from "../sample-arguments.ts";
 import { command, RawClient, type StartedPort } from "../started-port.ts";
 import { startClosedPort } from "./closed-port.ts";
 import { PORT_MODULES } from "../../../src/node/port-modules.ts";
@@ -117,30 +118,10 @@ test("both protocols take the same rights for each operation, whatever rights a 
   }
 });
 
-/** Commands that write, with arguments under which they do something. */
+/** Commands that write, and do nothing with the arguments that their usage suggests. */
 const ARGUMENTS: Readonly<Record<string, string>> = {
-  ...{ set: "k 7", getex: "k", getset: "k 7", setnx: "k 7", setex: "k 9 7", psetex: "k 9999 7", append: "k x" },
-  ...{
-    setrange: "k 0 7",
-    setbit: "k 7 1",
-    incrby: "k 0",
-    decrby: "k 0",
-    incrbyfloat: "k 0",
-    mset: "k 7",
-    msetnx: "k 7",
-    msetex: "1 k 7",
-    delifeq: "k 7",
-  },
-  ...{
-    rename: "k k",
-    renamenx: "k k",
-    move: "k 0",
-    copy: "k k",
-    expire: "k 9",
-    pexpire: "k 9999",
-    expireat: "k 9999999999",
-  },
-  ...{ pexpireat: "k 9999999999999" },
+  ...{ incrby: "k 0", decrby: "k 0", incrbyfloat: "k 0", setbit: "k 7 1", move: "k 0", msetex: "1 k 7" },
+  ...{ expireat: "k 9999999999", pexpireat: "k 9999999999999", psetex: "k 9999 7", pexpire: "k 9999" },
 };
 
 test("who may only write is answered the same whatever the value is, over both protocols", async () => {
@@ -167,8 +148,9 @@ test("who may only write is answered the same whatever the value is, over both p
       await check(`${one.type} in a batch`, () => both.binary({ type: "batch", ...rest, isAtomic, operations: [one] }));
     }
   }
-  for (const { name, keys, flags } of commandTable(PORT_MODULES).entries) {
-    if (keys[0] > 0 && flags.includes("write")) await check(name, () => both.resp(`${name} ${ARGUMENTS[name] ?? "k"}`));
+  for (const { name, usage, keys, flags } of commandTable(PORT_MODULES).entries) {
+    if (keys[0] <= 0 || !flags.includes("write") || flags.includes("blocking")) continue;
+    await check(name, () => both.resp(`${name} ${ARGUMENTS[name] ?? sampleArguments(usage, () => "k", "12")}`));
   }
   await check("SET GET", () => both.resp("SET k 7 GET"));
   expect(allowed).toBeGreaterThan(25);

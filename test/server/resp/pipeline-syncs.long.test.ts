@@ -5,6 +5,7 @@ import { expect, test } from "bun:test";
 import { PORT_MODULES } from "../../../src/node/port-modules.ts";
 import type { CommandInfo } from "../../../src/server/command-api/command-info.ts";
 import { commandTable } from "../../../src/server/commands.ts";
+import { sampleArguments } from "../sample-arguments.ts";
 import { CALL, countedNode, times } from "./counted-node.ts";
 
 const PAIRS = 20;
@@ -36,17 +37,9 @@ const ARGUMENTS: Record<string, string> = {
   xread: "STREAMS #a #b 0 0",
   xreadgroup: "GROUP g c STREAMS #a #b > >",
 };
-const WORDS: Record<string, string> = { "key-count": "2", numkeys: "2", unit: "km", path: "$", min: "(1", max: "(2" };
 
-/** A command that takes several keys gets two. */
 function sampleOf(name: string, usage: string): string {
-  let keyCount = 0;
-  let required = usage.replace(/<key> (\[<key> \.\.\.\]|\.\.\.)/, "<key> <key>");
-  while (required.includes("[")) required = required.replace(/\[[^[\]]*\]/, "");
-  const derived = required
-    .replace(/\|\S+|\.\.\./g, "")
-    .replace(/<(key|new-key|source|destination|target)>/g, () => `#${keyCount++}`)
-    .replace(/<([^>]+)>/g, (_, word) => WORDS[word] ?? "1");
+  const derived = sampleArguments(usage, (index) => `#${index}`);
   return `${name} ${ARGUMENTS[name] ?? derived}`.replaceAll("#", name.replace(" ", "")).replace(/ +/g, " ").trim();
 }
 
