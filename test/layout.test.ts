@@ -80,7 +80,7 @@ const ARROWS = listsOf({
 const SUBFOLDERS = listsOf({
   cli: "resp export security load cluster ledger bench terminal backup sim tune import prompt",
   "cli/import": "sources",
-  client: "transport integrity collections find growth past schemas transaction",
+  client: "transport integrity collections find growth messages past schemas transaction",
   cluster: `link api catalog members peers locks writes catch-up key-use reads group routing commit changes
     waits moments interactive growth health compare`,
   console: "parts pages",

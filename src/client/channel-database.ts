@@ -34,7 +34,10 @@ import type {
   DatabaseStatus,
   Destination,
   GrowOptions,
+  PublishOptions,
   Snapshot,
+  SubscribeOptions,
+  Subscription,
   Transaction,
 } from "./database.ts";
 import { BucketExistsError, InvalidArgumentError, ProtocolError } from "./errors.ts";
@@ -43,6 +46,7 @@ import { fetchTrust } from "./integrity/proof-calls.ts";
 import { ask, KeyCalls } from "./key-calls.ts";
 import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { checkOptions, warnOnce } from "./known-options.ts";
+import { MessageCalls } from "./messages/message-calls.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
 import { Transactions } from "./transaction/transactions.ts";
 import { Values } from "./values.ts";
@@ -59,11 +63,13 @@ export class ChannelDatabase implements Database {
   readonly heads: Map<string, VerifiedHead>;
   readonly #caller: RetryingCaller;
   readonly #transactions: Transactions;
+  readonly #messages: MessageCalls;
   readonly #snapshots = new Set<Snapshot>();
 
   constructor(caller: RetryingCaller) {
     this.#caller = caller;
     this.#transactions = new Transactions(caller);
+    this.#messages = new MessageCalls(caller);
     this.growth = new GrowthCalls(caller);
     this.buckets = new ChannelBuckets(caller, this.growth);
     this.heads = caller.settings.trust.heads;
@@ -107,6 +113,14 @@ export class ChannelDatabase implements Database {
 
   transaction<R>(work: (tx: Transaction) => R | PromiseLike<R>, options: CallOptions = {}): Promise<R> {
     return this.#caller.openCalls.run(options, () => this.#transactions.run(work, options));
+  }
+
+  async publish<T>(channel: string, value: T, options: PublishOptions<T> = {}): Promise<void> {
+    await this.#messages.publish(channel, value, options);
+  }
+
+  subscribe<T = unknown>(channel: string, options: SubscribeOptions<T> = {}): Subscription<T> {
+    return this.#messages.subscribe(channel, options);
   }
 
   async close(): Promise<void> {

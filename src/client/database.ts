@@ -17,10 +17,12 @@ import type { BucketCollections } from "./collections/collection-types.ts";
 import type { BucketQueries } from "./find/find-types.ts";
 import type { BucketMoves, DatabaseGrowth } from "./growth/growth-types.ts";
 import type { BucketIntegrity, DatabaseIntegrity, VerifyOptions } from "./integrity/integrity-types.ts";
+import type { DatabaseMessages } from "./messages/message-types.ts";
 import type { CollectionType } from "../core/key-types.ts";
 
 export type * from "./growth/growth-types.ts";
 export type * from "./integrity/integrity-types.ts";
+export type * from "./messages/message-types.ts";
 export type * from "./schemas/schema-types.ts";
 export type { CallOptions, Entry, Key, KeyEntry, Page, Tuple, TuplePart };
 
@@ -519,7 +521,7 @@ export interface Buckets extends BucketMoves {
   count(name: string, options?: CallOptions): Promise<number>;
 }
 
-export interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth {
+export interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth, DatabaseMessages {
   /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
   bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
   readonly buckets: Buckets;

@@ -266,6 +266,8 @@ export interface Changes {
   publish(message: Publication): void;
   /** Gets the messages of other nodes. Their bytes are valid during the call. The port's `Channels` sets it. */
   onPublished: (message: Publication) => void;
+  /** Called when messages of another node may have been lost. The port's `Channels` sets it. */
+  onMissed: () => void;
   /** Asks the other nodes, within a second. One that is silent or older counts for nothing. */
   askSubscribers(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void;
   /** Answers that question. A channel has one character for each byte. The port's `Channels` sets it. */

@@ -378,6 +378,8 @@ export class MemoryPool {
    * which leaves out a pause of the process. The client port sets it (client-memory.ts).
    */
   onShortage: (dueMs: number) => void = () => undefined;
+  /** The same for the messages that wait for subscriptions, which an embedded database has without a port. */
+  shedMessages: (dueMs: number) => void = () => undefined;
   freeBytes = 0;
   smallBytes = 0;
   /** The held bytes, by the sizes of their transfers. */
@@ -582,6 +584,7 @@ export class MemoryPool {
     const dueMs = this.#clock.monotonicMs() + WATCH_MS;
     this.#clock.after(WATCH_MS, () => {
       this.#isWatching = false;
+      if (this.isFull) this.shedMessages(dueMs);
       if (this.isFull) this.onShortage(dueMs);
       if (this.#queue.size > 0) this.serveSoon();
       if (this.#queue.size > 0 || this.isFull) this.#watchLater();

@@ -109,7 +109,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
       clock,
     );
     this.slotMaps = new SlotMaps(coordinator, clock);
-    this.messaging = new Messaging(coordinator, clock, this.memory);
+    this.messaging = new Messaging(coordinator, clock, this.binary.messaging);
     this.messaging.configure(settings);
     this.scripts = modules.scripting?.(this) ?? NO_SCRIPTING;
   }
@@ -130,6 +130,7 @@ export class ClientPort implements BinaryPort, DrainingPort, RespPort {
     this.outputPauseBytes = outputPauseBytes(this.settings);
     this.memory.bytesMax = this.settings.clientMemoryBytes;
     this.intake.settingsChanged();
+    this.binary.messaging.settings = this.settings;
     this.messaging.configure(this.settings);
   }
 

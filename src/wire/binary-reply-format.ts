@@ -388,6 +388,8 @@ const REPLIES = {
   versions: [149, { isLast: bool, entries }],
   /** The first one is empty and tells that the watch has begun. Later empty ones bring a newer token. */
   changes: [153, { token: words, changes: listOf(change) }],
+  /** `begun` comes first. `missed`: messages may have been lost. Only `published` has a payload, and uses credits. */
+  message: [174, { event: oneOf(["begun", "published", "missed"]), payload: bytes }],
   schemas: [165, { versions: listOf(struct({ version: count, json: words, isEnforced: bool })) }],
   /** `cursor` is empty after the last page. */
   violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
@@ -426,5 +428,13 @@ export function decodeReply(type: number, from: PackReader): BinaryReply | null 
 
 /** Whether no further reply to the same request follows. */
 export function isLastReply(reply: BinaryReply): boolean {
-  return reply.type === "page" ? reply.isLast : reply.type !== "changes";
+  return reply.type === "page" ? reply.isLast : reply.type !== "changes" && reply.type !== "message";
+}
+
+/** The credits that a message uses besides its bytes, so that a subscriber holds a limited number of empty ones. */
+const MESSAGE_CREDITS = 64;
+
+/** The credits of a subscription that a published message uses. */
+export function messageCredits(payload: Uint8Array): number {
+  return MESSAGE_CREDITS + payload.length;
 }

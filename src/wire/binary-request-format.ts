@@ -9,8 +9,9 @@
  *   credentials  [1, user str, password str] | [2, token str]
  *
  * Every request except `credit`, `cancel` and `trace` gets exactly one reply with its id. A scan gets pages up to the
- * last one or an error; a watch gets changes until an error. Replies arrive in any order. The requests of a connection
- * take effect in the order of sending, per shard. Clients on other runtimes share this file, so it does not use Bun.
+ * last one or an error; a watch or a subscription gets replies until an error. Replies arrive in any order. The
+ * requests of a connection take effect in the order of sending, per shard. Clients on other runtimes share this file,
+ * so it does not use Bun.
  */
 import type { ByteWriter } from "../core/bytes/byte-writer.ts";
 import { EnvelopeError } from "../core/errors.ts";
@@ -387,6 +388,10 @@ const REQUESTS = {
       limit: optional(count),
     },
   ],
+  /** `integer`: the number of subscribers on this node. `bucket` decides the rights. */
+  publish: [73, { deadlineMs, bucket, channel: bytes, payload: bytes }],
+  /** `message`, as long as there are credits. Here they count bytes (`messageCredits`). */
+  subscribe: [74, { deadlineMs, bucket, channel: bytes, credits }],
   /** No reply. The W3C trace context of the next request, which has the id `target`. */
   trace: [39, { target, traceparent: text(TRACE_BYTES_MAX), tracestate: text(TRACE_BYTES_MAX) }],
   ...TRANSACTION_REQUESTS,

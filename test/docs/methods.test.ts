@@ -8,7 +8,7 @@ import { ROOT, textOf } from "./pages.ts";
 
 /** The interfaces whose own methods stand under each heading. */
 const INTERFACES: Record<string, string[]> = {
-  Database: ["Database", "DatabaseGrowth", "DatabaseIntegrity", "EmbeddedDatabase"],
+  Database: ["Database", "DatabaseGrowth", "DatabaseIntegrity", "DatabaseMessages", "EmbeddedDatabase"],
   "db.buckets": ["Buckets", "BucketMoves"],
   "db.growth": ["Growth"],
   Transaction: ["Transaction"],
@@ -25,6 +25,7 @@ const INTERFACES: Record<string, string[]> = {
   Batch: ["Batch"],
   Query: ["Query"],
   Watcher: ["Watcher"],
+  Subscription: ["Subscription"],
   "bucket.indexes": ["Indexes"],
   "bucket.schemas": ["Schemas"],
   "bucket.ledger": ["Ledger"],

@@ -166,6 +166,8 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       one("trace", { target: 9, traceparent: "", tracestate: "" }),
       one("openSession", { ttlMs: 1000 }),
       one("closeSession", { session: 1 }),
+      one("publish", { channel: utf8("news"), payload: utf8("text") }),
+      one("subscribe", { channel: utf8("quiet"), credits: 1 }),
       one("settle", { once: { session: 1, sequence: 1 } }),
       begin,
       [...begin, ...one("rollback", transaction)],

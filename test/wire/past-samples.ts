@@ -28,10 +28,13 @@ export const PAST_REQUESTS: readonly BinaryRequest[] = [
   { type: "count", ...IN_BUCKET, ...RANGE, level: "quorum" },
   { type: "versions", ...IN_BUCKET, key: KEY, before: VERSION, limit: 0 },
   { type: "awaitElement", ...IN_BUCKET, key: KEY, of: "stream", group: KEY, waitMs: 5000 },
+  { type: "publish", ...IN_BUCKET, channel: KEY, payload: KEY },
+  { type: "subscribe", ...IN_BUCKET, channel: KEY, credits: 262_144 },
 ];
 
 export const PAST_REPLIES: readonly BinaryReply[] = [
   { type: "snapshot", version: VERSION, id: 2 ** 50, node: "n1" },
+  { type: "message", event: "published", payload: KEY },
   { type: "page", isLast: true, entries: [{ ...ENTRY, change: "changed" }] },
   {
     type: "versions",

@@ -53,9 +53,14 @@ export function lostError(reason: string): EnvelopeError {
   return new UnknownOutcomeError(`${reason}; it may have been executed`);
 }
 
+/** Whether the node has refused a request because its release does not know it. */
+export function isOutdated({ code, message }: Pick<ErrorReply, "code" | "message">): boolean {
+  return code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
+}
+
 export function errorFrom({ code, message, retry }: ErrorReply): EnvelopeError {
-  const isOutdated = code === "PROTOCOL" && /^a request of unknown type|an operation of unknown code/.test(message);
-  if (isOutdated) return errorOf(code, `${message}: this call needs a newer build on every member`, retry);
+  if (isOutdated({ code, message }))
+    return errorOf(code, `${message}: this call needs a newer build on every member`, retry);
   return errorOf(code, withRemedy(code, message), retry);
 }
 

@@ -9,14 +9,14 @@ import type { Once } from "../../wire/binary-messages.ts";
 import type { BinaryReply, Topology } from "../../wire/binary-reply-format.ts";
 import type { BinaryRequest } from "../../wire/binary-request-format.ts";
 import { CallLimiter } from "./call-limiter.ts";
-import type { Channel, OpenChannel } from "./channel.ts";
+import type { Channel, OpenChannel, ReplySink } from "./channel.ts";
 import type { CallOptions } from "../database.ts";
 import { InvalidArgumentError, ProtocolError, ShuttingDownError, UnavailableError } from "../errors.ts";
 import { HeldPops } from "./held-pops.ts";
 import { Nodes } from "./nodes.ts";
 import { OpenCalls } from "./open-calls.ts";
 import { CallDeadline } from "./call-deadline.ts";
-import { deadlineError, judge, lastError, type Outcome } from "./retry-policy.ts";
+import { deadlineError, isOutdated, judge, lastError, type Outcome } from "./retry-policy.ts";
 import { Routes } from "./routes.ts";
 import { type SessionClaim, Sessions } from "./sessions.ts";
 import { refuseEndless, type Settings } from "../settings.ts";
@@ -50,6 +50,10 @@ export interface Call {
    * counts as the reply, so the call may be repeated.
    */
   readonly failsAsWhole?: true;
+  /** One node of a recent release suffices. After the refusal of an older one, every other node is asked once. */
+  readonly passesOldNodes?: true;
+  /** Replaces `channel.send` in each attempt, for a call that needs to know its channel or has further replies. */
+  send?(channel: Channel, request: BinaryRequest, sink: ReplySink): number;
 }
 
 type WithoutDeadline<Request> = Request extends { readonly deadlineMs: number } ? Omit<Request, "deadlineMs"> : never;
@@ -239,7 +243,7 @@ export class RetryingCaller {
       let request = call.request(deadline.remainingMs, claim?.once ?? null);
       if (request.type === "operation" || request.type === "batch" || request.type === "count")
         request = this.leveledFor(channel, request, call.kind !== "read");
-      const outcome = await exchange(channel, request, deadline);
+      const outcome = await exchange(call, channel, request, deadline);
       if (outcome.kind === "late") {
         const isLeftOpen = call.kind !== "read" && (doubt !== null || outcome.wasSent);
         throw deadlineError(deadline, isLeftOpen, last);
@@ -248,13 +252,14 @@ export class RetryingCaller {
       if (verdict.kind === "done") return verdict.reply;
       const { error } = verdict;
       if (error.code === "SESSION_GONE" && claim !== null && doubt === null) throw new SessionLost();
-      if (verdict.kind === "failed") throw lastError(error, doubt);
-      if (verdict.inDoubt && call.kind !== "read") doubt = error;
+      const isPassed = call.passesOldNodes === true && isOutdated(error);
+      if (verdict.kind === "failed" && !isPassed) throw lastError(error, doubt);
+      if (verdict.kind === "again" && verdict.inDoubt && call.kind !== "read") doubt = error;
       if (claim !== null && performance.now() > claim.session.endsAt) throw lastError(error, doubt);
       last = error;
       avoided = channel;
       this.#retrying?.(error, channel);
-      if (call.isQuorum === true && error.code === "NO_QUORUM") {
+      if (isPassed || (call.isQuorum === true && error.code === "NO_QUORUM")) {
         refusers = (refusers ?? new Set<string>()).add(channel.node);
         next = await this.nodes.otherThan(refusers, deadline);
         if (next === null) throw error;
@@ -332,6 +337,7 @@ class SessionLost extends Error {}
 
 /** `late`: the call had timed out before it was sent. */
 async function exchange(
+  call: Call,
   channel: Channel,
   request: BinaryRequest,
   deadline: CallDeadline,
@@ -339,11 +345,12 @@ async function exchange(
   if (deadline.over !== null) return { kind: "late", wasSent: false };
   let id = 0;
   const outcome = await deadline.until<Outcome>((finish) => {
-    id = channel.send(request, {
+    const sink: ReplySink = {
       traceparent: deadline.traceparent,
       replied: (reply) => finish({ kind: "reply", reply }),
       lost: (reason, wasSent) => finish({ kind: "lost", reason, wasSent }),
-    });
+    };
+    id = call.send === undefined ? channel.send(request, sink) : call.send(channel, request, sink);
   });
   return outcome ?? { kind: "late", wasSent: channel.drop(id) };
 }

@@ -85,7 +85,7 @@ export class SocketChannel implements Channel {
   #welcome: Welcome | null = null;
   /** Sent requests without their (last) reply, by number. */
   readonly #sent = new Map<number, ReplySink>();
-  /** The sent requests that are watches or waits. They do not count towards the limit of open requests. */
+  /** The sent requests that are watches, subscriptions or waits. They do not count towards the limit of requests. */
   readonly #watches = new Set<number>();
   /** Requests that wait because the node's limit is reached, in order. */
   readonly #held = new Map<number, Waiting>();
@@ -184,7 +184,8 @@ export class SocketChannel implements Channel {
       return;
     }
     this.#sent.set(id, sink);
-    if (request.type === "watch" || request.type === "awaitElement") this.#watches.add(id);
+    if (request.type === "watch" || request.type === "subscribe" || request.type === "awaitElement")
+      this.#watches.add(id);
   }
 
   #sendHeld(): void {

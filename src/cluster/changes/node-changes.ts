@@ -38,6 +38,7 @@ export class NodeChanges implements Changes, Subsystem {
       this.#take(from, shard, CHANGES_FRAME.read(this.#reader.over(body))),
   };
   onPublished: (message: Publication) => void = () => undefined;
+  onMissed: () => void = () => undefined;
   subscribersOf: Changes["subscribersOf"] = () => [];
   readonly #node: NodeParts;
   readonly #dispatcher: Dispatcher;
@@ -45,6 +46,9 @@ export class NodeChanges implements Changes, Subsystem {
   readonly #streams: NoticeStreams;
   readonly #watches: Watches;
   readonly #reader = new ByteReader("PROTOCOL", "a message about changes");
+  /** The peers that may have missed messages of this node, and have not been told so. */
+  readonly #untold = new Set<NodeId>();
+  #hasPublished = false;
 
   constructor(node: NodeParts, dispatcher: Dispatcher, moveEnded: MoveEnded) {
     const { lanes, random } = node;
@@ -63,6 +67,10 @@ export class NodeChanges implements Changes, Subsystem {
     node.questions.serve("subscribers", (argument) => {
       const [isSharded, ...channels] = Array.isArray(argument) ? argument : [];
       return this.subscribersOf(isSharded === true, channels.map(String));
+    });
+    node.questions.serve("missedMessages", () => {
+      this.onMissed();
+      return true;
     });
   }
 
@@ -90,9 +98,16 @@ export class NodeChanges implements Changes, Subsystem {
 
   publish(message: Publication): void {
     const { members, identity } = this.#node;
+    this.#hasPublished = true;
     for (const { id } of members.list()) {
-      if (id !== identity.nodeId) this.#send(id, NO_SHARD, { kind: "publish", message });
+      if (id !== identity.nodeId && !this.#send(id, NO_SHARD, { kind: "publish", message })) this.#untold.add(id);
     }
+  }
+
+  /** The peer may never come back to report what it has lost, so the subscribers here are told at once. */
+  lost(peer: NodeId): void {
+    if (this.#hasPublished) this.#untold.add(peer);
+    this.onMissed();
   }
 
   askSubscribers(isSharded: boolean, channels: readonly string[], done: (counts: SubscriberCounts) => void): void {
@@ -118,6 +133,17 @@ export class NodeChanges implements Changes, Subsystem {
     }
     this.#streams.tick(number % electionTicks === 0, silentTicksMax);
     this.#watches.tick(nowMs);
+    this.#tellOfMissed();
+  }
+
+  /** Tells each peer when its gap has ended. If the link fails meanwhile, `lost` lists the peer again. */
+  #tellOfMissed(): void {
+    const { transport, questions } = this.#node;
+    for (const peer of this.#untold) {
+      if (!transport.connected(peer) || transport.backlogBytes(peer) > BACKLOG_BYTES_MAX) continue;
+      this.#untold.delete(peer);
+      questions.ask(peer, "missedMessages", null, () => undefined);
+    }
   }
 
   #take(from: NodeId, shard: number, frame: ChangesFrame): void {
@@ -134,11 +160,17 @@ export class NodeChanges implements Changes, Subsystem {
     }
   }
 
-  #send(to: NodeId, shard: number, frame: ChangesFrame): void {
+  /** Returns false if the frame was dropped. */
+  #send(to: NodeId, shard: number, frame: ChangesFrame): boolean {
     const { identity, features, transport, turns } = this.#node;
-    if (turns.isStopped) return;
-    if (to === identity.nodeId) return this.#take(to, shard, frame);
-    if (!features.peerHas(to, Feature.changes) || transport.backlogBytes(to) > BACKLOG_BYTES_MAX) return;
-    if (transport.frame(to, FrameType.changes, shard, (into) => CHANGES_FRAME.write(frame, into))) turns.wake();
+    if (turns.isStopped) return false;
+    if (to === identity.nodeId) {
+      this.#take(to, shard, frame);
+      return true;
+    }
+    if (!features.peerHas(to, Feature.changes) || transport.backlogBytes(to) > BACKLOG_BYTES_MAX) return false;
+    const isSent = transport.frame(to, FrameType.changes, shard, (into) => CHANGES_FRAME.write(frame, into));
+    if (isSent) turns.wake();
+    return isSent;
   }
 }

@@ -52,6 +52,10 @@ const OWN_CHANNEL_BYTES = 9;
 /** A channel of keyspace notifications, up to its key or event. */
 const KEYSPACE_CHANNEL = /^(__key(?:space|event)@)(.+?)__:/s;
 
+export function isOwnChannel(name: Uint8Array): boolean {
+  return OWN_CHANNEL.test(text(name.subarray(0, OWN_CHANNEL_BYTES)));
+}
+
 export function maySubscribe(
   principal: Principal,
   bucket: string,
@@ -60,8 +64,7 @@ export function maySubscribe(
 ): boolean {
   for (let i = 1; i < request.count; i++) {
     const name = arePatterns ? globPrefix(request.view(i)) : request.view(i);
-    const isOwn = OWN_CHANNEL.test(text(name.subarray(0, OWN_CHANNEL_BYTES)));
-    if (!isOwn && !principal.may(Right.read, bucket, rangeOf(name))) return false;
+    if (!isOwnChannel(name) && !principal.may(Right.read, bucket, rangeOf(name))) return false;
   }
   return principal.isLoggedIn;
 }

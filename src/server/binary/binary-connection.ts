@@ -88,8 +88,8 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
 
   /** The pages of a scan count here too, because a client that grants no credits keeps them for any time. */
   get requestBytes(): number {
-    const { scans, transactions, waits } = this.session;
-    return this.keptBytes + scans.heldBytes + transactions.heldBytes + waits.heldBytes;
+    const { scans, transactions, waits, messages } = this.session;
+    return this.keptBytes + scans.heldBytes + transactions.heldBytes + waits.heldBytes + messages.heldBytes;
   }
 
   get arrivingBytes(): number {
@@ -153,6 +153,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     if (!this.isGone) this.session.scans.stop();
     this.session.watches.stop();
     this.session.waits.stop();
+    this.session.messages.stop();
     super.finish();
   }
 
@@ -209,6 +210,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
     if (this.isFull) return;
     this.session.scans.resume();
     this.session.watches.resume();
+    this.session.messages.resume();
   }
 
   protected inputEnded(): void {

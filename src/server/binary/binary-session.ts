@@ -24,8 +24,10 @@ import {
   type RequestOf,
 } from "../../wire/binary-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
+import { NodeMessages } from "../messages/node-messages.ts";
 import { type ClientPortSettings, respLimits } from "../port/settings.ts";
 import { handleBucketRequest } from "./bucket-requests.ts";
+import { ClientMessages } from "./client-messages.ts";
 import { ClientScans } from "./client-scans.ts";
 import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
@@ -49,6 +51,7 @@ export interface BinaryServices {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   readonly topology: TopologyWatch;
+  readonly messaging: NodeMessages;
   readonly limits: BinaryLimits;
   readonly serverVersion: string;
   readonly handlers: Partial<RequestHandlers>;
@@ -70,6 +73,7 @@ export class BinarySession {
   readonly scans: ClientScans;
   readonly watches: ClientWatches;
   readonly waits: ClientWaits;
+  readonly messages: ClientMessages;
   readonly #tellTopology = (topology: Topology): void => {
     const refusal = this.#refusal;
     if (refusal !== null) this.#services.topology.remove(this.#tellTopology);
@@ -89,6 +93,7 @@ export class BinarySession {
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
     this.waits = new ClientWaits(parts);
+    this.messages = new ClientMessages(parts);
     this.#past = new PastRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
@@ -112,6 +117,7 @@ export class BinarySession {
     this.lastRequest = request.type === "operation" ? request.operation.type : request.type;
     if (request.type === "credit") {
       this.watches.account(request.target, request.credits);
+      this.messages.account(request.target, request.credits);
       return this.scans.account(request.target, request.credits);
     }
     if (request.type === "cancel") return this.pending.cancel(request.target);
@@ -134,8 +140,9 @@ export class BinarySession {
     this.#greeting = "done";
   }
 
-  /** The client may now see other quorum buckets. */
+  /** The client may now see other quorum buckets, and may have lost the right to a channel. */
   rightsChanged(): void {
+    this.messages.rightsChanged();
     this.transactions.rightsChanged();
     if (this.#watchesTopology && this.#coordinator.buckets.inRing().epoch > 0)
       this.#tellTopology(this.#services.topology.current());
@@ -215,6 +222,10 @@ export class BinarySession {
         return this.watches.start(id, request, deadlineMs);
       case "awaitElement":
         return this.waits.start(id, request, deadlineMs, this.keys.ordering);
+      case "publish":
+        return this.messages.publish(id, request, deadlineMs);
+      case "subscribe":
+        return this.messages.subscribe(id, request, deadlineMs);
       case "ping":
         return this.#sink.reply(id, { type: "pong" });
       case "topology":
@@ -281,6 +292,7 @@ export function binaryServices(
     coordinator,
     clock,
     topology: new TopologyWatch(coordinator, clock),
+    messaging: NodeMessages.of(coordinator, settings),
     serverVersion: version,
     handlers,
     limits: {

@@ -3,11 +3,12 @@
  * request is checked.
  */
 import { unreachable } from "../../core/assert.ts";
+import { Right } from "../../record/system/access-format.ts";
 import type { KeyOperation } from "../../wire/binary-messages.ts";
 import { type BinaryRequest, BUCKET_REQUESTS } from "../../wire/binary-request-format.ts";
 import { FIND_REQUESTS } from "../../wire/find-request-format.ts";
 import { isIn } from "../../wire/pack-fields.ts";
-import { bucketRights, INTEGRITY_RIGHTS, keyRights } from "../access/operation-rights.ts";
+import { bucketRights, INTEGRITY_RIGHTS, isOwnChannel, keyRights } from "../access/operation-rights.ts";
 import { isWrite } from "./key-commands.ts";
 import { calledRow, operationName } from "./calls.ts";
 
@@ -29,6 +30,10 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "awaitElement":
       // A waiter takes a turn from the others, so it needs the rights of a pop.
       return ask(keyRights("delete", true), request.bucket, request.key);
+    case "publish":
+      return ask(Right.write, request.bucket, request.channel);
+    case "subscribe":
+      return isOwnChannel(request.channel) || ask(Right.read, request.bucket, request.channel);
     case "versions":
       return ask(keyRights("get"), request.bucket, request.key);
     case "batch":

@@ -8,6 +8,7 @@ import { text } from "../../core/bytes/bytes.ts";
 import { COLLECTION_ROWS } from "../../keys/collections/commands.ts";
 import { NUMBERED_BUCKETS } from "../../record/system/catalog-format.ts";
 import { selectedName } from "../access/bucket-name.ts";
+import type { Subscriber } from "../messages/push.ts";
 import type { ConnectedClient } from "./command-client.ts";
 import type { CommandInfo } from "./command-info.ts";
 
@@ -49,7 +50,10 @@ export function quorumRefusal(
 }
 
 /** The error for a channel or pattern of the keyspace notifications of a quorum bucket, or null. */
-export function notificationRefusal(client: ConnectedClient, channel: Uint8Array): string | null {
+export function notificationRefusal(
+  client: Pick<Subscriber, "login" | "session"> & Pick<ConnectedClient, "coordinator">,
+  channel: Uint8Array,
+): string | null {
   const label = channel[0] === 0x5f ? NOTIFICATION_CHANNEL.exec(text(channel))?.[1] : undefined;
   if (label === undefined) return null;
   const { coordinator, login, session } = client;

@@ -5,12 +5,12 @@
  */
 import type { Publication } from "../../cluster/changes/changes-frame-format.ts";
 import type { Changes, SubscriberCounts } from "../../cluster/coordinator.ts";
-import { byteString } from "../../core/bytes/bytes.ts";
+import { byteString, utf8 } from "../../core/bytes/bytes.ts";
 import { globMatches, globPrefix } from "../../core/text/glob.ts";
 import { PrefixIndex } from "../../core/prefix-index.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
-import { Push, type Receiver } from "./push.ts";
+import { ChannelPush, type Subscriber } from "./push.ts";
 
 /** The kinds belong to SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. */
 export type TopicKind = "channel" | "pattern" | "sharded";
@@ -21,11 +21,20 @@ export interface Topic {
   readonly name: Uint8Array;
   /** All channels that match begin with it. */
   readonly prefix: Uint8Array;
-  readonly receivers: Set<Receiver>;
+  readonly receivers: Set<Subscriber>;
 }
 
 /** Memory of a subscription besides the copies of its name. */
 const SUBSCRIPTION_BYTES = 400;
+/**
+ * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
+ */
+const ASSURED_SUBSCRIPTIONS = 65_536;
+const MEMORY_SHARE = 1 / 2;
+const TOO_MANY = `too many subscriptions, the limit for a connection is ${ASSURED_SUBSCRIPTIONS} or half of clientMemoryBytes`;
+/** Matching costs the product of the lengths of pattern and channel. */
+const PATTERN_BYTES_MAX = 512;
+export const CHANNEL_BYTES_MAX = 4096;
 
 export class Channels {
   /** By name. */
@@ -42,6 +51,9 @@ export class Channels {
   constructor(changes: Changes) {
     this.#changes = changes;
     changes.onPublished = (message) => this.deliver(message, message.channel);
+    changes.onMissed = () => {
+      for (const { receivers } of this.topics.channel.values()) for (const receiver of receivers) receiver.missed?.();
+    };
     changes.subscribersOf = (isSharded, channels) => this.countHere(isSharded, channels);
   }
 
@@ -67,7 +79,7 @@ export class Channels {
   }
 
   /** Those to whom `publish` would deliver on this node, once for each delivery. */
-  receivers({ bucket, channel, isSharded }: Omit<Publication, "payload">): Receiver[] {
+  receivers({ bucket, channel, isSharded }: Omit<Publication, "payload">): Subscriber[] {
     return this.#matching(channel, isSharded).flatMap((topic) => readersOf(topic, bucket, channel));
   }
 
@@ -75,7 +87,7 @@ export class Channels {
   deliver({ bucket, channel, payload, isSharded }: Publication, key: Uint8Array, isNotification = false): number {
     let count = 0;
     for (const topic of this.#matching(channel, isSharded)) {
-      const push = new Push(...headOf(topic), channel, payload);
+      const push = new ChannelPush(headOf(topic), channel, payload);
       const all = readersOf(topic, bucket, key);
       const readers = isNotification ? all.filter((reader) => reader.isNotifiedOf(bucket, key)) : all;
       for (const reader of readers) reader.push(push);
@@ -85,16 +97,16 @@ export class Channels {
   }
 
   /** Sends a message of the node itself to its subscribers, whatever their rights. A null payload is not sent. */
-  announce(channel: Uint8Array, payloadFor: (receiver: Receiver) => string | null): void {
+  announce(channel: Uint8Array, payloadFor: (receiver: Subscriber) => string | null): void {
     for (const topic of this.#matching(channel, false)) {
       for (const receiver of [...topic.receivers]) {
         const payload = payloadFor(receiver);
-        if (payload !== null) receiver.push(new Push(...headOf(topic), channel, payload));
+        if (payload !== null) receiver.push(new ChannelPush(headOf(topic), channel, utf8(payload)));
       }
     }
   }
 
-  join(receiver: Receiver, kind: TopicKind, name: Uint8Array): Topic {
+  join(receiver: Subscriber, kind: TopicKind, name: Uint8Array): Topic {
     const id = byteString(name);
     let topic = this.topics[kind].get(id);
     if (topic === undefined) {
@@ -106,7 +118,7 @@ export class Channels {
     return topic;
   }
 
-  leave(receiver: Receiver, topic: Topic): void {
+  leave(receiver: Subscriber, topic: Topic): void {
     topic.receivers.delete(receiver);
     if (topic.receivers.size > 0) return;
     this.topics[topic.kind].delete(byteString(topic.name));
@@ -128,7 +140,7 @@ function headOf({ kind, name }: Topic): readonly (string | Uint8Array)[] {
   return kind === "pattern" ? ["pmessage", name] : [kind === "sharded" ? "smessage" : "message"];
 }
 
-function readersOf({ receivers }: Topic, bucket: string, key: Uint8Array): Receiver[] {
+function readersOf({ receivers }: Topic, bucket: string, key: Uint8Array): Subscriber[] {
   const range = rangeOf(key);
   return [...receivers].filter(({ login }) => login.principal.may(Right.read, bucket, range));
 }
@@ -144,9 +156,9 @@ export class Subscriptions {
   /** The sum of `wildBytes` of its patterns. */
   wildBytes = 0;
   readonly #channels: Channels;
-  readonly #receiver: Receiver;
+  readonly #receiver: Subscriber;
 
-  constructor(channels: Channels, receiver: Receiver) {
+  constructor(channels: Channels, receiver: Subscriber) {
     this.#channels = channels;
     this.#receiver = receiver;
   }
@@ -194,6 +206,18 @@ export class Subscriptions {
 
 export function subscriptionBytes(name: Uint8Array): number {
   return SUBSCRIPTION_BYTES + 3 * name.length;
+}
+
+/** Why a connection may not have so many subscriptions, or null. */
+export function countProblem(count: number, heldBytes: number, clientMemoryBytes: number): string | null {
+  return count > ASSURED_SUBSCRIPTIONS && heldBytes > MEMORY_SHARE * clientMemoryBytes ? TOO_MANY : null;
+}
+
+/** Why one of the names is too long, or null. */
+export function nameProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
+  const [what, bytesMax] = kind === "pattern" ? ["pattern", PATTERN_BYTES_MAX] : ["channel", CHANNEL_BYTES_MAX];
+  const long = names.find(({ length }) => length > bytesMax);
+  return long === undefined ? null : `${what} of ${long.length} bytes is too large, the limit is ${bytesMax}`;
 }
 
 /** The bytes after a pattern's first wildcard. Each may have to be compared with every byte of a channel. */

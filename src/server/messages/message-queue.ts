@@ -21,15 +21,17 @@ const MEMORY_SHARE = 1 / 2;
 /** Shorter messages are gathered, so that they leave in one write. */
 const GATHERED = new Uint8Array(64 * 1024);
 
-/** The messages of all receivers of a port. */
+type MessageMemory = Pick<ClientMemory, "bytesMax" | "addShared">;
+
+/** The messages of all receivers of a node. */
 export class SharedMessages {
   heldBytes = 0;
   /** The queues that have something to send. */
   readonly queues = new Set<MessageQueue>();
   readonly #holderCounts = new Map<Uint8Array, number>();
-  readonly #memory: ClientMemory;
+  readonly #memory: MessageMemory;
 
-  constructor(memory: ClientMemory) {
+  constructor(memory: MessageMemory) {
     this.#memory = memory;
   }
 
@@ -47,16 +49,23 @@ export class SharedMessages {
     this.#count(-REFERENCE_BYTES - (count === 0 ? MESSAGE_BYTES + bytes.length : 0));
   }
 
-  /** Closes receivers until the messages fit. A receiver of a single message is not behind. */
+  /** Closes receivers until the messages fit. A socket that sends a single message is not behind. */
   relieve(): void {
     const bytesMax = MEMORY_SHARE * this.#memory.bytesMax;
     if (this.heldBytes <= bytesMax) return;
-    for (const queue of [...this.queues].filter(({ count }) => count > 1).sort((a, b) => b.byteCount - a.byteCount)) {
+    const behind = [...this.queues].filter(({ count, stillSinceMs }) => count > 1 || stillSinceMs !== null);
+    for (const queue of behind.sort((a, b) => b.byteCount - a.byteCount)) {
       if (this.heldBytes <= bytesMax) return;
       queue.onOverflow(
         `messages hold ${this.heldBytes} bytes, the limit is ${bytesMax}, and this client is farthest behind`,
       );
     }
+  }
+
+  /** Drops the messages of subscriptions that have taken none since this time. Their sockets show no backlog. */
+  dropStill(sinceMs: number): void {
+    for (const queue of this.queues)
+      if (queue.stillSinceMs !== null && queue.stillSinceMs <= sinceMs) queue.onOverflow("it takes no messages");
   }
 
   #count(byteCount: number): void {
@@ -72,7 +81,9 @@ export class MessageQueue {
   sentBytes = 0;
   /** It has made a publisher wait in vain, and has not caught up since (publisher-pace.ts). */
   isSlow = false;
-  /** Closes the receiver. */
+  /** Since when a subscription of the binary protocol has taken no message. Null in the queue of a connection. */
+  stillSinceMs: number | null = null;
+  /** Closes the receiver, or drops its messages. */
   readonly onOverflow: (reason: string) => void;
   readonly #shared: SharedMessages;
   /** The pieces from `#first` on can be sent, and `#offset` bytes of the first one have left. */
@@ -104,11 +115,17 @@ export class MessageQueue {
       this.#hold(replies);
       this.#pieces.push(replies);
     }
-    this.#pieces.push(this.#waiting[this.#firstWaiting++]!);
-    if (2 * this.#firstWaiting >= this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#firstWaiting);
-      this.#firstWaiting = 0;
-    }
+    this.#pieces.push(this.#nextWaiting());
+  }
+
+  /** Removes the oldest message, for a receiver that frames it itself and never calls `admit`. */
+  take(): Uint8Array {
+    const message = this.#nextWaiting();
+    this.byteCount -= message.length;
+    this.sentBytes += message.length;
+    this.#shared.release(message);
+    if (this.count === 0) this.clear();
+    return message;
   }
 
   /** Hands the admitted pieces to the socket, at most `bytesMax` of them. */
@@ -142,6 +159,17 @@ export class MessageQueue {
     if (this.byteCount === 0) this.#shared.queues.add(this);
     this.byteCount += bytes.length;
     this.#shared.hold(bytes);
+  }
+
+  #nextWaiting(): Uint8Array {
+    const message = this.#waiting[this.#firstWaiting]!;
+    // The place must not keep the bytes alive.
+    this.#waiting[this.#firstWaiting++] = EMPTY_BYTES;
+    if (2 * this.#firstWaiting >= this.#waiting.length) {
+      this.#waiting = this.#waiting.slice(this.#firstWaiting);
+      this.#firstWaiting = 0;
+    }
+    return message;
   }
 
   #nextBytes(bytesMax: number): Uint8Array {

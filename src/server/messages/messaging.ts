@@ -1,12 +1,12 @@
 /** The sources of the messages that a port sends without a request. Main thread only. */
 import type { Coordinator } from "../../cluster/coordinator.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { ClientMemory } from "../port/client-memory.ts";
 import type { ClientPortSettings } from "../port/settings.ts";
-import { Channels } from "./channels.ts";
+import type { Channels } from "./channels.ts";
 import { KeyspaceNotifications } from "./keyspace-notifications.ts";
-import { SharedMessages } from "./message-queue.ts";
+import type { SharedMessages } from "./message-queue.ts";
 import { Monitors } from "./monitors.ts";
+import type { NodeMessages } from "./node-messages.ts";
 import { publishSwitches } from "./sentinel-places.ts";
 import { Tracking } from "./tracking.ts";
 
@@ -17,9 +17,9 @@ export class Messaging {
   readonly monitors = new Monitors();
   readonly #notifications: KeyspaceNotifications;
 
-  constructor(coordinator: Coordinator, clock: Clock, memory: ClientMemory) {
-    this.messages = new SharedMessages(memory);
-    this.channels = new Channels(coordinator.changes);
+  constructor(coordinator: Coordinator, clock: Clock, { messages, channels }: NodeMessages) {
+    this.messages = messages;
+    this.channels = channels;
     publishSwitches(coordinator, this.channels);
     this.tracking = new Tracking(coordinator, clock);
     this.#notifications = new KeyspaceNotifications(coordinator, this.channels);

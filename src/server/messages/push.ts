@@ -5,20 +5,28 @@ import type { Principal } from "../access/principal.ts";
 import type { Session } from "../port/session.ts";
 import type { MessageQueue } from "./message-queue.ts";
 
-export interface Receiver {
-  readonly id: number;
-  readonly isGone: boolean;
+/** A connection of the Redis protocol, or one subscription of the binary protocol. */
+export interface Subscriber {
   /** The host at which the client has reached this node. */
   readonly localHost: string | undefined;
-  readonly session: Session;
+  readonly session: Pick<Session, "bucket">;
   readonly login: { readonly principal: Principal };
-  /** `open`: the interactive transaction since BEGIN. */
-  readonly transactions: { readonly open: object | null };
-  readonly isSubscribed: boolean;
   /** Its unsent messages, once it has had to queue one. */
   readonly messages?: MessageQueue | null;
   /** False if another node sends this client the keyspace notifications of the key. */
   isNotifiedOf(bucket: string, key: Uint8Array): boolean;
+  push(message: ChannelPush): void;
+  /** Reports that messages may have been lost. The Redis protocol cannot say that. */
+  missed?(): void;
+}
+
+export interface Receiver extends Subscriber {
+  readonly id: number;
+  readonly isGone: boolean;
+  readonly session: Session;
+  /** `open`: the interactive transaction since BEGIN. */
+  readonly transactions: { readonly open: object | null };
+  readonly isSubscribed: boolean;
   /** Sends a message after the replies to all earlier commands, even with CLIENT REPLY OFF. */
   push(message: Message): void;
 }
@@ -50,6 +58,23 @@ export class Push {
     const bytes = WRITER.bytes.slice(0, WRITER.length);
     WRITER.release();
     return bytes;
+  }
+}
+
+/** A message of a channel. Its payload is lent for the delivery. */
+export class ChannelPush extends Push {
+  readonly #lent: Uint8Array;
+  #payload: Uint8Array | undefined;
+
+  constructor(head: readonly Part[], channel: Uint8Array, payload: Uint8Array) {
+    super(...head, channel, payload);
+    this.#lent = payload;
+  }
+
+  /** One copy for all subscribers of the binary protocol. It never changes. */
+  get payload(): Uint8Array {
+    this.#payload ??= new Uint8Array(this.#lent);
+    return this.#payload;
   }
 }
 

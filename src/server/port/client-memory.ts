@@ -18,7 +18,7 @@ import type { Clock } from "../../env/clock.ts";
 /** A longer reply is counted at once, and not at the end of the turn. */
 export const LONG_REPLY_BYTES = 64 * 1024;
 /** A client that has neither read nor sent for this time has stopped reading. */
-const STOPPED_MS = 3000;
+export const STOPPED_MS = 3000;
 
 export interface MemoryHolder {
   /** The memory that it holds outside the pool. */

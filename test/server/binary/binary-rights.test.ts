@@ -64,6 +64,8 @@ test("a scan needs a right to its prefix, and a session or a snapshot any right"
     countAt: ["read b k"],
     versions: ["read b k"],
     awaitElement: ["read,write b k"],
+    publish: ["write b k"],
+    subscribe: ["read b k"],
     root: ["read audit *"],
     prove: ["read audit *"],
     ledgerWait: ["read audit *"],

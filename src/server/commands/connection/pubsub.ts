@@ -15,25 +15,25 @@ import {
   containerCommand,
   subcommand,
 } from "../../command-api/command-table.ts";
-import { Subscriptions, subscriptionBytes, type Topic, type TopicKind, wildBytes } from "../../messages/channels.ts";
+import {
+  CHANNEL_BYTES_MAX,
+  countProblem,
+  nameProblem,
+  Subscriptions,
+  subscriptionBytes,
+  type Topic,
+  type TopicKind,
+  wildBytes,
+} from "../../messages/channels.ts";
 import { Push } from "../../messages/push.ts";
 import { notificationRefusal } from "../../command-api/quorum-refusals.ts";
 import { unknownForm } from "../../command-api/texts.ts";
 import { reply, replyLater } from "../../command-api/replies.ts";
 
-/**
- * A connection may have this many subscriptions, and more while they take at most this share of `clientMemoryBytes`.
- */
-const ASSURED_SUBSCRIPTIONS = 65_536;
-const MEMORY_SHARE = 1 / 2;
 /** Microseconds for a name of a list. */
 const NAME_COST = 2;
-/** Matching costs the product of the lengths of pattern and channel. */
-const PATTERN_BYTES_MAX = 512;
-const CHANNEL_BYTES_MAX = 4096;
 const WILD_BYTES_MAX = 8192;
 const TOO_WILD = `ERR the patterns of a connection have at most ${WILD_BYTES_MAX} bytes after their first wildcards`;
-const TOO_MANY = `ERR too many subscriptions, the limit for a connection is ${ASSURED_SUBSCRIPTIONS} or half of clientMemoryBytes`;
 
 /** Scripts call the subcommands of PUBSUB too. */
 type ReportHandler = (client: ReportingClient, request: RequestArguments) => void;
@@ -90,8 +90,8 @@ function subscribe(kind: TopicKind): CommandHandler {
     client.share.worked(NAME_COST * names.length);
     const added = names.filter((name) => !subscriptions.has(kind, name));
     const heldBytes = added.reduce((sum, name) => sum + subscriptionBytes(name), subscriptions.heldBytes);
-    const isTooLarge = heldBytes > MEMORY_SHARE * client.port.settings.clientMemoryBytes;
-    if (isTooLarge && subscriptions.count + added.length > ASSURED_SUBSCRIPTIONS) return client.replyError(TOO_MANY);
+    const excess = countProblem(subscriptions.count + added.length, heldBytes, client.port.settings.clientMemoryBytes);
+    if (excess !== null) return client.replyError(`ERR ${excess}`);
     const addedWildBytes = kind === "pattern" ? added.reduce((sum, name) => sum + wildBytes(name), 0) : 0;
     if (subscriptions.wildBytes + addedWildBytes > WILD_BYTES_MAX) return client.replyError(TOO_WILD);
     for (const name of names) {
@@ -180,9 +180,8 @@ function subscriptionsOf(client: ConnectedClient): Subscriptions {
 }
 
 export function lengthProblem(kind: TopicKind, names: readonly Uint8Array[]): string | null {
-  const [what, bytesMax] = kind === "pattern" ? ["pattern", PATTERN_BYTES_MAX] : ["channel", CHANNEL_BYTES_MAX];
-  const long = names.find(({ length }) => length > bytesMax);
-  return long === undefined ? null : `ERR ${what} of ${long.length} bytes is too large, the limit is ${bytesMax}`;
+  const problem = nameProblem(kind, names);
+  return problem === null ? null : `ERR ${problem}`;
 }
 
 function notInTransaction(word: string): string {
