@@ -125,8 +125,10 @@ export function isCallAgreed(encoded: ByteRange, features: AgreedFeatures): bool
   return feature === null || features.isAgreed(feature);
 }
 
-/** Whether all members know a write, including the command on collections that its value may encode. */
+/** Whether all members know a write, including the later form or the command on collections in its value. */
 export function isWriteAgreed(type: number, value: ByteRange, features: AgreedFeatures): boolean {
+  const form = writeRow(type)?.laterForm;
+  if (form !== undefined && !features.isAgreed(form.feature) && form.isIn(value)) return false;
   return isCommandAgreed(type, features) && (!isCollectionWrite(type) || isCallAgreed(value, features));
 }
 

@@ -21,6 +21,7 @@ export interface Surroundings {
   /** See `KeyVersions`. */
   allowsBulk(): boolean;
   allowsFieldExpiry(): boolean;
+  allowsStreamCounts(): boolean;
   /** A page that needs no read, or null. It must not be older than the loaded head. */
   peekPage?(bucket: string, key: string, id: string, number: number): Uint8Array | null;
   /** The present time, if keys expire by another. */
@@ -89,6 +90,10 @@ export class LoadedKeys implements KeyState {
 
   get allowsFieldExpiry(): boolean {
     return this.#options.surroundings.allowsFieldExpiry();
+  }
+
+  get allowsStreamCounts(): boolean {
+    return this.#options.surroundings.allowsStreamCounts();
   }
 
   get allowsBulk(): boolean {

@@ -57,6 +57,7 @@ export interface KeyState extends Pick<KeyContext, "valueBytesMax" | "nowMs" | "
   announceLeaves?(id: string, span: LeafSpan): boolean;
   readonly allowsBulk: boolean;
   readonly allowsFieldExpiry: boolean;
+  readonly allowsStreamCounts: boolean;
   /** The time for commands on collections, if keys expire by another. */
   readonly clockMs?: number | undefined;
 }
@@ -295,6 +296,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
 
   get allowsFieldExpiry(): boolean {
     return this.#outer.allowsFieldExpiry;
+  }
+
+  get allowsStreamCounts(): boolean {
+    return this.#outer.allowsStreamCounts;
   }
 
   onlyStrings(): OnlyStrings | null {

@@ -41,6 +41,7 @@ const NOWHERE: Surroundings = {
   defaultTtlMs: () => 0,
   allowsBulk: () => false,
   allowsFieldExpiry: () => false,
+  allowsStreamCounts: () => false,
 };
 
 export interface PlainWrite {

@@ -239,6 +239,10 @@ export const MODIFIER_BULK = 128;
  * the bit for MODIFIER_LT.
  */
 export const MODIFIER_FIELD_EXPIRY = 64;
+/** The leader sets this in the same way, once all members have Feature.streamCounts. */
+export const MODIFIER_STREAM_COUNTS = 32;
+/** With it, `conditionalPut` refuses a key that holds a collection (Feature.stringPuts). */
+export const MODIFIER_STRING = 32;
 /** With it, `dropPages` instead writes the seen page of a consumer. The value is a SEEN_NOTE (garbage-format.ts). */
 export const MODIFIER_SEEN = 1;
 

@@ -15,7 +15,12 @@ import { murmur3 } from "../core/bytes/murmur3.ts";
 import { type Stamp, stampMilliseconds } from "../core/stamp.ts";
 import { NewVersion } from "../engine/memtable/new-version.ts";
 import type { SystemChange } from "../bridge/shard-protocol.ts";
-import { CommandReader, MODIFIER_BULK, MODIFIER_FIELD_EXPIRY } from "../record/command-format.ts";
+import {
+  CommandReader,
+  MODIFIER_BULK,
+  MODIFIER_FIELD_EXPIRY,
+  MODIFIER_STREAM_COUNTS,
+} from "../record/command-format.ts";
 import type { KeyPlace, WritePlace } from "../record/system/commit-lists-format.ts";
 import { decodePatch, isPatch, type Patch } from "../record/collections/patch-format.ts";
 import { FOREIGN_ORIGIN, isCollection, isVisible } from "../record/version.ts";
@@ -113,6 +118,10 @@ export class CommandContext implements KeyContext {
 
   get allowsFieldExpiry(): boolean {
     return (this.command.modifiers & MODIFIER_FIELD_EXPIRY) !== 0;
+  }
+
+  get allowsStreamCounts(): boolean {
+    return (this.command.modifiers & MODIFIER_STREAM_COUNTS) !== 0;
   }
 
   isPresent(): boolean {

@@ -20,7 +20,7 @@ import {
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
 import { COMMAND_FEATURES } from "../../keys/command-table.ts";
-import { JSON_EDITS_FEATURE, JSON_FEATURE } from "../../keys/json/documents.ts";
+import { JSON_EDITS_FEATURE, JSON_FEATURE, JSON_FILTERS_FEATURE } from "../../keys/json/documents.ts";
 import { JSON_UPDATES_FEATURE } from "../../keys/json/updates.ts";
 import { BIT_OPERATIONS } from "../../keys/strings/bit-fields.ts";
 import { COMPARISONS_FEATURE } from "../../keys/strings/comparisons.ts";
@@ -146,6 +146,12 @@ export const Feature = {
   liveConsumers: LIVE_CONSUMERS_FEATURE,
   /** Libraries of functions are an entry of the catalog, and a forwarded script may be a function. */
   functions: 140,
+  /** Groups count their reads past trims, a group at the last entry has no lag, and XSETID respects deleted ids. */
+  streamCounts: 150,
+  /** A conditional put can refuse to replace a collection. */
+  stringPuts: 151,
+  /** The paths of the JSON commands that write may have filters. */
+  jsonFilters: JSON_FILTERS_FEATURE,
 } as const;
 /** One of the numbers above, or the feature in the row of a command on keys or of a bucket setting. */
 export type Feature = number;

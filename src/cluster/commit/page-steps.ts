@@ -21,6 +21,7 @@ export function surroundingsOf({ catalog, tokens, random, features }: Node): Sur
     areTogether: (bucket, key, other) => shardOf(bucket, key) === shardOf(bucket, other),
     allowsBulk: () => features.isAgreed(Feature.bulkTrees),
     allowsFieldExpiry: () => features.isAgreed(Feature.fieldExpiry),
+    allowsStreamCounts: () => features.isAgreed(Feature.streamCounts),
     defaultTtlMs: (bucket) => catalog.ref(bucket).settings.defaultTtlMs,
     onlyStrings(bucket) {
       const { settings, schema } = catalog.ref(bucket);

@@ -23,6 +23,7 @@ import {
   MODIFIER_BULK,
   rangeOf,
   MODIFIER_FIELD_EXPIRY,
+  MODIFIER_STREAM_COUNTS,
 } from "../../record/command-format.ts";
 import { endsMove } from "../../record/system/arrival-format.ts";
 import { endsCommit, isCommitStep, WaitPolicy } from "../../record/system/commit-format.ts";
@@ -176,6 +177,7 @@ export class Admission implements UsageGroup, CollectingLeader {
     const mayBuildTrees = isCollectionWrite(write.type) || (write.type === CommandType.transaction && !write.isLight);
     if (mayBuildTrees && this.#features.isAgreed(Feature.bulkTrees)) write.modifiers |= MODIFIER_BULK;
     if (mayBuildTrees && this.#features.isAgreed(Feature.fieldExpiry)) write.modifiers |= MODIFIER_FIELD_EXPIRY;
+    if (mayBuildTrees && this.#features.isAgreed(Feature.streamCounts)) write.modifiers |= MODIFIER_STREAM_COUNTS;
     // These two change nothing, and only a leader computes their results. Without a receipt they are sent again.
     const isRepeatable = write.type === CommandType.prove || write.type === CommandType.checkUnique;
     const isWeighed = this.#weighed === write;

@@ -60,7 +60,7 @@ function wholeValue(keys: Keyspace, key: string): RdbPart | null {
   const members = collection.first.entries();
   if (type !== "stream")
     return { type, words: members.flatMap(({ key, value }) => (type === "hash" ? [key, value] : key)) };
-  const stream = new Stream(collection);
+  const stream = new Stream(collection, true);
   const entries = members.map(({ key, value }) => ({ id: idInKey(key), words: decodeFields(value) }));
   const groups = stream.groups().map((group) => {
     return { name: group.name, position: group.position, consumers: group.consumers(), pending: [...group.pending()] };

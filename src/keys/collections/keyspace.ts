@@ -97,6 +97,10 @@ export class Keyspace implements CollectionHost {
     return this.#versions.allowsFieldExpiry;
   }
 
+  get allowsStreamCounts(): boolean {
+    return this.#versions.allowsStreamCounts;
+  }
+
   /** Whether more than half of both limits is left, so that upkeep will hardly make the command exceed one. */
   get hasSpareRoom(): boolean {
     const half = this.valueBytesMax / 2;

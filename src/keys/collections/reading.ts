@@ -71,6 +71,7 @@ function readOneKey(version: KeyVersion | null, string: Uint8Array, call: Call |
     valueBytesMax: pages.valueBytesMax,
     allowsBulk: false,
     allowsFieldExpiry: true,
+    allowsStreamCounts: true,
     page(_key, id, number) {
       const page = pages.find(id, number);
       return page && copiedValue(page);

@@ -36,6 +36,8 @@ export interface KeyVersions {
   readonly allowsBulk: boolean;
   /** Whether all replicas have FIELD_EXPIRY_FEATURE. Otherwise commands have the outcome of older builds. */
   readonly allowsFieldExpiry: boolean;
+  /** The same for `Feature.streamCounts`. */
+  readonly allowsStreamCounts: boolean;
   /** See `KeyContext`. Absent where no key can be created. */
   readonly defaultExpiryMs?: number;
   /** Three u32 that no other call returns, and that are equal on all replicas. */

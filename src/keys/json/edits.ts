@@ -18,6 +18,7 @@ import {
   checked,
   compact,
   type Edit,
+  filtered,
   JSON_EDITS_FEATURE,
   orError,
   outermost,
@@ -26,7 +27,8 @@ import {
   spreadBytes,
 } from "./documents.ts";
 import { Matches, NO_DOCUMENT, nearestIndex, repliesOf, resultOf, stringBytes } from "./matches.ts";
-import { isDefinite, type JsonSpan, parseQuery } from "./path-query.ts";
+import { isDefinite, parseQuery } from "./path-query.ts";
+import type { JsonSpan } from "./path-search.ts";
 import { calculate, elementsFrom, numberOf, RESULT_BYTES_MAX, UPDATE_FACTS } from "./updates.ts";
 
 const EDIT = record({ isSpread: flag, code: u8, index: i64, lastIndex: i64, path: blob, json: rest });
@@ -70,7 +72,8 @@ const EDITS: readonly EditRow[] = [
     operands: (words) => ({ index: words.integer(3) ?? NO_INTEGER, lastIndex: words.integer(4) ?? NO_INTEGER }) },
 ];
 
-const SHARED = { ...UPDATE_FACTS, feature: JSON_EDITS_FEATURE, call: null };
+const FILTERED_EDIT = filtered((value) => decodeWhole(EDIT, value)?.path);
+const SHARED = { ...UPDATE_FACTS, feature: JSON_EDITS_FEATURE, laterForm: FILTERED_EDIT, call: null };
 // biome-ignore format: a table
 const GROWING: WriteRow = { ...SHARED, number: CommandType.jsonEdit, apply: applying(false),
   extraGrowth: (value) => RESULT_BYTES_MAX + spreadBytes(value) };

@@ -1,12 +1,13 @@
 /** The matches of a path in a document, and the JSON commands that only describe them. Any thread. */
 import { byteString, equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
-import { BACKSLASH, jsonProblem, QUOTE, valueEnd } from "../../core/bytes/json-text.ts";
+import { BACKSLASH, jsonProblem, QUOTE } from "../../core/bytes/json-text.ts";
 import { type Reply, replyBytes } from "../../record/collections/reply-format.ts";
 import { type ErrorResult, errorResult, integerResult, NIL, type Result } from "../../record/result.ts";
 import { Right } from "../../record/system/access-format.ts";
 import { type CommandWords, invalid, NO_INTEGER, type ReadFunction, type ReadRow, SYNTAX_ERROR } from "../command.ts";
 import { ANSWER_GROWTH_BYTES_MAX, checked, compact, LONG_ANSWER, orError } from "./documents.ts";
-import { type JsonSpan, type PathQuery, PathSearch, parseQuery } from "./path-query.ts";
+import { type PathQuery, parseQuery } from "./path-query.ts";
+import { type JsonSpan, PathSearch } from "./path-search.ts";
 
 export const NO_DOCUMENT = errorResult("NO_KEY", "could not perform this operation on a key that doesn't exist");
 
@@ -49,13 +50,12 @@ export class Matches {
     return this.#search.membersOf(container);
   }
 
-  nameOf({ first }: JsonSpan): string {
-    return JSON.parse(text(this.document.subarray(first, valueEnd(this.document, first)))) as string;
+  nameOf(member: JsonSpan): string {
+    return this.#search.nameOf(member);
   }
 
-  /** If an object repeats a name, the last member counts. */
   namedMembersOf(object: JsonSpan): ReadonlyMap<string, JsonSpan> {
-    return new Map(this.membersOf(object).map((member) => [this.nameOf(member), member]));
+    return this.#search.namedMembersOf(object);
   }
 
   notFound(type: JsonType): ErrorResult {

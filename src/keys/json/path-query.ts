@@ -1,30 +1,51 @@
 /**
- * The paths of the JSON commands, and the places that they match in a document. A path is JSONPath (RFC 9535) without
- * filters. A legacy path lacks the `$`, and its commands answer with one value instead of a list.
+ * Parses the paths of the JSON commands. A path is JSONPath (RFC 9535) without functions. A legacy path lacks the `$`,
+ * and its commands answer with one value instead of a list.
  *
  * Paths are logged as text, so the meaning of an accepted path and the limits here must never change. Any thread.
  */
-import { equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
-import { BACKSLASH, childrenOf, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "../../core/bytes/json-text.ts";
-import { EnvelopeError, invalidArgument } from "../../core/errors.ts";
+import { utf8 } from "../../core/bytes/bytes.ts";
+import { type EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
 
 const PATH_LENGTH_MAX = 4096;
-const MATCHES_MAX = 100_000;
-/** A search may pass over the document this many times, and over `SPARE_BYTES` more. */
-const PASSES_MAX = 32;
-const SPARE_BYTES = 16 * 1024 * 1024;
-/** The cost of looking at one member, in bytes. */
-const MEMBER_BYTES = 8;
+/** Each filter, pair of parentheses and negation is one level. */
+const FILTER_DEPTH_MAX = 32;
 
-const DOTTED = /(\.\.?)(?:([^.[\]]+)|(?=\[))/y;
-const BRACKETED = /\s*(?:(\*)|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|(-?\d*(?::-?\d*){1,2})|(-?\d+))\s*([,\]])/y;
+/** The start of a segment: its dots, and its name unless a bracket follows. */
+const SEGMENT = /(\.\.?)([^.[\]]+)|(\.{0,2})(?=\[)/y;
+/** In a filter, a name also ends at white space and at an operator. */
+const SEGMENT_IN_FILTER = /\s*(?:(\.\.?)(\*|[-\w$#%^/:+`~\x80-\uffff]+(?:\(\))?)|(\.{0,2})(?=\[))/y;
+const SELECTOR = /[[,]\s*(?:([*?])|("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|(-?\d*(?::-?\d*){1,2})|(-?\d+))/y;
+const LITERAL =
+  /\s*(?:("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|(true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?))/y;
+const COMPARISON = /\s*([=!]=|[<>]=?)/y;
+const SPACE = /\s*/y;
 
-type Selector =
+export type Selector =
   | { readonly kind: "name"; readonly name: string; readonly bytes: Uint8Array }
   | { readonly kind: "index"; readonly index: number }
   | { readonly kind: "slice"; readonly from: number; readonly to: number; readonly step: number }
-  | { readonly kind: "all" };
+  | { readonly kind: "all" }
+  | { readonly kind: "filter"; readonly test: Test };
+
+export type Comparison = "==" | "!=" | "<" | "<=" | ">" | ">=";
+
+export type Test =
+  | { readonly kind: "||" | "&&"; readonly of: readonly Test[] }
+  | { readonly kind: "not"; readonly of: Test }
+  | { readonly kind: "exists"; readonly path: InnerPath }
+  | { readonly kind: "compare"; readonly left: Operand; readonly operator: Comparison; readonly right: Operand };
+
+/** A path in a filter. It begins at the tested value (`@`) or at the root (`$`). */
+export interface InnerPath {
+  readonly text: string;
+  readonly isRelative: boolean;
+  readonly segments: readonly Segment[];
+}
+
+/** A literal is its JSON text. */
+export type Operand = InnerPath | Uint8Array;
 
 export interface Segment {
   /** Whether the selectors also apply to all descendants. */
@@ -35,14 +56,8 @@ export interface Segment {
 export interface PathQuery {
   readonly text: string;
   readonly isLegacy: boolean;
+  readonly hasFilter: boolean;
   readonly segments: readonly Segment[];
-}
-
-/** A value at [start, end). `first` is the start of its name in an object, and otherwise `start`. */
-export interface JsonSpan {
-  readonly first: number;
-  readonly start: number;
-  readonly end: number;
 }
 
 /** Throws INVALID_ARGUMENT. */
@@ -50,38 +65,151 @@ export function parseQuery(path: string): PathQuery {
   if (path.length > PATH_LENGTH_MAX) throw invalidArgument(`a path has at most ${PATH_LENGTH_MAX} characters`);
   const isLegacy = !/^\$(?:$|[.[])/.test(path);
   const body = isLegacy ? (/^[.[]/.test(path) ? path : `.${path}`) : path.slice(1);
-  const segments: Segment[] = [];
-  for (let at = path === "." ? 1 : 0; at < body.length; ) {
-    DOTTED.lastIndex = at;
-    const [dotted = "", dots, name] = DOTTED.exec(body) ?? [];
-    at += dotted.length;
-    if (name?.endsWith("()")) throw invalidArgument(`JSONPath functions such as ${name} are not supported`);
-    const selectors: Selector[] = name === undefined ? [] : [name === "*" ? { kind: "all" } : named(name)];
-    for (let isOpen = name === undefined; isOpen; ) {
-      BRACKETED.lastIndex = selectors.length === 0 ? at + 1 : at;
-      const match = selectors.length > 0 || body[at] === "[" ? BRACKETED.exec(body) : null;
-      const selector = match === null ? null : selectorOf(match);
-      if (match === null || selector === null) throw syntaxError(path, body.slice(at));
-      selectors.push(selector);
-      at = BRACKETED.lastIndex;
-      isOpen = match[6] === ",";
-    }
-    segments.push({ isDeep: dots === "..", selectors });
-  }
-  return { text: path, isLegacy, segments };
+  const parser = new PathParser(body, path.length - body.length);
+  const segments = path === "." ? [] : parser.whole();
+  return { text: path, isLegacy, hasFilter: parser.hasFilter, segments };
 }
 
-function syntaxError(path: string, rest: string): EnvelopeError {
-  if (/^\[?\s*\?/.test(rest)) return invalidArgument("JSONPath filter expressions, [?(...)], are not supported");
-  if (/^\[?\s*\(/.test(rest)) return invalidArgument("JSONPath script expressions, [(...)], are not supported");
-  return invalidArgument(`invalid JSONPath at offset ${Math.max(0, path.length - rest.length)}`);
+class PathParser {
+  hasFilter = false;
+  readonly #text: string;
+  /** The position of the text in the path that the client has sent. */
+  readonly #offset: number;
+  #at = 0;
+  #depth = 0;
+
+  constructor(text: string, offset: number) {
+    this.#text = text;
+    this.#offset = offset;
+  }
+
+  whole(): Segment[] {
+    const segments = this.#segments(SEGMENT);
+    if (this.#at < this.#text.length) throw this.#syntaxError();
+    return segments;
+  }
+
+  #segments(start: RegExp): Segment[] {
+    const segments: Segment[] = [];
+    for (let match = this.#take(start); match !== null; match = this.#take(start)) {
+      const [, dotsOfName, name, dotsOfBracket] = match;
+      if (name?.endsWith("()")) throw unsupportedFunction(name);
+      const selectors =
+        name === undefined ? this.#bracketed() : [name === "*" ? ({ kind: "all" } as const) : named(name)];
+      segments.push({ isDeep: (dotsOfName ?? dotsOfBracket) === "..", selectors });
+    }
+    return segments;
+  }
+
+  #bracketed(): Selector[] {
+    const selectors: Selector[] = [];
+    do {
+      const at = this.#at;
+      const match = this.#take(SELECTOR);
+      const selector = match && (match[1] === "?" ? this.#filter() : selectorOf(match));
+      if (selector === null) throw this.#syntaxError(at);
+      selectors.push(selector);
+      this.#take(SPACE);
+    } while (this.#text[this.#at] === ",");
+    this.#expect("]");
+    return selectors;
+  }
+
+  #filter(): Selector {
+    this.hasFilter = true;
+    return { kind: "filter", test: this.#nested(() => this.#either()) };
+  }
+
+  #either(): Test {
+    return this.#joined("||", () => this.#joined("&&", () => this.#term()));
+  }
+
+  #joined(kind: "||" | "&&", parse: () => Test): Test {
+    const of = [parse()];
+    while (this.#skip(kind)) of.push(parse());
+    return of.length === 1 ? of[0]! : { kind, of };
+  }
+
+  #term(): Test {
+    if (this.#skip("!")) return { kind: "not", of: this.#nested(() => this.#term()) };
+    if (this.#skip("(")) {
+      const test = this.#nested(() => this.#either());
+      this.#expect(")");
+      return test;
+    }
+    const left = this.#operand();
+    const operator = this.#take(COMPARISON)?.[1] as Comparison | undefined;
+    if (operator === undefined) {
+      if (left instanceof Uint8Array) throw this.#syntaxError();
+      return { kind: "exists", path: left };
+    }
+    const right = this.#operand();
+    if ([left, right].every((one) => one instanceof Uint8Array || isDefinite(one.segments)))
+      return { kind: "compare", left, operator, right };
+    throw invalidArgument("a JSONPath filter cannot compare a path that may have several matches");
+  }
+
+  #operand(): Operand {
+    const isRelative = this.#skip("@");
+    if (isRelative || this.#skip("$")) {
+      const start = this.#at - 1;
+      const segments = this.#segments(SEGMENT_IN_FILTER);
+      return { text: this.#text.slice(start, this.#at), isRelative, segments };
+    }
+    const at = this.#at;
+    const [, quoted, plain] = this.#take(LITERAL) ?? [];
+    const json = quoted === undefined ? plain : JSON.stringify(unquoted(quoted));
+    if (json === undefined) throw this.#syntaxError(at);
+    return utf8(json);
+  }
+
+  #nested(parse: () => Test): Test {
+    if (++this.#depth > FILTER_DEPTH_MAX)
+      throw invalidArgument(`a JSONPath filter is nested at most ${FILTER_DEPTH_MAX} deep`);
+    const test = parse();
+    this.#depth -= 1;
+    return test;
+  }
+
+  #take(pattern: RegExp): RegExpExecArray | null {
+    pattern.lastIndex = this.#at;
+    const match = pattern.exec(this.#text);
+    if (match !== null) this.#at = pattern.lastIndex;
+    return match;
+  }
+
+  /** Passes over white space, and over the token if it is next. */
+  #skip(token: string): boolean {
+    this.#take(SPACE);
+    const isNext = this.#text.startsWith(token, this.#at);
+    if (isNext) this.#at += token.length;
+    return isNext;
+  }
+
+  #expect(token: string): void {
+    if (!this.#skip(token)) throw this.#syntaxError();
+  }
+
+  #syntaxError(at = this.#at): EnvelopeError {
+    const rest = this.#text.slice(at);
+    // The classes of characters depend on the version of the runtime, so replicas could find different matches.
+    if (/^\s*=~/.test(rest)) return invalidArgument("JSONPath regular expressions, =~, are not supported");
+    if (/^[[,]\s*\(/.test(rest)) return invalidArgument("JSONPath script expressions, [(...)], are not supported");
+    const call = /^\w+\(/.exec(rest);
+    if (call !== null) return unsupportedFunction(`${call[0]})`);
+    return invalidArgument(`invalid JSONPath at offset ${Math.max(0, this.#offset + at)}`);
+  }
+}
+
+function unsupportedFunction(name: string): EnvelopeError {
+  return invalidArgument(`JSONPath functions such as ${name} are not supported`);
 }
 
 function named(name: string): Selector {
   return { kind: "name", name, bytes: utf8(name) };
 }
 
-function selectorOf([, all, double, single, slice, index]: RegExpExecArray): Selector | null {
+function selectorOf([, all, quoted, slice, index]: RegExpExecArray): Selector | null {
   if (all !== undefined) return { kind: "all" };
   if (index !== undefined) return { kind: "index", index: Number(index) };
   if (slice !== undefined) {
@@ -91,9 +219,15 @@ function selectorOf([, all, double, single, slice, index]: RegExpExecArray): Sel
     if (step < 0) throw invalidArgument("JSONPath slices with a negative step are not supported");
     return Number.isNaN(from + to) || !(step > 0) ? null : { kind: "slice", from, to, step };
   }
-  const escaped = double ?? single!.replace(/\\.|"/g, (one) => (one === "\\'" ? "'" : one === '"' ? '\\"' : one));
-  const name = parseIfJson(`"${escaped}"`);
-  return typeof name === "string" ? named(name) : null;
+  const name = unquoted(quoted!);
+  return name === undefined ? null : named(name);
+}
+
+/** A string in single or double quotes. Undefined if it has an invalid escape. */
+function unquoted(quoted: string): string | undefined {
+  if (quoted[0] === '"') return parseIfJson(quoted) as string | undefined;
+  const escaped = quoted.slice(1, -1).replace(/\\.|"/g, (one) => (one === "\\'" ? "'" : one === '"' ? '\\"' : one));
+  return unquoted(`"${escaped}"`);
 }
 
 /** Whether the path can match one place at most. */
@@ -101,78 +235,4 @@ export function isDefinite(segments: readonly Segment[]): boolean {
   return segments.every(
     ({ isDeep, selectors: [one, other] }) => !isDeep && !other && (one?.kind === "name" || one?.kind === "index"),
   );
-}
-
-/** The searches of one command in a valid document. They share a budget, and throw TOO_LARGE beyond it. */
-export class PathSearch {
-  readonly #bytes: Uint8Array;
-  readonly #root: JsonSpan;
-  #bytesLeft: number;
-
-  constructor(bytes: Uint8Array) {
-    const start = skipSpace(bytes, 0);
-    this.#bytes = bytes;
-    this.#root = { first: start, start, end: valueEnd(bytes, start) };
-    this.#bytesLeft = PASSES_MAX * bytes.length + SPARE_BYTES;
-  }
-
-  /**
-   * The matches, in the order of RFC 9535. If an object repeats a name, the last member counts, as in JSON.parse. With
-   * `withHidden` the last segment matches the earlier ones too.
-   */
-  find(segments: readonly Segment[], withHidden = false): readonly JsonSpan[] {
-    let places = [this.#root];
-    for (const segment of segments) {
-      const found: JsonSpan[] = [];
-      for (const place of places) this.#select(place, segment, withHidden && segment === segments.at(-1), found);
-      places = found;
-    }
-    return places;
-  }
-
-  #select(parent: JsonSpan, segment: Segment, withHidden: boolean, found: JsonSpan[]): void {
-    const opening = this.#bytes[parent.start];
-    if (opening !== OPEN_BRACE && opening !== OPEN_BRACKET) return;
-    const members = this.membersOf(parent);
-    for (const selector of segment.selectors) {
-      this.#spend(members.length * MEMBER_BYTES);
-      const chosen = opening === OPEN_BRACE ? this.#ofObject(members, selector) : ofArray(members, selector);
-      for (const member of selector.kind === "name" && !withHidden ? chosen.slice(-1) : chosen) found.push(member);
-      if (found.length > MATCHES_MAX) throw new EnvelopeError("TOO_LARGE", `a path has at most ${MATCHES_MAX} matches`);
-    }
-    if (segment.isDeep) for (const member of members) this.#select(member, segment, withHidden, found);
-  }
-
-  membersOf({ start: opening, end: after }: JsonSpan): JsonSpan[] {
-    const bytes = this.#bytes;
-    const members: JsonSpan[] = [];
-    this.#spend(after - opening);
-    const children = childrenOf(bytes, opening);
-    for (let at = 0; at < children.length; at += 2)
-      members.push({ first: children[at]!, start: children[at + 1]!, end: valueEnd(bytes, children[at + 1]!) });
-    return members;
-  }
-
-  #ofObject(members: readonly JsonSpan[], selector: Selector): readonly JsonSpan[] {
-    if (selector.kind !== "name") return selector.kind === "all" ? members : [];
-    return members.filter(({ first, start }) => {
-      this.#spend(start - first);
-      const quoted = this.#bytes.subarray(first, valueEnd(this.#bytes, first));
-      if (quoted.includes(BACKSLASH)) return JSON.parse(text(quoted)) === selector.name;
-      return quoted.length === selector.bytes.length + 2 && equalBytes(quoted.subarray(1, -1), selector.bytes);
-    });
-  }
-
-  #spend(byteCount: number): void {
-    this.#bytesLeft -= byteCount;
-    if (this.#bytesLeft < 0) throw new EnvelopeError("TOO_LARGE", "the path needs too many passes over the document");
-  }
-}
-
-function ofArray(members: readonly JsonSpan[], selector: Selector): readonly JsonSpan[] {
-  if (selector.kind === "slice")
-    return members.slice(selector.from, selector.to).filter((_, i) => i % selector.step === 0);
-  if (selector.kind !== "index") return selector.kind === "all" ? members : [];
-  const member = members.at(selector.index);
-  return member === undefined ? [] : [member];
 }

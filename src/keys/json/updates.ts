@@ -14,14 +14,13 @@ import { type ErrorResult, integerResult, isError, type Result } from "../../rec
 import { Right } from "../../record/system/access-format.ts";
 import { ALWAYS, type CommandWords, invalid, NEVER, SYNTAX_ERROR, type WriteRow } from "../command.ts";
 import type { KeyContext } from "../key-context.ts";
-import { checked, type Edit, orError, outermost, putEdited, spreadBytes, trimmedEnd } from "./documents.ts";
+import { checked, type Edit, filtered, orError, outermost, putEdited, spreadBytes, trimmedEnd } from "./documents.ts";
 import { Matches, NO_DOCUMENT } from "./matches.ts";
 import { isDefinite, parseQuery } from "./path-query.ts";
+import { operandOf } from "./path-search.ts";
 
 export const JSON_UPDATES_FEATURE = 57;
 
-/** Integers of up to so many characters are added and multiplied exactly. Longer numbers are doubles. */
-const INTEGER_LENGTH_MAX = 40;
 /** The sum or product of two short numbers may have all digits of a double. */
 export const RESULT_BYTES_MAX = 32;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
@@ -32,6 +31,7 @@ const UPDATE = record({ isSpread: flag, path: blob, json: rest });
 export const UPDATE_FACTS = {
   place: "keys", feature: JSON_UPDATES_FEATURE, keys: "own", rights: Right.read | Right.write, reads: "value",
   growth: "appends", copied: "whole", expiry: "kept", event: "set", answersValue: ALWAYS, provesWrite: NEVER,
+  laterForm: filtered((value) => decodeWhole(UPDATE, value)?.path),
 } as const;
 
 // biome-ignore format: a table
@@ -95,10 +95,6 @@ export function calculate(matches: Matches, edits: Edit[], json: Uint8Array, ope
   const answer = path.isLegacy ? numbers.findLast((one) => one !== null) : `[${numbers.map(String).join()}]`;
   if (answer === undefined) throw invalidArgument(`Path '${path.text}' does not exist or does not contains a number`);
   return { kind: "bytes", bytes: utf8(answer) };
-}
-
-function operandOf(number: string): bigint | number {
-  return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
 }
 
 /** The sum or the product. With a double it stays a double, so it keeps a fraction. */

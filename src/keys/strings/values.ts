@@ -1,6 +1,13 @@
 /** Commands on whole values: SET in all its forms, APPEND, DEL, GETDEL, GET, STRLEN and JGET. Any thread. */
 import { EMPTY_BYTES, utf8 } from "../../core/bytes/bytes.ts";
-import { CommandType, MODIFIER_GET, MODIFIER_KEEPTTL, MODIFIER_NX, MODIFIER_XX } from "../../record/command-format.ts";
+import {
+  CommandType,
+  MODIFIER_GET,
+  MODIFIER_KEEPTTL,
+  MODIFIER_NX,
+  MODIFIER_STRING,
+  MODIFIER_XX,
+} from "../../record/command-format.ts";
 import { errorResult, type ErrorResult, integerResult, NIL, OK, type Result } from "../../record/result.ts";
 import { fieldOf, parsePath } from "../../core/text/json-path.ts";
 import { Right } from "../../record/system/access-format.ts";
@@ -61,8 +68,9 @@ function applyPut(context: KeyContext): Result | null {
 function applyConditionalPut(context: KeyContext): Result | null {
   const { modifiers, bytes, valueStart, valueEnd } = context.command;
   const wantsOld = (modifiers & MODIFIER_GET) !== 0;
+  const needsString = (modifiers & (MODIFIER_GET | MODIFIER_STRING)) !== 0;
   // Without a modifier the old version does not matter, and damage to it must not refuse the write.
-  const isPresent = wantsOld ? context.isPresent() : modifiers !== 0 && context.exists();
+  const isPresent = needsString ? context.isPresent() : modifiers !== 0 && context.exists();
   const old = wantsOld && isPresent ? ({ kind: "bytes", bytes: context.presentValue() } as const) : NIL;
   const forbidden = isPresent ? MODIFIER_NX : MODIFIER_XX;
   if ((modifiers & forbidden) !== 0) return old;

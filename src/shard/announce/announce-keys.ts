@@ -107,6 +107,7 @@ class Rehearsal implements KeyVersions {
   readonly valueBytesMax = REHEARSED_BYTES_MAX;
   readonly allowsBulk = true;
   readonly allowsFieldExpiry = true;
+  readonly allowsStreamCounts = true;
   readonly #store: VersionStore;
   readonly #bucket: number;
   readonly #name: string;

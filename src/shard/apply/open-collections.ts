@@ -53,6 +53,7 @@ interface Step {
   readonly origin: number;
   readonly allowsBulk: boolean;
   readonly allowsFieldExpiry: boolean;
+  readonly allowsStreamCounts: boolean;
 }
 
 interface OpenPage {
@@ -102,13 +103,13 @@ export class OpenCollections implements DeferredWrites {
   }
 
   #run(keyHash: number): Result | null {
-    const { command, store, allowsBulk, allowsFieldExpiry } = this.#context;
+    const { command, store, allowsBulk, allowsFieldExpiry, allowsStreamCounts } = this.#context;
     const key = this.#keyOf(keyHash);
     const call = key && decodeCall({ bytes: command.bytes, start: command.valueStart, end: command.valueEnd });
     if (key === null || call === null) return null;
     const { stampHigh, stampLow, origin } = command;
     const { byteCount, versionCount } = key;
-    const result = key.run({ call, stampHigh, stampLow, origin, allowsBulk, allowsFieldExpiry });
+    const result = key.run({ call, stampHigh, stampLow, origin, allowsBulk, allowsFieldExpiry, allowsStreamCounts });
     this.#stepCount += 1;
     this.#byteCount += key.byteCount - byteCount;
     this.#versionCount += key.versionCount - versionCount;
@@ -257,6 +258,10 @@ class OpenKey implements OpenKeyVersions {
 
   get allowsFieldExpiry(): boolean {
     return this.#collection.step!.allowsFieldExpiry;
+  }
+
+  get allowsStreamCounts(): boolean {
+    return this.#collection.step!.allowsStreamCounts;
   }
 
   nextSeed(): readonly [number, number, number] {

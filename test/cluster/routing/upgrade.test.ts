@@ -11,6 +11,7 @@ import {
   CommandType,
   MODIFIER_BULK,
   MODIFIER_FIELD_EXPIRY,
+  MODIFIER_STREAM_COUNTS,
   rangeOf,
 } from "../../../src/record/command-format.ts";
 import { LeadingGroup, routerOver } from "../leading-group.ts";
@@ -33,9 +34,10 @@ test("a transaction that reads a collection is refused until all members know co
 });
 
 test.each([
-  [Feature.bulkTrees, MODIFIER_FIELD_EXPIRY],
-  [Feature.fieldExpiry, MODIFIER_BULK],
-  [0, MODIFIER_BULK | MODIFIER_FIELD_EXPIRY],
+  [Feature.bulkTrees, MODIFIER_FIELD_EXPIRY | MODIFIER_STREAM_COUNTS],
+  [Feature.fieldExpiry, MODIFIER_BULK | MODIFIER_STREAM_COUNTS],
+  [Feature.streamCounts, MODIFIER_BULK | MODIFIER_FIELD_EXPIRY],
+  [0, MODIFIER_BULK | MODIFIER_FIELD_EXPIRY | MODIFIER_STREAM_COUNTS],
 ])(
   "a leader gives commands on collections only the modifiers that all members know: without %d",
   (lacking, modifiers) => {

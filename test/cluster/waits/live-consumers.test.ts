@@ -1,7 +1,6 @@
 /** A consumer that polls an empty stream is alive, although its polls change nothing. */
 import { expect, spyOn, test } from "bun:test";
 import { Feature } from "../../../src/cluster/api/features.ts";
-import { FeatureAgreement } from "../../../src/cluster/members/feature-agreement.ts";
 import { TIMED_OUT } from "../../../src/cluster/waits/waits.ts";
 import { Proposer } from "../../../src/cluster/writes/proposer.ts";
 import { connect } from "../../../src/client.ts";
@@ -10,6 +9,7 @@ import { CommandType } from "../../../src/record/command-format.ts";
 import { serve } from "../../cli/import/served-database.ts";
 import { movableTime } from "../../held-time.ts";
 import { RespPeer } from "../changes/resp-peer.ts";
+import { withoutFeature } from "../without-feature.ts";
 import { longTest } from "../../scale.ts";
 import { NAMES, Queues } from "./simulated-queues.ts";
 
@@ -148,10 +148,7 @@ test("on full disks, polls of known and new consumers still answer", () => {
 
 test("until all members have the feature, a poll has the outcome of older builds", async () => {
   await using node = await start();
-  const { isAgreed } = FeatureAgreement.prototype;
-  using _ = spyOn(FeatureAgreement.prototype, "isAgreed").mockImplementation(function (feature) {
-    return feature !== Feature.liveConsumers && isAgreed.call(this, feature);
-  });
+  using _ = withoutFeature(Feature.liveConsumers);
   for (const line of [POLL, SHORT_WAIT, inScript(POLL), "XCLAIM s g ann 0 1-1"]) await node.peer.ask(line);
   expect(await node.peer.ask("XINFO CONSUMERS s g")).toBe("");
   expect(await node.peer.ask("XREAD STREAMS s +")).toContain("upgrade all nodes");

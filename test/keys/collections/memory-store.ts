@@ -12,6 +12,7 @@ export function newStore(terms = {}) {
     valueBytesMax: 2 ** 22,
     allowsBulk: true,
     allowsFieldExpiry: true,
+    allowsStreamCounts: true,
     ...terms,
     heads,
     pages,

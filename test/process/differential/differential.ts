@@ -4,8 +4,10 @@
  */
 import { utf8 } from "../../../src/core/bytes/bytes.ts";
 import { Random } from "../../../src/core/random.ts";
+import type { Production } from "./command-grammar.ts";
 import { isSame } from "./comparison.ts";
 import { Generator } from "./generator.ts";
+import { hasWord } from "./intended-differences.ts";
 import { splitReplies } from "./reply-frames.ts";
 import { encodeStep, nameOf, showStep, type Step, wordAt } from "./step.ts";
 import { WireClient } from "./wire-client.ts";
@@ -29,6 +31,8 @@ interface Campaign {
   readonly commands: number;
   /** Looks for so many differences that are not alike. */
   readonly differencesMax: number;
+  /** For a server that is later than Redis 7.0: the productions to use instead of `LATER_GRAMMAR`. */
+  readonly grammar?: readonly Production[];
   readonly onDifference?: (difference: Difference) => void;
   readonly onProgress?: (done: number) => void;
 }
@@ -37,11 +41,12 @@ interface Campaign {
 export async function findDifferences(campaign: Campaign): Promise<Difference[]> {
   const { redisPort, ourPort, seed } = campaign;
   const known = await commandsOf(ourPort);
-  const isLater = (await commandsOf(redisPort)).has("hsetex");
+  const isLater = await isLaterServer(redisPort);
   const found = new Map<string, Difference>();
   for (let done = 0, round = 0; done < campaign.commands; round++) {
     const random = new Random(seed + round);
-    const batches = new Generator(random, known, isLater).round(Math.min(STEPS_OF_ROUND, campaign.commands - done));
+    const generator = new Generator(random, known, isLater, campaign.grammar);
+    const batches = generator.round(Math.min(STEPS_OF_ROUND, campaign.commands - done));
     done += batches.reduce((sum, batch) => sum + batch.length, 0);
     const difference = await firstDifference(redisPort, ourPort, batches);
     if (difference !== null && !found.has(signature(difference))) {
@@ -118,9 +123,13 @@ async function firstDifference(
   const redis = new Side(redisPort, hasTransactions);
   const ours = new Side(ourPort, hasTransactions);
   const before: Step[] = [];
+  // Redis 7.0 miscounts the entries that a group has read.
+  let comparesCounts = await isLaterServer(redisPort);
   try {
     for (const batch of batches) {
-      const [theirs, mine] = await Promise.all([redis.replies(batch), ours.replies(batch)]);
+      comparesCounts &&= !batch.some(mayFalsifyCount);
+      const replies = await Promise.all([redis.replies(batch), ours.replies(batch)]);
+      const [theirs, mine] = comparesCounts ? replies : replies.map(withoutCounts);
       const difference = compareBatch(before, batch, theirs, mine);
       if (difference !== null) return difference;
       before.push(...batch);
@@ -130,6 +139,15 @@ async function firstDifference(
     redis.close();
     ours.close();
   }
+}
+
+/** Valkey keeps a false count for good. Here it is corrected when the group reaches the last entry. */
+function mayFalsifyCount(step: Step): boolean {
+  return ["entriesread", "xsetid", "lastid"].some((word) => hasWord(step, word));
+}
+
+function withoutCounts(replies: Uint8Array): Uint8Array {
+  return Buffer.from(latin1(replies).replace(/(\n(?:entries-read|lag)\r\n)[^\r]+/g, "$1:0"), "latin1");
 }
 
 function compareBatch(
@@ -217,6 +235,10 @@ function batched(steps: readonly Step[]): Step[][] {
 
 async function empty(port: number): Promise<void> {
   await ask(port, "FLUSHALL");
+}
+
+async function isLaterServer(port: number): Promise<boolean> {
+  return (await commandsOf(port)).has("hsetex");
 }
 
 const knownByPort = new Map<number, ReadonlySet<string>>();

@@ -69,7 +69,7 @@ export class Generator {
   readonly #weight: number;
   readonly #isLater: boolean;
 
-  constructor(random: Random, known: ReadonlySet<string>, isLater = false) {
+  constructor(random: Random, known: ReadonlySet<string>, isLater = false, laterGrammar = LATER_GRAMMAR) {
     this.#isLater = isLater;
     this.#random = random;
     this.#words = new Words(random);
@@ -77,7 +77,7 @@ export class Generator {
     const families = [...COLLECTION_GRAMMAR, ...ORDERED_GRAMMAR].filter(() => random.chance(0.4)).flat();
     const general = families.length === 0 ? GRAMMAR : GRAMMAR.map((one) => ({ ...one, weight: one.weight / 6 }));
     const transactions = GRAMMAR.filter(({ command }) => command === "multi" || command === "exec");
-    const chosen = isLater ? [...LATER_GRAMMAR, ...transactions] : [...general, ...families];
+    const chosen = isLater ? [...laterGrammar, ...transactions] : [...general, ...families];
     this.#productions = chosen.filter(({ command }) => command === UNKNOWN || known.has(command));
     this.#weight = this.#productions.reduce((sum, { weight }) => sum + weight, 0);
   }
@@ -124,6 +124,8 @@ export class Generator {
       if (inTransaction && NOT_IN_TRANSACTIONS.has(nameOf(step))) continue;
       if (isWatching && NOT_WHILE_WATCHING.has(nameOf(step))) continue;
       if (!this.#isLater && /^z(rev)?rank$/.test(nameOf(step)) && step.args.length > 3) continue;
+      // Redis 7.0 lets XSETID go below a deleted id.
+      if (!this.#isLater && nameOf(step) === "xsetid") continue;
       if (this.#isLater && differsInValkey(step, inTransaction)) continue;
       if (isHarmful(step) || isFleeting(step) || isOmitted(step)) continue;
       // Valkey words the errors of scripts in another way.

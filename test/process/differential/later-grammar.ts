@@ -4,6 +4,7 @@
  */
 import { onKeyOf } from "./collection-grammar.ts";
 import { type Production, production } from "./command-grammar.ts";
+import { STREAMS } from "./ordered-grammar.ts";
 import { nameOf, type Step, wordAt } from "./step.ts";
 import type { Word, Words } from "./words.ts";
 
@@ -77,4 +78,29 @@ export const LATER_GRAMMAR: readonly Production[] = [
   ...["get", "ttl"].map((name) => production(2, name, (words) => [words.key()])),
   sorted(2, "zadd", (words) => [words.pick(["1", "2.5", "inf"]), field(words)]),
   ...["zrank", "zrevrank"].map((name) => sorted(2, name, (words) => [field(words), words.pick(["WITHSCORE", "FOO"])])),
+];
+
+const recentId = (words: Words): Word => String(Math.max(0, words.serial(0) - words.between(-1, 6)));
+const trim = (words: Words): Word[] =>
+  words.chance(0.5) ? ["MAXLEN", String(words.between(0, 5))] : ["MINID", recentId(words)];
+const group = (words: Words): Word => words.pick(["g1", "g2"]);
+const position = (words: Words): Word => words.pick(["0", "$", recentId(words)]);
+
+/** Commands on one short stream, so that groups often fall behind a trim or meet a deleted entry. */
+// biome-ignore format: a table
+export const LAG_GRAMMAR: readonly Production[] = [
+  production(30, "xadd", (words) => ["x0", ...(words.chance(0.2) ? trim(words) : []), String(words.serial(1)), "f", "v"]),
+  production(4, "xtrim", (words) => ["x0", ...trim(words)]),
+  production(4, "xdel", (words) => ["x0", recentId(words)]),
+  production(4, "xgroup", (words) => [words.pick(["CREATE", "SETID"]), "x0", group(words), position(words)]),
+  production(12, "xreadgroup", (words) =>
+    ["GROUP", group(words), "c1", "COUNT", String(words.between(0, 3)), "STREAMS", "x0", ">"]),
+  production(20, "xinfo", () => ["GROUPS", "x0"]),
+  production(3, "xinfo", () => ["STREAM", "x0", "FULL"]),
+];
+
+// biome-ignore format: a table
+export const STREAM_GRAMMAR: readonly Production[] = [
+  ...STREAMS.filter(({ command }) => command !== "eval"), ...LAG_GRAMMAR,
+  production(6, "xsetid", (words) => ["x0", recentId(words), ...words.options(1, [() => ["MAXDELETEDID", recentId(words)]])]),
 ];

@@ -115,7 +115,7 @@ function streams(words: Words, usual: string): Word[] {
 }
 
 // biome-ignore format: a table
-const STREAMS: readonly Production[] = [
+export const STREAMS: readonly Production[] = [
   stream(12, "xadd", (words) => [...(words.chance(0.1) ? ["NOMKSTREAM"] : []), ...(words.chance(0.15) ? trim(words) : []),
     words.chance(0.9) ? `${words.serial(words.between(0, 1))}-*` : id(words),
     ...words.many(1, 2, () => [words.member(), words.value()]).flat()]),

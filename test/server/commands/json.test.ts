@@ -1,6 +1,9 @@
 /** The JSON commands through node-redis, scripts and REST, on a node with four shards. */
 import { afterAll, expect, test } from "bun:test";
 import { createClient } from "redis";
+import { Feature } from "../../../src/cluster/api/features.ts";
+import { withoutFeature } from "../../cluster/without-feature.ts";
+import { countProposals } from "../../cluster/proposal-count.ts";
 import { until } from "../../until.ts";
 import { serve } from "../http/served.ts";
 import { useJsonCalls } from "./json-calls.ts";
@@ -128,4 +131,91 @@ test("schemas, indexes and keyspace notifications follow the edits", async () =>
   expect(events.toSorted()).toEqual(["set a", "set b"]);
   await send("CONFIG SET notify-keyspace-events ");
   for (const client of [redis, listener]) client.destroy();
+});
+
+/** A client in a new spread bucket. */
+async function inBucket(name: string) {
+  const redis = await createClient({ url: `redis://${served.client}`, RESP: 2 }).connect();
+  const send = (command) => redis.sendCommand(command).catch(({ message }) => message);
+  const bucket = name.replaceAll(" ", "-").toLowerCase();
+  for (const line of [`BUCKET CREATE ${bucket} PLACEMENT spread`, `USE ${bucket}`]) await send(words(line));
+  return { send, [Symbol.dispose]: () => redis.destroy() };
+}
+
+const COLLECTIONS = {
+  hash: "HSET hash f v",
+  list: "RPUSH list v",
+  set: "SADD set v",
+  zset: "ZADD zset 1 v",
+  stream: "XADD stream * f v",
+};
+
+test.each(Object.keys(WAYS))("a whole document replaces any string and no collection: %s", async (way) => {
+  using client = await inBucket(`whole ${way}`);
+  const { send } = client;
+  for (const [key, line] of Object.entries(COLLECTIONS)) {
+    await send(words(line));
+    for (const form of ["SET k $ 1", "SET k . 1 NX", "SET k $ 1 XX", "MSET k $ 1", "MERGE k $ 1", "DEL k $"])
+      expect(await WAYS[way](send, words(`JSON.${form.replace("k", key)}`)), form).toContain("WRONGTYPE");
+    expect(await send(["TYPE", key])).toBe(key);
+  }
+  await send(words("SET text plain EX 900"));
+  expect(await WAYS[way](send, words("JSON.SET text $ [1]"))).toBe("OK");
+  expect([await send(words("GET text")), await send(words("PERSIST text"))]).toEqual(["[1]", 1]);
+});
+
+test("a whole document is one command of the log, under a schema and during an upgrade too", async () => {
+  using client = await inBucket("cheap");
+  const send = (line) => client.send(words(line));
+  await send('BUCKET SCHEMA ADD cheap {"type":"array"}');
+  await send("JSON.SET k $ [0]");
+  using proposals = countProposals();
+  expect(await send("JSON.SET k $ [1]")).toBe("OK");
+  expect(proposals.count).toBe(1);
+  expect(await send("JSON.SET k $ 1")).toStartWith("SCHEMA");
+  using _ = withoutFeature(Feature.stringPuts);
+  expect(await send("JSON.SET k $ [2]")).toBe("OK");
+  // An older member would apply it, so all members do.
+  await send("USE 0");
+  expect([await send("HSET old f v"), await send("JSON.SET old $ 1")]).toEqual([1, "OK"]);
+});
+
+const CART = '{"items":[{"sku":"a","n":1,"on":true,"l":[1]},{"sku":"b","n":2}]}';
+const A = "$.items[?(@.sku=='a')]";
+// biome-ignore format: a table
+const FILTERED_WRITES = [
+  [`NUMINCRBY cart ${A}.n 5`, "[6]"], [`NUMMULTBY cart ${A}.n 2`, "[12]"], [`TOGGLE cart ${A}.on`, [0]],
+  [`ARRAPPEND cart ${A}.l 2 3`, [3]], [`ARRINSERT cart ${A}.l 0 0`, [4]], [`ARRPOP cart ${A}.l`, ["3"]],
+  [`ARRTRIM cart ${A}.l 1 2`, [2]], [`CLEAR cart ${A}.l`, 1], [`SET cart ${A}.n 7`, "OK"], [`MSET cart ${A}.on 0`, "OK"],
+  [`MERGE cart ${A} {"x":1}`, "OK"], [`FORGET cart ${A}.l`, 1], [`STRAPPEND cart ${A}.sku "z"`, [2]],
+  ['DEL cart items[?(@.sku=="b")]', 1],
+];
+
+test("every command takes a filter", async () => {
+  using client = await inBucket("filters");
+  const send = (line) => client.send(words(`JSON.${line}`));
+  await send(`SET cart $ ${CART}`);
+  // biome-ignore format: a table
+  const reads = [
+    ['GET cart $.items[?(@.sku=="b")].n', "[2]"], ["GET cart FORMAT STRING .items[?@.n>1].sku", '"b"'],
+    [`MGET cart none ${A}.n`, ["[1]", null]], [`TYPE cart ${A}`, ["object"]], [`STRLEN cart ${A}.sku`, [1]],
+    [`ARRLEN cart ${A}.l`, [1]], [`ARRINDEX cart ${A}.l 1`, [0]], [`OBJLEN cart ${A}`, [4]],
+    ["OBJKEYS cart $..[?(@.n==2)]", [["sku", "n"]]],
+  ];
+  for (const [line, reply] of [...reads, ...FILTERED_WRITES]) expect(await send(line), line).toEqual(reply);
+  expect(await send("GET cart")).toBe('{"items":[{"sku":"az","n":7,"on":0,"x":1}]}');
+});
+
+test("a write with a filter waits for all members, and a read does not", async () => {
+  using client = await inBucket("early");
+  const { send } = client;
+  using _ = withoutFeature(Feature.jsonFilters);
+  await send(words(`JSON.SET cart $ ${CART}`));
+  for (const [line] of FILTERED_WRITES)
+    for (const way of ["alone", "in a script", "in BEGIN"])
+      expect(await WAYS[way](send, words(`JSON.${line}`)), `${line} ${way}`).toContain("upgrade all nodes");
+  const call = { name: "json.del", arguments: [A] };
+  expect(JSON.stringify(await served.ask("POST /v1/buckets/early/keys/cart/call", call))).toContain("upgrade all");
+  expect([await send(words(`JSON.GET cart ${A}.n`)), await send(words("GET cart"))]).toEqual(["[1]", CART]);
+  expect(await send(words("JSON.SET cart $['[?(a)]'] 1"))).toBe("OK");
 });

@@ -184,6 +184,8 @@ function setId(keys: Keyspace, args: Args): Reply {
   }
   const stream = findStream(keys, args[1]!);
   if (stream === null) throw refusal("no such key", "NO_KEY");
+  if (keys.allowsStreamCounts && lastId < stream.meta.deletedIdMax)
+    throw refusal("The ID specified in XSETID is smaller than current max_deleted_entry_id");
   if (stream.countUpTo(lastId) < stream.length)
     throw refusal("The ID specified in XSETID is smaller than the target stream top item");
   if (entriesAdded !== null && entriesAdded < stream.length)

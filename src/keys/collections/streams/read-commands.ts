@@ -146,13 +146,10 @@ function readNew(
   // A key may be named many times, and its pages count only once.
   for (const { key, value } of entries) keys.spend(key.length + value.length);
   if (group !== null && entries.length > 0) {
-    let { lastId, entriesRead } = group.position;
-    for (const { key } of entries) {
-      lastId = idInKey(key);
-      entriesRead = stream.entriesReadAfter(entriesRead, lastId);
-      if (read.needsAck) group.deliver(lastId, { consumer: read.consumer, timeMs: keys.nowMs, count: 1n });
-    }
-    group.moveTo({ lastId, entriesRead });
+    const ids = entries.map(({ key }) => idInKey(key));
+    if (read.needsAck)
+      for (const id of ids) group.deliver(id, { consumer: read.consumer, timeMs: keys.nowMs, count: 1n });
+    group.moveTo(stream.positionAfter(group.position, ids));
   }
   return entries.map(entryReply);
 }

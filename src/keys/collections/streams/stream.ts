@@ -40,9 +40,12 @@ export class Stream {
   /** The key of an entry is its id, and the value its encoded fields. */
   readonly entries: BTree;
   readonly #collection: Collection;
+  /** False replays the counts of older builds, which missed the entries that a trim took from a group. */
+  readonly #isExact: boolean;
   #meta: Readonly<StreamMeta> | null = null;
 
-  constructor(collection: Collection) {
+  constructor(collection: Collection, isExact: boolean) {
+    this.#isExact = isExact;
     this.entries = collection.first;
     this.#collection = collection;
   }
@@ -117,9 +120,18 @@ export class Stream {
     return group;
   }
 
-  /** The entries that a group has read after it has read this next one. */
-  entriesReadAfter(entriesRead: bigint, id: StreamId): bigint {
-    return entriesRead === UNKNOWN_READ || this.#hasGapFrom(id) ? this.#ordinalOf(id) : entriesRead + 1n;
+  /** The position of a group after it has read these next entries. Reading the last entry corrects a false count. */
+  positionAfter({ lastId, entriesRead }: GroupPosition, ids: readonly StreamId[]): GroupPosition {
+    // A trim may have removed unread entries before the first one. Its rank shows that without reading the first page.
+    const firstId = this.countUpTo(lastId) === 0 ? ids[0] : null;
+    for (const id of ids) {
+      const isNext = this.#isExact
+        ? id !== firstId && !this.#hasGapFrom(lastId) && id !== this.meta.lastId
+        : !this.#hasGapFrom(id);
+      entriesRead = isNext && entriesRead !== UNKNOWN_READ ? entriesRead + 1n : this.#ordinalOf(id);
+      lastId = id;
+    }
+    return { lastId, entriesRead };
   }
 
   /** The entries that a group has yet to read. Null if deletions make the number unknown. */
@@ -127,21 +139,24 @@ export class Stream {
     const { entriesAdded } = this.meta;
     const isCounted = entriesAdded > 0n && entriesRead !== UNKNOWN_READ && !this.#hasGapFrom(lastId);
     const read = isCounted ? entriesRead : this.#ordinalOf(lastId);
-    return read === UNKNOWN_READ ? null : BigInt.asIntN(64, entriesAdded - read);
+    if (read === UNKNOWN_READ) return null;
+    return this.#isExact && lastId >= this.meta.lastId ? 0n : BigInt.asIntN(64, entriesAdded - read);
   }
 
-  /** Whether an entry from this id on may have been deleted from the middle of the stream. */
+  /** Whether an entry from this id on may have been deleted, other than by a trim. */
   #hasGapFrom(id: StreamId): boolean {
     const { deletedIdMax } = this.meta;
-    return deletedIdMax !== ID_MIN && id <= deletedIdMax && this.length > 0 && this.firstId <= deletedIdMax;
+    if (deletedIdMax === ID_MIN || id > deletedIdMax || this.length === 0) return false;
+    return this.#isExact || this.firstId <= deletedIdMax;
   }
 
   /** The number of entries that were ever added up to this id. As in Redis, it is known only at the two ends. */
   #ordinalOf(id: StreamId): bigint {
-    const { lastId, entriesAdded } = this.meta;
+    const { lastId, entriesAdded, deletedIdMax } = this.meta;
     if (entriesAdded === 0n || id === lastId || (id < lastId && this.length === 0)) return entriesAdded;
     const { firstId } = this;
-    if (id > firstId || this.#hasGapFrom(ID_MIN)) return UNKNOWN_READ;
+    if (id > firstId || this.#hasGapFrom(firstId)) return UNKNOWN_READ;
+    if (this.#isExact && id !== ID_MIN && id < deletedIdMax) return UNKNOWN_READ;
     return entriesAdded - BigInt(this.length) + (id === firstId ? 1n : 0n);
   }
 
@@ -303,11 +318,11 @@ function named(tree: BTree, section: Section, countMax = Number.POSITIVE_INFINIT
 
 export function findStream(keys: Keyspace, key: string): Stream | null {
   const collection = keys.find(key, VersionKind.stream);
-  return collection === null ? null : new Stream(collection);
+  return collection === null ? null : new Stream(collection, keys.allowsStreamCounts);
 }
 
 export function openStream(keys: Keyspace, key: string): Stream {
-  return new Stream(keys.open(key, VersionKind.stream));
+  return new Stream(keys.open(key, VersionKind.stream), keys.allowsStreamCounts);
 }
 
 /** The value is null for a pending entry that was deleted from the stream. */
