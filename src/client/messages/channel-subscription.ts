@@ -109,7 +109,8 @@ export class ChannelSubscription<T> implements Subscription<T> {
   /** Subscribes within the timeout, if possible not over `avoided`. */
   async #begin(avoided: Channel | null): Promise<void> {
     const caller = this.#caller;
-    const deadline = caller.deadline({ ...this.#options, signal: this.#ended.signal });
+    // A short timeout for the start must not prevent every return.
+    const deadline = caller.deadline({ ...(avoided === null && this.#options), signal: this.#ended.signal });
     const request = {
       type: "subscribe",
       deadlineMs: 0,

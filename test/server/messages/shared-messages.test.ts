@@ -112,3 +112,19 @@ test("a publisher waits for receivers that catch up, not for a laggard, and for 
   expect(publish([stopped])).toBeWithin(200, 300);
   expect(publish([stopped])).toBe(0);
 });
+
+test("a typed subscription loses even a single message if memory is short, and a connection does not", () => {
+  const { memory, shared } = sharedMessages(4 * MIB);
+  const [old, recent] = [1000, 2000].map((stillSinceMs) => {
+    const queue = queueWith(shared, []);
+    queue.stillSinceMs = stillSinceMs;
+    queue.add(new Uint8Array(3 * MIB));
+    return queue;
+  });
+  const connection = queueWith(shared, [new Uint8Array(MIB)]);
+  shared.dropStill(1500);
+  expect([old.count, recent.count, connection.count]).toEqual([0, 1, 1]);
+  shared.relieve();
+  expect([recent.count, connection.count]).toEqual([0, 1]);
+  expect(memory.countedBytes).toBeLessThan(2 * MIB);
+});
