@@ -80,7 +80,7 @@ const ARROWS = listsOf({
 const SUBFOLDERS = listsOf({
   cli: "resp export security load cluster ledger bench terminal backup sim tune import prompt",
   "cli/import": "sources",
-  client: "transport integrity collections find growth messages past schemas transaction",
+  client: "transport integrity collections find growth messages past schemas queues transaction",
   cluster: `link api catalog members peers locks writes catch-up key-use reads group routing commit changes
     waits moments interactive growth health compare`,
   console: "parts pages",
@@ -91,9 +91,10 @@ const SUBFOLDERS = listsOf({
   env: "threads encryption disk network",
   keys: "strings collections json",
   "keys/collections": "field-expiry sorted-sets streams",
-  modules: "search scripts integrity schemas quorum cache",
+  modules: "search scripts integrity schemas quorum cache queues",
   "modules/cache": "shard node",
   "modules/integrity": "shard node ports",
+  "modules/queues": "shard node ports",
   "modules/quorum": "node",
   "modules/schemas": "ports",
   "modules/scripts": "lua node ports",

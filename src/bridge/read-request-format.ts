@@ -247,6 +247,9 @@ const READS = [
   // A leader sends this only to its own shard. Result: bytes, a CACHE_REPORT with at most `keysMax` evictable keys from
   // the key `from` on. The shard tallies the bucket from the first such read on, until one has `isLast`.
   kind("cache", 90, { onlyExpiring: flag, onlyNearest: flag, from: ownedBlob, keysMax: u32, isLast: flag }),
+  // Feature.queues. Result: bytes, a QUEUE_REPORT with this queue, or with all. The shard tallies the bucket from the
+  // first such read on.
+  kind("queues", 91, { queue: nullable(ownedBlob) }),
 ] as const;
 
 /** The members of `Feature` (cluster/api/features.ts) that only add reads. */

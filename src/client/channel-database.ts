@@ -35,6 +35,8 @@ import type {
   Destination,
   GrowOptions,
   PublishOptions,
+  Queue,
+  QueueOptions,
   Snapshot,
   SubscribeOptions,
   Subscription,
@@ -48,6 +50,8 @@ import { DEFAULT_REPLICAS } from "../core/levels.ts";
 import { checkOptions, warnOnce } from "./known-options.ts";
 import { MessageCalls } from "./messages/message-calls.ts";
 import { HeldSnapshot } from "./past/held-snapshot.ts";
+import { QueueCalls } from "./queues/queue-calls.ts";
+import { TypedQueue } from "./queues/typed-queue.ts";
 import { Transactions } from "./transaction/transactions.ts";
 import { Values } from "./values.ts";
 import { jsonMap } from "./result-json.ts";
@@ -78,6 +82,10 @@ export class ChannelDatabase implements Database {
   bucket<T = unknown, K = string>(name: string, options: BucketOptions<T, K> = {}): Bucket<T, K> {
     const values = new Values(options);
     return new TypedBucket(new KeyCalls(this.#caller, name, options), values) as Bucket<T> as Bucket<T, K>;
+  }
+
+  queue<T = unknown>(name: string, options: QueueOptions<T> = {}): Queue<T> {
+    return new TypedQueue(new QueueCalls(this.#caller, name, options));
   }
 
   snapshot(options: CallOptions = {}): Promise<Snapshot> {

@@ -18,11 +18,13 @@ import type { BucketQueries } from "./find/find-types.ts";
 import type { BucketMoves, DatabaseGrowth } from "./growth/growth-types.ts";
 import type { BucketIntegrity, DatabaseIntegrity, VerifyOptions } from "./integrity/integrity-types.ts";
 import type { DatabaseMessages } from "./messages/message-types.ts";
+import type { DatabaseQueues, TransactionQueues } from "./queues/queue-types.ts";
 import type { CollectionType } from "../core/key-types.ts";
 
 export type * from "./growth/growth-types.ts";
 export type * from "./integrity/integrity-types.ts";
 export type * from "./messages/message-types.ts";
+export type * from "./queues/queue-types.ts";
 export type * from "./schemas/schema-types.ts";
 export type { CallOptions, Entry, Key, KeyEntry, Page, Tuple, TuplePart };
 
@@ -391,7 +393,7 @@ export interface LockOptions {
   readonly shared?: boolean;
 }
 
-export interface Transaction {
+export interface Transaction extends TransactionQueues {
   /** 1 in the first run of the function, 2 in its first repetition, and so on. */
   readonly attempt: number;
   /** Opens a bucket in the transaction. Pass its name, or a bucket of the database to use its codec and schema. */
@@ -521,7 +523,7 @@ export interface Buckets extends BucketMoves {
   count(name: string, options?: CallOptions): Promise<number>;
 }
 
-export interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth, DatabaseMessages {
+export interface Database extends AsyncDisposable, DatabaseIntegrity, DatabaseGrowth, DatabaseQueues, DatabaseMessages {
   /** Returns a handle to a bucket, without sending a request. If the bucket does not exist, the first call rejects. */
   bucket<T = unknown, K = string>(name: string, options?: BucketOptions<T, K>): Bucket<T, K>;
   readonly buckets: Buckets;

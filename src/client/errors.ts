@@ -136,6 +136,18 @@ export class SchemaError extends InvalidArgumentError {
   }
 }
 
+/** The lease of a job has ended, or the job was removed. Its worker can no longer finish it. */
+export class LeaseLostError extends AbortedError {
+  constructor(message: string) {
+    super(message, "never");
+  }
+}
+
+/** The handler of a job throws this to make the job fail without further attempts. */
+export class PermanentJobError extends Error {
+  override readonly name: string = "PermanentJobError";
+}
+
 type ErrorClass = new (message: string, retry?: Retry, cause?: unknown) => EnvelopeError;
 
 const CLASSES: Readonly<Record<ErrorCode, ErrorClass>> = {

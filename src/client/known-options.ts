@@ -31,6 +31,7 @@ import type {
   WatchOptions,
 } from "./database.ts";
 import { InvalidArgumentError } from "./errors.ts";
+import type { JobListOptions, JobOptions, QueueOptions, WorkOptions } from "./queues/queue-types.ts";
 import type { ConnectOptions, TlsOptions } from "./settings.ts";
 
 type Names<Options> = { readonly [Name in keyof Required<Options>]: true };
@@ -52,6 +53,7 @@ const namesOf = (rows: readonly BucketSetting[]) =>
       [field, true],
     ]),
   );
+const JOB: Names<JobOptions> = { id: true, delayMs: true, at: true };
 const TLS: Names<TlsOptions> = { ca: true, cert: true, key: true, serverName: true };
 const CONNECT: Names<ConnectOptions> = {
   nodes: true,
@@ -132,6 +134,20 @@ const OPTIONS = {
     s3Region: true,
     encryptionKey: true,
   },
+  queue: {
+    bucket: true,
+    codec: true,
+    schema: true,
+    attempts: true,
+    backoffMs: true,
+    leaseMs: true,
+    timeLimitMs: true,
+  } satisfies Names<QueueOptions<unknown>>,
+  "queue.add": { ...CALL, ...JOB },
+  "queue.add in a transaction": JOB,
+  "queue.list": { ...CALL, limit: true } satisfies Names<JobListOptions>,
+  "queue.work": { concurrency: true, onError: true } satisfies Names<WorkOptions<unknown>>,
+  "a call on a queue": CALL,
   connect: CONNECT,
   tls: TLS,
 };
@@ -155,6 +171,12 @@ const STRICT: ReadonlySet<keyof typeof OPTIONS> = new Set([
   "migrate",
   "grow",
   "growth.plan",
+  "queue",
+  "queue.add",
+  "queue.add in a transaction",
+  "queue.list",
+  "queue.work",
+  "a call on a queue",
 ]);
 
 /** Throws INVALID_ARGUMENT if the options are not an object, or ask for a verification that the call cannot do. */

@@ -1,5 +1,5 @@
 /** The coordinator of a real node. Its parts pass requests on to the code that serves them. Main thread only. */
-import { isQuorum } from "../core/bucket-kinds.ts";
+import { isForQueues, isQuorum } from "../core/bucket-kinds.ts";
 import { ReplicaWait } from "./health/replica-wait.ts";
 import { BUCKET_SETTINGS, type BucketSettings, isSet, settingsWhere } from "../core/bucket-settings.ts";
 import { EnvelopeError, invalidArgument } from "../core/errors.ts";
@@ -171,6 +171,7 @@ function bucketsOf(
       const isState =
         defaultIntegrity === "state" &&
         !isQuorum(given) &&
+        !isForQueues(given) &&
         given.placement !== "spread" &&
         features.isAgreed(Feature.integrity);
       const chosen = isState ? { integrity: defaultIntegrity, ...given } : given;

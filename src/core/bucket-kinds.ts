@@ -8,6 +8,7 @@ export interface KindSettings {
   readonly consistency?: unknown;
   readonly integrity?: unknown;
   readonly placement?: unknown;
+  readonly queues?: unknown;
 }
 
 const KIND_NAMES = {
@@ -16,6 +17,7 @@ const KIND_NAMES = {
   ledger: "a ledger",
   state: "a state bucket",
   quorum: "a quorum bucket",
+  queues: "a bucket for queues",
 };
 export type BucketKind = keyof typeof KIND_NAMES;
 
@@ -23,7 +25,7 @@ interface CapabilityRow {
   readonly refusedBy: readonly BucketKind[];
   /** The subject of a refusal, unless the caller names a command. */
   readonly what: string;
-  /** Completes "because a ledger …". A quorum bucket always lacks one order of writes. */
+  /** Completes "because a ledger …". A quorum bucket and a bucket for queues each have one reason for all. */
   readonly because?: string;
   /** What a program can use in place of the capability in a quorum bucket. */
   readonly instead?: string;
@@ -42,15 +44,16 @@ const CAPABILITIES = {
   watches: { refusedBy: ["quorum"], what: "a watch of changes", instead: orRaft("scans") },
   notifications: { refusedBy: ["quorum"], what: "a keyspace notification", instead: orRaft("PUBLISH after each write") },
   tracking: { refusedBy: ["quorum"], what: "CLIENT TRACKING", instead: orRaft("a connection without a cache") },
-  indexes: { refusedBy: ["quorum"], what: "an index, a query or a vector search" },
-  schemas: { refusedBy: ["quorum"], what: "a schema" },
+  indexes: { refusedBy: ["quorum", "queues"], what: "an index, a query or a vector search" },
+  schemas: { refusedBy: ["quorum", "queues"], what: "a schema" },
   orderedSettings: { refusedBy: ["quorum"], what: "the setting" },
   syncReads: { refusedBy: ["quorum"], what: "getSync or scanSync", instead: "get and scan" },
   collections: { refusedBy: ["quorum", "ledger", "state"], what: "a collection", because: "holds only strings",
     instead: orRaft("strings only") },
-  caching: { refusedBy: ["quorum", "ledger"], what: "eviction or a default expiry", because: "keeps its records" },
+  caching: { refusedBy: ["quorum", "ledger", "queues"], what: "eviction or a default expiry", because: "keeps its records" },
+  spreading: { refusedBy: ["queues"], what: "spreading over shards" },
   removals: { refusedBy: ["ledger"], what: "a removal", because: "keeps its records" },
-  proofs: { refusedBy: ["plain", "single", "quorum"], what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
+  proofs: { refusedBy: ["plain", "single", "quorum", "queues"], what: "a root, a proof or a ledger (ROOT, PROVE, LEDGER)",
     because: "keeps no hashes for proofs: it was not created with INTEGRITY ledger or state",
     instead: "a bucket with the setting integrity" },
 } satisfies Record<string, CapabilityRow>;
@@ -68,10 +71,15 @@ export function isState(settings: KindSettings | undefined): boolean {
   return settings?.integrity === "state";
 }
 
+export function isForQueues(settings: KindSettings): boolean {
+  return settings.queues === "on";
+}
+
 export function kindOf(settings: KindSettings): BucketKind {
   if (isQuorum(settings)) return "quorum";
   if (isLedger(settings)) return "ledger";
   if (isState(settings)) return "state";
+  if (isForQueues(settings)) return "queues";
   return settings.placement === "single" ? "single" : "plain";
 }
 
@@ -94,6 +102,7 @@ export function kindRefusal(settings: KindSettings, capability: Capability, what
 export function whyRefused(kind: BucketKind, capability: Capability, what?: string): string {
   const row: CapabilityRow = CAPABILITIES[capability];
   const subject = what ?? row.what;
-  if (kind !== "quorum") return `${subject} is refused, because ${KIND_NAMES[kind]} ${row.because}`;
+  const because = kind === "queues" ? "holds only the keys of jobs, in one shard and until they are done" : row.because;
+  if (kind !== "quorum") return `${subject} is refused, because ${KIND_NAMES[kind]} ${because}`;
   return `${subject} needs one order of writes, which a quorum bucket does not have; use ${row.instead ?? RAFT_BUCKET}`;
 }

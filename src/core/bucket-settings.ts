@@ -2,7 +2,7 @@
  * The settings of a bucket, one row each. The catalog, the shards' logs, every protocol, the client, the console and
  * restores derive their lists from this table. Any thread, and the portable client.
  */
-import { isQuorum, kindRefusal } from "./bucket-kinds.ts";
+import { isForQueues, isQuorum, kindRefusal } from "./bucket-kinds.ts";
 import { durabilityText, parseDurability, SYNC } from "./durability.ts";
 import { DEFAULT_REPLICAS, type Level, LEVELS, parseLevel, QUORUM_FEATURE, REPLICAS_MAX } from "./levels.ts";
 import { parseByteSize, parseDuration } from "./text/units.ts";
@@ -60,6 +60,7 @@ export const HISTORY_FEATURE = 11;
 export const PLACEMENT_FEATURE = 22;
 export const INTEGRITY_FEATURE = 24;
 export const CACHE_FEATURE = 80;
+export const QUEUES_FEATURE = 160;
 /** The records in a block of a ledger that was created without `batch`. */
 export const DEFAULT_BATCH = 1000;
 
@@ -123,6 +124,11 @@ const MAXMEMORY_POLICY = choice([
   "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
   "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 ]);
+
+const SWITCH: SettingType<"off" | "on", "off" | "on", "off" | "on" | boolean> = {
+  ...choice(["off", "on"]),
+  parse: (text) => (/^(on|true|yes)$/i.test(text) ? "on" : /^(off|false|no)$/i.test(text) ? "off" : null),
+};
 
 /** The first word is the default. */
 function choice<const Word extends string>(words: readonly [Word, ...Word[]]): SettingType<Word> {
@@ -342,6 +348,18 @@ const TABLE = [
     isChangeable: true,
     isCopiedToShards: false,
   },
+  {
+    field: "queues",
+    name: "queues",
+    word: "queues",
+    label: "Queues",
+    description: "Whether the bucket holds the job queues of the typed client. It then lies in a single shard.",
+    type: SWITCH,
+    right: "admin",
+    feature: QUEUES_FEATURE,
+    isChangeable: false,
+    isCopiedToShards: false,
+  },
 ] as const satisfies readonly BucketSetting<string>[];
 
 type Row = (typeof TABLE)[number];
@@ -373,6 +391,7 @@ const ORDERED_FIELDS: typeof QUORUM_FIELDS = [
   "changesMs",
   "placement",
   "integrity",
+  "queues",
   ...CACHE_FIELDS,
 ];
 
@@ -404,6 +423,8 @@ export function contradictionIn(settings: Partial<BucketSettings>): string | nul
   const { integrity = "none", batch = 0, placement, durability = SYNC } = settings;
   const conflict = kindConflictIn(settings) ?? evictionConflictIn(settings);
   if (conflict !== null) return conflict;
+  if (isForQueues(settings) && integrity !== "none") return "a bucket for queues has no integrity";
+  if (isForQueues(settings) && placement === "spread") return kindRefusal(settings, "spreading");
   if (integrity !== "ledger" && batch !== 0) return "only a ledger has a batch";
   if (integrity === "ledger" && durability !== SYNC) return "the durability of a ledger is sync";
   return integrity !== "none" && placement === "spread" ? "a bucket with integrity lies in a single shard" : null;

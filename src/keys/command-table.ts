@@ -23,6 +23,7 @@ import { TRANSFER_WRITES } from "./strings/transfers.ts";
 import { BIT_FIELD_READS, BIT_FIELD_WRITES } from "./strings/bit-fields.ts";
 import { BIT_READS, BIT_WRITES } from "./strings/bits.ts";
 import { COMPARING_WRITES, COMPARISONS_FEATURE } from "./strings/comparisons.ts";
+import { JOB_WRITES } from "./strings/jobs.ts";
 import { LEDGER_WRITES } from "./strings/ledger.ts";
 import { MERGE_WRITES } from "./strings/merge.ts";
 import { PART_READS, PART_WRITES } from "./strings/parts.ts";
@@ -46,6 +47,7 @@ const WRITES = [
   ...BIT_FIELD_WRITES,
   ...TRANSFER_WRITES,
   ...LEDGER_WRITES,
+  ...JOB_WRITES,
   ...MERGE_WRITES,
   ...JSON_WRITES,
   ...JSON_UPDATE_WRITES,

@@ -63,6 +63,8 @@ export interface SeveralKeysContext extends KeyContext, Omit<KeyVersions, "defau
   /** Writes the version of the command's key under another key, too. `isMove`: the caller then removes the first. */
   copyTo(key: Uint8Array, isMove: boolean): void;
   patch(patch: Patch): void;
+  /** Writes a string without an expiry, or with null a tombstone. The key has one character for each byte. */
+  putAt(key: string, value: Uint8Array | null): void;
   /**
    * Runs one of several consecutive operations that take effect only together. Each may `put` its own key. An error
    * undoes the earlier ones, and is also the result of the later ones.

@@ -247,6 +247,10 @@ export class TransactionContext implements SeveralKeysContext, FoundValue {
     this.#change(key, value, expiryMs, cause);
   }
 
+  putAt(key: string, value: Uint8Array | null): void {
+    this.#change(key, value && ChangingValue.of(value, 0, value.length), 0);
+  }
+
   /** The metadata of the version that was found last; null for a string. */
   describeCollection(): VersionResult | null {
     const collection = this.#foundCollection();

@@ -14,8 +14,24 @@ import { INTEGRITY_HANDLERS } from "../modules/integrity/ports/binary.ts";
 import { SCHEMAS } from "../modules/schemas/node.ts";
 import { SCHEMA_HANDLERS } from "../modules/schemas/ports/binary.ts";
 import { CACHE } from "../modules/cache/node.ts";
+import { QUEUES } from "../modules/queues/node.ts";
+import { QUEUE_HANDLERS } from "../modules/queues/ports/binary.ts";
 
 /** Their parts tick in this order, so a change of it changes the run of every simulator seed. */
-export const NODE_MODULES: readonly NodeModule[] = [SEARCH, SCRIPTS, QUORUM, INTEGRITY, SCHEMAS, CACHE, LIBRARIES];
+export const NODE_MODULES: readonly NodeModule[] = [
+  SEARCH,
+  SCRIPTS,
+  QUORUM,
+  INTEGRITY,
+  SCHEMAS,
+  CACHE,
+  LIBRARIES,
+  QUEUES,
+];
 
-export const REQUEST_HANDLERS: RequestHandlers = { ...FIND_HANDLERS, ...INTEGRITY_HANDLERS, ...SCHEMA_HANDLERS };
+export const REQUEST_HANDLERS: RequestHandlers = {
+  ...FIND_HANDLERS,
+  ...INTEGRITY_HANDLERS,
+  ...SCHEMA_HANDLERS,
+  ...QUEUE_HANDLERS,
+};

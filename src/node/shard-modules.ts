@@ -8,10 +8,18 @@ import type { GraphOptions } from "../shard/shard-options.ts";
 import { INTEGRITY_IN_SHARD } from "../modules/integrity/shard.ts";
 import { SCHEMAS_IN_SHARD } from "../modules/schemas/shard.ts";
 import { CACHE_IN_SHARD } from "../modules/cache/shard.ts";
+import { QUEUES_IN_SHARD } from "../modules/queues/shard.ts";
 import { SCRIPTS_IN_SHARD } from "../modules/scripts/shard.ts";
 
 function listWith(graphs?: GraphLink) {
-  return [INTEGRITY_IN_SHARD, searchInShard(graphs), SCHEMAS_IN_SHARD, CACHE_IN_SHARD, SCRIPTS_IN_SHARD] as const;
+  return [
+    INTEGRITY_IN_SHARD,
+    searchInShard(graphs),
+    SCHEMAS_IN_SHARD,
+    CACHE_IN_SHARD,
+    SCRIPTS_IN_SHARD,
+    QUEUES_IN_SHARD,
+  ] as const;
 }
 
 /** The commands and reads that a module has functions for. */

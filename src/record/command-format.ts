@@ -178,7 +178,7 @@ export const NamedKeyCommand = {
   addRecord: 64, restoreRecord: 65, merge: 66, jsonSet: 70, jsonDelete: 71, jsonIncrement: 72,
   jsonAppend: 73, jsonEdit: 74, jsonShrink: 75, jsonSetAll: 76, putIfEqual: 78, deleteIfEqual: 79, incrementExpiring: 77,
   growCollection: 80, changeCollection: 81, combineCollections: 82, patch: 83, restoreCollection: 84,
-  evict: 100,
+  evict: 100, moveJob: 110,
 } as const;
 
 /** Other commands on keys take a number from this range and state it only in their row. `Cause` begins at 126. */

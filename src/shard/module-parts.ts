@@ -30,7 +30,7 @@ export type ModuleCommand = (typeof MODULE_COMMANDS)[number];
 type ApplyCommand = () => Result | null;
 
 /** The reads that modules answer. node/shard-modules.ts does not compile unless each has its function. */
-export type ModuleRead = ReadOf<"index" | "integrity" | "cache">;
+export type ModuleRead = ReadOf<"index" | "integrity" | "cache" | "queues">;
 
 /** The two ways in which a module answers a read. It uses one of them, once. */
 export interface Answering {

@@ -47,6 +47,7 @@ import {
   type Unpacked,
   unsigned64,
 } from "./pack-fields.ts";
+import { QUEUE_REPLIES } from "./queue-format.ts";
 import { COLLECTION_TYPES, withKeyType } from "../core/key-types.ts";
 
 /** Shard numbers have 16 bits, and one number means none. */
@@ -395,6 +396,7 @@ const REPLIES = {
   violations: [166, { violations: listOf(violation), checked: count, cursor: words }],
   ...INTEGRITY_REPLIES,
   ...FIND_REPLIES,
+  ...QUEUE_REPLIES,
   ...operationReplies(0),
 } as const;
 

@@ -48,6 +48,7 @@ import {
   type Unpacked,
   unsigned64,
 } from "./pack-fields.ts";
+import { QUEUE_REQUESTS } from "./queue-format.ts";
 
 /** The limit of names, passwords and similar texts. The code that uses them checks them further. */
 const NAME_BYTES_MAX = 1024;
@@ -399,6 +400,7 @@ const REQUESTS = {
   ...BUCKET_REQUESTS,
   ...INTEGRITY_REQUESTS,
   ...FIND_REQUESTS,
+  ...QUEUE_REQUESTS,
 } as const;
 
 export type BinaryRequest = MessageOf<typeof REQUESTS>;

@@ -13,19 +13,25 @@ import type {
   CountOptions,
   Key,
   LockOptions,
+  Queue,
+  QueueOptions,
   ScanOptions,
   Transaction,
   TransactionBucket,
+  TransactionQueue,
 } from "../database.ts";
 import { InvalidArgumentError } from "../errors.ts";
 import { KeyCalls } from "../key-calls.ts";
 import { checkedList, keyBytes } from "../keys.ts";
 import { checkOptions } from "../known-options.ts";
+import { QueueCalls } from "../queues/queue-calls.ts";
+import { TypedQueue } from "../queues/typed-queue.ts";
 import { errorFrom } from "../transport/retry-policy.ts";
 import { countByScan } from "../ranges.ts";
 import { restOfScan, wireScan } from "../scan.ts";
 import { Values } from "../values.ts";
 import type { TransactionAttempt } from "./attempt.ts";
+import { AttemptQueue } from "./attempt-queue.ts";
 
 export class AttemptView implements Transaction {
   readonly attempt: number;
@@ -50,6 +56,11 @@ export class AttemptView implements Transaction {
       new AttemptCalls(this.#caller, name, this.#run),
       values,
     ) as TransactionBucket<T> as TransactionBucket<T, K>;
+  }
+
+  queue<T = unknown>(queue: string | Queue<T>, options: QueueOptions<T> = {}): TransactionQueue<T> {
+    const calls = TypedQueue.callsOf<T>(queue) ?? new QueueCalls(this.#caller, queue as string, options);
+    return new AttemptQueue(calls, this.#run);
   }
 
   async lock(keys: readonly Key[], options: LockOptions = {}): Promise<void> {

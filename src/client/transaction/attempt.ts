@@ -7,7 +7,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import { STEP_OPERATIONS_MAX } from "../../wire/binary-format.ts";
 import type { KeyOperation, OperationReply } from "../../wire/binary-messages.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
-import type { TransactionRequest } from "../../wire/binary-request-format.ts";
+import type { BinaryRequest, TransactionRequest } from "../../wire/binary-request-format.ts";
 import { expected, type ReplyOf } from "../transport/retrying-caller.ts";
 import type { Channel, ReplySink } from "../transport/channel.ts";
 import { InvalidArgumentError, ProtocolError, UnavailableError } from "../errors.ts";
@@ -33,6 +33,8 @@ export class TransactionAttempt {
   readonly head: { readonly deadlineMs: 0; readonly transaction: number };
   failure: EnvelopeError | null = null;
   hasWritten = false;
+  /** Each is called when the attempt has ended. An unknown outcome counts as no commit. */
+  readonly onEnd: ((isCommitted: boolean) => void)[] = [];
   readonly #traceparent: ReplySink["traceparent"];
   readonly #openCalls: OpenCalls;
   #last: Promise<unknown> = Promise.resolve();
@@ -57,7 +59,7 @@ export class TransactionAttempt {
       step.byteCount + byteCount > STEP_BYTES_MAX
     ) {
       const operations: KeyOperation[] = [];
-      step = { bucket, operations, byteCount: 0, replies: this.#inOrder(() => this.#step(bucket, operations)) };
+      step = { bucket, operations, byteCount: 0, replies: this.inOrder(() => this.#step(bucket, operations)) };
       this.#open = step;
     }
     step.byteCount += byteCount;
@@ -66,7 +68,7 @@ export class TransactionAttempt {
   }
 
   async ask<Type extends BinaryReply["type"]>(request: TransactionRequest, type: Type): Promise<ReplyOf<Type>> {
-    return this.#inOrder(() => this.#reply(request, type));
+    return this.inOrder(() => this.reply(request, type));
   }
 
   /** Refuses further calls, and waits for those that the function did not await. */
@@ -83,7 +85,7 @@ export class TransactionAttempt {
   }
 
   /** Sends a request, and repeats it while the user is over the rate limit. */
-  async send(request: TransactionRequest): Promise<Outcome> {
+  async send(request: BinaryRequest): Promise<Outcome> {
     for (;;) {
       const outcome = await new Promise<Outcome>((resolve) => {
         this.channel.send(request, {
@@ -99,7 +101,8 @@ export class TransactionAttempt {
     }
   }
 
-  #inOrder<T>(run: () => Promise<T>): Promise<T> {
+  /** Runs a step after the earlier ones. Its error ends the attempt. */
+  inOrder<T>(run: () => Promise<T>): Promise<T> {
     if (this.#isClosed)
       throw this.failure ?? new InvalidArgumentError("the transaction has ended; await its calls inside its function");
     this.#open = null;
@@ -116,14 +119,15 @@ export class TransactionAttempt {
     const replies: OperationReply[] = [];
     while (replies.length < all.length) {
       const operations = all.slice(replies.length);
-      const { results } = await this.#reply({ type: "step", ...this.head, bucket, operations }, "results");
+      const { results } = await this.reply({ type: "step", ...this.head, bucket, operations }, "results");
       if (results.length === 0) throw new ProtocolError("the node answers a step without results");
       replies.push(...results);
     }
     return replies;
   }
 
-  async #reply<Type extends BinaryReply["type"]>(request: TransactionRequest, type: Type): Promise<ReplyOf<Type>> {
+  /** Sends a request of the present step. */
+  async reply<Type extends BinaryReply["type"]>(request: BinaryRequest, type: Type): Promise<ReplyOf<Type>> {
     if (this.failure !== null) throw this.failure;
     const outcome = await this.#openCalls.requesting(this.send(request));
     if (outcome.kind === "lost") throw nodeLost(outcome.reason);

@@ -80,7 +80,7 @@ export class Transactions {
       const { failure } = ending;
       if (failure.retry === "unknown") throw failure;
       if (deadline.over !== null) break;
-      if (!isContended && !OUTAGE.has(failure.code)) throw failure;
+      if (!isContended && (!OUTAGE.has(failure.code) || failure.retry === "never")) throw failure;
       if (failure.code !== "ABORTED" || last === null) last = failure;
       if (!isContended) await deadline.sleep(Math.max(1, this.#caller.nodes.pauseMs(outages++)));
     }
@@ -98,6 +98,7 @@ export class Transactions {
     else if (attempt.failure === null && "value" in ending && attempt.hasWritten) {
       attempt.failure = await this.#caller.openCalls.requesting(commit(this.#caller, attempt, deadline));
     }
+    for (const tell of attempt.onEnd) tell(attempt.failure === null && "value" in ending!);
     return attempt.failure === null ? ending! : { failure: attempt.failure };
   }
 }

@@ -71,6 +71,13 @@ interface HelloSource {
   readonly credentials: Credentials | null;
 }
 
+const LASTING: ReadonlySet<BinaryRequest["type"]> = new Set([
+  "watch",
+  "subscribe",
+  "awaitElement",
+  "awaitJobs",
+] as const);
+
 export class SocketChannel implements Channel {
   readonly #address: string;
   readonly #socket: Socket;
@@ -184,8 +191,7 @@ export class SocketChannel implements Channel {
       return;
     }
     this.#sent.set(id, sink);
-    if (request.type === "watch" || request.type === "subscribe" || request.type === "awaitElement")
-      this.#watches.add(id);
+    if (LASTING.has(request.type)) this.#watches.add(id);
   }
 
   #sendHeld(): void {

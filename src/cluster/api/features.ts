@@ -16,6 +16,7 @@ import {
   HISTORY_FEATURE,
   INTEGRITY_FEATURE,
   PLACEMENT_FEATURE,
+  QUEUES_FEATURE,
 } from "../../core/bucket-settings.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { QUORUM_FEATURE } from "../../core/levels.ts";
@@ -146,6 +147,8 @@ export const Feature = {
   liveConsumers: LIVE_CONSUMERS_FEATURE,
   /** Libraries of functions are an entry of the catalog, and a forwarded script may be a function. */
   functions: 140,
+  /** Buckets for job queues: their setting, the command moveJob, the read `queues` and the leader call awaitJobs. */
+  queues: QUEUES_FEATURE,
   /** Groups count their reads past trims, a group at the last entry has no lag, and XSETID respects deleted ids. */
   streamCounts: 150,
   /** A conditional put can refuse to replace a collection. */

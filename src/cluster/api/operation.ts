@@ -260,6 +260,8 @@ export const CallType = {
   /** Feature.growth; see growth/node-growth.ts. */
   flushShard: 40,
   moverState: 41,
+  /** Feature.queues; see modules/queues/node/local-queue.ts. */
+  awaitJobs: 50,
 } as const;
 export type CallType = (typeof CallType)[keyof typeof CallType];
 

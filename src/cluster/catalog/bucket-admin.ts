@@ -3,7 +3,7 @@
  * then the catalog records that the fence is everywhere, and only then the client gets its answer. If a node crashes in
  * between, the leader of shard 0 completes the work, because fences are idempotent. Main thread only.
  */
-import { isLedger, isQuorum, supports } from "../../core/bucket-kinds.ts";
+import { isForQueues, isLedger, isQuorum, supports } from "../../core/bucket-kinds.ts";
 import { encode } from "@msgpack/msgpack";
 import type { BucketSettings } from "../../core/bucket-settings.ts";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -71,8 +71,8 @@ export class BucketAdmin {
   }
 
   *#create(name: string, settings: Profile): Waiting {
-    const place =
-      settings.placement === "single" || supports(settings, "proofs") ? { shard: this.#emptiestShard() } : null;
+    const isSingle = settings.placement === "single" || supports(settings, "proofs") || isForQueues(settings);
+    const place = isSingle ? { shard: this.#emptiestShard() } : null;
     const profile: Profile = {
       consistency: "raft",
       ...settings,

@@ -1,5 +1,5 @@
 /** Which buckets may move, where a move takes them, and which ones a growth widens. Main thread only. */
-import { kindName, kindOf } from "../../core/bucket-kinds.ts";
+import { kindName, kindOf, kindRefusal, supports } from "../../core/bucket-kinds.ts";
 import type { MoveTarget } from "../../core/reports/growth-report.ts";
 import type { BucketPlace } from "../../core/token-table.ts";
 import { NUMBERED_BUCKETS, type Profile } from "../../record/system/catalog-format.ts";
@@ -16,7 +16,8 @@ export const ARCHIVE_GAP = `the archive of the log would get a gap, and begin wi
 export function moveRefusal(bucket: BucketRef, target: MoveTarget, shardCount: number): string | null {
   const { name, settings, indexes } = bucket;
   const kind = kindOf(settings);
-  if (kind !== "plain" && kind !== "single") return `'${name}' is ${kindName(settings)}, which cannot move`;
+  if (kind !== "plain" && kind !== "single" && kind !== "queues")
+    return `'${name}' is ${kindName(settings)}, which cannot move`;
   const onHashes = indexes.find(({ on }) => on === "hash");
   if (onHashes !== undefined)
     return `'${name}' has the index '${onHashes.name}' on hashes, which cannot move; drop it, and create it again afterwards`;
@@ -24,6 +25,7 @@ export function moveRefusal(bucket: BucketRef, target: MoveTarget, shardCount: n
     const exists = Number.isInteger(target.shard) && target.shard >= 0 && target.shard < shardCount;
     return exists ? null : `there is no shard ${target.shard}; they are numbered from 0 to ${shardCount - 1}`;
   }
+  if (!supports(settings, "spreading")) return kindRefusal(settings, "spreading");
   if (target.kind === "slots" && name !== SLOTS_BUCKET) return "only database 0 can be placed by slots";
   const unique = indexes.find(({ isUnique }) => isUnique);
   return unique === undefined || shardCount === 1

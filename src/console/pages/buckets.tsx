@@ -87,7 +87,7 @@ function Place(props: {
   const { shard, width } = bucket;
   const kind = kindOf(bucket);
   const spread = shardCount === undefined || width >= shardCount ? "all" : width === 1 ? "0" : `0 to ${width - 1}`;
-  const canMove = shardCount !== undefined && shardCount > 1 && (kind === "plain" || kind === "single");
+  const canMove = shardCount !== undefined && shardCount > 1 && ["plain", "single", "queues"].includes(kind);
   return (
     <>
       <div>{kind === "quorum" ? "ring" : String(shard ?? spread)}</div>

@@ -25,6 +25,7 @@ import { type BinaryRequest, decodeRequest } from "../../wire/binary-request-for
 import { expand } from "../../wire/body-compression.ts";
 import { PackReader } from "../../wire/message-pack.ts";
 import type { ShownClient } from "../command-api/command-client.ts";
+import { operationCountOf } from "./rights.ts";
 import { RequestTimer } from "./request-timer.ts";
 import type { ConnectionPort } from "../connection/connection-port.ts";
 import { LONG_REPLY_BYTES } from "../port/client-memory.ts";
@@ -305,8 +306,7 @@ export class BinaryConnection extends PortConnection implements OwedReplies, Rep
       return true;
     }
     if ("bucket" in request) this.share.become(this.login.tenantName(request.bucket));
-    const operationCount = "operations" in request ? request.operations.length : 1;
-    if (this.share.command(operationCount * ARGUMENTS_PER_OPERATION, body.length)) return true;
+    if (this.share.command(operationCountOf(request) * ARGUMENTS_PER_OPERATION, body.length)) return true;
     // Credits and cancellations have no reply, so they cannot be refused.
     if (request.type === "credit" || request.type === "cancel") return true;
     // If a rollback were refused, the transaction would keep its locks until its timeout.

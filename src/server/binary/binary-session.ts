@@ -33,9 +33,9 @@ import { ClientWaits } from "./client-waits.ts";
 import { ClientWatches } from "./client-watches.ts";
 import type { Guard } from "./guard.ts";
 import { KeyRequests } from "./key-requests.ts";
-import { MODULE_REQUESTS, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
+import { MODULE_REQUESTS, type ModuleSession, type RequestHandler, type RequestHandlers } from "./module-requests.ts";
 import { PastRequests } from "./past-requests.ts";
-import { type PendingRequest, PendingRequests, type ReplySink, type SessionParts } from "./pending-requests.ts";
+import { type PendingRequest, PendingRequests, type ReplySink } from "./pending-requests.ts";
 import { DONE, failure } from "./replies.ts";
 import { TopologyWatch } from "./topology-watch.ts";
 import { TransactionRequests } from "./transaction-requests.ts";
@@ -65,7 +65,7 @@ export class BinarySession {
   readonly #coordinator: Coordinator;
   readonly #sink: ReplySink;
   readonly #guard: Guard;
-  readonly #parts: SessionParts;
+  readonly #parts: ModuleSession;
   readonly #past: PastRequests;
   readonly pending: PendingRequests;
   readonly keys: KeyRequests;
@@ -89,7 +89,6 @@ export class BinarySession {
     this.#sink = sink;
     this.pending = new PendingRequests(services.clock, sink);
     const parts = { ...services, pending: this.pending, sink, guard };
-    this.#parts = parts;
     this.transactions = new TransactionRequests(parts);
     this.watches = new ClientWatches(parts);
     this.waits = new ClientWaits(parts);
@@ -97,6 +96,7 @@ export class BinarySession {
     this.#past = new PastRequests(parts);
     this.keys = new KeyRequests(parts);
     this.scans = new ClientScans(parts);
+    this.#parts = { ...parts, keys: this.keys, transactions: this.transactions, waits: this.waits };
   }
 
   /** Whether the client is identified or need not be. */

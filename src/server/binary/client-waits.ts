@@ -1,11 +1,11 @@
 /**
- * The requests `awaitElement` of one client of the binary protocol. They take nothing, so they can end at any time.
- * Like watches, they do not count as operations under way. Main thread only.
+ * The waits of one client of the binary protocol, for an element or a job. They take nothing, so they can end at any
+ * time. Like watches, they do not count as operations under way. Main thread only.
  */
 import type { Ordering } from "../../cluster/api/request.ts";
 import { FOUND, TIMED_OUT } from "../../cluster/waits/waits.ts";
 import { byteString } from "../../core/bytes/bytes.ts";
-import type { Result } from "../../record/result.ts";
+import { type Done, errorResult, type Result } from "../../record/result.ts";
 import { VersionKind } from "../../record/version.ts";
 import type { BinaryReply } from "../../wire/binary-reply-format.ts";
 import type { RequestOf } from "../../wire/binary-request-format.ts";
@@ -20,8 +20,12 @@ const COPIES = 4;
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const WAIT_MS_MAX = 60_000;
 const TOO_MANY = failure("OVERLOADED", `the waits of a connection hold at most ${HELD_BYTES_MAX} bytes`, "never");
-const NO_COLLECTIONS = failure("INVALID_ARGUMENT", "this bucket has no collections to wait for");
+const NO_COLLECTIONS = errorResult("INVALID_ARGUMENT", "this bucket has no collections to wait for");
 const ENDING = failure("SHUTTING_DOWN", "this connection is closing; wait on another one", "safe");
+
+type WaitRequest = RequestOf<"awaitElement" | "awaitJobs">;
+/** Starts a wait, which may end during the call: with FOUND, TIMED_OUT or an error. Returns the function that stops it. */
+type BeginWait = (waitMs: number, ended: Done) => () => void;
 
 export class ClientWaits {
   heldBytes = 0;
@@ -34,41 +38,51 @@ export class ClientWaits {
 
   /** `popper` orders the writes of this client. */
   start(id: number, asked: RequestOf<"awaitElement">, deadlineMs: number, popper: Ordering): void {
-    const { coordinator, pending, sink, guard, limits } = this.#session;
-    const byteCount = WAIT_BYTES + COPIES * (asked.key.length + asked.group.length);
+    const { coordinator, sink, limits } = this.#session;
     const problem =
-      bucketNameProblem(asked.bucket) ??
-      problemWith({ type: "get", key: asked.key, versioned: false }, limits, false) ??
-      (this.heldBytes + byteCount > HELD_BYTES_MAX ? TOO_MANY : null);
+      bucketNameProblem(asked.bucket) ?? problemWith({ type: "get", key: asked.key, versioned: false }, limits, false);
     if (problem !== null) return sink.reply(id, problem);
     const request = { ...asked, key: new Uint8Array(asked.key), group: new Uint8Array(asked.group) };
-    const ordering = coordinator.clients.newOrdering();
-    const call = coordinator.waits.prepareNotice({
-      ordering,
-      bucket: coordinator.buckets.ref(request.bucket),
-      key: byteString(request.key),
-      kind: VersionKind[request.of],
-      group: request.of === "stream" ? byteString(request.group) : null,
-      timeoutMs: Math.min(Math.max(request.waitMs, 1), WAIT_MS_MAX),
-      takeCount: request.limit ?? 0,
-      popper,
+    this.hold(id, request, deadlineMs, request.key.length + request.group.length, (timeoutMs, ended) => {
+      const ordering = coordinator.clients.newOrdering();
+      const call = coordinator.waits.prepareNotice({
+        ordering,
+        bucket: coordinator.buckets.ref(request.bucket),
+        key: byteString(request.key),
+        kind: VersionKind[request.of],
+        group: request.of === "stream" ? byteString(request.group) : null,
+        timeoutMs,
+        takeCount: request.limit ?? 0,
+        popper,
+      });
+      if (call === null) ended(NO_COLLECTIONS);
+      else call.start({ blocked: () => undefined, ended });
+      return () => {
+        call?.stop(TIMED_OUT);
+        coordinator.clients.endOrdering(ordering);
+      };
     });
-    if (call === null) return sink.reply(id, NO_COLLECTIONS);
+  }
+
+  /** Holds a request that owns its bytes, `nameBytes` of them, until its wait ends or it is answered otherwise. */
+  hold(id: number, request: WaitRequest, deadlineMs: number, nameBytes: number, begin: BeginWait): void {
+    const { pending, sink, guard } = this.#session;
+    const byteCount = WAIT_BYTES + COPIES * nameBytes;
+    if (this.heldBytes + byteCount > HELD_BYTES_MAX) return sink.reply(id, TOO_MANY);
     const begun = pending.beginOther(id, deadlineMs, false);
     pending.end(begun.tag);
+    const end = begin(Math.min(Math.max(request.waitMs, 1), WAIT_MS_MAX), (result) => {
+      // The user may have lost the right since the wait began.
+      if (!begun.isAnswered) pending.answerEarly(begun, guard.objection(request) ?? replyOf(result));
+    });
+    if (begun.isAnswered) return end();
     this.#open.add(begun);
     this.heldBytes += byteCount;
     begun.stop = () => {
       this.#open.delete(begun);
       this.heldBytes -= byteCount;
-      call.stop(TIMED_OUT);
-      coordinator.clients.endOrdering(ordering);
+      end();
     };
-    const ended = (result: Result): void => {
-      // The user may have lost the right since the wait began.
-      if (!begun.isAnswered) pending.answerEarly(begun, guard.objection(request) ?? replyOf(result));
-    };
-    call.start({ blocked: () => undefined, ended });
   }
 
   /** Ends all waits. Their clients repeat them on another connection. */

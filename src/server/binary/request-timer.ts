@@ -33,6 +33,13 @@ const KINDS: Partial<Record<BinaryRequest["type"], OperationKind>> = {
   step: "read",
   range: "read",
   commit: "write",
+  findJob: "read",
+  listJobs: "read",
+  countJobs: "read",
+  addJobs: "write",
+  workJobs: "write",
+  changeJob: "write",
+  clearJobs: "write",
 };
 
 export class RequestTimer implements RunTimer {
@@ -101,7 +108,7 @@ export class RequestTimer implements RunTimer {
 
   /** Null for requests without a reply, and for those that are meant to wait. */
   #runOfOther(id: number, request: BinaryRequest): TimedRun | null {
-    if (request.type === "ledgerWait" || request.type === "awaitElement") return null;
+    if (request.type === "ledgerWait" || request.type === "awaitElement" || request.type === "awaitJobs") return null;
     if (request.type !== "trace") return "deadlineMs" in request ? this.#newRun(id, request) : null;
     this.seal();
     this.#trace = parseTraceContext(request.traceparent, request.tracestate);

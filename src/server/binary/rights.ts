@@ -19,6 +19,13 @@ import { calledRow, operationName } from "./calls.ts";
 type Ask = (rights: number, bucket: string | null, key: Uint8Array | null) => boolean;
 
 const ANY = 0;
+const JOB_WRITES: ReadonlySet<BinaryRequest["type"]> = new Set([
+  "addJobs",
+  "workJobs",
+  "finishJob",
+  "changeJob",
+  "clearJobs",
+] as const);
 
 /** Calls `ask` for each operation of the request until one is refused. True if none was. */
 export function needs(request: BinaryRequest, ask: Ask): boolean {
@@ -58,6 +65,20 @@ export function needs(request: BinaryRequest, ask: Ask): boolean {
     case "ledgerBlocks":
     case "ledgerWait":
       return ask(INTEGRITY_RIGHTS, request.bucket, null);
+    case "checkQueues":
+      return ask(ANY, request.bucket, null);
+    case "addJobs":
+      return ask(Right.write, request.bucket, null);
+    case "findJob":
+    case "listJobs":
+    case "countJobs":
+      return ask(Right.read, request.bucket, null);
+    case "workJobs":
+    case "awaitJobs":
+    case "finishJob":
+    case "changeJob":
+    case "clearJobs":
+      return ask(keyRights("moveJob"), request.bucket, null);
     case "openSession":
     case "takeSnapshot":
     case "renewSnapshot":
@@ -91,6 +112,13 @@ function rightsOf(operation: KeyOperation): number {
   return keyRights(operation.type, mayTell && (operation.returnOld || operation.condition.kind === "value"));
 }
 
+/** The operations that a request counts as in its tenant's share of the time. */
+export function operationCountOf(request: BinaryRequest): number {
+  if ("operations" in request) return request.operations.length;
+  if (request.type === "addJobs") return request.jobs.length;
+  return request.type === "workJobs" ? request.reports.length + 1 : 1;
+}
+
 /** The request's name in the audit log. */
 export function nameOf(request: BinaryRequest): string {
   return request.type === "operation" ? operationName(request.operation) : request.type;
@@ -100,6 +128,7 @@ export function nameOf(request: BinaryRequest): string {
 export function mayWrite(request: BinaryRequest): boolean {
   if (request.type === "operation") return isWrite(request.operation);
   if (request.type === "batch") return request.operations.some(isWrite);
+  if (JOB_WRITES.has(request.type)) return true;
   if (request.type === "addSchema" || request.type === "disableSchema") return true;
   if (request.type === "createIndex" || request.type === "dropIndex") return true;
   if (request.type === "startGrowth" || request.type === "cancelGrowth" || request.type === "cancelMove") return true;

@@ -47,6 +47,11 @@ export class TransactionRequests {
     return total;
   }
 
+  /** The open transaction with the client's number. */
+  find(number: number): InteractiveTransaction | undefined {
+    return this.#open.get(number);
+  }
+
   handle(id: number, request: TransactionRequest, deadlineMs: number): void {
     const problem = this.#problemWith(request);
     if (problem !== null) return this.#session.sink.reply(id, problem);

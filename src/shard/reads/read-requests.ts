@@ -131,7 +131,7 @@ export class ReadRequests {
     if (read.type === "integrity" && read.query.kind === "hashedPage") {
       const { index, id } = read.query;
       this.#run(task, () => encodeAnswer(this.#parts.applier.pages.find(index, id)));
-    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache")
+    } else if (read.type === "index" || read.type === "integrity" || read.type === "cache" || read.type === "queues")
       this.#askModule(task, read.type, read, nowMs);
     else this.#run(task, () => answerRead(this.#parts, read, nowMs));
   }

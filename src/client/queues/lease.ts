@@ -1,0 +1,94 @@
+/** A worker's hold on one job, and the `Job` that its handler gets. */
+import { EMPTY_BYTES, text, utf8 } from "../../core/bytes/bytes.ts";
+import { JOB_ERROR_BYTES_MAX, type JobReport, type WireJob } from "../../wire/queue-format.ts";
+import { LeaseLostError } from "../errors.ts";
+import type { Job } from "./queue-types.ts";
+
+const ENCODER = new TextEncoder();
+
+export class Lease {
+  /** `finished`: a transaction has removed the job. `ended`: the worker has an outcome, or has lost the job. */
+  state: "held" | "finished" | "ended" = "held";
+  /** Times of the monotonic clock. The database counts the lease from a later moment, so it never ends it earlier. */
+  renewedAt: number;
+  readonly startedAt = performance.now();
+  /** Whether a renewal is under way. */
+  isRenewing = false;
+  /** The open transactions that finish the job. Their commits may arrive before their answers. */
+  finishingCount = 0;
+  readonly queue: { readonly bucket: string; readonly name: string };
+  readonly taken: WireJob;
+  readonly token: Uint8Array;
+  #abortion: AbortController | null = null;
+  #reason: Error | null = null;
+
+  constructor(queue: Lease["queue"], taken: WireJob, token: Uint8Array, askedAt: number) {
+    this.queue = queue;
+    this.taken = taken;
+    this.token = token;
+    this.renewedAt = askedAt;
+  }
+
+  /** It is made on demand, because many handlers never look at it. */
+  get signal(): AbortSignal {
+    this.#abortion ??= new AbortController();
+    if (this.#reason !== null) this.#abortion.abort(this.#reason);
+    return this.#abortion.signal;
+  }
+
+  abort(reason: Error): void {
+    this.state = "ended";
+    this.#reason ??= reason;
+    this.#abortion?.abort(reason);
+  }
+
+  lostError(): LeaseLostError {
+    return new LeaseLostError(`the worker no longer holds the job ${JSON.stringify(text(this.taken.id))}`);
+  }
+
+  report(outcome: JobReport["outcome"], error: Error | null = null, delayMs = 0): JobReport {
+    const { id, attempt, attempts, place, value } = this.taken;
+    return {
+      outcome,
+      id,
+      token: this.token,
+      attempt,
+      attempts,
+      valueBytes: value?.length ?? 0,
+      place: outcome === "returned" ? place : EMPTY_BYTES,
+      delayMs,
+      error: error === null ? EMPTY_BYTES : shortened(`${error.name}: ${error.message}`),
+    };
+  }
+}
+
+export class LeasedJob<T> implements Job<T> {
+  readonly id: string;
+  readonly attempt: number;
+  /** The worker sets it before the handler runs. */
+  value!: T;
+  readonly #lease: Lease;
+
+  constructor(lease: Lease) {
+    this.id = text(lease.taken.id);
+    this.attempt = lease.taken.attempt;
+    this.#lease = lease;
+  }
+
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  /** Null for anything that a handler has not got. */
+  static leaseOf(job: unknown): Lease | null {
+    return typeof job === "object" && job !== null && #lease in job ? job.#lease : null;
+  }
+}
+
+/** Cuts a text between two characters. */
+function shortened(message: string): Uint8Array {
+  const bytes = utf8(message.slice(0, JOB_ERROR_BYTES_MAX));
+  if (bytes.length <= JOB_ERROR_BYTES_MAX) return bytes;
+  const cut = new Uint8Array(JOB_ERROR_BYTES_MAX);
+  return cut.subarray(0, ENCODER.encodeInto(message, cut).written);
+}

@@ -1,0 +1,145 @@
+/** Implements `Queue` (queue-types.ts). */
+import { text } from "../../core/bytes/bytes.ts";
+import { JOB_STATES, JOBS_MAX, type WireJob } from "../../wire/queue-format.ts";
+import type { CallOptions } from "../entry-types.ts";
+import { ConflictError, InvalidArgumentError } from "../errors.ts";
+import { checkOptions } from "../known-options.ts";
+import { addCallerFrames } from "../transport/caller-frames.ts";
+import type { ReplyOf } from "../transport/retrying-caller.ts";
+import { newJobHead, Producer } from "./producer.ts";
+import { idBytes, type QueueCalls, type QueueFields, wholeNumber } from "./queue-calls.ts";
+import type {
+  Job,
+  JobCounts,
+  JobInfo,
+  JobListOptions,
+  JobOptions,
+  JobState,
+  JobWorker,
+  Queue,
+  WorkOptions,
+} from "./queue-types.ts";
+import { QueueWorker } from "./queue-worker.ts";
+
+export class TypedQueue<T> implements Queue<T> {
+  static {
+    addCallerFrames(TypedQueue.prototype);
+  }
+
+  readonly name: string;
+  readonly #calls: QueueCalls<T>;
+  readonly #producer: Producer<T>;
+
+  constructor(calls: QueueCalls<T>) {
+    this.name = calls.name;
+    this.#calls = calls;
+    this.#producer = new Producer(calls);
+  }
+
+  /** Null for anything that is not a queue. */
+  static callsOf<T>(queue: unknown): QueueCalls<T> | null {
+    return queue instanceof TypedQueue ? queue.#calls : null;
+  }
+
+  add(value: T, options?: JobOptions & CallOptions & { readonly id?: undefined }): Promise<string>;
+  add(value: T, options: JobOptions & CallOptions): Promise<string | null>;
+  async add(value: T, options: JobOptions & CallOptions = {}): Promise<string | null> {
+    checkOptions("queue.add", options);
+    const { caller, values } = this.#calls;
+    const head = newJobHead(options);
+    const encoded = values.encode(value);
+    const isAdded = await (encoded instanceof Promise
+      ? caller.openCalls.run(options, async () => this.#producer.add({ ...head, value: await encoded }, options))
+      : this.#producer.add({ ...head, value: encoded }, options));
+    return isAdded ? head.name : null;
+  }
+
+  work(handler: (job: Job<T>) => unknown, options: WorkOptions<T> = {}): JobWorker {
+    return new QueueWorker(this.#calls, handler, options);
+  }
+
+  async get(id: string, options: CallOptions = {}): Promise<JobInfo<T> | undefined> {
+    checkOptions("a call on a queue", options);
+    const [job] = (await this.#read({ type: "findJob", id: idBytes(id) }, options)).jobs;
+    return job && this.#infoOf(job);
+  }
+
+  async *list(state: JobState, options: JobListOptions = {}): AsyncIterableIterator<JobInfo<T>> {
+    checkOptions("queue.list", options);
+    if (!JOB_STATES.includes(state)) throw new InvalidArgumentError(`the state of a job is ${JOB_STATES.join(", ")}`);
+    let leftCount = wholeNumber("limit", options.limit, 0, Number.MAX_SAFE_INTEGER) ?? Infinity;
+    for (let cursor: Uint8Array | null = null; leftCount > 0; ) {
+      const count = Math.min(leftCount, JOBS_MAX);
+      const page: ReplyOf<"jobs"> = await this.#read({ type: "listJobs", state, cursor, count }, options);
+      for (const job of page.jobs) yield await this.#infoOf(job);
+      leftCount = page.cursor === null ? 0 : leftCount - page.jobs.length;
+      cursor = page.cursor;
+    }
+  }
+
+  async counts(options: CallOptions = {}): Promise<JobCounts> {
+    checkOptions("a call on a queue", options);
+    const calls = this.#calls;
+    const call = calls.call("read", () => ({ type: "countJobs" }));
+    const { waiting, delayed, running, failed } = await this.#whole(options, () =>
+      calls.perform(call, options, "jobCounts"),
+    );
+    return { waiting, delayed, running, failed };
+  }
+
+  async retry(id: string, options: CallOptions = {}): Promise<boolean> {
+    return this.#change(idBytes(id), "retry", options);
+  }
+
+  async remove(id: string, options: CallOptions = {}): Promise<boolean> {
+    return this.#change(idBytes(id), "remove", options);
+  }
+
+  /** Removing a page twice does no harm, so each is sent like a read. */
+  async clear(options: CallOptions = {}): Promise<void> {
+    checkOptions("a call on a queue", options);
+    await this.#whole(options, async () => {
+      let cursor: Uint8Array | null = null;
+      do cursor = (await this.#read({ type: "clearJobs", cursor }, options)).cursor;
+      while (cursor !== null);
+    });
+  }
+
+  /** A conflict means that a worker has moved the job, which it does only a few times. */
+  #change(id: Uint8Array, change: "retry" | "remove", options: CallOptions): Promise<boolean> {
+    checkOptions("a call on a queue", options);
+    const call = this.#calls.call("write", (once) => ({ type: "changeJob", once, id, change }));
+    return this.#whole(options, async () => {
+      for (;;) {
+        try {
+          return (await this.#calls.perform(call, options, "flag")).value;
+        } catch (cause) {
+          if (!(cause instanceof ConflictError)) throw cause;
+        }
+      }
+    });
+  }
+
+  #read(fields: QueueFields, options: CallOptions): Promise<ReplyOf<"jobs">> {
+    const call = this.#calls.call("read", () => fields);
+    return this.#whole(options, () => this.#calls.perform(call, options, "jobs"));
+  }
+
+  /** Any call may have to create the bucket first, and `close` waits for all its steps. */
+  #whole<Result>(options: CallOptions, steps: () => Promise<Result>): Promise<Result> {
+    return this.#calls.caller.openCalls.run(options, steps);
+  }
+
+  async #infoOf({ id, state, attempt, timeMs, error, value }: WireJob): Promise<JobInfo<T>> {
+    const decode = async (): Promise<T | undefined> =>
+      value === null ? undefined : this.#calls.values.decode(value, id);
+    return {
+      id: text(id),
+      state,
+      value: await decode().catch(() => undefined),
+      attempt,
+      time: new Date(timeMs),
+      error: error.length === 0 ? undefined : text(error),
+    };
+  }
+}

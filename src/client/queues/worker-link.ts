@@ -1,0 +1,115 @@
+/**
+ * The requests of one worker. They pass the client's limit of open calls, so that a busy program loses no lease. They
+ * are safe to repeat: a report names its lease, and a repeated take finds the jobs under its token.
+ */
+import { EMPTY_BYTES } from "../../core/bytes/bytes.ts";
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import { type JobReport, LEASE_TOKEN_BYTES, type WireJob } from "../../wire/queue-format.ts";
+import type { CallOptions } from "../entry-types.ts";
+import { UnavailableError } from "../errors.ts";
+import { errorFrom } from "../transport/retry-policy.ts";
+import { type Call, expected, type ReplyOf } from "../transport/retrying-caller.ts";
+import type { QueueCalls, QueueFields } from "./queue-calls.ts";
+
+const DEFAULT_ATTEMPTS = 5;
+/** An idle worker renews its wait after this time. */
+const WAIT_MS = 60_000;
+const TIME_BYTES = 6;
+
+export interface Exchanged {
+  readonly jobs: readonly WireJob[];
+  /** For each report, whether its lease was held. */
+  readonly flags: readonly boolean[];
+  readonly token: Uint8Array;
+  /** When the answered request was sent, on the monotonic clock. */
+  readonly askedAt: number;
+  /** Whether an earlier request may have been executed, so that a report has found its own effect. */
+  readonly isRepeated: boolean;
+}
+
+export class WorkerLink<T> {
+  readonly #calls: QueueCalls<T>;
+  readonly #onFailure: (error: Error) => void;
+  /** The token of a take whose jobs have not arrived. */
+  #token: Uint8Array | null = null;
+
+  /** `onFailure` hears of the attempts that fail and are repeated. */
+  constructor(calls: QueueCalls<T>, onFailure: (error: Error) => void) {
+    this.#calls = calls;
+    this.#onFailure = onFailure;
+  }
+
+  /** Whether the database may have given jobs to this worker that it does not know. */
+  get mayHoldMore(): boolean {
+    return this.#token !== null;
+  }
+
+  /** Only one exchange that takes jobs may be under way. */
+  async exchange(reports: readonly JobReport[], count: number): Promise<Exchanged> {
+    const { leaseMs, attempts = DEFAULT_ATTEMPTS } = this.#calls;
+    let sentCount = count > 0 && this.#token !== null ? 1 : 0;
+    if (count > 0) this.#token ??= newToken();
+    const token = count > 0 ? this.#token! : EMPTY_BYTES;
+    let askedAt = 0;
+    const { jobs, flags } = await this.#perform({}, "jobs", () => {
+      askedAt = performance.now();
+      return { type: "workJobs", reports, count, token, isRepeated: sentCount++ > 0, leaseMs, attempts };
+    });
+    if (count > 0) this.#token = null;
+    return { jobs, flags, token, askedAt, isRepeated: sentCount > 1 };
+  }
+
+  /** Makes the next exchange return the jobs under this token again, with renewed leases. */
+  takeAgain(token: Uint8Array): void {
+    this.#token = token;
+  }
+
+  /** Resolves when a job may be due. */
+  async awaitJobs(signal: AbortSignal): Promise<void> {
+    const timeoutMs = WAIT_MS + this.#calls.caller.settings.timeoutMs;
+    const fields = { type: "awaitJobs", waitMs: WAIT_MS } as const;
+    for (let isDue = false; !isDue; ) isDue = (await this.#perform({ timeoutMs, signal }, "flag", () => fields)).value;
+  }
+
+  #perform<Type extends BinaryReply["type"]>(
+    options: CallOptions,
+    type: Type,
+    fields: () => QueueFields,
+  ): Promise<ReplyOf<Type>> {
+    const calls = this.#calls;
+    let failure: Error | null = null;
+    const send: Call["send"] = (channel, request, sink) =>
+      channel.send(request, {
+        ...sink,
+        replied: (reply) => {
+          if (reply.type === "error") failure = errorFrom(reply);
+          sink.replied(reply);
+        },
+        lost: (reason, wasSent) => {
+          sink.lost(reason, wasSent);
+          this.#onFailure(new UnavailableError(reason));
+        },
+      });
+    const call = calls.call("read", () => {
+      if (failure !== null) this.#onFailure(failure);
+      failure = null;
+      return fields();
+    });
+    return calls.inBucket({}, async () => {
+      const deadline = calls.caller.deadline(options);
+      try {
+        return expected(await calls.caller.performWait({ ...call, send }, deadline), [type]);
+      } finally {
+        failure = null;
+        deadline.release();
+      }
+    });
+  }
+}
+
+/** The time in front only keeps new entries together in the database. The rest is random. */
+function newToken(): Uint8Array {
+  const token = crypto.getRandomValues(new Uint8Array(LEASE_TOKEN_BYTES));
+  for (let at = TIME_BYTES - 1, rest = Date.now(); at >= 0; at--, rest = Math.floor(rest / 256)) token[at] = rest % 256;
+  return token;
+}

@@ -1,0 +1,66 @@
+/** Implements `TransactionQueue` (queues/queue-types.ts): a queue whose calls go through one attempt. */
+import type { BinaryReply } from "../../wire/binary-reply-format.ts";
+import { InvalidArgumentError } from "../errors.ts";
+import { checkOptions } from "../known-options.ts";
+import { LeasedJob } from "../queues/lease.ts";
+import { newJobHead } from "../queues/producer.ts";
+import type { QueueCalls, QueueFields } from "../queues/queue-calls.ts";
+import type { Job, JobOptions, TransactionQueue } from "../queues/queue-types.ts";
+import type { ReplyOf } from "../transport/retrying-caller.ts";
+import type { TransactionAttempt } from "./attempt.ts";
+
+export class AttemptQueue<T> implements TransactionQueue<T> {
+  readonly #calls: QueueCalls<T>;
+  readonly #attempt: TransactionAttempt;
+
+  constructor(calls: QueueCalls<T>, attempt: TransactionAttempt) {
+    this.#calls = calls;
+    this.#attempt = attempt;
+  }
+
+  add(value: T, options?: JobOptions & { readonly id?: undefined }): Promise<string>;
+  add(value: T, options: JobOptions): Promise<string | null>;
+  async add(value: T, options: JobOptions = {}): Promise<string | null> {
+    checkOptions("queue.add in a transaction", options);
+    const { values, attempts = 0 } = this.#calls;
+    const { transaction } = this.#attempt.head;
+    const head = newJobHead(options);
+    const encoded = values.encode(value);
+    const jobs = [{ ...head, value: encoded instanceof Promise ? await encoded : encoded }];
+    const fields = { type: "addJobs", once: null, transaction, attempts, jobs } as const;
+    const { flags } = await this.#ask(fields, "jobs", () => undefined);
+    return flags[0] ? head.name : null;
+  }
+
+  async finish(job: Job<T>): Promise<void> {
+    const attempt = this.#attempt;
+    const lease = LeasedJob.leaseOf(job);
+    if (lease?.queue.name !== this.#calls.name || lease.queue.bucket !== this.#calls.bucket)
+      throw new InvalidArgumentError(`finish takes the job that a handler of the queue '${this.#calls.name}' has got`);
+    lease.finishingCount += 1;
+    attempt.onEnd.push((isCommitted) => {
+      lease.finishingCount -= 1;
+      if (isCommitted && lease.state === "held") lease.state = "finished";
+    });
+    const { transaction } = attempt.head;
+    await this.#ask({ type: "finishJob", transaction, id: lease.taken.id, token: lease.token }, "flag", ({ value }) => {
+      if (!value || lease.state !== "held") throw lease.lostError();
+    });
+  }
+
+  /** An error of `check` ends the attempt, like one of the node. */
+  #ask<Type extends BinaryReply["type"]>(
+    fields: QueueFields,
+    type: Type,
+    check: (reply: ReplyOf<Type>) => void,
+  ): Promise<ReplyOf<Type>> {
+    const calls = this.#calls;
+    const attempt = this.#attempt;
+    attempt.hasWritten = true;
+    return attempt.inOrder(async () => {
+      const reply = await calls.inBucket({}, () => attempt.reply(calls.request(fields, 0), type));
+      check(reply);
+      return reply;
+    });
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * The reads and writes of which all work on jobs consists: a page of entries, and moves. Every move is conditional, so
+ * a plan that rests on an outdated page changes nothing. Main thread only.
+ */
+import type { ShardScan } from "../../../cluster/api/request.ts";
+import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
+import { KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
+import { CommandType, MODIFIER_GET } from "../../../record/command-format.ts";
+import {
+  decodeJobEntry,
+  type EntryName,
+  encodeJobEntry,
+  encodeJobMove,
+  entryKey,
+  entryName,
+  type JobEntry,
+  PLACE_BYTES,
+  valueKey,
+} from "../../../record/job-format.ts";
+import { type ErrorResult, NO_ENTRIES, type Result } from "../../../record/result.ts";
+import { TRANSACTION_OPERATIONS_MAX, type TransactionOperation } from "../../../record/transaction-format.ts";
+
+const PAGE_BYTES_MAX = 1024 * 1024;
+/** A job has three keys, and a move writes at most three. */
+const KEYS_OF_JOB = 3;
+
+export type WriteOperation = Extract<TransactionOperation, { kind: "write" }>;
+
+export interface FoundJob extends EntryName {
+  readonly key: string;
+  readonly entry: JobEntry;
+}
+
+/** Keys and values with one character for each byte. With `isCut`, more may follow. */
+export interface Page {
+  readonly rows: readonly (readonly [key: string, value: string])[];
+  readonly isCut: boolean;
+}
+
+/** The keys with a prefix, above `after` and below `before`. */
+export interface KeySpan {
+  readonly prefix: string;
+  readonly after?: string | null;
+  readonly before?: string | null;
+  readonly isReverse?: boolean;
+}
+
+export interface Move {
+  readonly queue: string;
+  readonly id: string;
+  readonly from: string;
+  /** Null removes the job. */
+  readonly to: { readonly place: string; readonly entry: JobEntry } | null;
+  /** The job moves only if this is still its entry. */
+  readonly expected?: JobEntry;
+  readonly readsValue?: boolean;
+}
+
+export function scanOf({ prefix, after, before, isReverse = false }: KeySpan, entriesMax: number): ShardScan {
+  const bound = (key: string | null = null): ShardScan["lower"] =>
+    key === null ? null : { key: bytesOfString(key), isInclusive: false };
+  return {
+    prefix: bytesOfString(prefix),
+    lower: bound(after),
+    upper: bound(before),
+    isReverse,
+    keysOnly: false,
+    entriesMax,
+    bytesMax: PAGE_BYTES_MAX,
+  };
+}
+
+/** Copies the result of a scan, whose bytes are valid only during its delivery. */
+export function pageOf(result: Result): Page | ErrorResult {
+  if (result.kind === "error") return result;
+  const { entries, isCut } = result.kind === "entries" ? result : NO_ENTRIES;
+  return { rows: entries.map(({ key, value }) => [byteString(key), byteString(value)]), isCut };
+}
+
+export function jobsIn({ rows }: Page): FoundJob[] {
+  return rows.map(([key, entry]) => foundJob(key, entry));
+}
+
+export function foundJob(key: string, entry: string): FoundJob {
+  const { queue, place, id } = entryName(key);
+  return { key, queue, place, id, entry: decodeJobEntry(entry) };
+}
+
+/** The first jobs whose values fit into so many bytes, but at least one. */
+export function firstFitting(jobs: readonly FoundJob[], bytesMax: number): readonly FoundJob[] {
+  let byteCount = 0;
+  const end = jobs.findIndex(({ entry }, at) => {
+    byteCount += entry.valueBytes;
+    return at > 0 && byteCount > Math.min(bytesMax, PAGE_BYTES_MAX);
+  });
+  return end < 0 ? jobs : jobs.slice(0, end);
+}
+
+export function writeOf(type: CommandType, key: string, value: Uint8Array, modifiers = 0): WriteOperation {
+  return { kind: "write", type, modifiers, key: bytesOfString(key), value, expiryMs: 0 };
+}
+
+export function moveOperation({ queue, id, from, to, expected, readsValue }: Move): WriteOperation {
+  const move = encodeJobMove({
+    from,
+    to: to?.place ?? "",
+    entry: to === null ? "" : encodeJobEntry(to.entry),
+    expected: expected === undefined ? "" : encodeJobEntry(expected),
+  });
+  return writeOf(CommandType.moveJob, valueKey(queue, id), bytesOfString(move), readsValue ? MODIFIER_GET : 0);
+}
+
+/** The most bytes that the keys of a job count towards the limit of a transaction. */
+export function keyBytesOfJob(queue: string, idBytes: number): number {
+  return KEYS_OF_JOB * (KEY_OVERHEAD_BYTES + entryKey(queue, "").length + PLACE_BYTES + idBytes);
+}
+
+/** The operations of moves, in as many transactions as their limits need. */
+export function inTransactions(moves: readonly Move[], bytesMax: number): WriteOperation[][] {
+  const transactions: WriteOperation[][] = [];
+  let byteCount = Infinity;
+  for (const move of moves) {
+    const operation = moveOperation(move);
+    const neededBytes = keyBytesOfJob(move.queue, move.id.length) + operation.value.length;
+    if (byteCount + neededBytes > bytesMax || transactions.at(-1)!.length === TRANSACTION_OPERATIONS_MAX) {
+      transactions.push([]);
+      byteCount = 0;
+    }
+    transactions.at(-1)!.push(operation);
+    byteCount += neededBytes;
+  }
+  return transactions;
+}

@@ -1,0 +1,149 @@
+/**
+ * One queue at the node of its workers, which is the leader of its shard unless they cannot reach that one.
+ *
+ * Workers that ask for jobs share one scan, and each gets other jobs, so they do not compete. Idle workers share one
+ * call to the leader, and as many of them are woken as jobs are due. A wake-up hands over no job: a worker that has
+ * stalled or left delays the others only by WAKE_PAUSE_MS. Main thread only.
+ */
+import { CallType } from "../../../cluster/api/operation.ts";
+import { type BucketRef, inOneLayout, resultOf } from "../../../cluster/api/request.ts";
+import { FENCED } from "../../../cluster/catalog/fence-set.ts";
+import type { ModuleHost } from "../../../cluster/node-module.ts";
+import { bytesOfString } from "../../../core/bytes/bytes.ts";
+import { blob, encodeWhole, record, u32 } from "../../../core/bytes/message-fields.ts";
+import type { MemoryAccount } from "../../../core/memory-pool.ts";
+import { awaited, catching, run, SharedRun, type Waiting } from "../../../core/waiting.ts";
+import { entryKey, Stage, timedPlace } from "../../../record/job-format.ts";
+import { type Done, errorResult, OK, orThrow, type Result } from "../../../record/result.ts";
+import { type FoundJob, firstFitting, jobsIn, type KeySpan, type Page, pageOf, scanOf } from "./job-steps.ts";
+import { DUE_COUNT_MAX } from "./led-queue.ts";
+
+/** The body of the leader call `awaitJobs`. The answer is the number of due jobs. */
+export const JOB_WAIT = record({ bucket: u32, queue: blob, waitMs: u32 });
+
+/** The time that woken workers have for taking their jobs before further ones are woken. */
+const WAKE_PAUSE_MS = 5;
+/** The most jobs that one scan deals out. */
+const DEALT_MAX = 1024;
+
+interface Demand {
+  readonly count: number;
+  jobs: readonly FoundJob[];
+}
+
+export class LocalQueue {
+  readonly bucket: BucketRef;
+  readonly name: string;
+  readonly #host: ModuleHost;
+  readonly #demands: Demand[] = [];
+  readonly #dealing = new SharedRun(() => this.#deal());
+  /** The keys of the entries that workers are taking. */
+  readonly #claimed = new Set<string>();
+  /** The idle workers, the oldest first. */
+  readonly #waiters = new Set<Done>();
+  #isCalling = false;
+  #isKnownToLeader = false;
+
+  constructor(host: ModuleHost, bucket: BucketRef, name: string) {
+    this.#host = host;
+    this.bucket = bucket;
+    this.name = name;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isCalling && this.#dealing.isIdle && this.#claimed.size === 0;
+  }
+
+  /** The leader may have changed. */
+  tick(): void {
+    this.#isKnownToLeader = false;
+  }
+
+  /** Makes the leader watch the leases of this queue, even if no worker ever waits. */
+  tellLeader(): void {
+    if (!this.#isKnownToLeader) this.#call(0, () => undefined);
+    this.#isKnownToLeader = true;
+  }
+
+  *scan(span: KeySpan, entriesMax: number, account?: MemoryAccount): Waiting<Page> {
+    const { bucket } = this;
+    const { dispatcher } = this.#host;
+    const scan = scanOf(span, entriesMax);
+    return yield* inOneLayout(bucket, function* () {
+      const work = { kind: "read", read: { type: "scan", bucket: bucket.id, asOf: null, ...scan } } as const;
+      const origin = { bucket, ordering: null, account };
+      return orThrow(
+        yield* resultOf(
+          (waiter, tag) => dispatcher.submit(work, bucket.shard ?? 0, { ...origin, waiter, tag }),
+          pageOf,
+        ),
+      );
+    });
+  }
+
+  /** Runs `take` on at most `count` due jobs, which no other worker of this node gets meanwhile. */
+  *withDueJobs<Value>(count: number, take: (jobs: readonly FoundJob[]) => Waiting<Value>): Waiting<Value> {
+    const demand: Demand = { count, jobs: [] };
+    this.#demands.push(demand);
+    try {
+      yield* this.#dealing.join();
+      return yield* take(demand.jobs);
+    } finally {
+      for (const { key } of demand.jobs) this.#claimed.delete(key);
+    }
+  }
+
+  /** `done` gets ok when a job may be due, or an error. Returns the function that ends the wait without an answer. */
+  wait(done: Done): () => void {
+    this.#waiters.add(done);
+    if (!this.#isCalling) run(this.#wakeWaiters());
+    return () => this.#waiters.delete(done);
+  }
+
+  *#deal(): Waiting {
+    const { node } = this.#host;
+    const demands = this.#demands.splice(0);
+    // The scan may still see jobs whose claims end while it runs.
+    const claimed = new Set(this.#claimed);
+    const wantedCount = demands.reduce((sum, { count }) => sum + count, 0);
+    const prefix = entryKey(this.name, Stage.waiting);
+    const before = entryKey(this.name, timedPlace(Stage.waiting, Math.floor(node.time.wallMs()) + 1));
+    const page = yield* this.scan({ prefix, before }, claimed.size + Math.min(wantedCount, DEALT_MAX));
+    const jobs = jobsIn({ ...page, rows: page.rows.filter(([key]) => !claimed.has(key)) });
+    let dealtCount = 0;
+    for (const demand of demands) {
+      demand.jobs = firstFitting(jobs.slice(dealtCount, dealtCount + demand.count), node.commonValueBytesMax);
+      dealtCount += demand.jobs.length;
+      for (const { key } of demand.jobs) this.#claimed.add(key);
+    }
+  }
+
+  *#wakeWaiters(): Waiting {
+    const { node, dispatcher } = this.#host;
+    this.#isCalling = true;
+    while (this.#waiters.size > 0) {
+      const { id } = this.bucket;
+      const result = yield* awaited<Result>((done) => this.#call(node.settings.requestTimeoutMs >>> 1, done));
+      const dueCount = result.kind === "integer" ? Number(result.value) : 0;
+      if (result.kind === "error" && result.code === "FENCED") {
+        // The bucket was emptied, moved or dropped.
+        const failure = yield* catching(dispatcher.buckets.lookUp(this.bucket.name));
+        this.#wake(Infinity, failure === undefined ? OK : errorResult(failure.code, failure.message));
+      } else if (result.kind === "error") this.#wake(Infinity, result);
+      else this.#wake(dueCount === DUE_COUNT_MAX || id !== this.bucket.id ? Infinity : dueCount, OK);
+      if (this.#waiters.size > 0) yield (resume) => node.time.after(WAKE_PAUSE_MS, resume);
+    }
+    this.#isCalling = false;
+  }
+
+  #wake(count: number, result: Result): void {
+    for (const done of [...this.#waiters].slice(0, count)) if (this.#waiters.delete(done)) done(result);
+  }
+
+  #call(waitMs: number, done: Done): void {
+    const { id, shard } = this.bucket;
+    if (id === 0) return done(FENCED);
+    const body = encodeWhole(JOB_WAIT, { bucket: id, queue: bytesOfString(this.name), waitMs });
+    this.#host.dispatcher.call(shard ?? 0, CallType.awaitJobs, body, done);
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Adds jobs, at once or in an interactive transaction. An add is three plain puts, and writes no key that other jobs
+ * share. A job with a chosen id also reads the key of its value, which no worker changes. Main thread only.
+ */
+import { awaitedValue } from "../../../cluster/api/request.ts";
+import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
+import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
+import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { CommandType, type Once } from "../../../record/command-format.ts";
+import {
+  ENTRY_HEAD_BYTES,
+  encodeJobEntry,
+  entryKey,
+  PLACE_BYTES,
+  placeKey,
+  Stage,
+  timedPlace,
+  valueKey,
+} from "../../../record/job-format.ts";
+import { encodeTransaction, type Transaction } from "../../../record/transaction-format.ts";
+import { jobIdProblem, type NewJob } from "../../../wire/queue-format.ts";
+import { keyBytesOfJob, type WriteOperation, writeOf } from "../node/job-steps.ts";
+import type { Jobs } from "./jobs.ts";
+
+export interface Adding {
+  readonly jobs: readonly NewJob[];
+  readonly attempts: number;
+}
+
+/** Returns for each job whether it was added. */
+export function* addJobs(to: Jobs, adding: Adding, once: Once | undefined): Waiting<readonly boolean[]> {
+  const { jobs } = adding;
+  const puts = putsOf(to, adding);
+  const operations = jobs.flatMap(({ isIdChosen }, at) => (isIdChosen ? [unlessPresent(puts[at]!)] : puts[at]!));
+  const results = yield* to.transact(operations, once);
+  let place = 0;
+  return jobs.map(({ isIdChosen }, at) => {
+    const result = results[place];
+    place += isIdChosen ? 1 : puts[at]!.length;
+    return result?.kind !== "error";
+  });
+}
+
+/** The same in a transaction, whose commit adds the jobs. */
+export function* addInTransaction(to: Jobs, adding: Adding, transaction: InteractiveTransaction): Waiting<boolean[]> {
+  const execute = (group: Transaction) =>
+    awaitedValue((done) => transaction.execute(to.bucket.name, [group], Infinity, done));
+  const flags: boolean[] = [];
+  for (const [at, operations] of putsOf(to, adding).entries()) {
+    // A transaction reads all keys of a group that has a condition, so the condition gets a group of its own.
+    const conditions = [{ kind: "absent", key: operations[0]!.key } as const];
+    const checked = adding.jobs[at]!.isIdChosen ? yield* execute({ conditions, operations: [] }) : null;
+    const exists = checked?.kind === "results" && checked.results[0]!.kind === "error";
+    if (!exists) yield* execute({ conditions: [], operations });
+    flags.push(!exists);
+  }
+  return flags;
+}
+
+/** For each job the puts of its value, its place and its entry. Throws INVALID_ARGUMENT and TOO_LARGE. */
+function putsOf({ node, queue }: Jobs, { jobs, attempts }: Adding): WriteOperation[][] {
+  const { nowMs, transactionBytesMax } = node;
+  return jobs.map(({ id: idBytes, atMs, delayMs, order, value }) => {
+    const problem = jobIdProblem(idBytes);
+    if (problem !== null) throw invalidArgument(problem);
+    const id = byteString(idBytes);
+    const bytesMax = transactionBytesMax - keyBytesOfJob(queue, id.length) - PLACE_BYTES - ENTRY_HEAD_BYTES;
+    if (value.length > bytesMax)
+      throw new EnvelopeError(
+        "TOO_LARGE",
+        `the value of the job has ${value.length} bytes, and valueBytesMax leaves room for ${Math.max(0, bytesMax)}`,
+      );
+    const place = timedPlace(Stage.waiting, (atMs ?? nowMs) + delayMs, order);
+    const entry = encodeJobEntry({ attempt: 0, attempts, valueBytes: value.length, leaseEndMs: 0, error: "" });
+    return [
+      writeOf(CommandType.put, valueKey(queue, id), value),
+      writeOf(CommandType.put, placeKey(queue, id), bytesOfString(place)),
+      writeOf(CommandType.put, entryKey(queue, place, id), bytesOfString(entry)),
+    ];
+  });
+}
+
+function unlessPresent(operations: readonly WriteOperation[]): WriteOperation {
+  const { key } = operations[0]!;
+  const value = encodeTransaction({ conditions: [{ kind: "absent", key }], operations });
+  return { kind: "write", type: CommandType.transaction, modifiers: 0, key, value, expiryMs: 0 };
+}

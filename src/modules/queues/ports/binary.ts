@@ -1,0 +1,115 @@
+/** The requests of the binary protocol about job queues. Main thread only. */
+import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
+import { FOUND, TIMED_OUT } from "../../../cluster/waits/waits.ts";
+import { unreachable } from "../../../core/assert.ts";
+import { byteString } from "../../../core/bytes/bytes.ts";
+import { slabCopy } from "../../../core/bytes/slab-bytes.ts";
+import { EnvelopeError } from "../../../core/errors.ts";
+import { ownedSession } from "../../../core/sessions.ts";
+import { runCatching, type Waiting } from "../../../core/waiting.ts";
+import type { Once } from "../../../record/command-format.ts";
+import { errorResult } from "../../../record/result.ts";
+import { bucketNameProblem } from "../../../server/binary/bucket-requests.ts";
+import { handlersFor, type ModuleSession } from "../../../server/binary/module-requests.ts";
+import { DONE, failure, readFailure } from "../../../server/binary/replies.ts";
+import { mayWrite } from "../../../server/binary/rights.ts";
+import type { BinaryReply } from "../../../wire/binary-reply-format.ts";
+import type { RequestOf } from "../../../wire/binary-request-format.ts";
+import { QUEUE_REQUESTS, type QueueRequest } from "../../../wire/queue-format.ts";
+import { NodeQueues } from "../node.ts";
+import { addInTransaction, addJobs } from "./adding.ts";
+import { openQueue } from "./jobs.ts";
+import { exchange, finishInTransaction } from "./working.ts";
+
+const NO_JOBS = { type: "jobs", jobs: [], flags: [], cursor: null } as const;
+
+export const QUEUE_HANDLERS = handlersFor(QUEUE_REQUESTS, (session, id, given, deadlineMs) => {
+  const { pending, sink } = session;
+  const problem = bucketNameProblem(given.bucket);
+  if (problem !== null) return sink.reply(id, problem);
+  const request = withOwnBytes(given);
+  if (request.type === "awaitJobs") return awaitJobs(session, id, request, deadlineMs);
+  const writes = mayWrite(request);
+  const begun = pending.beginOther(id, deadlineMs, writes);
+  runCatching(answer(session, request), (outcome) => {
+    if (!(outcome instanceof EnvelopeError)) pending.finish(begun, outcome);
+    else pending.finish(begun, writes ? failure(outcome.code, outcome.message) : readFailure(outcome));
+  });
+});
+
+function* answer(session: ModuleSession, request: Exclude<QueueRequest, { type: "awaitJobs" }>): Waiting<BinaryReply> {
+  const { coordinator, keys } = session;
+  if (request.type === "checkQueues") {
+    yield* coordinator.partOf(NodeQueues).bucketNamed(request.bucket);
+    return DONE.sync;
+  }
+  const jobs = yield* openQueue(coordinator, keys.ordering, request.bucket, request.queue);
+  switch (request.type) {
+    case "addJobs": {
+      const { transaction, once } = request;
+      if (transaction === null) return { ...NO_JOBS, flags: yield* addJobs(jobs, request, owned(session, once)) };
+      return { ...NO_JOBS, flags: yield* addInTransaction(jobs, request, transactionOf(session, transaction)) };
+    }
+    case "workJobs":
+      return { ...NO_JOBS, ...(yield* exchange(jobs, request)) };
+    case "finishJob":
+      return flag(yield* finishInTransaction(jobs, request, transactionOf(session, request.transaction)));
+    case "findJob": {
+      const job = yield* jobs.find(byteString(request.id));
+      return { ...NO_JOBS, jobs: job === null ? [] : [job] };
+    }
+    case "listJobs":
+      return { ...NO_JOBS, ...(yield* jobs.list(request.state, request.cursor, request.count)) };
+    case "countJobs":
+      return { type: "jobCounts", ...(yield* jobs.counts()) };
+    case "changeJob":
+      return flag(yield* jobs.change(byteString(request.id), request.change, owned(session, request.once)));
+    case "clearJobs":
+      return { ...NO_JOBS, cursor: yield* jobs.clear(request.cursor) };
+    default:
+      return unreachable(request);
+  }
+}
+
+function awaitJobs(session: ModuleSession, id: number, request: RequestOf<"awaitJobs">, deadlineMs: number): void {
+  const { coordinator, clock, keys, waits } = session;
+  waits.hold(id, request, deadlineMs, request.queue.length, (waitMs, ended) => {
+    let leave: (() => void) | null = () => undefined;
+    const timer = clock.after(waitMs, () => ended(TIMED_OUT));
+    runCatching(openQueue(coordinator, keys.ordering, request.bucket, request.queue), (jobs) => {
+      if (jobs instanceof EnvelopeError) ended(errorResult(jobs.code, jobs.message));
+      else if (leave !== null) leave = jobs.local.wait((result) => ended(result.kind === "error" ? result : FOUND));
+    });
+    return () => {
+      timer.cancel();
+      leave?.();
+      leave = null;
+    };
+  });
+}
+
+function transactionOf({ transactions }: ModuleSession, number: number): InteractiveTransaction {
+  const transaction = transactions.find(number);
+  if (transaction === undefined) throw new EnvelopeError("ABORTED", "the transaction is not open; nothing was done");
+  return transaction;
+}
+
+function owned({ guard }: ModuleSession, once: Once | null): Once | undefined {
+  return once === null
+    ? undefined
+    : { session: ownedSession(guard.sessionOwner, once.session), sequence: once.sequence };
+}
+
+function flag(value: boolean): BinaryReply {
+  return { type: "flag", value };
+}
+
+/** The bytes of a request are valid only until its handler returns. */
+function withOwnBytes<Value>(value: Value): Value {
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return (value.length === 0 ? value : slabCopy(value)) as Value;
+  if (Array.isArray(value)) return value.map(withOwnBytes) as Value;
+  const copy = { ...value };
+  for (const name in copy) copy[name] = withOwnBytes(copy[name]);
+  return copy;
+}

@@ -1,0 +1,146 @@
+/**
+ * The requests of workers. One exchange ends the jobs that a worker reports and takes its next ones, in one command of
+ * the log. Each move names the token of its lease, so it does nothing once that lease is lost. Main thread only.
+ */
+import { awaitedValue } from "../../../cluster/api/request.ts";
+import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
+import { unreachable } from "../../../core/assert.ts";
+import { byteString, bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
+import { invalidArgument } from "../../../core/errors.ts";
+import type { Waiting } from "../../../core/waiting.ts";
+import { CommandType } from "../../../record/command-format.ts";
+import {
+  entryKey,
+  type JobEntry,
+  PLACE_BYTES,
+  placeKey,
+  Stage,
+  timedPlace,
+  valueKey,
+} from "../../../record/job-format.ts";
+import {
+  JOB_ERROR_BYTES_MAX,
+  JOB_ID_BYTES_MAX,
+  type JobReport,
+  LEASE_TOKEN_BYTES,
+  type WireJob,
+} from "../../../wire/queue-format.ts";
+import { type FoundJob, firstFitting, jobsIn, type Move, writeOf } from "../node/job-steps.ts";
+import { clamped, type Jobs } from "./jobs.ts";
+
+/** With a very low `valueBytesMax`, an error takes at most this share of a transaction. */
+const ERROR_SHARE = 1 / 16;
+
+export interface Exchange {
+  readonly reports: readonly JobReport[];
+  /** The most jobs to take. */
+  readonly count: number;
+  readonly token: Uint8Array;
+  readonly isRepeated: boolean;
+  readonly leaseMs: number;
+  /** For the jobs whose producers have named no number. */
+  readonly attempts: number;
+}
+
+export interface Exchanged {
+  readonly jobs: readonly WireJob[];
+  /** For each report, whether its lease was held. */
+  readonly flags: readonly boolean[];
+}
+
+export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
+  if (asked.count === 0) return yield* moveAll(of, asked, []);
+  const count = clamped(asked.count);
+  if (asked.isRepeated) {
+    // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
+    const prefix = entryKey(of.queue, leasePlace(asked.token));
+    const held = firstFitting(jobsIn(yield* of.local.scan({ prefix }, count)), of.node.transactionBytesMax);
+    if (held.length > 0) return yield* moveAll(of, asked, held);
+  }
+  return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due));
+}
+
+/**
+ * Lets the commit of a transaction remove a job. False if the lease is lost. The transaction reads only the job's
+ * place, so it conflicts with the end of the lease, but not with a renewal.
+ */
+export function* finishInTransaction(
+  { bucket, queue }: Jobs,
+  job: Pick<JobReport, "id" | "token">,
+  transaction: InteractiveTransaction,
+): Waiting<boolean> {
+  const id = byteString(job.id);
+  const place = leasePlace(job.token);
+  const removal = writeOf(CommandType.delete, placeKey(queue, id), EMPTY_BYTES);
+  const isHeld = { kind: "value", key: removal.key, value: bytesOfString(place) } as const;
+  const execute = (group: Parameters<InteractiveTransaction["execute"]>[1][number]) =>
+    awaitedValue((done) => transaction.execute(bucket.name, [group], Infinity, done));
+  const checked = yield* execute({ conditions: [isHeld], operations: [removal] });
+  if (checked.kind !== "results" || checked.results[0]!.kind === "error") return false;
+  // A delete reads its key, unless the transaction has written it before.
+  const operations = [entryKey(queue, place, id), valueKey(queue, id)].flatMap((key) => [
+    writeOf(CommandType.put, key, EMPTY_BYTES),
+    writeOf(CommandType.delete, key, EMPTY_BYTES),
+  ]);
+  yield* execute({ conditions: [], operations });
+  return true;
+}
+
+function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[]): Waiting<Exchanged> {
+  const { queue, node } = of;
+  const { nowMs } = node;
+  const reported = asked.reports.map((report) => reportedMove(of, report, nowMs, asked.leaseMs));
+  const lease = wanted.length === 0 ? "" : leasePlace(asked.token);
+  const entries = wanted.map(({ place, entry }): JobEntry => {
+    const attempt = place === lease ? entry.attempt : entry.attempt + 1;
+    const attempts = entry.attempts || asked.attempts;
+    return { attempt, attempts, valueBytes: entry.valueBytes, leaseEndMs: nowMs + asked.leaseMs, error: "" };
+  });
+  const takes = wanted.map(({ id, place }, at): Move => {
+    return { queue, id, from: place, to: { place: lease, entry: entries[at]! }, readsValue: true };
+  });
+  const results = yield* of.move([...reported, ...takes]);
+  if (results.length > 0) of.local.tellLeader();
+  const jobs: WireJob[] = [];
+  for (const [at, job] of wanted.entries()) {
+    const result = results[reported.length + at]!;
+    if (result.kind === "nil") continue;
+    jobs.push(of.described({ ...job, entry: entries[at]! }, result.kind === "bytes" ? result.bytes : null));
+  }
+  return { jobs, flags: reported.map((_, at) => results[at]!.kind !== "nil") };
+}
+
+function reportedMove({ queue, node }: Jobs, report: JobReport, nowMs: number, leaseMs: number): Move {
+  const { outcome, attempt, attempts, valueBytes } = report;
+  const move = { queue, id: byteString(report.id.subarray(0, JOB_ID_BYTES_MAX)), from: leasePlace(report.token) };
+  if (outcome === "done") return { ...move, to: null };
+  const errorBytes = Math.min(JOB_ERROR_BYTES_MAX, ERROR_SHARE * node.transactionBytesMax, report.error.length);
+  const entry = {
+    attempt,
+    attempts,
+    valueBytes,
+    leaseEndMs: 0,
+    error: byteString(report.error, 0, Math.floor(errorBytes)),
+  };
+  switch (outcome) {
+    case "running":
+      return { ...move, to: { place: move.from, entry: { ...entry, leaseEndMs: nowMs + leaseMs } } };
+    case "repeated":
+      return { ...move, to: { place: timedPlace(Stage.waiting, nowMs + report.delayMs), entry } };
+    case "failed":
+      return { ...move, to: { place: timedPlace(Stage.failed, nowMs), entry } };
+    case "returned": {
+      const former = byteString(report.place);
+      const isWaiting = former.length === PLACE_BYTES && former[0] === Stage.waiting;
+      const place = isWaiting ? former : timedPlace(Stage.waiting, nowMs);
+      return { ...move, to: { place, entry: { ...entry, attempt: Math.max(0, attempt - 1) } } };
+    }
+    default:
+      return unreachable(outcome);
+  }
+}
+
+function leasePlace(token: Uint8Array): string {
+  if (token.length !== LEASE_TOKEN_BYTES) throw invalidArgument(`the token of a lease has ${LEASE_TOKEN_BYTES} bytes`);
+  return Stage.running + byteString(token);
+}

@@ -1,0 +1,138 @@
+/**
+ * The requests and replies of the binary protocol about job queues, and their limits. They are parts of the tables in
+ * binary-request-format.ts and binary-reply-format.ts. Clients on other runtimes share this file.
+ */
+import type { Once } from "./binary-messages.ts";
+import { decodeOnce, encodeOnce } from "./binary-operation-format.ts";
+import {
+  bool,
+  bytes,
+  count,
+  count32,
+  listOf,
+  type MessageOf,
+  oneOf,
+  orNil,
+  type Packed,
+  struct,
+  text,
+  type Unpacked,
+} from "./pack-fields.ts";
+
+export const QUEUE_NAME_BYTES_MAX = 128;
+export const JOB_ID_BYTES_MAX = 256;
+/** A longer error of a handler is cut. */
+export const JOB_ERROR_BYTES_MAX = 1024;
+/** A session keeps the results of so many adds, so that a repeated request gets them again. */
+export const ADDS_MAX = 32;
+/** The most jobs that one request takes, reports or lists. */
+export const JOBS_MAX = 256;
+export const LEASE_TOKEN_BYTES = 14;
+
+/** A waiting job is due, and a delayed one is not. */
+export const JOB_STATES = ["waiting", "delayed", "running", "failed"] as const;
+export type JobState = (typeof JOB_STATES)[number];
+
+const NAME_BYTES_MAX = 1024;
+const once: Packed<Once | null> = { write: encodeOnce, read: decodeOnce };
+const BUCKET = { deadlineMs: count, bucket: text(NAME_BYTES_MAX) };
+const QUEUE = { ...BUCKET, queue: bytes };
+
+/** The job is due `delayMs` after `atMs`, or after its arrival. The client raises `order` with each job. */
+const newJob = struct({ id: bytes, isIdChosen: bool, atMs: orNil(count), delayMs: count, order: count, value: bytes });
+
+/** `place` is opaque. `timeMs` is the due time, the end of the lease, or the time of the failure. */
+const job = struct({
+  id: bytes,
+  state: oneOf(JOB_STATES),
+  attempt: count32,
+  attempts: count32,
+  timeMs: count,
+  place: bytes,
+  error: bytes,
+  value: orNil(bytes),
+});
+
+/**
+ * What a worker says about a job that it holds. It repeats the fields that it got with the job.
+ *
+ *   running    the lease is renewed
+ *   done       the job is removed
+ *   repeated   the job runs again after `delayMs`
+ *   failed     the job stays as failed
+ *   returned   the job has not run, and goes back to `place`
+ */
+const report = struct({
+  outcome: oneOf(["running", "done", "repeated", "failed", "returned"]),
+  id: bytes,
+  token: bytes,
+  attempt: count32,
+  attempts: count32,
+  valueBytes: count32,
+  place: bytes,
+  delayMs: count,
+  error: bytes,
+});
+
+export const QUEUE_REQUESTS = {
+  /** Fails unless the bucket is one for queues. */
+  checkQueues: [85, BUCKET],
+  /**
+   * `jobs` with a flag for each job that is true if it was added. With a `transaction`, they are added by its commit.
+   * With 0 `attempts`, the first worker of each job decides.
+   */
+  addJobs: [86, { ...QUEUE, once, transaction: orNil(count), attempts: count32, jobs: listOf(newJob, ADDS_MAX) }],
+  /**
+   * `jobs` with at most `count` due jobs, now held under `token`, and a flag for each report that is true if its lease
+   * was held. With `isRepeated`, the jobs that an earlier request has taken under this token come first.
+   */
+  workJobs: [
+    87,
+    {
+      ...QUEUE,
+      reports: listOf(report, JOBS_MAX),
+      count: count32,
+      token: bytes,
+      isRepeated: bool,
+      leaseMs: count32,
+      attempts: count32,
+    },
+  ],
+  /** `flag`: true as soon as a job may be due, and false after `waitMs`. It takes nothing. */
+  awaitJobs: [88, { ...QUEUE, waitMs: count32 }],
+  /** `flag`: whether the lease is held. Then the commit of the transaction removes the job, if it is still held. */
+  finishJob: [89, { ...QUEUE, transaction: count, id: bytes, token: bytes }],
+  /** `jobs` with this job, or with none. */
+  findJob: [90, { ...QUEUE, id: bytes }],
+  /** `jobs` with a page in the order of their times. */
+  listJobs: [91, { ...QUEUE, state: oneOf(JOB_STATES), cursor: orNil(bytes), count: count32 }],
+  /** `jobCounts`. */
+  countJobs: [92, QUEUE],
+  /** `flag`: whether there was such a job; only a failed one is retried. After CONFLICT the client asks again. */
+  changeJob: [93, { ...QUEUE, once, id: bytes, change: oneOf(["retry", "remove"]) }],
+  /** `jobs` with only a cursor. It removes a page of the jobs. */
+  clearJobs: [94, { ...QUEUE, cursor: orNil(bytes) }],
+} as const;
+
+export const QUEUE_REPLIES = {
+  /** `cursor` is null on the last page. */
+  jobs: [180, { jobs: listOf(job), flags: listOf(bool), cursor: orNil(bytes) }],
+  jobCounts: [181, { waiting: count, delayed: count, running: count, failed: count }],
+} as const;
+
+export type QueueRequest = MessageOf<typeof QUEUE_REQUESTS>;
+export type NewJob = Unpacked<typeof newJob>;
+export type WireJob = Unpacked<typeof job>;
+export type JobReport = Unpacked<typeof report>;
+export type JobCounts = Readonly<Record<JobState, number>>;
+
+/** The reason why a queue cannot have this name, or null. */
+export function queueNameProblem(name: Uint8Array): string | null {
+  const isValid = name.length > 0 && name.length <= QUEUE_NAME_BYTES_MAX && !name.includes(0);
+  return isValid ? null : `the name of a queue has 1 to ${QUEUE_NAME_BYTES_MAX} bytes, and no zero byte`;
+}
+
+/** The reason why a job cannot have this id, or null. */
+export function jobIdProblem({ length }: Uint8Array): string | null {
+  return length > 0 && length <= JOB_ID_BYTES_MAX ? null : `the id of a job has 1 to ${JOB_ID_BYTES_MAX} bytes`;
+}
