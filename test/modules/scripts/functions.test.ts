@@ -1,10 +1,11 @@
 /** Functions on one node. The texts of errors and the payload are those of Valkey 9.1. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createClient } from "redis";
-import { serve as serveWithCli } from "../../cli/import/served-database.ts";
+import { plain, respClient, serve as serveWithCli } from "../../cli/import/served-database.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
 import { serve } from "../../server/http/served.ts";
 import { command, exchange } from "../../server/started-port.ts";
+import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 
 const served = await serve();
@@ -174,6 +175,33 @@ test("a change needs the right cluster and is audited, and a call has the rights
   for (const words of [["LOAD", returning(1)], ["DELETE", "l"], ["FLUSH"], ["RESTORE", "x"]])
     expect(await own.ask("FUNCTION", ...words)).toStartWith("-NOPERM");
   expect(await own.ask("FCALL", "f", "1", "n")).toMatch(/permission|can't/);
+});
+
+longTest("a user with any right may send a stored library again, and nothing else", async () => {
+  await using own = await serveWithCli({ shards: 1 });
+  await own.ask("FUNCTION", "LOAD", returning(1));
+  await own.ask(..."USER ADD root PASSWORD long-enough-1 ROLES admin,cluster".split(" "));
+  await own.ask("AUTH", "root", "long-enough-1");
+  await own.ask(..."USER ADD worker PASSWORD long-enough-2 GRANT 0 jobs:* write".split(" "));
+  await own.ask(..."USER ADD nobody PASSWORD long-enough-3".split(" "));
+  using worker = await respClient(own.address);
+  const send = async (...words) => plain(await worker.command(...words));
+  const again = (source) => send("function", "load", "replace", source);
+  const denied = (user) => `-NOPERM User ${user} has no permissions to run the 'function|load' command`;
+  await send("AUTH", "nobody", "long-enough-3");
+  expect(await again(returning(1))).toBe(denied("nobody"));
+  await send("AUTH", "worker", "long-enough-2");
+  expect(await again(returning(1))).toBe("l");
+  for (const other of [returning(2), `${returning(1)} `, returning(1, "new", "g"), ""])
+    expect(await again(other)).toBe(denied("worker"));
+  expect((await own.ask("ACL", "LOG"))[0]).toContain("worker");
+  expect(await send("FUNCTION", "LOAD", returning(1))).toBe(denied("worker"));
+  await send("MULTI");
+  expect([await again(returning(2)), await send("EXEC")].join()).toContain(denied("worker"));
+  // Whichever comes first, the worker does not bring the library back.
+  const [raced] = await Promise.all([again(returning(1)), own.ask("FUNCTION", "DELETE", "l")]);
+  expect(["l", denied("worker")]).toContain(raced);
+  expect([await again(returning(1)), await own.ask("FUNCTION", "LIST")]).toEqual([denied("worker"), []]);
 });
 
 test("concurrent loads all take effect", async () => {

@@ -15,7 +15,7 @@ import { LIBRARIES_HASH_KEY, LIBRARIES_KEY, librariesHash } from "../../../recor
 /** All releases must agree on it. */
 export const LEASE_MS = 1_000;
 /** A change waits this much longer, because clocks differ in speed. */
-const DRIFT_MS = 50;
+export const DRIFT_MS = 50;
 const TOPIC = "libraries";
 const NOT_UPGRADED = invalidArgument("nodes of an older version have no functions: upgrade them first");
 
@@ -54,6 +54,12 @@ export class LibraryCatalog implements NodePart {
     if (payload.length === 0 && knownHash === librariesHash(null)) return;
     if (!node.features.isAgreed(Feature.functions)) throw NOT_UPGRADED;
     yield* catalogCommand(dispatcher, CommandType.changeLibraries, utf8(knownHash), payload);
+    yield* this.endLeases();
+  }
+
+  /** Afterwards no member uses a copy that it has read before. */
+  *endLeases(): Waiting {
+    const { node } = this.#host;
     const { clock } = node.environment;
     const endMs = clock.monotonicMs() + LEASE_MS + DRIFT_MS;
     const members = yield* node.questions.survey(TOPIC);

@@ -1,18 +1,19 @@
 /** FUNCTION and its subcommands. FCALL is in resp.ts, with EVAL. Main thread only. */
 import { caught, EnvelopeError } from "../../../core/errors.ts";
 import { globMatches } from "../../../core/text/glob.ts";
-import { runCatching } from "../../../core/waiting.ts";
+import { runCatching, type Waiting } from "../../../core/waiting.ts";
 import { encodeLibraries, librariesIn } from "../../../record/rdb/value-format.ts";
 import { Right } from "../../../record/system/access-format.ts";
 import { LIBRARIES_BYTES_MAX } from "../../../record/system/library-format.ts";
 import type { Audit } from "../../../server/access/act-details.ts";
 import { errorText, replyOutcome } from "../../../server/admin/login-actor.ts";
 import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
+import type { Need } from "../../../server/command-api/command-info.ts";
 import { ANY_RIGHT, AUDITED, CLUSTER, LOGIN } from "../../../server/command-api/command-rights.ts";
 import { type CommandEntry, containerCommand, subcommand } from "../../../server/command-api/command-table.ts";
 import { type ReplyValue, replyLater, replyWhenDone, setOf, status } from "../../../server/command-api/replies.ts";
 import { stringAt } from "../../../server/command-api/run-as-script.ts";
-import { ACT_INSIDE, echo, unknownForm } from "../../../server/command-api/texts.ts";
+import { ACT_INSIDE, denial, echo, unknownForm } from "../../../server/command-api/texts.ts";
 import { hasFlushOption } from "../../../server/commands/admin/buckets.ts";
 import { changing } from "../../../server/commands/admin/config.ts";
 import type { RequestArguments } from "../../../wire/request-arguments.ts";
@@ -50,7 +51,7 @@ export const FUNCTION_COMMAND: CommandEntry = containerCommand("function", "The 
   { rights: LOGIN, flags: "", docs: "scripting 7.0.0",
     help: { flags: "loading stale @scripting", docs: "scripting 7.0.0 O(1)" } }, [
   subcommand("load [REPLACE] <code>", -3, "Store a library for the whole cluster.", load,
-    { rights: CLUSTER, audit: LOAD_AUDIT, flags: "denyoom noscript write @scripting", docs: "scripting 7.0.0 O(1)",
+    { rights: loadRights, audit: LOAD_AUDIT, flags: "denyoom noscript write @scripting", docs: "scripting 7.0.0 O(1)",
       tips: TO_ALL }),
   subcommand("delete <library>", 3, "Delete a library.", remove,
     { rights: CLUSTER, audit: AUDITED, flags: "noscript write @scripting", docs: "scripting 7.0.0 O(1)", tips: TO_ALL }),
@@ -117,10 +118,27 @@ function textsOf({ source, functions }: Library): string[] {
   return [source, ...functions.flatMap(({ name, description }) => [name, description ?? ""])];
 }
 
+/** Workers of queues send their library at every start. `load` refuses them any text that would change something. */
+function loadRights(request: RequestArguments): Need {
+  return request.count === 4 && request.word(2) === "replace" ? ANY_RIGHT : CLUSTER;
+}
+
+/** FUNCTION LOAD REPLACE without the right `cluster`. It never writes, so it cannot undo a concurrent change. */
+function* loadAgain(client: ConnectedClient, source: string): Waiting<string> {
+  const { login, bucketName, transactions } = client;
+  const { name } = login.principal;
+  if (!transactions.isGathering && (yield* scriptsOf(client).functions.confirm(client, source)))
+    return libraryName(source);
+  login.refused("function|load", bucketName, "command");
+  throw new EnvelopeError("FORBIDDEN", denial(name, "command", "function|load"));
+}
+
 function load(client: ConnectedClient, request: RequestArguments): void {
   for (let i = 2; i < request.count - 1; i++)
     if (request.word(i) !== "replace") return client.replyError(`ERR Unknown option given: ${echo(request, i)}`);
   const source = stringAt(request, request.count - 1);
+  if (!client.login.principal.mayEverywhere(Right.cluster))
+    return replyOutcome(client, loadAgain(client, source), (name) => name);
   const adding: Keeping = (present, [added]) => {
     if (present.some(({ name }) => name === added)) throw refusal(`Library '${added}' already exists`);
     return present;

@@ -7,7 +7,7 @@ import { EnvelopeError } from "../../../core/errors.ts";
 import { awaited, catching, run, type Waiting } from "../../../core/waiting.ts";
 import { encodeLibraries, librariesIn } from "../../../record/rdb/value-format.ts";
 import { LIBRARIES_BYTES_MAX, librariesHash } from "../../../record/system/library-format.ts";
-import { LEASE_MS, LibraryCatalog } from "../node/library-catalog.ts";
+import { DRIFT_MS, LEASE_MS, LibraryCatalog } from "../node/library-catalog.ts";
 import { FUNCTIONS_MAX, type Library, type LibraryFunction, libraryName, loadLibrary, refusal } from "./library.ts";
 import type { ScriptHost } from "./scheduler.ts";
 
@@ -27,6 +27,8 @@ export class Functions {
   /** The functions by their names in lower case. */
   #named = new Map<string, LibraryFunction>();
   #hash = "";
+  /** When this node first read the libraries with that hash. */
+  #hashSeenMs = 0;
   /** The start of the read that gave the lease. */
   #readMs = Number.NEGATIVE_INFINITY;
   #changeCount = 0;
@@ -82,6 +84,18 @@ export class Functions {
   change(client: object, sources: readonly string[], keeping: Keeping): Waiting {
     const byteCount = sources.reduce((sum, { length }) => sum + length, 0);
     return this.#inTurn(client, byteCount, this.#change(sources, keeping));
+  }
+
+  /** Whether a library with exactly this text is stored. If so, every node runs it. It changes nothing. */
+  confirm(client: object, source: string): Waiting<boolean> {
+    return this.#inTurn(client, source.length, this.#confirm(source));
+  }
+
+  *#confirm(source: string): Waiting<boolean> {
+    if (!(yield* this.#current()).some((stored) => stored.source === source)) return false;
+    // The change that stored it may not have been answered yet, so a member may still have a lease on older code.
+    if (this.#host.clock.monotonicMs() - this.#hashSeenMs < LEASE_MS + DRIFT_MS) yield* this.follow().endLeases();
+    return true;
   }
 
   *#change(sources: readonly string[], keeping: Keeping): Waiting {
@@ -167,6 +181,7 @@ export class Functions {
         libraries.flatMap(({ functions }) => functions.map((one) => [one.name.toLowerCase(), one])),
       );
       this.#hash = librariesHash(payload);
+      this.#hashSeenMs = clock.monotonicMs();
     }
     if (changeCount === this.#changeCount) this.#readMs = beganMs;
   }
