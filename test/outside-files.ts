@@ -22,4 +22,9 @@ export const OUTSIDE_FILES = {
    * `{"id":3039154,"name":"El Tarter","country":"AD","admin":"02","feature":"PPL","population":1052,"lon":1.65362,"lat":42.57952}`.
    */
   cities: join(DATA, "cities.jsonl.gz"),
+  /**
+   * A dump of Redis 7.4 with RedisJSON 2.8, in `inputs` beside the other data. To make it, SET and JSON.SET the four
+   * keys that test/cli/import/import-documents.test.ts expects, and SAVE.
+   */
+  redisJson: join(DATA, "../inputs/redisjson.rdb"),
 } as const;

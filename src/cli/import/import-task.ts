@@ -4,7 +4,7 @@
  * (records-task.ts), and a source whose entries have keys (sources/keys-task.ts).
  */
 import type { KeyEntry } from "../export/key-entry.ts";
-import type { Destination } from "../load/key-link.ts";
+import type { Destination, KeyLink } from "../load/key-link.ts";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import type { z } from "zod";
 import { EnvelopeError } from "../../core/errors.ts";
@@ -83,6 +83,9 @@ export interface OpenInput<Position> {
    */
   resumes(checkpoint: Checkpoint<Position>, whyElsewhere: string | null): Promise<boolean>;
   steps(from: Position | null): AsyncGenerator<readonly Step<Position>[]>;
+  /** Stores what the input has besides entries, or compares it. Returns the lines for the report. */
+  storeRest?(link: KeyLink): Promise<string[]>;
+  compareRest?(link: KeyLink): Promise<string[]>;
   /** The part that has been read when so many entries have; null if it is unknown. */
   fraction(count: number): number | null;
   describe(problem: Problem): string;

@@ -117,14 +117,15 @@ class ImportRun<Position> {
 
   /** `incomplete`: the import has reached the end of the input, but some entries were not stored. */
   async run(): Promise<"complete" | "incomplete" | "stopped"> {
-    const { options, input, progress } = this.#pass;
+    const { options, input, progress, interrupted } = this.#pass;
     if (options.resume && this.#path === null)
       throw new EnvelopeError("INVALID_ARGUMENT", "--resume of a pipe needs --checkpoint FILE");
     const found = options.resume ? input.readCheckpoint(this.#path!) : null;
     const startedAt = performance.now();
     const saving = setInterval(() => this.#save(), CHECKPOINT_EVERY_MS);
+    let rest: readonly string[];
     try {
-      await unlessInterrupted(Promise.race([this.#load(found), this.#saveFailure.promise]), this.#pass.interrupted);
+      rest = await unlessInterrupted(Promise.race([this.#load(found), this.#saveFailure.promise]), interrupted);
     } catch (cause) {
       const isReported = input.reportsStop && cause instanceof EnvelopeError;
       if (isReported) {
@@ -141,12 +142,14 @@ class ImportRun<Position> {
     if (options.keepsCheckpoint === true) this.#save();
     else if (this.#path !== null) rmSync(this.#path, { force: true });
     this.#report((performance.now() - startedAt) / 1000);
+    for (const line of rest) print([line]);
     const { doneCount, failedCount } = this.#tally;
     if (doneCount + failedCount === 0) progress.note(`warning: ${input.emptyWarning}`);
     return failedCount === 0 ? "complete" : "incomplete";
   }
 
-  async #load(found: Checkpoint<Position> | null): Promise<void> {
+  /** Returns further lines for the report. */
+  async #load(found: Checkpoint<Position> | null): Promise<readonly string[]> {
     const { input, link, progress } = this.#pass;
     this.#adopt(found);
     if (found !== null && !(await input.resumes(found, whyElsewhere(found.destination, await link.destination()))))
@@ -154,6 +157,7 @@ class ImportRun<Position> {
     // If the input fails, the checkpoint still covers the writes that are under way.
     await this.#send().finally(() => this.#rounds.drained());
     progress.finish(this.#tally.doneCount);
+    return (await input.storeRest?.(link)) ?? [];
   }
 
   async #send(): Promise<void> {
@@ -271,6 +275,8 @@ async function compare<Position>(
   if (link.target !== target)
     progress.note(`${nameOf(target)} does not answer; verified through ${nameOf(link.target)}`);
   print([`${nameOf(link.target)}: ${summary}`, ...details]);
+  for (const line of await unlessInterrupted(input.compareRest?.(link) ?? Promise.resolve([]), interrupted))
+    print([line]);
   return found.wrongCount + unread.failedCount === 0;
 }
 

@@ -71,7 +71,7 @@ export class KeyLink implements AsyncDisposable {
     });
   };
 
-  /** The replies to commands that change nothing. */
+  /** The replies to commands that are safe to repeat. */
   async read(commands: readonly Request[]): Promise<readonly Reply[]> {
     const count = Math.max(READS_PER_CONNECTION, Math.ceil(commands.length / CONNECTIONS_MAX));
     const parts = Map.groupBy(commands, (_, i) => Math.floor(i / count));

@@ -5,7 +5,7 @@
 import type { ByteWriter } from "./byte-writer.ts";
 import { byteString } from "./bytes.ts";
 
-const JSON_DEPTH_MAX = 512;
+export const JSON_DEPTH_MAX = 512;
 
 export const QUOTE = 0x22;
 export const COMMA = 0x2c;

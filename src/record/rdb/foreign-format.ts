@@ -12,8 +12,9 @@ import type { RdbInput } from "./rdb-input.ts";
 
 export const KEY_META = 243;
 export const ARRAY_VALUE = "an array of Redis 8";
+export const MODULE = 7;
+export const ModuleCode = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 
-const MODULE = 7;
 const ARRAY = 28;
 const CLASS_BYTES = 4;
 const MODULE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -34,11 +35,17 @@ export function skipForeignValue(input: RdbInput, type: number): string | null {
   return ARRAY_VALUE;
 }
 
-/** Returns its name: nine letters of six bits, before ten bits of version. */
+/** Returns its name. */
 export function skipModule(input: RdbInput): string {
-  const id = input.longLength();
+  const { name } = moduleOf(input.longLength());
   skipModuleData(input);
-  return Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join("");
+  return name;
+}
+
+/** An id has nine letters of six bits, before ten bits of version. */
+export function moduleOf(id: bigint): { readonly name: string; readonly version: number } {
+  const letters = Array.from({ length: 9 }, (_, i) => MODULE_LETTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]);
+  return { name: letters.join(""), version: Number(id & 1023n) };
 }
 
 export function skipKeyMeta(input: RdbInput): void {
@@ -49,10 +56,10 @@ export function skipKeyMeta(input: RdbInput): void {
 }
 
 function skipModuleData(input: RdbInput): void {
-  for (let code = input.length(); code !== 0; code = input.length()) {
-    if (code <= 2) input.longLength();
-    else if (code <= 4) input.bytes(code === 3 ? 4 : 8);
-    else if (code === 5) input.skipString();
+  for (let code = input.length(); code !== ModuleCode.end; code = input.length()) {
+    if (code <= ModuleCode.unsigned) input.longLength();
+    else if (code <= ModuleCode.double) input.bytes(code === ModuleCode.float ? 4 : 8);
+    else if (code === ModuleCode.string) input.skipString();
     else throw input.damaged("a module's value has an unknown code");
   }
 }

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { SessionWriter } from "../../../src/cli/load/session-writer.ts";
 import { bytesOfString } from "../../../src/core/bytes/bytes.ts";
 import { littleEndian } from "../../../src/record/rdb/packed-format.ts";
-import { Crc64 } from "../../../src/record/rdb/rdb-input.ts";
 import { encodeLength, encodeString } from "../../../src/record/rdb/stream-value-format.ts";
 import { everything, fill } from "./collection-samples.ts";
+import { rdb } from "./redis-samples.ts";
 import { respClient, type Served, serve } from "./served-database.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "envelopedb-collections-"));
@@ -24,11 +24,6 @@ async function contents({ address }: Served, bucket: string) {
 function written(name: string, content: string | Uint8Array): string {
   writeFileSync(join(directory, name), content);
   return join(directory, name);
-}
-
-function rdb(...items: string[]): Uint8Array {
-  const body = `REDIS0011${items.join("")}\xff`;
-  return bytesOfString(body + littleEndian(new Crc64().add(bytesOfString(body)).value, 8));
 }
 
 const string = (key: string, value: string) => `\0${encodeString(key)}${encodeString(value)}`;
@@ -127,7 +122,7 @@ test("a collection with a missing part is reported, and nothing of it stays", as
 });
 
 test("the opcodes of an RDB file, a module's value, and expired keys", async () => {
-  const module = `${encodeLength(0x45e25238df912c03n)}\x02\x05\x04${"\0".repeat(8)}\x05${encodeString("{}")}\0`;
+  const module = `${encodeLength(0x3016e5a289bef804n)}\x02\x05\x04${"\0".repeat(8)}\x05${encodeString("{}")}\0`;
   const items = [
     `\xf7${module}\xfe\x07\xf4\x01\x02\x03\xf8\x09`,
     `\xfd${littleEndian(2 ** 31 - 1, 4)}\xf9\x05`,
@@ -138,8 +133,8 @@ test("the opcodes of an RDB file, a module's value, and expired keys", async () 
     rdb(...items, `\xfc${littleEndian(5, 8)}`, list("old", ["x"]), `\x07${encodeString("doc")}${module}`),
   );
   const { out, err } = await served.cli("import", file, "--bucket", "opcodes");
-  expect(out).toContain('1 keys imported, 1 failed\n  key "doc": a value of the module type ReJSON-RL');
-  expect(err).toContain("the data of the module ReJSON-RL is not imported\n1 keys of the file have expired");
+  expect(out).toContain('1 keys imported, 1 failed\n  key "doc": a value of the module type MBbloom--');
+  expect(err).toContain("the data of the module MBbloom-- is not imported\n1 keys of the file have expired");
   expect((await served.database.bucket("opcodes").metadata("a")).expiresAt.getTime()).toBe(1000 * (2 ** 31 - 1));
 });
 

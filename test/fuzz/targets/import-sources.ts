@@ -15,11 +15,12 @@ import { leavesOf, readSnapshot } from "../../../src/cli/import/sources/lmdb-for
 import { RdbReader } from "../../../src/cli/import/sources/rdb-format.ts";
 import { expandSnappy } from "../../../src/cli/import/sources/snappy.ts";
 import { readerOf, type SourceFile } from "../../../src/cli/import/sources/source-file.ts";
-import { concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
+import { bytesOfString, concatBytes, EMPTY_BYTES, utf8 } from "../../../src/core/bytes/bytes.ts";
 import { invalidArgument } from "../../../src/core/errors.ts";
 import type { Random } from "../../../src/core/random.ts";
 import { streamId } from "../../../src/record/collections/stream-format.ts";
 import { encodePayload } from "../../../src/record/rdb/value-format.ts";
+import { moduleValue, saved, tree } from "../../cli/import/redis-samples.ts";
 import { chanceBytes } from "../mutation.ts";
 import { type FuzzTarget, nearly } from "../target.ts";
 
@@ -113,7 +114,9 @@ function rdbOf(random: Random): Uint8Array {
   const others = [
     250, 1, 97, 0xc0, 64, 254, 1, 251, 4, 4, 244, 1, 2, 3, 243, 1, 97, 1, 0, 9, 7, 1, 109, 9, 2, 1, 5, 1, 97, 0,
   ];
-  return join(utf8("REDIS0011"), others, ...keys, [255], fixed(0, 8));
+  const documents = [moduleValue(0, tree({ a: [1n, 0.5, "b", true, null] })), moduleValue(3, saved("[1]"))];
+  const more = bytesOfString(`\xf5\x02#!${documents.map((value) => `\x07\x01d${value}`).join("")}`);
+  return join(utf8("REDIS0011"), others, more, ...keys, [255], fixed(0, 8));
 }
 
 const STREAM_ROW =

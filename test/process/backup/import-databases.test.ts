@@ -187,7 +187,10 @@ describe.skipIf(Bun.which("redis-server") === null)("Redis", () => {
   test("a user with +@read can import", async () => {
     await using redis = await startRedis();
     for (const line of [READER, "SET a 1 PXAT 4102444800123"]) await redis.ask(line);
-    expect(await redis.load("reader:pw@", "--bucket", "reader", "--verify")).toMatchObject({ code: 0, err: "" });
+    expect(await redis.load("reader:pw@", "--bucket", "reader", "--verify")).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/^warning: libraries of functions .* the right \+function\|list\n$/),
+    });
     expect(await contents(server.database, "reader")).toEqual(["a=1@4102444800123"]);
     expect((await server.cli("import", `redis://reader:pw@127.0.0.1:${redis.port}/1`)).err).toContain("+select");
   });

@@ -56,7 +56,7 @@ test.each(["redis-server", "valkey-server"].filter((program) => Bun.which(progra
   );
   expect(imported.out).toContain("database 2 → bucket 2\n3 keys imported, 0 failed");
   expect(imported.code).toBe(0);
-  expect(imported.err.includes("the library of functions shop is not imported")).toBe(isRecent);
+  if (isRecent) expect(await served.ask("FCALL", "one", "0")).toBe("1");
   expect(await bucket("0")).toEqual(expected);
   expect((await bucket("2")).get("list")).toEqual(["other", true]);
   const expiringFields = async () => {
@@ -75,12 +75,15 @@ test.each(["redis-server", "valkey-server"].filter((program) => Bun.which(progra
   const live = await served.cli("import", `redis://${login}${address}`, "--bucket", "live", "--verify", ...checkpoint);
   expect(live, live.out + live.err).toMatchObject({ code: 0 });
   expect(await bucket("live")).toEqual(expected);
+  expect(live.err.includes("+function|list")).toBe(isRecent);
+  await served.ask("FUNCTION", "FLUSH");
   const fields = await served.cli("import", `redis://${address}/2`, "--bucket", "fields", ...checkpoint);
   expect(fields.out).toContain("3 keys imported, 0 failed");
   await ours.command("USE", "fields");
   expect(await expiringFields()).toEqual([false, expires]);
 
   if (!isRecent) return;
+  expect(await served.ask("FCALL", "one", "0")).toBe("1");
   await ask("SELECT", "0");
   await ask("FLUSHALL");
   const back = join(directory, "back.resp");

@@ -6,7 +6,7 @@ import type { KeyEntry } from "../../export/key-entry.ts";
 export const BATCH_KEYS = 1_000;
 export const BATCH_BYTES = 4 * 1024 * 1024;
 /** No node accepts a longer value. */
-const VALUE_BYTES_MAX = 48 * 1024 * 1024;
+export const VALUE_BYTES_MAX = 48 * 1024 * 1024;
 
 export interface KeyBatch {
   readonly entries: readonly KeyEntry[];
@@ -19,6 +19,8 @@ export interface KeyBatch {
 export interface KeySource {
   /** The name in messages and in the checkpoint. It contains no password. */
   readonly name: string;
+  /** The texts of its libraries of functions (libraries.ts), or why it does not tell them. */
+  readonly libraries?: readonly string[] | string;
   /** Why a position of an earlier run is no longer valid; null if it is. */
   whyStale(position: string): Promise<string | null>;
   /** Null: from the start. It may yield keys outside the prefix. */

@@ -17,6 +17,7 @@ import {
 } from "../import-task.ts";
 import type { ImportOptions } from "../options.ts";
 import type { KeySource, SourceOptions } from "./key-source.ts";
+import { copyLibraries, missingLibraries, shownLibrary } from "./libraries.ts";
 import { isDatabase, isFile } from "./open-source.ts";
 
 const FORMAT = "envelopedb-import-keys/1";
@@ -46,7 +47,7 @@ export function keysTask(
 
 function inputOf(
   source: KeySource,
-  { file, bucket }: ImportOptions,
+  { file, bucket, verifyOnly }: ImportOptions,
   { prefix, note }: SourceOptions,
 ): OpenInput<string> {
   const task = JSON.stringify([source.name, prefix.toHex(), bucket]);
@@ -70,6 +71,7 @@ function inputOf(
       return why === null;
     },
     steps: (from) => stepsOf(source, prefix, from),
+    ...libraryWork(source, verifyOnly, note),
     fraction: (count) => source.fraction(count),
     describe,
     summary: ({ doneCount, failedCount }) => `${doneCount} keys imported, ${failedCount} failed`,
@@ -79,6 +81,34 @@ function inputOf(
       return [`${rightCount} keys as in the source, ${failedCount} not`, ...problems];
     },
     close: () => source.close(),
+  };
+}
+
+/** The comparison after an import does not repeat its warnings. */
+function libraryWork(
+  { libraries = [] }: KeySource,
+  verifyOnly: boolean,
+  note: SourceOptions["note"],
+): Pick<OpenInput<string>, "storeRest" | "compareRest"> {
+  const sources = typeof libraries === "string" ? [] : libraries;
+  const warn = (verb: string, warnings: readonly string[]): void => {
+    if (typeof libraries === "string") note(`warning: libraries of functions are not ${verb}, because ${libraries}`);
+    for (const warning of warnings) note(`warning: ${warning}`);
+  };
+  const summary = (good: string, badCount: number, bad: string): string[] =>
+    sources.length === 0 ? [] : [`${sources.length - badCount} libraries of functions ${good}, ${badCount} ${bad}`];
+  return {
+    async storeRest(link) {
+      const warnings = await copyLibraries(link, sources);
+      warn("imported", warnings);
+      return summary("imported", warnings.length, "left out");
+    },
+    async compareRest(link) {
+      const missing = await missingLibraries(link, sources);
+      const warnings = missing.map((one) => `${shownLibrary(one)} differs, or the target lacks it`);
+      if (verifyOnly) warn("compared", warnings);
+      return summary("as in the source", missing.length, "not");
+    },
   };
 }
 

@@ -6,11 +6,13 @@
  */
 import { EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
-import { KEY_META, skipForeignValue, skipKeyMeta, skipModule } from "../../../record/rdb/foreign-format.ts";
+import { readDocument } from "../../../record/rdb/document-format.ts";
+import { KEY_META, MODULE, skipForeignValue, skipKeyMeta, skipModule } from "../../../record/rdb/foreign-format.ts";
 import { Crc64, RdbInput } from "../../../record/rdb/rdb-input.ts";
 import { isKnownVersion, isOfRedis8, type RdbPart, readValue } from "../../../record/rdb/value-format.ts";
 import { PART_BYTES } from "../../export/collection-parts.ts";
-import { whyTooLong } from "./key-source.ts";
+import { VALUE_BYTES_MAX, whyTooLong } from "./key-source.ts";
+import { shownLibrary } from "./libraries.ts";
 import type { SourceFile } from "./source-file.ts";
 
 export const RDB_HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;
@@ -18,6 +20,9 @@ export const RDB_HEADER_BYTES = 9;
 const WINDOW_BYTES = 256 * 1024;
 /** A member of the greatest size in its container. */
 const STRING_BYTES_MAX = 49 * 1024 * 1024;
+/** These limit the memory of the reader. A node has lower limits, and refuses by those. */
+const LIBRARIES_BYTES_MAX = 16 * 1024 * 1024;
+const LIBRARIES_MAX = 1_000;
 const STRING_HEAD_BYTES = 19;
 const CHECKSUM_SINCE_VERSION = 5;
 /** `redis-cli --rdb -` leaves the mark of the transfer's end. */
@@ -36,18 +41,21 @@ export interface RdbKey {
   readonly key: Uint8Array;
   /** Null: never. */
   readonly expiryMs: number | null;
-  /** A string, the reason why the key cannot be imported, or parts, which must be read to their end. */
+  /** A string or a document, the reason why the key cannot be imported, or parts, which must be read to their end. */
   readonly value: Uint8Array | string | Generator<RdbPart | string, void>;
 }
 
 export class RdbReader {
   readonly input: RdbInput;
-  /** What the file has besides keys, for the user. */
+  /** The texts of the libraries of functions that have been read so far. */
+  readonly libraries: string[] = [];
+  /** What else the file has besides keys, for the user. */
   readonly omitted = new Set<string>();
   readonly #file: SourceFile;
   readonly #version: number;
   #window: Uint8Array = EMPTY_BYTES;
   #windowStart = 0;
+  #libraryBytes = 0;
 
   /** `name` is for errors. Throws NEWER_FORMAT, and while reading also CORRUPTION and TOO_LARGE. */
   constructor(file: SourceFile, name: string) {
@@ -117,10 +125,16 @@ export class RdbReader {
       skipLengths(2 * input.length());
     } else if (code === Code.aux) for (const _ of ["name", "value"]) input.skipString();
     else if (code === Code.moduleAux) this.#omit(`the data of the module ${skipModule(input)}`);
-    else if (code === Code.function)
-      this.#omit(`the library of functions ${/^#!.*?name=(\w{1,100})/.exec(input.string())?.[1] ?? "without a name"}`);
+    else if (code === Code.function) this.#addLibrary(input.string());
     else return false;
     return true;
+  }
+
+  #addLibrary(source: string): void {
+    if (this.libraries.length === LIBRARIES_MAX || this.#libraryBytes + source.length > LIBRARIES_BYTES_MAX)
+      return this.#omit(shownLibrary(source));
+    this.libraries.push(source);
+    this.#libraryBytes += source.length;
   }
 
   #omit(what: string): void {
@@ -129,6 +143,7 @@ export class RdbReader {
 
   #value(type: number): RdbKey["value"] {
     const { input } = this;
+    if (type === MODULE) return readDocument(input, VALUE_BYTES_MAX);
     const foreign = skipForeignValue(input, type);
     if (foreign !== null) return `${foreign}, which is not imported`;
     if (type !== Code.string) return this.#parts(type);

@@ -35,6 +35,7 @@ interface CheckedFile {
   readonly name: string;
   readonly checksum: bigint;
   readonly sections: ReadonlyMap<number, Section>;
+  readonly libraries: readonly string[];
   /** Keys that expired before this time are skipped. */
   readonly nowMs: number;
 }
@@ -68,7 +69,8 @@ export async function importRdb(
       const bucket = options.bucket ?? (database === 0 ? null : `${database}`);
       const own = { ...options, bucket, checkpoint: checkpointOf(database), keepsCheckpoint: true };
       process.stdout.write(`database ${database} → ${bucket === null ? "the default bucket" : `bucket ${bucket}`}\n`);
-      const task = keysTask(own, given, async () => sourceOf(checked, database, given.prefix));
+      const libraries = database === databases.at(-1) ? checked.libraries : [];
+      const task = keysTask(own, given, async () => ({ ...sourceOf(checked, database, given.prefix), libraries }));
       code = Math.max(code, await runImport({ ...task, isFile: false }, own, interrupted));
     }
     for (const database of options.verifyOnly ? [] : databases) rmSync(checkpointOf(database), { force: true });
@@ -115,7 +117,7 @@ async function check(file: SourceFile, name: string, interrupted: AbortSignal): 
   for (; step.done !== true; step = steps.next()) await pause();
   for (const what of reader.omitted) process.stderr.write(`warning: ${what} is not imported\n`);
   if (expiredCount > 0) process.stderr.write(`${expiredCount} keys of the file have expired, and are skipped\n`);
-  return { file, name, checksum: step.value, sections, nowMs };
+  return { file, name, checksum: step.value, sections, libraries: reader.libraries, nowMs };
 }
 
 function chosenDatabases({ sections, name }: CheckedFile, chosen: string | null, bucket: string | null): number[] {

@@ -1,7 +1,7 @@
 /**
- * Reads the keys of one Redis database by SCAN, with their expiry. It only sends commands that read, so a replica
- * will do, and so will a user with +@read, who may send neither PING nor INFO. A cursor is valid only in the process
- * that gave it, so a position contains the server's run id.
+ * Reads the keys of one Redis database by SCAN, with their expiry, and the libraries of functions. It only sends
+ * commands that read, so a replica will do, and so will a user with +@read, who may send neither PING nor INFO. A cursor
+ * is valid only in the process that gave it, so a position contains the server's run id.
  */
 import { type Reply, replyText } from "../../resp/reply.ts";
 import type { Argument } from "../../resp/request.ts";
@@ -9,6 +9,7 @@ import { RespClient } from "../../resp/resp-client.ts";
 import { parseTarget } from "../../../client/target.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import { COLLECTION_TYPES } from "../../../core/key-types.ts";
+import { checkedDocument, DOCUMENT_MODULE, documentIn } from "../../../record/rdb/document-format.ts";
 import { ARRAY_VALUE } from "../../../record/rdb/foreign-format.ts";
 import type { RdbPart } from "../../../record/rdb/value-format.ts";
 import { entryOfPiece, piecesOf } from "../../export/collection-parts.ts";
@@ -28,8 +29,10 @@ import {
   LOGIN_ADVICE,
   type SourceAddress,
   type SourceOptions,
+  VALUE_BYTES_MAX,
   whyTooLong,
 } from "./key-source.ts";
+import { LIST_LIBRARIES, librariesOf } from "./libraries.ts";
 
 const SCAN_KEYS = "1000";
 const BATCH_BYTES = 16 * 1024 * 1024;
@@ -42,6 +45,7 @@ const RIGHT_ADVICE = new Map([
 
 export class RedisSource implements KeySource {
   readonly name: string;
+  libraries: readonly string[] | string = [];
   readonly #client: RespClient;
   readonly #prefix: Uint8Array;
   #runId = "";
@@ -131,6 +135,17 @@ export class RedisSource implements KeySource {
       note(`database ${number} has ${keys} keys too: ${command} copies them into a bucket of their own`);
     }
     await this.#checkReplica(info, note);
+    this.libraries = await this.#listLibraries(info);
+  }
+
+  /** A refusal matters only if the server may have libraries. Functions came with PEXPIRETIME. */
+  async #listLibraries(info: string): Promise<readonly string[] | string> {
+    const reply = await this.#send(...LIST_LIBRARIES);
+    if (reply.kind !== "error") return librariesOf(reply);
+    const isOld = !this.#tellsExpiry && reply.code !== "NOPERM";
+    if (isOld || /^number_of_libraries:0/m.test(info)) return [];
+    const why = reply.code === "NOPERM" ? "its user needs the right +function|list" : `${reply.code} ${reply.message}`;
+    return `${this.name} refuses FUNCTION LIST: ${why}`;
   }
 
   /** The lines of INFO. If that is refused, those fields that HELLO has, which every user may send. */
@@ -177,16 +192,38 @@ export class RedisSource implements KeySource {
     while (others.length > 0) {
       const collections = others.splice(0, COLLECTIONS_AHEAD).map((key) => started(this.#pieces(key)));
       for (const pieces of collections)
-        for await (const entry of pieces) yield { entries: [entry], problems: [], position };
+        for await (const one of pieces)
+          yield typeof one === "string"
+            ? { entries: [], problems: [one], position }
+            : { entries: [one], problems: [], position };
     }
   }
 
-  /** Nothing if the key has gone since the scan. */
-  async *#pieces(key: Uint8Array): AsyncGenerator<KeyEntry> {
+  /** The entries of a key that is no string, or a problem. Nothing if the key has gone since the scan. */
+  async *#pieces(key: Uint8Array): AsyncGenerator<KeyEntry | string> {
     const [type, expiryMs] = await Promise.all([this.#ask("TYPE", key), this.#expiryOf(key)]);
     if (expiryMs === null || replyText(type) === "none") return;
+    if (replyText(type) === DOCUMENT_MODULE) {
+      const value = await this.#document(key);
+      if (value !== null) yield typeof value === "string" ? `${shownKey(key)}: ${value}` : { key, value, expiryMs };
+      return;
+    }
     for await (const piece of piecesOf(this.#parts(key, replyText(type) ?? "")))
       yield entryOfPiece(key, expiryMs, piece);
+  }
+
+  /** The JSON text, the reason why it cannot be imported, or null if the key is gone. */
+  async #document(key: Uint8Array): Promise<Uint8Array | string | null> {
+    // Without NOESCAPE, RedisJSON 1 escapes each byte of a character on its own. Later versions ignore the word.
+    const reply = await this.#send("JSON.GET", key, "NOESCAPE");
+    if (reply.kind === "bytes") return whyTooLong(reply.bytes.length) ?? checkedDocument(reply.bytes);
+    if (reply.kind !== "error") return null;
+    if (reply.code === "WRONGTYPE") return REPLACED;
+    if (reply.code !== "NOPERM" && reply.code !== "ERR") this.#checked("JSON.GET", reply);
+    // Before Redis 8, the commands of modules are not in the category @read, but DUMP is.
+    const dumped = await this.#send("DUMP", key);
+    if (dumped.kind === "error") return `the source refuses JSON.GET: ${reply.code} ${reply.message}`;
+    return dumped.kind === "bytes" ? documentIn(dumped.bytes, VALUE_BYTES_MAX) : null;
   }
 
   async *#parts(key: Uint8Array, type: string): AsyncGenerator<RdbPart | string> {
