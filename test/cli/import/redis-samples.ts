@@ -61,7 +61,7 @@ export async function fakeRedis(documents: Record<string, string>, own: Record<s
         option === "NOESCAPE" ? byte : `\\u00${byte.charCodeAt(0).toString(16)}`,
       ),
   };
-  const server = createServer((socket) => {
+  const server = createServer({ noDelay: true }, (socket) => {
     const reader = new ReplyReader();
     socket.on("error", () => socket.destroy());
     socket.on("data", (chunk) =>

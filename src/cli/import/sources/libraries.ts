@@ -5,7 +5,7 @@
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError } from "../../../core/errors.ts";
 import type { KeyLink } from "../../load/key-link.ts";
-import type { Reply } from "../../resp/reply.ts";
+import type { ErrorReply, Reply } from "../../resp/reply.ts";
 import type { Argument } from "../../resp/request.ts";
 
 export const LIST_LIBRARIES = ["FUNCTION", "LIST", "WITHCODE"];
@@ -27,9 +27,7 @@ export async function copyLibraries(link: KeyLink, sources: readonly string[]): 
   const refusals = new Map<string, string>();
   for (const source of await missingLibraries(link, sources)) {
     const reply = await ask(link, ["FUNCTION", "LOAD", bytesOfString(source)]);
-    if (reply.kind !== "error") continue;
-    const advice = reply.message.includes("NOPERM") ? "it needs the right cluster" : null;
-    refusals.set(source, advice ?? reply.message.replace(/^Library .* already exists$/, "$& with another text"));
+    if (reply.kind === "error") refusals.set(source, reasonOf(reply));
   }
   // A command that was repeated after a lost answer, or another import, may have stored the same text.
   const leftOut = await missingLibraries(link, [...refusals.keys()]);
@@ -42,13 +40,19 @@ export async function missingLibraries(link: KeyLink, sources: readonly string[]
   return sources.filter((source) => !stored.has(source));
 }
 
+function reasonOf({ code, message }: ErrorReply): string {
+  if (code === "NOPERM") return "it needs the right cluster";
+  // A server without functions would repeat the code, which may hold secrets.
+  return message.replace(/, with args .*/s, "").replace(/^Library .* already exists$/, "$& with another text");
+}
+
 /** The link throws the lack of a right, which is only a refusal here. */
 async function ask(link: KeyLink, command: Argument[]): Promise<Reply> {
   try {
     return (await link.read([command]))[0]!;
   } catch (cause) {
     if (!(cause instanceof EnvelopeError && cause.message.includes("NOPERM"))) throw cause;
-    return { kind: "error", code: "ERR", message: cause.message };
+    return { kind: "error", code: "NOPERM", message: cause.message };
   }
 }
 
