@@ -1,7 +1,7 @@
 /**
  * Reads the keys of one Redis database by SCAN, with their expiry, and the libraries of functions. It only sends
- * commands that read, so a replica will do, and so will a user with +@read, who may send neither PING nor INFO. A cursor
- * is valid only in the process that gave it, so a position contains the server's run id.
+ * commands that read, so a replica will do, and so will a user with +@read, who may send neither PING nor INFO.
+ * A cursor is valid only in the process that gave it, so a position contains the server's run id.
  */
 import { type Reply, replyText } from "../../resp/reply.ts";
 import type { Argument } from "../../resp/request.ts";
