@@ -65,7 +65,7 @@ function firstByte(write) {
 
 test("types of commands, frames, features and quarantine records", () => {
   const commands = rowsIn(sectionOf(DISK, "Command")).filter(([number]) => /^\d+$/.test(number));
-  expect(new Map(commands.map(([number, name]) => [Number(number), name]))).toEqual(COMMAND_NAMES);
+  expect(Object.fromEntries(commands)).toEqual(Object.fromEntries(COMMAND_NAMES));
   expect(numbered(PEER, "Frames")).toEqual(FrameType);
   expect(numbered(PEER, "Features")).toEqual(Object.fromEntries(OWN_FEATURES.map((n) => [featureNames([n]), n])));
   expect(numbered(DISK, "Quarantine")).toEqual(QuarantineKind);
