@@ -26,7 +26,7 @@ export const ENTRIES = "e";
 export const PLACE_BYTES = 15;
 export const ENTRY_HEAD_BYTES = 18;
 /** The latest time that a place can hold. */
-export const TIME_MS_MAX = 2 ** 48 - 1;
+const TIME_MS_MAX = 2 ** 48 - 1;
 
 const END_OF_QUEUE = "\x00";
 

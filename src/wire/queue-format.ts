@@ -19,7 +19,7 @@ import {
   type Unpacked,
 } from "./pack-fields.ts";
 
-export const QUEUE_NAME_BYTES_MAX = 128;
+const QUEUE_NAME_BYTES_MAX = 128;
 export const JOB_ID_BYTES_MAX = 256;
 /** A longer error of a handler is cut. */
 export const JOB_ERROR_BYTES_MAX = 1024;

@@ -60,7 +60,7 @@ export class Producer<T> {
     this.#calls = calls;
   }
 
-  /** False if the job's id exists. An add with its own timeout, signal or trace is sent alone, after those before it. */
+  /** False if the job's id exists. An add with its own timeout, signal or trace gets its own request. */
   async add(job: NewJob, options: CallOptions): Promise<boolean> {
     const { caller } = this.#calls;
     if (caller.isClosed) throw caller.closedError();

@@ -24,7 +24,7 @@ const NO_COLLECTIONS = errorResult("INVALID_ARGUMENT", "this bucket has no colle
 const ENDING = failure("SHUTTING_DOWN", "this connection is closing; wait on another one", "safe");
 
 type WaitRequest = RequestOf<"awaitElement" | "awaitJobs">;
-/** Starts a wait, which may end during the call: with FOUND, TIMED_OUT or an error. Returns the function that stops it. */
+/** Starts a wait that ends with FOUND, TIMED_OUT or an error, even during the call. Returns the function to stop it. */
 type BeginWait = (waitMs: number, ended: Done) => () => void;
 
 export class ClientWaits {

@@ -28,7 +28,7 @@ import {
 
 /** A waiting node learns the number of due jobs up to this one. */
 export const DUE_COUNT_MAX = 64;
-export const NONE_DUE = integerResult(0);
+const NONE_DUE = integerResult(0);
 
 const SWEPT_PAGE_JOBS = 256;
 const RETRY_MS = 1_000;
