@@ -27,6 +27,7 @@ const AWAITED = {
   scanPage: (db) => db.bucket("none").scanPage(),
   create: (db) => db.buckets.create("0"),
   transaction: (db) => db.transaction((tx) => tx.bucket("none").put("a", 1)),
+  addJob: (db) => db.queue("q", { bucket: "0" }).add(1),
 };
 const OTHERS = {
   hash: (db) => db.bucket("0").asHash("text").get("a"),
@@ -41,6 +42,9 @@ const OTHERS = {
   changes: (db) => db.bucket("none").changes(Date.now()).next(),
   records: (db) => db.bucket("none").ledger.records().next(),
   watch: (db) => db.bucket("none").watch("a").next(),
+  getJob: (db) => db.queue("q", { bucket: "0" }).get("a"),
+  listJobs: (db) => db.queue("q", { bucket: "0" }).list("failed").next(),
+  removeJob: (db) => db.queue("q", { bucket: "0" }).remove("a"),
 };
 
 describe.each(["embedded", "network"])("%s", (name) => {

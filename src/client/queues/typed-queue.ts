@@ -4,7 +4,7 @@ import { JOB_STATES, JOBS_MAX, type WireJob } from "../../wire/queue-format.ts";
 import type { CallOptions } from "../entry-types.ts";
 import { ConflictError, InvalidArgumentError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
-import { addCallerFrames } from "../transport/caller-frames.ts";
+import { addCallerFrames, addCallerFramesTo } from "../transport/caller-frames.ts";
 import type { ReplyOf } from "../transport/retrying-caller.ts";
 import { newJobHead, Producer } from "./producer.ts";
 import { idBytes, type QueueCalls, type QueueFields, wholeNumber } from "./queue-calls.ts";
@@ -24,6 +24,7 @@ import { QueueWorker } from "./queue-worker.ts";
 export class TypedQueue<T> implements Queue<T> {
   static {
     addCallerFrames(TypedQueue.prototype);
+    addCallerFramesTo(TypedQueue.prototype, "list");
   }
 
   readonly name: string;
