@@ -56,8 +56,26 @@ const BUCKETS: Readonly<Record<string, Call>> = {
   "a number as durability": (db) => db.buckets.create("x", { durability: it(5) }),
 };
 
+const QUEUES: Readonly<Record<string, Call>> = {
+  "no name of a queue": (db) => db.queue(it(undefined)),
+  "null as options of a queue": (db) => db.queue("q", it(null)),
+  "a number as bucket of a queue": (db) => db.queue("q", { bucket: it(5) }),
+  "text as attempts": (db) => db.queue("q", { attempts: it("5") }),
+  "no value of a job": (db) => db.queue("q").add(undefined),
+  "null as options of a job": (db) => db.queue("q").add(1, it(null)),
+  "a number as id of a job": (db) => db.queue("q").add(1, { id: it(5) }),
+  "text as time of a job": (db) => db.queue("q").add(1, { at: it("2030-01-01") }),
+  "no handler": (db) => db.queue("q").work(it(undefined)),
+  "no job to get": (db) => db.queue("q").get(it(undefined)),
+  "no job to remove": (db) => db.queue("q").remove(it(undefined)),
+  "no state to list": (db) => db.queue("q").list(it(undefined)).next(),
+  "no queue in a transaction": (db) => db.transaction((tx) => tx.queue(it(undefined)).add(1)),
+  "no job to finish": (db) => db.transaction((tx) => tx.queue("q").finish(it({ id: "a" }))),
+};
+
 export const BAD_ARGUMENTS: readonly (readonly [name: string, call: Call])[] = [
   ...Object.entries(SINGLE_KEYS),
   ...Object.entries(MANY_KEYS),
   ...Object.entries(BUCKETS),
+  ...Object.entries(QUEUES),
 ];

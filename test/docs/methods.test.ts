@@ -8,10 +8,20 @@ import { ROOT, textOf } from "./pages.ts";
 
 /** The interfaces whose own methods stand under each heading. */
 const INTERFACES: Record<string, string[]> = {
-  Database: ["Database", "DatabaseGrowth", "DatabaseIntegrity", "DatabaseMessages", "EmbeddedDatabase"],
+  Database: [
+    "Database",
+    "DatabaseGrowth",
+    "DatabaseIntegrity",
+    "DatabaseMessages",
+    "DatabaseQueues",
+    "EmbeddedDatabase",
+  ],
   "db.buckets": ["Buckets", "BucketMoves"],
   "db.growth": ["Growth"],
-  Transaction: ["Transaction"],
+  Transaction: ["Transaction", "TransactionQueues"],
+  Queue: ["Queue", "JobAdds"],
+  "Queue in a transaction": ["TransactionQueue", "JobAdds"],
+  Worker: ["JobWorker"],
   Snapshot: ["Snapshot"],
   Bucket: [
     "Bucket",
@@ -64,7 +74,7 @@ function functionsOf(entry: object): string[] {
 const declared = declaredMethods();
 
 test("every interface with methods belongs to a heading", () => {
-  expect([...declared.keys()].sort()).toEqual([...Object.values(INTERFACES).flat(), ...UNLISTED].sort());
+  expect([...declared.keys()].sort()).toEqual([...new Set(Object.values(INTERFACES).flat()), ...UNLISTED].sort());
 });
 
 test("each heading lists its methods once, and no others", () => {

@@ -6,7 +6,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Redis } from "ioredis";
 import type { Argument } from "../../src/cli/resp/request.ts";
+import { bytes, connect } from "../../src/client.ts";
 import { allocatedBytes } from "../../src/core/bytes/allocation.ts";
+import { JOBS_MAX } from "../../src/wire/queue-format.ts";
 import { BinaryClient } from "../server/binary/binary-client.ts";
 import { until } from "../until.ts";
 import { breachesOf, type Claim, claimed } from "./claims.ts";
@@ -23,6 +25,7 @@ import {
 } from "./port-examples.ts";
 import {
   argumentsFor,
+  JOB_BUCKET,
   LONG,
   MANY,
   SCRIPT,
@@ -57,6 +60,7 @@ beforeAll(async () => {
   }
   const records = [...WIDE.keys.map((key, i) => ["ADD", key, WIDE.values[i]]), ["ADD", "long", LONG]];
   await nodes.run(words("BUCKET CREATE ledger INTEGRITY ledger BATCH 10"), words("USE ledger"), ...records);
+  await storeJobs();
   // No flush or compaction is then under way while the examples that only read are measured.
   for (const node of nodes.nodes) {
     using client = await CountingClient.open(node.clientAddress);
@@ -71,6 +75,15 @@ beforeAll(async () => {
 });
 
 afterAll(() => nodes.stop());
+
+async function storeJobs(): Promise<void> {
+  await using db = await connect({ nodes: [nodes.nodes[0].clientAddress] });
+  for (const { bucket, values } of [WIDE, MANY]) {
+    const queue = db.queue(bucket, { bucket: JOB_BUCKET, codec: bytes });
+    await Promise.all(values.slice(0, JOBS_MAX).map((value) => queue.add(Buffer.from(value))));
+    await queue.add(LONG, { id: "long" });
+  }
+}
 
 async function watchToken(bucket: string): Promise<string> {
   const client = await BinaryClient.open(Number(nodes.nodes[0].clientAddress.split(":")[1]));

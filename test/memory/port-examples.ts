@@ -3,8 +3,9 @@ import { utf8 } from "../../src/core/bytes/bytes.ts";
 import type { KeyOperation } from "../../src/wire/binary-messages.ts";
 import type { BinaryRequest, RequestOf } from "../../src/wire/binary-request-format.ts";
 import { packVector } from "../../src/wire/find-request-format.ts";
+import { JOBS_MAX, LEASE_TOKEN_BYTES } from "../../src/wire/queue-format.ts";
 import type { Examples } from "./claims.ts";
-import { LONG, type Shape } from "./stored-data.ts";
+import { JOB_BUCKET, LONG, type Shape } from "./stored-data.ts";
 
 /** The method and path of a route; the values of its parameters and its query; and its body. */
 export type RouteExample = readonly [route: string, parameters?: Record<string, string | number>, body?: unknown];
@@ -157,6 +158,11 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
   const snapshot = { version: 1n, id: 1 };
   const create = one("createBucket", { ...NEW, durability: "" });
   const client = { clientName: "test", clientVersion: "0", credentials: null, compression: [], watchesTopology: false };
+  const queue = { bucket: JOB_BUCKET, queue: utf8(shape.bucket) };
+  const token = new Uint8Array(LEASE_TOKEN_BYTES);
+  const job = { id: utf8("copy"), isIdChosen: true, atMs: null, delayMs: 0, order: 1, value: LONG };
+  const addJob = one("addJobs", { ...queue, once: null, transaction: null, attempts: 1, jobs: [job] });
+  const takeJobs = { reports: [], count: JOBS_MAX, token, isRepeated: false, leaseMs: 600_000, attempts: 1 };
   return {
     control: [
       ...(["ping", "topology", "status", "listBuckets", "trust", "listIndexes"] as const).map((type) => one(type)),
@@ -185,6 +191,7 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       one("startGrowth", { shardCount: 0, forgetPast: false }),
       ...(["cancelMove", "cancelGrowth", "growthStatus"] as const).map((type) => one(type)),
       one("confirmedDropBucket", { ...NEW, isForced: true }),
+      one("checkQueues", queue),
     ],
     small: [
       operation({ type: "metadata", key, versioned: true }),
@@ -195,6 +202,9 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       one("ledgerBlocks", { ...LEDGER, from: 0, limit: 0 }),
       one("awaitElement", { key: utf8("list"), of: "list", group: utf8(""), waitMs: 1 }),
       one("ledgerWait", { ...LEDGER, size: 1, waitMs: 1 }),
+      one("countJobs", queue),
+      one("awaitJobs", { ...queue, waitMs: 1 }),
+      [...begin, ...one("finishJob", { ...queue, ...transaction, id: key, token })],
     ],
     read: [
       operation({ type: "get", key, versioned: true }),
@@ -214,6 +224,8 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       one("find", query({ ...EVERY_DOCUMENT, limit: PAGE_MAX })),
       one("countFoundBy", { field: groups.field, ...query({ where: groups.where, index: "docs" }) }),
       one("nearest", { bucket: "wide", field: "v", vector: packVector([0, 0]), ...query({ k: 30 }) }),
+      one("findJob", { ...queue, id: key }),
+      one("listJobs", { ...queue, state: "waiting", cursor: null, count: JOBS_MAX }),
     ],
     work: [
       one("count", range),
@@ -230,7 +242,13 @@ export function requestExamples(shape: Pick<Shape, "bucket" | "keys" | "since">)
       ],
       one("createIndex", { name: "second", ...query(INDEX, [utf8("doc:0000")]) }),
       one("dropIndex", { name: "second" }),
+      addJob,
+      one("changeJob", { ...queue, once: null, id: key, change: "remove" }),
+      one("clearJobs", { ...queue, cursor: null }),
     ],
-    take: [[...operation(put), ...operation({ ...put, value: key, returnOld: true })]],
+    take: [
+      [...operation(put), ...operation({ ...put, value: key, returnOld: true })],
+      [...addJob, ...one("workJobs", { ...queue, ...takeJobs })],
+    ],
   };
 }

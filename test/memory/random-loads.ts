@@ -28,7 +28,7 @@ const COMMAND_BYTES = 4096;
 const CONNECTION_BYTES = 32 * 1024;
 /** These need data that the loads do not store, change what others use, or have no end. */
 const UNSUITABLE =
-  /\$(pin|dump|fresh|sha)|ledger|^(FLUSH|MERGE|MEMBER|SWAPDB|SSUB|SUNSUB|FT\.CREATE)|cluster|indexes|changes|"(watch|\w+Index)"/;
+  /\$(pin|dump|fresh|sha)|ledger|queues|^(FLUSH|MERGE|MEMBER|SWAPDB|SSUB|SUNSUB|FT\.CREATE)|cluster|indexes|changes|"(watch|\w+Index)"/;
 
 const times = <T>(count: number, make: () => T): T[] => Array.from({ length: count }, make);
 const workOf = (claim: Claim): number => (claim === "small" ? COMMAND_BYTES : DATA_BYTES);

@@ -7,6 +7,7 @@
  *   long                     a JSON document as long as all values, only in the wide shape
  *
  * The buckets `spread` and `quorum` have the strings of the wide shape, and `ledger` has them as records.
+ * The bucket `queues` has a queue for each shape, with a page of its values as jobs and then the job `long`.
  */
 import type { Argument } from "../../src/cli/resp/request.ts";
 
@@ -15,6 +16,7 @@ const MANY_COUNT = 10_000;
 /** The ports and the pool treat values above 64 KiB as long. */
 const WIDE_BYTES = 70_000;
 export const DATA_BYTES = WIDE_COUNT * WIDE_BYTES;
+export const JOB_BUCKET = "queues";
 export const LONG: Uint8Array = Buffer.from(JSON.stringify({ n: 1, text: "".padEnd(DATA_BYTES, "a long value ") }));
 export const SCRIPT = "return redis.call('lrange', KEYS[1], 0, -1)";
 const LIBRARY = `#!lua name=l

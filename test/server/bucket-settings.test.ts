@@ -9,7 +9,13 @@ import { type Served, serve } from "./http/served.ts";
 import { longTest } from "../scale.ts";
 
 /** A valid value of each setting that is a text. */
-const TEXTS = { durability: "interval:250", placement: "single", integrity: "state", consistency: "quorum" };
+const TEXTS = {
+  durability: "interval:250",
+  placement: "single",
+  integrity: "state",
+  consistency: "quorum",
+  queues: "on",
+};
 /** Two values of each changeable setting that is a text. `evict` needs a quota. */
 const CHANGED_TEXTS = { evict: ["lru", "expiring"], maxmemoryPolicy: ["allkeys-lru", "volatile-ttl"] };
 /** The settings that only a quorum bucket has. */

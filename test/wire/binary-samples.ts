@@ -7,6 +7,7 @@ import type { BinaryRequest } from "../../src/wire/binary-request-format.ts";
 import { FIND_REPLIES, FIND_REQUESTS } from "./find-samples.ts";
 import { INTEGRITY_REPLIES, INTEGRITY_REQUESTS } from "./integrity-samples.ts";
 import { PAST_REPLIES, PAST_REQUESTS } from "./past-samples.ts";
+import { QUEUE_REPLIES, QUEUE_REQUESTS } from "./queue-samples.ts";
 import { SCHEMA_REPLIES, SCHEMA_REQUESTS } from "./schema-samples.ts";
 
 const KEY = utf8("user:1");
@@ -159,6 +160,7 @@ export const SAMPLE_REQUESTS: readonly BinaryRequest[] = [
   { type: "createBucket", deadlineMs: 0, bucket: "orders", durability: "interval:100" },
   ...PAST_REQUESTS,
   ...SCHEMA_REQUESTS,
+  ...QUEUE_REQUESTS,
   ...INTEGRITY_REQUESTS,
   ...FIND_REQUESTS,
   {
@@ -322,6 +324,7 @@ export const SAMPLE_REPLIES: readonly BinaryReply[] = [
   },
   ...PAST_REPLIES,
   ...SCHEMA_REPLIES,
+  ...QUEUE_REPLIES,
   ...INTEGRITY_REPLIES,
   ...FIND_REPLIES,
   { type: "session", session: 2 ** 53 - 1 },

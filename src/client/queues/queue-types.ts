@@ -75,13 +75,13 @@ export interface JobListOptions extends CallOptions {
   readonly limit?: number;
 }
 
-interface Adds<T, Options> {
+export interface JobAdds<T, Options> {
   /** Returns the id of the new job, or null if a job with the chosen `id` exists. */
   add(value: T, options?: Options & { readonly id?: undefined }): Promise<string>;
   add(value: T, options: Options): Promise<string | null>;
 }
 
-export interface Queue<T> extends Adds<T, JobOptions & CallOptions> {
+export interface Queue<T> extends JobAdds<T, JobOptions & CallOptions> {
   readonly name: string;
   /**
    * Starts a worker. A job is done when its handler returns. If the handler throws, the job runs again after a delay,
@@ -101,7 +101,7 @@ export interface Queue<T> extends Adds<T, JobOptions & CallOptions> {
 }
 
 /** A queue in a transaction. Its changes take effect exactly if the transaction commits. */
-export interface TransactionQueue<T> extends Adds<T, JobOptions> {
+export interface TransactionQueue<T> extends JobAdds<T, JobOptions> {
   /**
    * Finishes the job of a handler, so that the transaction's writes happen once. The transaction fails with
    * `LeaseLostError` if the lease is lost.
