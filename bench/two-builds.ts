@@ -127,7 +127,7 @@ function countOf(row: string, nodeCount: number): number {
 /** Sends one node's part of a round. */
 async function send(server: Server, node: number, row: string, clients: number, requests: number) {
   const ports = [server.ports[node]!];
-  if (row === "bullmq") return await runJobs({ ports, pids: [] }, requests, clients);
+  if (row === "bullmq") return await runJobs({ ports, pids: [] }, requests, { atOnce: clients });
   if (row === "web") return await runWeb({ ports, pids: [] }, (begunCount) => begunCount < requests);
   if (row === "workers") return await runWorkers({ ports, pids: [] }, (begunCount) => begunCount < requests);
   const [command = "", depth] = (row === "first" || row === "one-client" ? "set-1" : row).split("-");

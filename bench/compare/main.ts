@@ -15,6 +15,7 @@ import { HAS_BENCHMARK_PROGRAM } from "./contestant.ts";
 import { EMBEDDED, embeddedMatrix } from "./embedded-rows.ts";
 import { ENGINE } from "./engine-rows.ts";
 import { publish, Refusal, rowsOfDisk } from "./publish.ts";
+import { QUEUES } from "./queue-rows.ts";
 import { cellsOf, README_HEAD, README_ROWS, remarksOf, withReadmeResult } from "./report.ts";
 import type { Plan, Result } from "./row.ts";
 import { MEMORY, SERVERS, serverMatrix } from "./server-rows.ts";
@@ -27,7 +28,18 @@ const MATRIX = [embeddedMatrix, serverMatrix].flatMap((suite) => [
   suite("1k", 1_000, 100_000),
   suite("64k", 65_536, 2_000),
 ]);
-const SUITES = [...EMBEDDED, ...COLD, ...SERVERS, ...COLLECTIONS, APPLICATIONS, UNCACHED, ...ENGINE, MEMORY, ...MATRIX];
+const SUITES = [
+  ...EMBEDDED,
+  ...COLD,
+  ...SERVERS,
+  ...COLLECTIONS,
+  QUEUES,
+  APPLICATIONS,
+  UNCACHED,
+  ...ENGINE,
+  MEMORY,
+  ...MATRIX,
+];
 const ROWS = SUITES.flatMap(({ rows }) => rows);
 const NAMES = ROWS.map(({ name }) => name);
 

@@ -18,6 +18,7 @@ export const README_ROWS: Readonly<Record<string, string>> = {
   "first-sets-cluster": "the first 20,000 SETs of three nodes",
   "server-set-16": "SET, 16 pipelined",
   "server-get-16": "GET, 16 pipelined",
+  queue: "jobs of the typed queue, beside BullMQ",
   web: "requests of a web application",
   workers: "jobs of 25 workers",
   "disk-set": "SET, not pipelined",
