@@ -3,6 +3,7 @@ import { EnvelopeError } from "../../core/errors.ts";
 import type { MemoryAccount } from "../../core/memory-pool.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import { type BucketKey, isBlind, keysOf, nameOf, Overlay } from "../../keys/overlay.ts";
+import { KEY_OVERHEAD_BYTES } from "../../keys/transaction-context.ts";
 import { replyBytes } from "../../record/collections/reply-format.ts";
 import { rangeOf } from "../../record/command-format.ts";
 import { errorResult, type Result, type StampedResult } from "../../record/result.ts";
@@ -11,6 +12,7 @@ import { isLiveLedger } from "../api/request.ts";
 import { earlySurroundingsOf, executeWithPages } from "../commit/page-steps.ts";
 import { conflict } from "./read-set.ts";
 import { type Host, KEY_COST_BYTES } from "./host.ts";
+import type { BlindWrite } from "./interactive.ts";
 
 const BUCKETS_MAX = 256;
 /** The bytes that a result costs besides its value. They are enough for an error. */
@@ -25,6 +27,9 @@ export class Draft {
   readonly overlay: Overlay;
   readonly keepsPagesTogether: () => boolean;
   readonly #buckets = new Set<string>();
+  /** The writes that pass the overlay. */
+  readonly appended: (BlindWrite & BucketKey)[] = [];
+  #appendedBytes = 0;
   #loadedBytes = 0;
 
   constructor(host: Host, account: MemoryAccount) {
@@ -42,7 +47,7 @@ export class Draft {
   }
 
   get heldBytes(): number {
-    return this.#loadedBytes + this.overlay.pageBytes + this.overlay.writtenBytes;
+    return this.#loadedBytes + this.overlay.pageBytes + this.overlay.writtenBytes + this.#appendedBytes;
   }
 
   /**
@@ -71,6 +76,15 @@ export class Draft {
   load({ bucket, key }: BucketKey, version: StampedResult | null): void {
     this.#loadedBytes += KEY_COST_BYTES + key.length + (version?.value.length ?? 0);
     this.overlay.load(bucket, key, version);
+  }
+
+  /** Throws TOO_LARGE. */
+  append(bucket: string, writes: readonly BlindWrite[]): void {
+    for (const write of writes) {
+      this.appended.push({ ...write, bucket });
+      this.#appendedBytes += KEY_OVERHEAD_BYTES + write.key.length + write.value.length;
+    }
+    this.#checkSize();
   }
 
   /** As `InteractiveTransaction.execute`. `onWrite` gets each key that may change. Throws TOO_LARGE. */
@@ -104,7 +118,7 @@ export class Draft {
   }
 
   *#run(bucket: string, operation: TransactionOperation, onWrite: (key: BucketKey) => void): Waiting<Result> {
-    const { coordinator, node } = this.#host;
+    const { coordinator } = this.#host;
     if (operation.kind === "read")
       return yield* executeWithPages({ ...this.#host, account: this.#account }, this.overlay, bucket, operation);
     for (const key of keysOf(bucket, operation)) onWrite(key);
@@ -117,10 +131,13 @@ export class Draft {
       bucket,
       isPast ? { ...operation, expiryMs: LONG_AGO_MS } : operation,
     );
-    if (this.overlay.writtenBytes <= node.commonValueBytesMax) return result;
-    throw new EnvelopeError(
-      "TOO_LARGE",
-      `a transaction writes at most ${node.commonValueBytesMax} bytes (valueBytesMax)`,
-    );
+    this.#checkSize();
+    return result;
+  }
+
+  #checkSize(): void {
+    const { commonValueBytesMax } = this.#host.node;
+    if (this.overlay.writtenBytes + this.#appendedBytes > commonValueBytesMax)
+      throw new EnvelopeError("TOO_LARGE", `a transaction writes at most ${commonValueBytesMax} bytes (valueBytesMax)`);
   }
 }

@@ -6,12 +6,14 @@ import type { ScanRequest } from "../../bridge/shard-protocol.ts";
 import type { Waiting } from "../../core/waiting.ts";
 import type { Once } from "../../record/command-format.ts";
 import type { Done } from "../../record/result.ts";
-import type { Transaction } from "../../record/transaction-format.ts";
+import type { Transaction, TransactionOperation } from "../../record/transaction-format.ts";
 
 /** A `limit` of 0 asks for as many entries as fit into a page. */
 export type PageQuery = Pick<ScanRequest, "prefix" | "lower" | "upper" | "isReverse" | "keysOnly"> & {
   readonly limit: number;
 };
+
+export type BlindWrite = Extract<TransactionOperation, { kind: "write" }>;
 
 /** The place of one attempt in the memory that the transactions of all clients share. */
 export interface RoomSeat {
@@ -52,6 +54,11 @@ export interface InteractiveTransaction {
    * results have more than `resultBytesMax`, the remaining groups are not executed.
    */
   execute(bucket: string, groups: readonly Transaction[], resultBytesMax: number, done: Done): void;
+  /**
+   * Lets the commit make puts and deletes without reading or locking their keys, which suits keys that no other
+   * transaction writes. The attempt's own reads do not see them. Their bytes must not change. Result: ok.
+   */
+  append(bucket: string, writes: readonly BlindWrite[], done: Done): void;
   /** Reads one page of a range. Result: `entries`. */
   range(bucket: string, query: PageQuery, done: Done): void;
   lock(bucket: string, keys: readonly Uint8Array[], isExclusive: boolean, done: Done): void;

@@ -17,7 +17,7 @@ import { type Ordering, resultOf } from "../api/request.ts";
 import { shownToWriter } from "../writes/schema-gate.ts";
 import { Draft } from "./draft.ts";
 import { type Host, KEY_COST_BYTES, raftBucket } from "./host.ts";
-import type { InteractiveTransaction, PageQuery, RoomSeat, TransactionOptions } from "./interactive.ts";
+import type { BlindWrite, InteractiveTransaction, PageQuery, RoomSeat, TransactionOptions } from "./interactive.ts";
 import { LockSet, type WantedLock } from "./lock-set.ts";
 import { rangePage } from "./range-page.ts";
 import { conflict, ReadSet } from "./read-set.ts";
@@ -123,6 +123,10 @@ export class OpenTransaction implements InteractiveTransaction {
     );
   }
 
+  append(bucket: string, writes: readonly BlindWrite[], done: Done): void {
+    this.#enqueue(this.#append(bucket, writes), writes, done);
+  }
+
   range(bucket: string, { prefix, lower, upper, isReverse, keysOnly, limit }: PageQuery, done: Done): void {
     const query = {
       prefix: new Uint8Array(prefix),
@@ -197,6 +201,12 @@ export class OpenTransaction implements InteractiveTransaction {
     return { kind: "results", results };
   }
 
+  // biome-ignore lint/correctness/useYield: every call of a transaction waits for the earlier ones as a generator
+  *#append(bucket: string, writes: readonly BlindWrite[]): Waiting<Result> {
+    this.#openDraft().append(bucket, writes);
+    return OK;
+  }
+
   *#range(bucket: string, query: PageQuery): Waiting<Result> {
     return yield* rangePage(this.#reads, raftBucket(this.#host, bucket), query, this.#openDraft().overlay);
   }
@@ -212,9 +222,10 @@ export class OpenTransaction implements InteractiveTransaction {
 
   *#commit(once: Once | undefined): Waiting<Result> {
     const { coordinator } = this.#host;
-    const { overlay, keepsPagesTogether } = this.#openDraft();
+    const { overlay, appended, keepsPagesTogether } = this.#openDraft();
     orThrow(overlay.refusal);
-    const writes = overlay.plainWrites();
+    const locked = overlay.plainWrites();
+    const writes = [...locked, ...appended];
     if (!writes.every(({ bucket, key }) => this.#options.mayLock(bucket, key))) throw rightLost();
     this.#isCommitting = true;
     if (writes.length > 0) {
@@ -227,7 +238,7 @@ export class OpenTransaction implements InteractiveTransaction {
       };
       // Without this, a transaction that takes no locks would overtake those that do.
       const hasWaited = yield* this.#locks.take(
-        writes.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
+        locked.map(({ bucket, key }) => ({ bucket, key, isExclusive: true })),
         true,
       );
       // The last holder has probably changed what was read, and a commit that fails costs as many syncs as any other.

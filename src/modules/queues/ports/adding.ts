@@ -2,7 +2,7 @@
  * Adds jobs, at once or in an interactive transaction. An add is three plain puts, and writes no key that other jobs
  * share. A job with a chosen id also reads the key of its value, which no worker changes. Main thread only.
  */
-import { awaitedValue } from "../../../cluster/api/request.ts";
+import { awaitedOk, awaitedValue } from "../../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
 import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
@@ -18,6 +18,7 @@ import {
   timedPlace,
   valueKey,
 } from "../../../record/job-format.ts";
+import type { Result } from "../../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../../record/transaction-format.ts";
 import { jobIdProblem, type NewJob } from "../../../wire/queue-format.ts";
 import { keyBytesOfJob, type WriteOperation, writeOf } from "../node/job-steps.ts";
@@ -44,16 +45,21 @@ export function* addJobs(to: Jobs, adding: Adding, once: Once | undefined): Wait
 
 /** The same in a transaction, whose commit adds the jobs. */
 export function* addInTransaction(to: Jobs, adding: Adding, transaction: InteractiveTransaction): Waiting<boolean[]> {
-  const execute = (group: Transaction) =>
-    awaitedValue((done) => transaction.execute(to.bucket.name, [group], Infinity, done));
+  const bucket = to.bucket.name;
+  const execute = (group: Transaction): Waiting<Result> =>
+    awaitedValue((done) => transaction.execute(bucket, [group], Infinity, done));
   const flags: boolean[] = [];
   for (const [at, operations] of putsOf(to, adding).entries()) {
+    if (!adding.jobs[at]!.isIdChosen) {
+      yield* awaitedOk((done) => transaction.append(bucket, operations, done));
+      flags.push(true);
+      continue;
+    }
     // A transaction reads all keys of a group that has a condition, so the condition gets a group of its own.
-    const conditions = [{ kind: "absent", key: operations[0]!.key } as const];
-    const checked = adding.jobs[at]!.isIdChosen ? yield* execute({ conditions, operations: [] }) : null;
-    const exists = checked?.kind === "results" && checked.results[0]!.kind === "error";
-    if (!exists) yield* execute({ conditions: [], operations });
-    flags.push(!exists);
+    const checked = yield* execute({ conditions: [{ kind: "absent", key: operations[0]!.key }], operations: [] });
+    const isAbsent = checked.kind === "results" && checked.results[0]!.kind !== "error";
+    if (isAbsent) yield* execute({ conditions: [], operations });
+    flags.push(isAbsent);
   }
   return flags;
 }

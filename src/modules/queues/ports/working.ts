@@ -2,7 +2,7 @@
  * The requests of workers. One exchange ends the jobs that a worker reports and takes its next ones, in one command of
  * the log. Each move names the token of its lease, so it does nothing once that lease is lost. Main thread only.
  */
-import { awaitedValue } from "../../../cluster/api/request.ts";
+import { awaitedOk, awaitedValue } from "../../../cluster/api/request.ts";
 import type { InteractiveTransaction } from "../../../cluster/interactive/interactive.ts";
 import { unreachable } from "../../../core/assert.ts";
 import { byteString, bytesOfString, EMPTY_BYTES } from "../../../core/bytes/bytes.ts";
@@ -25,7 +25,7 @@ import {
   LEASE_TOKEN_BYTES,
   type WireJob,
 } from "../../../wire/queue-format.ts";
-import { type FoundJob, firstFitting, jobsIn, type Move, writeOf } from "../node/job-steps.ts";
+import { type FoundJob, firstFitting, jobsIn, type Move, type WriteOperation, writeOf } from "../node/job-steps.ts";
 import { clamped, type Jobs } from "./jobs.ts";
 
 /** With a very low `valueBytesMax`, an error takes at most this share of a transaction. */
@@ -61,8 +61,8 @@ export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
 }
 
 /**
- * Lets the commit of a transaction remove a job. False if the lease is lost. The transaction reads only the job's
- * place, so it conflicts with the end of the lease, but not with a renewal.
+ * Lets the commit of a transaction remove a job. False if the lease is lost. The transaction does not read the job's
+ * entry, so it conflicts with the end of the lease, but not with a renewal.
  */
 export function* finishInTransaction(
   { bucket, queue }: Jobs,
@@ -71,18 +71,15 @@ export function* finishInTransaction(
 ): Waiting<boolean> {
   const id = byteString(job.id);
   const place = leasePlace(job.token);
-  const removal = writeOf(CommandType.delete, placeKey(queue, id), EMPTY_BYTES);
-  const isHeld = { kind: "value", key: removal.key, value: bytesOfString(place) } as const;
-  const execute = (group: Parameters<InteractiveTransaction["execute"]>[1][number]) =>
-    awaitedValue((done) => transaction.execute(bucket.name, [group], Infinity, done));
-  const checked = yield* execute({ conditions: [isHeld], operations: [removal] });
+  const removalOf = (key: string): WriteOperation => writeOf(CommandType.delete, key, EMPTY_BYTES);
+  // The value is removed where the transaction sees it, so that it may add the id again.
+  const operations = [removalOf(placeKey(queue, id)), removalOf(valueKey(queue, id))];
+  const conditions = [{ kind: "value", key: operations[0]!.key, value: bytesOfString(place) } as const];
+  const checked = yield* awaitedValue((done) =>
+    transaction.execute(bucket.name, [{ conditions, operations }], Infinity, done),
+  );
   if (checked.kind !== "results" || checked.results[0]!.kind === "error") return false;
-  // A delete reads its key, unless the transaction has written it before.
-  const operations = [entryKey(queue, place, id), valueKey(queue, id)].flatMap((key) => [
-    writeOf(CommandType.put, key, EMPTY_BYTES),
-    writeOf(CommandType.delete, key, EMPTY_BYTES),
-  ]);
-  yield* execute({ conditions: [], operations });
+  yield* awaitedOk((done) => transaction.append(bucket.name, [removalOf(entryKey(queue, place, id))], done));
   return true;
 }
 
