@@ -133,8 +133,9 @@ export class QueueCalls<T> {
 
   #explained(cause: unknown): unknown {
     if (!(cause instanceof EnvelopeError)) return cause;
-    if (isOutdated(cause))
-      return errorOf(cause.code, "job queues need release 0.7.0 or later on every node", cause.retry, cause);
+    // During an upgrade, a new node may answer the check, and an old one the creation.
+    if (isOutdated(cause) || cause.message.includes('has no bucket setting "queues"'))
+      return errorOf("PROTOCOL", "job queues need release 0.7.0 or later on every node", cause.retry, cause);
     if (!(cause instanceof ForbiddenError)) return cause;
     return new ForbiddenError(`${cause.message} (queue '${this.name}' in the bucket '${this.bucket}')`, cause.retry);
   }
