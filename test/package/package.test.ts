@@ -34,7 +34,8 @@ await db.buckets.create("users");
 await db.bucket("users").put("ann", { name: "Ann" });
 const { client } = await db.serve({ client: "127.0.0.1:0" });
 const over = await connect({ nodes: [client] });
-const name = (await over.bucket("users").get("ann"))?.name;
+await over.queue("names").add((await over.bucket("users").get("ann"))?.name);
+const name = await new Promise((resolve) => db.queue("names").work((job) => resolve(job.value)));
 const refused = await db.bucket("users").put("ann", { name: "x" }, { ifAbsent: true }).catch((error) => error);
 await over.close();
 const node = process.argv[2] === undefined ? "" : await new Response(Bun.spawn(["node", process.argv[2], client]).stdout).text();
@@ -42,10 +43,21 @@ await db.close();
 console.log(JSON.stringify({ name, refused: refused instanceof ConflictError, node }));
 `;
 
+/** The name passes through a job and a message. */
 const far = (client) => `
 import { connect } from "${client}";
 const db = await connect({ nodes: [process.argv[2]] });
-process.stdout.write((await db.bucket("users").get("ann")).name);
+const names = db.subscribe("names");
+await names.ready;
+const greetings = db.queue("greetings");
+await db.transaction((tx) => tx.queue(greetings).add("ann"));
+const worker = greetings.work(async (job) => {
+  const { name } = await db.bucket("users").get(job.value);
+  await db.transaction((tx) => tx.queue(greetings).finish(job));
+  await db.publish("names", name);
+});
+process.stdout.write((await names.next()).value.value);
+await worker.close();
 await db.close();
 `;
 
@@ -77,7 +89,7 @@ beforeAll(() => {
 
 afterAll(removeProjects, 120_000);
 
-test("a program uses it by its name: open, serve and connect, with threads", () => {
+test("a program uses it by its name: open, serve and connect, with threads, jobs and messages", () => {
   const far = HAS_NODE ? ["far.mjs"] : [];
   const out = succeed([BUN, "program.ts", ...far], project);
   expect(JSON.parse(out)).toEqual({ name: "Ann", refused: true, node: HAS_NODE ? "Ann" : "" });

@@ -129,6 +129,44 @@ class Fake {
 export const mocks: Pick<Bucket<number>, "put">[] = [new Fake(), { put: async () => {} }];
 `;
 
+const QUEUES = `
+import { type Database, type Job, type JobInfo, LeaseLostError, PermanentJobError, type Queue } from "envelopedb/client";
+
+declare function send(mail: { to: string }, signal: AbortSignal): Promise<void>;
+export const mailOf = (db: Database) => db.queue<{ to: string }>("mail", { attempts: 5, leaseMs: 30_000 });
+
+export async function f(db: Database, order: { id: string; customer: string }, chosen: { id?: string }) {
+  const mail = mailOf(db);
+  const orders = db.bucket<typeof order>("orders");
+  await db.transaction(async (tx) => {
+    await tx.bucket(orders).put(order.id, order);
+    const id: string = await tx.queue(mail).add({ to: order.customer }, { delayMs: 60_000 });
+    // @ts-expect-error a job with this id may exist
+    const again: string = await tx.queue(mail).add({ to: "ann" }, { id });
+    // @ts-expect-error a number is no mail
+    await tx.queue(mail).add(5);
+  });
+  await using worker = mail.work((job) => send(job.value, job.signal), { concurrency: 20 });
+  using other = mail.work((job: Job<{ to: string }>) => db.transaction((tx) => tx.queue(mail).finish(job)), {
+    onError: (error, job) => console.log(error instanceof LeaseLostError, job?.value.to, new PermanentJobError("no")),
+  });
+  const ids: string[] = [await mail.add({ to: "ann" }), await mail.add({ to: "ann" }, { at: new Date() })];
+  const orNull: string | null = await mail.add({ to: "ann" }, { id: "a" });
+  // @ts-expect-error a job with this id may exist
+  const sure: string = await mail.add({ to: "ann" }, { id: "a" });
+  // @ts-expect-error the options may have an id
+  const unsure: string = await mail.add({ to: "ann" }, chosen);
+  // @ts-expect-error there is no such state
+  mail.list("done");
+  const found: JobInfo<{ to: string }> | undefined = await mail.get("a");
+  const wide: Queue<unknown> = mail;
+  using news = db.subscribe<{ title: string }>("news");
+  await db.publish("news", { title: "a" });
+  for await (const { channel, value } of news) console.log(channel, value.title);
+  await db.buckets.create("tenant", { queues: true });
+}
+`;
+
 const EMBEDDED = `
 import { type EmbeddedDatabase, open, type OpenOptions, type ServedAddresses } from "envelopedb";
 
@@ -170,6 +208,7 @@ test.each(PROJECTS)(
       "client.ts": CLIENT,
       "puts.ts": PUTS,
       "queries.ts": QUERIES,
+      "queues.ts": QUEUES,
       "client-exports.ts": everyExport("envelopedb/client", "client.d.ts"),
       "embedded.ts": EMBEDDED,
       "embedded-exports.ts": everyExport("envelopedb", "embedded.d.ts"),
