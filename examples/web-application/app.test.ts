@@ -42,7 +42,7 @@ async function visit(path: string, cookie: string) {
 test("of two sign-ups with one address, one succeeds and gets a job", async () => {
   const replies = await Promise.all([signUp("Ann", "ann@example.com"), signUp("Eve", "ANN@example.com")]);
   expect(replies.map(({ status }) => status).sort()).toEqual([303, 409]);
-  expect(await db.bucket("jobs").asStream("welcome").size()).toBe(1);
+  expect((await db.queue("welcome").counts()).waiting).toBe(1);
 });
 
 test("a session begins with the right password, and ends with the log-out", async () => {
@@ -80,12 +80,10 @@ test("the text of users stays text, and bad input is refused", async () => {
 });
 
 test("a waiting worker welcomes a new member", async () => {
-  const stopping = new AbortController();
   const sent = Promise.withResolvers<Member>();
-  const worker = store.sendWelcomes(async (member) => sent.resolve(member), stopping.signal);
+  const worker = store.sendWelcomes(async (member) => sent.resolve(member));
   await signUp("Ann", "ann@example.com");
   expect((await sent.promise).email).toBe("ann@example.com");
-  stopping.abort();
-  await worker;
-  expect(await db.bucket("jobs").asStream("welcome").size()).toBe(0);
+  await worker.close();
+  expect(await db.queue("welcome").counts()).toEqual({ waiting: 0, delayed: 0, running: 0, failed: 0 });
 });

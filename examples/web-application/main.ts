@@ -17,12 +17,10 @@ const nodes = process.env["ENVELOPEDB"];
 const db = nodes ? await connect({ nodes: nodes.split(",") }) : await open({ path: "./members-data", replace: true });
 const store = await openStore(db);
 
-const stopping = new AbortController();
 // A real application would send a mail here.
-const worker = store.sendWelcomes(async ({ email }) => console.log("Welcome,", JSON.stringify(email)), stopping.signal);
+const worker = store.sendWelcomes(async ({ email }) => console.log("Welcome,", JSON.stringify(email)));
 lastRun.stopLastRun = async () => {
-  stopping.abort();
-  await worker;
+  await worker.close();
   await db.close();
 };
 

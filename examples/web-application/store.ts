@@ -1,6 +1,5 @@
 /** The data of a directory of members. It works on any `Database`: in this process, on a server or in a cluster. */
-import { setTimeout as sleep } from "node:timers/promises";
-import { type Database, DuplicateError } from "envelopedb";
+import { type Database, DuplicateError, type JobWorker } from "envelopedb";
 
 export interface Member {
   name: string;
@@ -20,8 +19,6 @@ export type Store = Awaited<ReturnType<typeof openStore>>;
 
 export const SESSION_MS = 7 * 24 * 3_600_000;
 const PAGE_SIZE = 20;
-/** A job that is pending for this long is taken for abandoned. Choose more than the longest job takes. */
-const ABANDONED_MS = 30_000;
 
 /** Only the hash of a token is stored, so a leaked backup logs nobody in. */
 function sessionKey(token: string): string {
@@ -33,18 +30,14 @@ export async function openStore(db: Database) {
   // A unique index needs a bucket that lies in one shard, also after the database has grown.
   await db.buckets.create("members", { ifAbsent: true, placement: "single" });
   await db.buckets.create("sessions", { ifAbsent: true });
-  await db.buckets.create("jobs", { ifAbsent: true, placement: "single" });
   const members = db.bucket<Member>("members");
   const sessions = db.bucket<string>("sessions");
-  const jobs = db.bucket<string>("jobs");
-  const welcomes = jobs.asStream("welcome");
-  const senders = welcomes.group("senders");
+  const welcomes = db.queue<string>("welcome");
 
   await members.indexes.create("byEmail", { fields: { email: "string" }, unique: true });
   await members.indexes.create("byJoined", { fields: { joinedMs: "number" } });
   await members.indexes.create("byCountry", { fields: { country: "string", joinedMs: "number" } });
   await members.indexes.create("byName", { fields: { name: "searchable" } });
-  await senders.create();
 
   /** Returns the id of the new member, or undefined if the address is taken. */
   async function signUp(name: string, email: string, country: string, password: string): Promise<string | undefined> {
@@ -54,7 +47,7 @@ export async function openStore(db: Database) {
     try {
       await db.transaction(async (tx) => {
         await tx.bucket(members).put(id, member);
-        await tx.bucket(jobs).asStream("welcome").add({ id });
+        await tx.queue(welcomes).add(id);
       });
       return id;
     } catch (error) {
@@ -96,25 +89,13 @@ export async function openStore(db: Database) {
     return members.find({}).countBy("country");
   }
 
-  /** Runs until the signal is aborted. A job whose worker fails or dies runs again, so `send` may be repeated. */
-  async function sendWelcomes(send: (member: Member) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const worker = `worker-${process.pid}`;
-    while (!signal.aborted) {
-      try {
-        const [abandoned] = await senders.claim(worker, ABANDONED_MS);
-        const [job] = abandoned ? [abandoned] : await senders.read(worker, 1, { waitMs: ABANDONED_MS, signal });
-        if (job === undefined) continue;
-        const member = await members.get(job.fields["id"] ?? "");
-        if (member !== undefined) await send(member);
-        // In this order, a crash in between leaves only a pending id, which the next claim removes.
-        await welcomes.delete(job.id);
-        await senders.acknowledge(job.id);
-      } catch (error) {
-        if (signal.aborted) return;
-        console.error(error);
-        await sleep(1_000);
-      }
-    }
+  /** Starts a worker. A job whose worker fails or dies runs again, so `send` may be repeated. */
+  function sendWelcomes(send: (member: Member) => Promise<void>): JobWorker {
+    const welcome = async (id: string) => {
+      const member = await members.get(id);
+      if (member !== undefined) await send(member);
+    };
+    return welcomes.work((job) => welcome(job.value), { concurrency: 5, onError: (error) => console.error(error) });
   }
 
   return { signUp, checkPassword, startSession, memberOfSession, endSession, list, countByCountry, sendWelcomes };

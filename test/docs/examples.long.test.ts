@@ -28,6 +28,7 @@ const GUIDES = [
   "vectors",
   "quorum-buckets",
   "recipes",
+  "queues",
   "scaling",
 ];
 const DOCUMENTS = ["../README.md", "reference/command-line.md", ...GUIDES.map((name) => `guide/${name}.md`)];

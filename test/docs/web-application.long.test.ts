@@ -102,8 +102,9 @@ test("the data stays through a reload, a bundle, a backup, a server and three no
   const bundled = start(["./members"], project);
   expect(await namesIn(bundled, cookie)).toEqual(["ann", "bob"]);
   await kill(bundled.child);
-  expect(succeed(typed("backup ./backups"), project)).toMatch(/\b5 keys/);
-  expect(succeed(typed("restore ./backups"), project)).toMatch(/\b5 writes/);
+  // Two members and their sessions. The kill may have come before the last job, of three keys, was removed.
+  const [, keyCount] = /\b([47]) keys/.exec(succeed(typed("backup ./backups"), project)) ?? [];
+  expect(succeed(typed("restore ./backups"), project)).toMatch(new RegExp(`\\b${keyCount} writes`));
 
   const base = await freeBasePort();
   const slowMachine = { ENVELOPEDB_ELECTION_MS: "1500" };

@@ -7,7 +7,7 @@ import { link, ROOT, run, succeed } from "./installed-project.ts";
 /** The output of the first run and of the second, which finds the data of the first. */
 const OUTPUTS = {
   "audit-trail.ts": (round) => new RegExp(`cannot be deleted\nVerified: bob is auditor\n.* has ${round} record`),
-  "job-queue.ts": () => /^(?=.*ann)(?=.*bob)(?=.*eve)(?=.*joe).*The queue is empty/s,
+  "job-queue.ts": () => /^(?=.*ann)(?=.*bob in attempt 2)(?=.*eve)(?=.*joe).*nobody has failed.*The queue is empty/s,
   "semantic-search.ts": () => /spelling only.*\n0\.\d\d {2}Get a refund/,
   "shop.ts": () => /^Assam costs.*\nSencha costs.*\n.*assam is sold out\n.* 1780 cents is stored\n8 Sencha left/,
 };
