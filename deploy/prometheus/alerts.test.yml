@@ -228,3 +228,12 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: [{ labels: '{alertname="EnvelopeDBClockNearLimit", instance="bad"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_queue_oldest_due_seconds{instance="old", queue="bad"}', values: 0+60x21 stale }
+      - { series: 'envelopedb_queue_oldest_due_seconds{instance="new", queue="bad"}', values: _x23 1380+60x7 }
+      - { series: 'envelopedb_queue_oldest_due_seconds{instance="new", queue="good"}', values: 60+0x30 }
+    promql_expr_test:
+      - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="EnvelopeDBJobsWait", queue="bad"}', value: 1 }]

@@ -209,3 +209,12 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by more than half an hour"
           description: Quorum buckets refuse writes between clocks that differ by an hour. Set the clock now.
+      - alert: EnvelopeDBJobsWait
+        # Without the instance, the alert lasts through a change of the leader.
+        expr: max without (instance) (max_over_time(envelopedb_queue_oldest_due_seconds[2m])) > 900
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A job of the queue {{ $labels.queue }} in {{ $labels.bucket }} has been due for over 15 minutes"
+          description: Its workers are down or too slow. Start more of them, or raise their concurrency.

@@ -5,11 +5,14 @@ import type { DATABASE_SERVICE, Methods } from "../server/grpc/database-service.
 import type { HttpModules } from "../server/http-dispatch.ts";
 import { integrityMethods } from "../modules/integrity/ports/grpc.ts";
 import { INTEGRITY_ROUTES } from "../modules/integrity/ports/rest.ts";
+import { QueueMetrics } from "../modules/queues/ports/metrics.ts";
+import { QUEUE_ROUTES } from "../modules/queues/ports/rest.ts";
 import { schemaMethods } from "../modules/schemas/ports/grpc.ts";
 import { SCHEMA_ROUTES } from "../modules/schemas/ports/rest.ts";
 
 export const HTTP_MODULES: HttpModules = {
-  routes: [...SCHEMA_ROUTES, ...FIND_ROUTES, ...INTEGRITY_ROUTES],
+  routes: [...SCHEMA_ROUTES, ...FIND_ROUTES, ...INTEGRITY_ROUTES, ...QUEUE_ROUTES],
+  metrics: (port) => [new QueueMetrics(port)],
   methods: (callerOf): Omit<Methods, keyof typeof DATABASE_SERVICE> => ({
     ...findMethods(callerOf),
     ...integrityMethods(callerOf),

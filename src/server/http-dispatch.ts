@@ -13,6 +13,8 @@ import { allRoutes } from "./routes.ts";
 import { reconnectionReply } from "./http/routes/changes.ts";
 import { PREFLIGHT } from "./http/login/site-rules.ts";
 import type { ModuleMethods } from "./grpc/database-service.ts";
+import type { ClientPort } from "./client-port.ts";
+import type { ModuleMetrics } from "./monitor/metrics.ts";
 
 const GRPC_PATH_START = "/envelopedb.v1.";
 
@@ -20,6 +22,7 @@ const GRPC_PATH_START = "/envelopedb.v1.";
 export interface HttpModules {
   readonly routes: readonly Route[];
   readonly methods: ModuleMethods;
+  metrics(port: ClientPort): readonly ModuleMetrics[];
 }
 
 export class Dispatch {
@@ -27,11 +30,13 @@ export class Dispatch {
   readonly #gate: Gate;
   readonly #routes: RouteTable;
   readonly #methods: ModuleMethods;
+  readonly #metrics: readonly ModuleMetrics[];
   #grpc: Promise<GrpcCalls> | null = null;
 
-  constructor(node: HttpNode, gate: Gate, { routes, methods }: HttpModules) {
+  constructor(node: HttpNode, gate: Gate, { routes, methods, metrics }: HttpModules) {
     this.#routes = new RouteTable(allRoutes(routes));
     this.#methods = methods;
+    this.#metrics = metrics(node.port);
     this.#node = node;
     this.#gate = gate;
   }
@@ -80,7 +85,8 @@ export class Dispatch {
     refuseUnknownTags(route, headers);
     caller.setDeadline(query.timeoutMs);
     const { sessions } = this.#gate;
-    const result = await route.handle({ params, query, body, method, headers, caller, node, sessions });
+    const metrics = this.#metrics;
+    const result = await route.handle({ params, query, body, method, headers, caller, node, sessions, metrics });
     if (result instanceof HttpReply) return result;
     return result === undefined || result === null
       ? new HttpReply(route.status ?? 204)

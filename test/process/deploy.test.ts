@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { validate } from "dockerfile-utils";
 import manifest from "../../package.json" with { type: "json" };
 import { resolveSettings, settingDocs } from "../../src/node/config.ts";
+import { queueFamilies } from "../../src/modules/queues/ports/metrics.ts";
 import { metricsOf } from "../../src/server/monitor/metrics.ts";
 import { ROOT, textOf } from "../docs/pages.ts";
 import { type ServedNode, serveNode } from "../server/monitor/served-node.ts";
@@ -99,7 +100,7 @@ withTool(process.execPath, "the dashboard has Grafana's schema", (run) => {
 });
 
 test("rules and dashboard name only metrics that exist", async () => {
-  const known = metricsOf(await node.report("figures")).map(({ name }) => name);
+  const known = [...metricsOf(await node.report("figures")), ...queueFamilies([], 0)].map(({ name }) => name);
   const used = `${alerts}${dashboard}`.match(/\b(envelopedb|process)_\w+/g)!;
   expect(used.filter((name) => !known.includes(name.replace(/(?<=seconds)_(bucket|sum|count)$/, "")))).toEqual([]);
 });

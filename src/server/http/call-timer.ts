@@ -23,7 +23,7 @@ type AdmittedClient = TimedClient & { readonly login: { readonly principal: Prin
 const CONSOLE_READS = new Set([
   "cluster/figures", "cluster/day", "cluster/slow", "cluster/events", "cluster/roots", "session", "settings", "growth",
   "backups", "users", "roles", "tokens", "console/commands", "buckets", "buckets/{bucket}/indexes",
-  "buckets/{bucket}/hot-keys",
+  "buckets/{bucket}/hot-keys", "buckets/{bucket}/queues",
 ].map((path) => `http GET /v1/${path}`));
 
 export class CallTimer {

@@ -6,6 +6,7 @@ import type { CookieSessions } from "./login/cookie-sessions.ts";
 import type { RouteAccess } from "./calls/gate.ts";
 import type { HttpNode } from "./http-node.ts";
 import type { HttpReply } from "./http-reply.ts";
+import type { ModuleMetrics } from "../monitor/metrics.ts";
 
 /** As `body` of a route: the body is a value, whatever its content type. */
 export const RAW_BODY = z.custom<Uint8Array>();
@@ -26,6 +27,7 @@ export interface RouteRequest<PathParams = unknown, Query = unknown, Body = unkn
   readonly caller: Caller;
   readonly node: HttpNode;
   readonly sessions: CookieSessions;
+  readonly metrics: readonly ModuleMetrics[];
 }
 
 /** A GET route answers HEAD too. */

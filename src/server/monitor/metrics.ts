@@ -190,6 +190,16 @@ const OF_CACHE: readonly Metric<CacheFill>[] = [
   ["cache_fill_ratio", "Used part of the tightest limit of a bucket with evict or maxmemory.", (c) => c.ratio],
 ];
 
+/** The metrics that a module gathers for each scrape. It must not wait long, and shows only what the user may know. */
+export interface ModuleMetrics {
+  families(principal: Principal): Promise<readonly Family[]>;
+}
+
+/** Whether the user may know how much a bucket holds. */
+export function seesFiguresOf(principal: Principal, bucket: string): boolean {
+  return principal.mayEverywhere(Right.cluster) || principal.may(Right.read, bucket, null);
+}
+
 /** Measures the caches whose size the user may know. */
 export function cacheFills({ buckets, cacheSizes }: Coordinator, principal: Principal): Waiting<readonly CacheFill[]> {
   function* fillOf(bucket: BucketRef, { bytes, keys }: Omit<CacheLimit, "evict">): Waiting<CacheFill> {
@@ -198,8 +208,7 @@ export function cacheFills({ buckets, cacheSizes }: Coordinator, principal: Prin
   }
   const fills = buckets.list().flatMap((bucket) => {
     const limit = fillLimitOf(bucket.settings);
-    const isVisible = principal.mayEverywhere(Right.cluster) || principal.may(Right.read, bucket.name, null);
-    return limit !== null && isVisible ? [fillOf(bucket, limit)] : [];
+    return limit !== null && seesFiguresOf(principal, bucket.name) ? [fillOf(bucket, limit)] : [];
   });
   return runAll(fills);
 }

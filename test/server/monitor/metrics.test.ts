@@ -4,6 +4,7 @@ import { connect } from "../../../src/client.ts";
 import { Histogram } from "../../../src/core/reports/histogram.ts";
 import { MEMORY_PARTS } from "../../../src/core/reports/node-figures.ts";
 import { Random } from "../../../src/core/random.ts";
+import { queueFamilies } from "../../../src/modules/queues/ports/metrics.ts";
 import { metricsOf } from "../../../src/server/monitor/metrics.ts";
 import { acceptedFormat, encodeMetrics } from "../../../src/server/monitor/metrics-format.ts";
 import { BUCKET_SERIES_MAX, OperationSeries } from "../../../src/server/monitor/operation-series.ts";
@@ -76,7 +77,8 @@ test("every metric has a HELP line, and the manual names only metrics that exist
   expect(served.filter((name) => !new RegExp(`^# HELP ${name} \\S.+\\.$`, "m").test(text))).toEqual([]);
   const named = rowsUnder("docs/reference/monitoring.md", "metrics").flatMap(([cell]) => codeIn(cell));
   expect(named.length).toBeGreaterThan(5);
-  expect(named.filter((name) => !families.some((family) => family.name === `envelopedb_${name}`))).toEqual([]);
+  const all = [...families, ...queueFamilies([], 0)];
+  expect(named.filter((name) => !all.some((family) => family.name === `envelopedb_${name}`))).toEqual([]);
 });
 
 longTest("a user sees only the own buckets, and neither slow operations nor events nor settings", async () => {

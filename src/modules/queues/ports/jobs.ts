@@ -112,10 +112,11 @@ export class Jobs {
   }
 
   /**
-   * Removes a job, or makes a failed one due with all its attempts. False if there is no such job. Throws CONFLICT if
-   * the job has moved meanwhile. It always writes, so that a repeated request gets the first outcome of its session.
+   * Removes any job or a failed one, or makes a failed one due with all its attempts. False if there is no such job.
+   * Throws CONFLICT if the job has moved meanwhile. It always writes, so that a repeated request gets the first outcome
+   * of its session.
    */
-  *change(id: string, change: "retry" | "remove", once?: Once): Waiting<boolean> {
+  *change(id: string, change: "retry" | "remove" | "removeFailed", once?: Once): Waiting<boolean> {
     const { queue } = this;
     const job = yield* this.find(id);
     const isConcerned = (place: string | null): boolean =>
@@ -128,7 +129,7 @@ export class Jobs {
       leaseEndMs: 0,
       error: "",
     };
-    const to = change === "remove" ? null : { place: timedPlace(Stage.waiting, this.node.nowMs), entry };
+    const to = change !== "retry" ? null : { place: timedPlace(Stage.waiting, this.node.nowMs), entry };
     const move = moveOperation({ queue, id, from: isConcerned(place) ? place! : "", to });
     const look = { kind: "read", key: bytesOfString(placeKey(queue, id)), metadataOnly: false } as const;
     const [moved, present] = yield* this.transact([move, look], once);

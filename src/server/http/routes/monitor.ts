@@ -50,13 +50,16 @@ export const MONITOR_ROUTES: readonly Route[] = [
     summary: "The metrics of this node as Prometheus text, or as OpenMetrics if Accept prefers that",
     access: "login",
     replyType: "text/plain",
-    handle: async ({ node, caller, headers }) => {
+    handle: async ({ node, caller, headers, metrics }) => {
       await withinRate(caller);
-      await promised(node.port.coordinator.status.keyEstimates.refresh());
+      const [ofModules] = await Promise.all([
+        Promise.all(metrics.map((module) => module.families(caller.login.principal))),
+        promised(node.port.coordinator.status.keyEstimates.refresh()),
+      ]);
       const caches = await promised(cacheFills(node.port.coordinator, caller.login.principal));
       const format = acceptedFormat(headers.accept ?? "");
       const figures = visibleFigures(reportsOf(node).own("figures"), caller.login.principal);
-      const text = encodeMetrics(metricsOf(figures, caches), format);
+      const text = encodeMetrics([...metricsOf(figures, caches), ...ofModules.flat()], format);
       return new HttpReply(200, { "content-type": CONTENT_TYPES[format] }, text);
     },
   }),
