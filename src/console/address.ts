@@ -3,7 +3,9 @@ import { useEffect, useState } from "preact/hooks";
 import type { Session } from "./api.ts";
 import type { Live } from "./live.ts";
 
-export type Query = Readonly<Partial<Record<"bucket" | "prefix" | "key" | "shard" | "node", string | undefined>>>;
+export type Query = Readonly<
+  Partial<Record<"bucket" | "prefix" | "key" | "queue" | "shard" | "node", string | undefined>>
+>;
 
 interface Address {
   readonly page: string;

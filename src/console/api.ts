@@ -14,6 +14,8 @@ export interface Session {
   readonly loginRequired: boolean;
   readonly user: string | null;
   readonly grants: readonly Grant[];
+  /** Those of the token, if it allows less than its user may do. */
+  readonly limits: readonly Grant[] | null;
   readonly clientTls: "off" | "on" | "required";
   readonly csrfToken: string | null;
 }

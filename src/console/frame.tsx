@@ -16,6 +16,7 @@ import { HotKeysPage } from "./pages/hot-keys.tsx";
 import { IntegrityPage } from "./pages/integrity.tsx";
 import { EventsPage, SlowPage } from "./pages/journals.tsx";
 import { KeysPage } from "./pages/keys.tsx";
+import { QueuesPage } from "./pages/queues.tsx";
 import { RingPage } from "./pages/ring.tsx";
 import { SettingsPage } from "./pages/settings.tsx";
 import { ShardPage } from "./pages/shard.tsx";
@@ -46,6 +47,7 @@ const SECTIONS = {
       Page: FindPage,
       icon: "M3 8.5a5.5 5.5 0 1 0 11 0 5.5 5.5 0 1 0-11 0M12.5 12.5L17 17",
     },
+    { path: "queues", title: "Queues", Page: QueuesPage, icon: "M3 5v10M7 5v10M11 10h7M15 7l3 3-3 3" },
     { path: "commands", title: "Command line", Page: CommandLinePage, icon: "M3 5l5 5-5 5M10 15h7" },
     { path: "hot-keys", title: "Hot keys", Page: HotKeysPage, icon: "M11 2l-7 9h5v7l7-9h-5z" },
     {

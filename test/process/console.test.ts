@@ -1,5 +1,5 @@
 /** The console in headless Chromium, by clicks and keys, on a cluster of three. The tests build on each other. */
-import { encodeTuple } from "../../src/client.ts";
+import { bytes, connect, encodeTuple, PermanentJobError } from "../../src/client.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
@@ -16,6 +16,8 @@ import {
   takeUpdates,
   violationsOf,
 } from "../console/browser.ts";
+import { total } from "../server/monitor/served-node.ts";
+import { until } from "../until.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const MARKUP = `<img src=x onerror="alert(1)">'\u202e\x1b[31m`;
@@ -515,6 +517,62 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await expectUsable();
   });
 
+  test("queues show their counts, and failed jobs show markup as text, and are retried or removed", async () => {
+    await follow("Queues");
+    await sees("There is no queue");
+    await follow("Buckets");
+    await click("New bucket");
+    await submit({ Name: "jobs", Queues: "on" });
+    await follow("jobs", "main");
+    await sees("No queue has a job");
+
+    await using db = await connect({ nodes: cluster.targets.split(",") });
+    const queue = db.queue(`../%${MARKUP}`, { bucket: "jobs", codec: bytes, attempts: 3 });
+    const fail = () => Promise.reject(new PermanentJobError(MARKUP));
+    await queue.add(Buffer.from(MARKUP), { id: MARKUP });
+    await queue.add(new Uint8Array(2048).fill(0xff, 0, 2).fill(0x61, 2), { id: ".." });
+    const worker = queue.work(fail, { concurrency: 10, onError: () => undefined });
+    await until(async () => (await queue.counts()).failed === 2);
+    await Promise.all(Array.from({ length: 20 }, (_, i) => queue.add(Buffer.from("{}"), { id: `job ${i}` })));
+    await until(async () => (await queue.counts()).failed === 22);
+    await worker.close();
+    await queue.add(Buffer.from("{}"), { at: Date.now() - 7_200_000 });
+    const cells = () => page.locator("tbody td").allInnerTexts();
+    await until(async () => (await cells())[1] === "1");
+    expect(await cells()).toEqual([`../%${SHOWN_MARKUP}`, "1", "2 h", "0", "0", "22", "Failed jobs"]);
+    await expectUsable();
+    // Only one node has the queue in its metrics.
+    const scrape = async (node) =>
+      (await fetch(`http://${(await cluster.status(node)).addresses.http}/metrics`)).text();
+    await until(async () => total((await Promise.all([0, 1, 2].map(scrape))).join(""), "queue_jobs") === 23);
+
+    await follow("Failed jobs", "main");
+    await sees(`Failed jobs of ../%${SHOWN_MARKUP} in jobs`);
+    await sees(/^\\xff\\xffa{254}… \(2 KiB\)$/, row(".."));
+    expect(await page.locator("tbody tr").filter({ hasText: "1 of 3" }).count()).toBe(20);
+    const first = page.locator("tbody tr").filter({ has: page.locator("td:first-child", { hasText: "<img" }) });
+    expect(await first.getByText(SHOWN_MARKUP).count()).toBe(3);
+    await expectUsable();
+    await click("Next");
+    await until(async () => (await page.locator("tbody tr").count()) === 2);
+    await click("Previous");
+    await first.getByRole("button", { name: "Retry" }).click();
+    await sees(`Retry the job ${SHOWN_MARKUP}?`);
+    await submit();
+    await first.waitFor({ state: "detached" });
+    await click("Remove", row(".."));
+    await submit();
+    await click("Remove", row("job 5"));
+    await queue.retry("job 5");
+    await submit({}, /no failed job with this id/);
+    await click("Cancel");
+    expect(await queue.counts()).toEqual({ waiting: 3, delayed: 0, running: 0, failed: 19 });
+
+    await page.goto(`${origin}/console/#/keys?bucket=jobs`);
+    await follow("Show the queues", "main");
+    await sees("19", "tbody");
+  });
+
   test("a backup is listed", async () => {
     expect((await runMain(["backup", join(cluster.directory, "backups"), "--target", cluster.targets])).code).toBe(0);
     await follow("Backups");
@@ -551,6 +609,22 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await sees("item:100");
     await follow("Hot keys");
     await sees("Not allowed");
+    await follow("Queues");
+    await sees("There is no queue that you may read");
+  });
+
+  test("a user who may only read sees failed jobs, and no button that changes one", async () => {
+    const user = { name: "ann", password: PASSWORD, grants: [{ bucket: "jo*", rights: ["read"] }] };
+    const headers = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}`, "content-type": "application/json" };
+    await fetch(`${origin}/v1/users`, { method: "POST", headers, body: JSON.stringify(user) });
+    await using own = await newPage(browser);
+    await own.goto(`${origin}/console/#/queues`);
+    await own.getByLabel("User").fill("ann");
+    await own.getByLabel("Password").fill(PASSWORD);
+    await own.keyboard.press("Enter");
+    await own.getByRole("link", { name: "Failed jobs" }).click();
+    await own.getByText("job 7").waitFor();
+    expect(await own.locator("tbody button").count()).toBe(0);
   });
 
   test("a lost node and a lost connection are shown, also on a phone", async () => {

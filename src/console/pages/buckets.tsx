@@ -1,5 +1,5 @@
 /** Buckets and their settings. */
-import { kindOf } from "../../core/bucket-kinds.ts";
+import { isForQueues, kindOf } from "../../core/bucket-kinds.ts";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import {
@@ -42,7 +42,7 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
   const create = (form: FormData): Promise<void> =>
     send("POST", "buckets", { name: textOf(form, "name"), ...changesIn(form, BUCKET_SETTINGS, {}) }).then(reload);
   const columns: readonly Column<Bucket>[] = [
-    ["Bucket", 7.5, ({ name }) => <NameLink text={name} href={link("keys", { bucket: name })} />],
+    ["Bucket", 7.5, (bucket) => <NameLink text={bucket.name} href={contentLink(bucket)} />],
     ["Kind", 6, (bucket) => <Badge tone={kindOf(bucket) === "plain" ? "plain" : "accent"}>{kindOf(bucket)}</Badge>],
     ["Content", 10, ({ name }) => <Content key={revision} name={name} estimate={keysOf(name)} />, "wrap"],
     ["Settings", 9.25, (bucket) => summary(false, { ...bucket }), "wrap"],
@@ -75,6 +75,10 @@ export function BucketsPage({ live: { figures } }: PageProps): VNode {
       </Card>
     </>
   );
+}
+
+function contentLink(bucket: Bucket): string {
+  return link(isForQueues(bucket) ? "queues" : "keys", { bucket: bucket.name });
 }
 
 /** `shardCount` is undefined for a user who may not move buckets. */

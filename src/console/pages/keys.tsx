@@ -1,6 +1,7 @@
 /** The key browser: the keys of a bucket as a tree, beside the chosen key. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { isForQueues } from "../../core/bucket-kinds.ts";
 import { showKey, typedKey } from "../../core/text/shown-bytes.ts";
 import { chosenBucket, go, link, type PageProps } from "../address.ts";
 import { type Bucket, listBuckets, login } from "../api.ts";
@@ -24,7 +25,9 @@ export function KeysPage(props: PageProps): VNode {
     const buckets = await listBuckets();
     const names = buckets.map(({ name }) => name);
     const late = new Promise<undefined>((resolve) => setTimeout(resolve, PROBE_MS_MAX));
-    const first = chosenBucket(props.query, names) ?? (await Promise.race([firstWithKeys(names), late]));
+    // The keys of jobs are not meant to be read by people.
+    const ofData = buckets.flatMap((bucket) => (isForQueues(bucket) ? [] : bucket.name));
+    const first = chosenBucket(props.query, names) ?? (await Promise.race([firstWithKeys(ofData), late]));
     return { buckets, first: first ?? names[0] ?? "0" };
   });
   return whenLoaded(loaded, (found) => <Browser {...props} {...found} />);
@@ -78,6 +81,12 @@ function Browser({ live, query, buckets, first }: PageProps & { first: string; b
           <ValueFields bytes={NO_VALUE} />
         </DialogButton>
       </div>
+      {buckets.some((one) => one.name === bucket && isForQueues(one)) && (
+        <p class="finding notice">
+          These keys hold jobs. Changing one by hand can lose its job.
+          <a href={link("queues", { bucket })}>Show the queues</a>
+        </p>
+      )}
       <div class="browser">
         <KeyTree key={`${bucket}/${prefix}`} {...common} prefix={prefix} chosen={chosen} />
         <div class="stack">
