@@ -83,6 +83,11 @@ async function storeJobs(): Promise<void> {
     await Promise.all(values.slice(0, JOBS_MAX).map((value) => queue.add(Buffer.from(value))));
     await queue.add(LONG, { id: "long" });
   }
+  const failed = db.queue("failed", { bucket: JOB_BUCKET, codec: bytes, attempts: 1 });
+  const ids = [WIDE, MANY].flatMap(({ keys }) => [`retry ${keys.length}`, `remove ${keys.length}`]);
+  for (const id of ids) await failed.add(LONG, { id });
+  await using _worker = failed.work(() => Promise.reject(new Error("failed")), { onError: () => undefined });
+  await until(async () => (await failed.counts()).failed === ids.length);
 }
 
 async function watchToken(bucket: string): Promise<string> {

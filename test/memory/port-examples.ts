@@ -43,6 +43,7 @@ export function routeUrl(address: string, bucket: string, [route, given]: RouteE
 
 export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): Examples<RouteExample> {
   const operations = keys.slice(0, BATCH_MAX).map((key) => ({ type: "get", key }));
+  const jobs = { bucket: JOB_BUCKET };
   return {
     control: [
       ["POST /v1/buckets", {}, { name: "new" }],
@@ -77,6 +78,7 @@ export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): E
       [`GET ${KEY}/ttl`],
       [`DELETE ${KEY}/ttl`],
       [`POST ${KEY}/increment`, { key: "counter" }, { by: 1 }],
+      [`GET ${B}/queues`, jobs],
       [`GET ${B}/root`, LEDGER],
       [`GET ${B}/ledger`, LEDGER],
       [`GET ${B}/ledger/blocks`, LEDGER],
@@ -111,6 +113,10 @@ export function routeExamples({ keys, since }: Pick<Shape, "keys" | "since">): E
       [`POST ${KEY}/add`, { ...LEDGER, key: `route-${keys.length}` }, LONG],
       [`PUT ${B}/indexes/{name}`, { name: "second" }, { ...INDEX, prefix: "doc:0000" }],
       [`DELETE ${B}/indexes/{name}`, { name: "second" }],
+      // It reads whole values, and answers with their starts.
+      [`GET ${B}/failed-jobs`, { ...jobs, queue: "failed" }],
+      [`POST ${B}/failed-jobs/retry`, jobs, { queue: "failed", id: `retry ${keys.length}` }],
+      [`POST ${B}/failed-jobs/remove`, jobs, { queue: "failed", id: `remove ${keys.length}` }],
     ],
     // Its results have versions, so it goes through the log even if it only reads.
     take: [["POST /v1/transactions", {}, { bucket: "wide", operations: operations.slice(0, 100) }]],

@@ -8,6 +8,7 @@
  *
  * The buckets `spread` and `quorum` have the strings of the wide shape, and `ledger` has them as records.
  * The bucket `queues` has a queue for each shape, with a page of its values as jobs and then the job `long`.
+ * Its queue `failed` has four failed jobs with that long value.
  */
 import type { Argument } from "../../src/cli/resp/request.ts";
 
