@@ -571,6 +571,10 @@ describe.skipIf(CHROMIUM === null)("the console", () => {
     await page.goto(`${origin}/console/#/keys?bucket=jobs`);
     await follow("Show the queues", "main");
     await sees("19", "tbody");
+    for (const name of ["t1", "t2", "t3", "t4"]) await db.buckets.create(name, { queues: true });
+    await page.reload();
+    await page.getByLabel("Find a bucket (4 of 5 shown)").fill("t4");
+    await sees("Bucket t4");
   });
 
   test("a backup is listed", async () => {

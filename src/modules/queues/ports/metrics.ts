@@ -1,7 +1,7 @@
 /**
- * The metrics of queues. Only the leader of a bucket's shard reports them, so a sum over the nodes counts each job once.
- * A scrape reads the shard's tally, and the first waiting job of each queue. It leaves out the figures that are late,
- * and their reads continue. Main thread only.
+ * The metrics of queues. Only the leader of a bucket's shard reports them, so a sum over the nodes counts each job
+ * once. A scrape reads the shard's tally, and the first waiting job of each queue. It leaves out the figures that are
+ * late, and their reads continue. Main thread only.
  */
 import type { BucketRef } from "../../../cluster/api/request.ts";
 import { isForQueues } from "../../../core/bucket-kinds.ts";
