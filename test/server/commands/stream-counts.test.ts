@@ -73,3 +73,13 @@ test("until all members have the feature, the log has the outcomes of older buil
   expect(await progress("MULTI", "XACK s g 1", "XINFO GROUPS s", "EXEC")).toBe("entries-read 11 lag 0");
   expect(await progress(...adds(51, 51), READ, "XINFO GROUPS s")).toBe("entries-read 51 lag 0");
 });
+
+test("a group that an older XSETID has left beyond the last id has no lag", async () => {
+  await using node = await start();
+  const { peer, progress } = node;
+  {
+    using _ = withoutFeature(Feature.streamCounts);
+    await peer.ask(...adds(1, 3), "XGROUP CREATE s g 0", READ, "XDEL s 3", "XSETID s 2");
+  }
+  expect(await progress("XINFO GROUPS s")).toBe("entries-read 3 lag 0");
+});

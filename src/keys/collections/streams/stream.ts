@@ -137,10 +137,10 @@ export class Stream {
   /** The entries that a group has yet to read. Null if deletions make the number unknown. */
   lagOf({ lastId, entriesRead }: GroupPosition): bigint | null {
     const { entriesAdded } = this.meta;
+    if (this.#isExact && lastId >= this.meta.lastId && entriesRead !== UNKNOWN_READ) return 0n;
     const isCounted = entriesAdded > 0n && entriesRead !== UNKNOWN_READ && !this.#hasGapFrom(lastId);
     const read = isCounted ? entriesRead : this.#ordinalOf(lastId);
-    if (read === UNKNOWN_READ) return null;
-    return this.#isExact && lastId >= this.meta.lastId ? 0n : BigInt.asIntN(64, entriesAdded - read);
+    return read === UNKNOWN_READ ? null : BigInt.asIntN(64, entriesAdded - read);
   }
 
   /** Whether an entry from this id on may have been deleted, other than by a trim. */
