@@ -1,5 +1,5 @@
 /** Filters in paths select what RFC 9535 says, and their work has limits. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { text, utf8 } from "../../src/core/bytes/bytes.ts";
 import { Random } from "../../src/core/random.ts";
 import { pathReader } from "../../src/keys/json/documents.ts";
@@ -38,6 +38,8 @@ test.each([
   ['{"x":{"n":1},"y":{"n":2}}', "$[?(@.n==2)]", '[{"n":2}]'],
   ['[{"a":1,"b":[2]},{"b":[2.0],"a":1},{"a":1},[]]', "$[?@==$[0]].a", "[1,1]"],
   ["[9007199254740992,9007199254740993]", "$[?@==9007199254740993]", "[9007199254740993]"],
+  ["[999999999999999,9007199254740993,-0]", "$[?@>999999999999998.5&&@<1e15||@==0]", "[999999999999999,-0]"],
+  ['[null,"null",[],{},0,"",false]', "$[?@==null||@==$[2]||@==$.none]", "[null,[]]"],
   ['["\\uffff","😀"]', '$[?@>"\\uffff"]', '["😀"]'],
   [String.raw`["a'\")]","\u0062"]`, String.raw`$[?@=='a\'")]'||@=="b"]`, String.raw`["a'\")]","\u0062"]`],
   ["[1]", "$[?(@=~'a')]", "JSONPath regular expressions, =~, are not supported"],
@@ -57,6 +59,14 @@ test.each([
 test("a path from the root is searched once, and not for each element", () => {
   const document = JSON.stringify({ wanted: 7, list: Array.from({ length: 5_000 }, (_, i) => i) });
   expect(get(document, "$.list[?@==$.wanted]")).toBe("[7]");
+});
+
+test("a filter decodes each literal once, and a tested value once for all its comparisons", () => {
+  const document = JSON.stringify(Array(100).fill("\n"));
+  const path = `$[?${Array(10).fill('@=="\\t"').join("||")}]`;
+  using parse = spyOn(JSON, "parse");
+  expect(get(document, path)).toBe("[]");
+  expect(parse.mock.calls.length).toBeLessThan(150);
 });
 
 longTest("nested descents and long filters end at the budget of a search", () => {

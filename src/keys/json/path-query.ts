@@ -4,13 +4,17 @@
  *
  * Paths are logged as text, so the meaning of an accepted path and the limits here must never change. Any thread.
  */
-import { utf8 } from "../../core/bytes/bytes.ts";
+import { byteString, bytesOfString, text, utf8 } from "../../core/bytes/bytes.ts";
 import { type EnvelopeError, invalidArgument } from "../../core/errors.ts";
 import { parseIfJson } from "../../core/text/exact-json.ts";
 
 const PATH_LENGTH_MAX = 4096;
 /** Each filter, pair of parentheses and negation is one level. */
 const FILTER_DEPTH_MAX = 32;
+/** Integers of up to so many characters are exact. Longer numbers are doubles. */
+const INTEGER_LENGTH_MAX = 40;
+/** A double holds every integer of so many characters. */
+const SHORT_NUMBER_LENGTH = 15;
 
 /** The start of a segment: its dots, and its name unless a bracket follows. */
 const SEGMENT = /(\.\.?)([^.[\]]+)|(\.{0,2})(?=\[)/y;
@@ -44,8 +48,10 @@ export interface InnerPath {
   readonly segments: readonly Segment[];
 }
 
-/** A literal is its JSON text. */
-export type Operand = InnerPath | Uint8Array;
+/** A string has one character for each byte of its UTF-8, so strings have the order of their code points. */
+export type Scalar = string | number | bigint | boolean | null;
+
+export type Operand = InnerPath | { readonly literal: Scalar };
 
 export interface Segment {
   /** Whether the selectors also apply to all descendants. */
@@ -140,11 +146,11 @@ class PathParser {
     const left = this.#operand();
     const operator = this.#take(COMPARISON)?.[1] as Comparison | undefined;
     if (operator === undefined) {
-      if (left instanceof Uint8Array) throw this.#syntaxError();
+      if ("literal" in left) throw this.#syntaxError();
       return { kind: "exists", path: left };
     }
     const right = this.#operand();
-    if ([left, right].every((one) => one instanceof Uint8Array || isDefinite(one.segments)))
+    if ([left, right].every((one) => "literal" in one || isDefinite(one.segments)))
       return { kind: "compare", left, operator, right };
     throw invalidArgument("a JSONPath filter cannot compare a path that may have several matches");
   }
@@ -160,7 +166,7 @@ class PathParser {
     const [, quoted, plain] = this.#take(LITERAL) ?? [];
     const json = quoted === undefined ? plain : JSON.stringify(unquoted(quoted));
     if (json === undefined) throw this.#syntaxError(at);
-    return utf8(json);
+    return { literal: scalarOf(byteString(utf8(json))) };
   }
 
   #nested(parse: () => Test): Test {
@@ -228,6 +234,19 @@ function unquoted(quoted: string): string | undefined {
   if (quoted[0] === '"') return parseIfJson(quoted) as string | undefined;
   const escaped = quoted.slice(1, -1).replace(/\\.|"/g, (one) => (one === "\\'" ? "'" : one === '"' ? '\\"' : one));
   return unquoted(`"${escaped}"`);
+}
+
+export function operandOf(number: string): bigint | number {
+  return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
+}
+
+/** The value of a JSON text that is no container. The text has one character for each byte. */
+export function scalarOf(json: string): Scalar {
+  if (json[0] === '"')
+    return json.includes("\\") ? byteString(utf8(JSON.parse(text(bytesOfString(json))) as string)) : json.slice(1, -1);
+  if (json === "true" || json === "false") return json === "true";
+  if (json === "null") return null;
+  return json.length <= SHORT_NUMBER_LENGTH ? Number(json) : operandOf(json);
 }
 
 /** Whether the path can match one place at most. */

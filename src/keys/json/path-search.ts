@@ -4,18 +4,19 @@
  * Paths are logged as text, so the matches of a path, the limits and the costs here must never change. Any thread.
  */
 import { unreachable } from "../../core/assert.ts";
-import { byteString, compareBytes, equalBytes, text, utf8 } from "../../core/bytes/bytes.ts";
-import {
-  BACKSLASH,
-  childrenOf,
-  OPEN_BRACE,
-  OPEN_BRACKET,
-  QUOTE,
-  skipSpace,
-  valueEnd,
-} from "../../core/bytes/json-text.ts";
+import { byteString, equalBytes, text } from "../../core/bytes/bytes.ts";
+import { BACKSLASH, childrenOf, OPEN_BRACE, OPEN_BRACKET, skipSpace, valueEnd } from "../../core/bytes/json-text.ts";
 import { EnvelopeError } from "../../core/errors.ts";
-import type { Comparison, InnerPath, Operand, Segment, Selector, Test } from "./path-query.ts";
+import {
+  type Comparison,
+  type InnerPath,
+  type Operand,
+  type Scalar,
+  scalarOf,
+  type Segment,
+  type Selector,
+  type Test,
+} from "./path-query.ts";
 
 const MATCHES_MAX = 100_000;
 /** A search may pass over the document this many times, and over `SPARE_BYTES` more. */
@@ -25,8 +26,8 @@ const SPARE_BYTES = 16 * 1024 * 1024;
 const MEMBER_BYTES = 8;
 /** The cost of one step of a filter, besides the bytes that it reads. */
 const TEST_BYTES = 32;
-/** Integers of up to so many characters are exact. Longer numbers are doubles. */
-const INTEGER_LENGTH_MAX = 40;
+/** The further cost of a container that a filter compares, and of each value in it. */
+const PART_BYTES = 64;
 
 /** A value at [start, end). `first` is the start of its name in an object, and otherwise `start`. */
 export interface JsonSpan {
@@ -35,12 +36,15 @@ export interface JsonSpan {
   readonly end: number;
 }
 
+/** A container is its place in the document. Undefined stands for a path without a match. */
+type Value = Scalar | JsonSpan | undefined;
+
 /** The searches of one command in a valid document. They share a budget, and throw TOO_LARGE beyond it. */
 export class PathSearch {
   readonly #bytes: Uint8Array;
   readonly #root: JsonSpan;
   /** The last search for each path in a filter, by its text. So a path from the root is searched only once. */
-  readonly #known = new Map<string, { readonly from: JsonSpan; readonly match: JsonSpan | undefined }>();
+  readonly #known = new Map<string, { readonly from: JsonSpan; readonly value: Value }>();
   #bytesLeft: number;
 
   constructor(bytes: Uint8Array) {
@@ -129,55 +133,66 @@ export class PathSearch {
       case "not":
         return !this.#holds(test.of, value);
       case "exists":
-        return this.#matchOf(test.path, value) !== undefined;
+        return this.#firstMatch(test.path, value) !== undefined;
       case "compare":
-        return this.#compares(this.#jsonOf(test.left, value), test.operator, this.#jsonOf(test.right, value));
+        return this.#compares(this.#operand(test.left, value), test.operator, this.#operand(test.right, value));
       default:
         return unreachable(test);
     }
   }
 
-  #matchOf(path: InnerPath, value: JsonSpan): JsonSpan | undefined {
-    const from = path.isRelative ? value : this.#root;
+  #operand(operand: Operand, value: JsonSpan): Value {
+    return "literal" in operand ? operand.literal : this.#firstMatch(operand, value);
+  }
+
+  #firstMatch(path: InnerPath, tested: JsonSpan): Value {
+    const from = path.isRelative ? tested : this.#root;
     const known = this.#known.get(path.text);
-    if (known?.from === from) return known.match;
-    const [match] = this.find(path.segments, false, from);
-    this.#known.set(path.text, { from, match });
-    return match;
+    if (known?.from === from) return known.value;
+    const match = this.find(path.segments, false, from)[0];
+    const value = match && this.#valueAt(match);
+    this.#known.set(path.text, { from, value });
+    return value;
   }
 
-  #jsonOf(operand: Operand, value: JsonSpan): Uint8Array | undefined {
-    if (operand instanceof Uint8Array) return operand;
-    const match = this.#matchOf(operand, value);
-    return match && this.#bytes.subarray(match.start, match.end);
+  #valueAt(place: JsonSpan): Value {
+    const { start, end } = place;
+    if (this.#bytes[start] === OPEN_BRACE || this.#bytes[start] === OPEN_BRACKET) return place;
+    this.#spend(end - start);
+    return scalarOf(byteString(this.#bytes, start, end));
   }
 
-  /** An absent value equals only another absent one. */
-  #compares(one: Uint8Array | undefined, operator: Comparison, other: Uint8Array | undefined): boolean {
-    const order = one && other ? this.#order(one, other) : one === other ? 0 : Number.NaN;
+  #compares(one: Value, operator: Comparison, other: Value): boolean {
+    const order = this.#order(one, other);
     if (operator === "!=") return order !== 0;
     return order === 0 ? operator.endsWith("=") : operator[0] === "<" ? order < 0 : operator[0] === ">" && order > 0;
   }
 
-  /** As `orderOf`, but also 0 for equal values of the other types. Containers are parts of the document. */
-  #order(one: Uint8Array, other: Uint8Array): number {
-    this.#spend(one.length + other.length);
-    if (equalBytes(one, other)) return 0;
-    if (one[0] !== other[0] || (one[0] !== OPEN_BRACE && one[0] !== OPEN_BRACKET)) return orderOf(one, other);
+  /** Negative if the first is less, and 0 if they are equal. Unequal values without an order give NaN. */
+  #order(one: Value, other: Value): number {
+    if (isNumber(one) && isNumber(other)) return one < other ? -1 : Number(one > other);
+    if (typeof one === "string" && typeof other === "string") {
+      this.#spend(Math.min(one.length, other.length));
+      return one < other ? -1 : Number(one > other);
+    }
+    return one === other || (isContainer(one) && isContainer(other) && this.#areEqual(one, other)) ? 0 : Number.NaN;
+  }
+
+  #areEqual(one: JsonSpan, other: JsonSpan): boolean {
+    if (this.#bytes[one.start] !== this.#bytes[other.start]) return false;
     const [ours, theirs] = [this.#partsOf(one), this.#partsOf(other)];
-    if (ours.size !== theirs.size) return Number.NaN;
+    if (ours.size !== theirs.size) return false;
     for (const [name, part] of ours)
-      if (!theirs.has(name) || this.#order(part, theirs.get(name)!) !== 0) return Number.NaN;
-    return 0;
+      if (!theirs.has(name) || this.#order(this.#valueAt(part), this.#valueAt(theirs.get(name)!)) !== 0) return false;
+    return true;
   }
 
   /** The values in an object by their names, or those in an array by their indexes. */
-  #partsOf(container: Uint8Array): Map<string | number, Uint8Array> {
-    const start = container.byteOffset - this.#bytes.byteOffset;
-    const members = this.membersOf({ first: start, start, end: start + container.length });
-    this.#spend(members.length * TEST_BYTES);
-    const nameOf = (member: JsonSpan, index: number) => (container[0] === OPEN_BRACE ? this.nameOf(member) : index);
-    return new Map(members.map((member, i) => [nameOf(member, i), this.#bytes.subarray(member.start, member.end)]));
+  #partsOf(container: JsonSpan): ReadonlyMap<string | number, JsonSpan> {
+    const isObject = this.#bytes[container.start] === OPEN_BRACE;
+    const members = this.membersOf(container);
+    this.#spend((members.length + 1) * PART_BYTES);
+    return new Map(members.map((member, i) => [isObject ? this.nameOf(member) : i, member]));
   }
 
   #spend(byteCount: number): void {
@@ -194,23 +209,10 @@ function ofArray(members: readonly JsonSpan[], selector: Selector): readonly Jso
   return member === undefined ? [] : [member];
 }
 
-export function operandOf(number: string): bigint | number {
-  return number.length <= INTEGER_LENGTH_MAX && /^-?\d+$/.test(number) ? BigInt(number) : Number(number);
+function isNumber(value: Value): value is number | bigint {
+  return typeof value === "number" || typeof value === "bigint";
 }
 
-/** Negative if the first JSON text is less, and 0 if they are equal. NaN unless both are strings or both numbers. */
-function orderOf(one: Uint8Array, other: Uint8Array): number {
-  if (one[0] === QUOTE && other[0] === QUOTE) return compareBytes(unescaped(one), unescaped(other));
-  if (!isNumber(one) || !isNumber(other)) return Number.NaN;
-  const [a, b] = [operandOf(byteString(one)), operandOf(byteString(other))];
-  return a < b ? -1 : Number(a > b);
-}
-
-function isNumber(json: Uint8Array): boolean {
-  return /[-\d]/.test(String.fromCharCode(json[0]!));
-}
-
-/** The order of UTF-8 is that of code points. */
-function unescaped(quoted: Uint8Array): Uint8Array {
-  return quoted.includes(BACKSLASH) ? utf8(JSON.parse(text(quoted)) as string) : quoted.subarray(1, -1);
+function isContainer(value: Value): value is JsonSpan {
+  return typeof value === "object" && value !== null;
 }

@@ -16,8 +16,7 @@ import { ALWAYS, type CommandWords, invalid, NEVER, SYNTAX_ERROR, type WriteRow 
 import type { KeyContext } from "../key-context.ts";
 import { checked, type Edit, filtered, orError, outermost, putEdited, spreadBytes, trimmedEnd } from "./documents.ts";
 import { Matches, NO_DOCUMENT } from "./matches.ts";
-import { isDefinite, parseQuery } from "./path-query.ts";
-import { operandOf } from "./path-search.ts";
+import { isDefinite, operandOf, parseQuery } from "./path-query.ts";
 
 export const JSON_UPDATES_FEATURE = 57;
 
