@@ -8,6 +8,7 @@ import { CacheClients } from "./clients/cache-clients.ts";
 import { Chronicle } from "./clients/chronicle.ts";
 import { ExpiringKeys } from "./clients/expiring-keys.ts";
 import { IndexClients } from "./clients/index-clients.ts";
+import { EFFECT_BUCKET, JOB_BUCKET, JobClients } from "./clients/job-clients.ts";
 import { LedgerClients } from "./clients/ledger-clients.ts";
 import { load } from "./clients/loader.ts";
 import { MoveClients } from "./clients/move-clients.ts";
@@ -37,6 +38,7 @@ const EVERYTHING = {
   hasIndexes: true,
   hasCollections: true,
   hasProofs: true,
+  hasJobs: true,
   hasCaches: false,
   hasMoves: false,
   hasMoveWorkload: false,
@@ -59,6 +61,7 @@ const NO_TASKS: ClientMix = {
   hasIndexes: false,
   hasCollections: false,
   hasProofs: false,
+  hasJobs: false,
   hasCaches: false,
   hasMoves: false,
   hasMoveWorkload: false,
@@ -69,6 +72,7 @@ const NO_TASKS: ClientMix = {
 export function clientMixOf(seed: number, weather: Weather, scenario: Scenario): ClientMix {
   if (weather === "everything") return EVERYTHING;
   if (weather === "caches") return { ...NO_TASKS, hasCaches: true, hasMoves: seed % 3 === 0 };
+  if (weather === "jobs") return { ...NO_TASKS, hasJobs: true, hasMoves: seed % 4 === 0 };
   // Tasks have their own pace, so their cost would grow with the long times of these weathers.
   if (weather === "times" || weather === "distances" || weather === "lasting") return NO_TASKS;
   if (weather === "failover") return failoverMixOf(seed);
@@ -136,6 +140,7 @@ function movingMixOf(seed: number, scenario: Scenario): ClientMix {
 /** The buckets of a client mix that may be spread, and those that must stay in one shard. */
 function movedBucketsOf(mix: ClientMix): [spread: readonly string[], single: readonly string[]] {
   if (mix.hasCaches) return [["lru"], ["expiring"]];
+  if (mix.hasJobs) return [[EFFECT_BUCKET], [JOB_BUCKET, JOB_BUCKET]];
   const named = (isPresent: boolean, ...names: string[]): readonly string[] => (isPresent ? names : []);
   const { pipelinerCount, tellerCount, branchTellerCount, hasLoader, hasIndexes, hasCollections } = mix;
   const spread = [
@@ -195,6 +200,7 @@ export function startClientMix(mix: ClientMix, scenario: Scenario, world: Client
     tasks.start("plain", [divergence.inPlainBucket(tasks, tasks.random.pick(nodes))]);
   startPipeliners(tasks, mix.pipelinerCount, SCENARIOS[scenario].giveUpMs);
   if (mix.hasCaches) tasks.start("caches", new CacheClients(tasks).tasks());
+  if (mix.hasJobs) tasks.start("jobs", [new JobClients(tasks, nodes).setUp()]);
   if (mix.hasMoves) tasks.start("moves", new MoveClients(tasks, ...movedBucketsOf(mix)).tasks());
   if (mix.hasMoveWorkload) tasks.start("moveWorkload", [runMoveWorkloads(tasks)]);
   return { books, quorum, collections };

@@ -21,6 +21,7 @@ export const WORK = [
   "watched events",
   "moves",
   "evictions",
+  "jobs",
   "writes under lasting faults",
 ] as const;
 export type Work = Record<(typeof WORK)[number], number>;

@@ -139,6 +139,15 @@ function briskPace(random: Random): Pace {
   };
 }
 
+/** The task that ends last continues with `last`. */
+export function thenOnce(tasks: readonly Task[], last: Task): Task[] {
+  let openCount = tasks.length;
+  return tasks.map(function* (task): Task {
+    yield* task;
+    if (--openCount === 0) yield* last;
+  });
+}
+
 /** Null after an error. */
 export function* takeMoment(options: Parameters<Moments["take"]>[0]): Task<Moment | null> {
   const taken: Moment[] = [];

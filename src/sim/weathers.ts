@@ -25,6 +25,7 @@
  *   scripts    scripts run at the leader of a bucket in one shard (bank/branch.ts), under the faults of other weathers
  *   collections  all five types, queues with blocking consumers, and garbage (collections/), under the same faults
  *   caches     two small caches evict keys, and in every third run they move, under the same faults
+ *   jobs       producers and workers use job queues, and workers stall or die, under the faults of other weathers
  *   failover   short faults follow each other quickly, and requests outlast them, so that clients must get no error
  *   growth     shards are added, and new buckets use them (growth-clients.ts), under the faults of other weathers
  *   everything all these clients and all kinds of bucket in one encrypted cluster, in short runs with dense faults
@@ -55,6 +56,7 @@ export const WEATHERS = [
   "scripts",
   "collections",
   "caches",
+  "jobs",
   "failover",
   "growth",
   "everything",

@@ -49,6 +49,7 @@ const OF_REQUESTS = {
   ],
   pipelines: ["BUCKET_EXISTS", "QUOTA_EXCEEDED"],
   caches: ["BUCKET_EXISTS"],
+  jobs: ["BUCKET_EXISTS", "CONFLICT", "DEADLOCK", "ABORTED", "SESSION_GONE"],
   loader: ["SESSION_GONE"],
   growth: ["BUCKET_EXISTS", "NO_MEMBER", "HISTORY_GONE", "CONFLICT", "ABORTED"],
   // A bucket may not exist yet, or may have an index that keeps it where it is.

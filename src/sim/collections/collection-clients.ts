@@ -10,7 +10,7 @@ import { CommandType } from "../../record/command-format.ts";
 import { openPort } from "../bank/sim-port.ts";
 import { atNode, IDLE, write, writing } from "../requests.ts";
 import type { SimNode } from "../sim-node.ts";
-import { createBucket, type Pace, type Task, type Tasks } from "../tasks.ts";
+import { createBucket, type Pace, type Task, type Tasks, thenOnce } from "../tasks.ts";
 import { CommandSender } from "./calls.ts";
 import { changeHashes, verifyHashes } from "./indexed-hashes.ts";
 import { Queues } from "./queues.ts";
@@ -144,13 +144,4 @@ function* leaveTrash(sender: CommandSender, key: string): Task {
     [["xgroup|destroy", "destroy", key, "~"]],
   ])
     yield* sender.send(SPREAD, commands, LITTER_PADDING);
-}
-
-/** The task that ends last continues with `last`. */
-function thenOnce(tasks: readonly Task[], last: Task): Task[] {
-  let openCount = tasks.length;
-  return tasks.map(function* (task): Task {
-    yield* task;
-    if (--openCount === 0) yield* last;
-  });
 }

@@ -19,6 +19,7 @@ type Borrowing =
   | "scripts"
   | "collections"
   | "caches"
+  | "jobs"
   | "growth"
   | "everything"
   | "times";
@@ -56,6 +57,9 @@ const SCRIPT_SHARES: typeof SHARES = [[0.5, "leases"], [0.3, "transfers"], ...SH
 /** The weather `collections` has more runs with three shards, and with repairs. */
 const COLLECTION_SHARES: typeof SHARES = [[0.5, "transfers"], [0.4, "rot"], [0.1, "divergence"], ...SHARES];
 
+/** The weather `jobs` has more runs with three shards, and with leaders that change or do not know that they have. */
+const JOB_SHARES: typeof SHARES = [[0.5, "transfers"], [0.3, "failover"], [0.2, "leases"], ...SHARES];
+
 /** The weather `growth` has more runs in which members change. */
 const GROWTH_SHARES: typeof SHARES = [
   [0.4, "members"],
@@ -92,6 +96,7 @@ const SHARES_OF: Readonly<Record<Borrowing, typeof SHARES>> = {
   scripts: SCRIPT_SHARES,
   collections: COLLECTION_SHARES,
   caches: COLLECTION_SHARES,
+  jobs: JOB_SHARES,
   growth: GROWTH_SHARES,
   everything: EVERYTHING_SHARES,
   times: TIMES_SHARES,
@@ -234,11 +239,15 @@ const SHORT_AND_DENSE = {
   timings: { heartbeatMs: 30, electionMs: 90, requestTimeoutMs: 600 },
 };
 
+/** The queues take two more seconds to drain, so the faults are short and dense. */
+const SHORT_FOR_JOBS = { thinkMsMax: 200, troubledMs: 2500, calmMs: 300, betweenMs: { min: 30, max: 400 } };
+
 /** These clients keep reading at a deposed leader. With long values, their retries would overload a narrow link. */
 const IMPATIENT = { thinkMsMax: 40, giveUpMs: 400, paddingBytes: 200 };
 
 export function optionsOf(weather: Weather, scenario: Scenario, seed: number): ScenarioOptions {
   if (scenario === "distances" && seed % 4 === 1) return { ...SCENARIOS[scenario], ...IMPATIENT };
+  if (weather === "jobs") return { ...SCENARIOS[scenario], ...SHORT_FOR_JOBS };
   return { ...SCENARIOS[scenario], ...(weather === "everything" && SHORT_AND_DENSE) };
 }
 
@@ -405,7 +414,7 @@ function isRaftOnly(chunk: Uint8Array): boolean {
 /** A weather for certain buckets has few other clients, so that most flushes and most damage concern those buckets. */
 export function clientCountOf(random: Random, weather: Weather): number {
   if (weather === "failover" || weather === "times") return 2;
-  if (weather === "lasting") return 1;
+  if (weather === "lasting" || weather === "jobs") return 1;
   return ["proofs", "quorum", "moves", "indexes", "scripts", "collections", "caches", "growth", "everything"].includes(
     weather,
   )

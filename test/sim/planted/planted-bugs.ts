@@ -11,6 +11,7 @@ import { PLANTED_EXPIRY_BUGS } from "./planted-expiry-bugs.ts";
 import { PLANTED_FAILOVER_BUGS } from "./planted-failover-bugs.ts";
 import { PLANTED_GROWTH_BUGS } from "./planted-growth-bugs.ts";
 import { PLANTED_INDEX_BUGS } from "./planted-index-bugs.ts";
+import { PLANTED_JOB_BUGS } from "./planted-job-bugs.ts";
 import { PLANTED_LASTING_BUGS } from "./planted-lasting-bugs.ts";
 import { PLANTED_PAST_BUGS } from "./planted-past-bugs.ts";
 import { PLANTED_PROOF_BUGS } from "./planted-proof-bugs.ts";
@@ -41,6 +42,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...PLANTED_COLLECTION_BUGS,
   ...PLANTED_FAILOVER_BUGS,
   ...PLANTED_CACHE_BUGS,
+  ...PLANTED_JOB_BUGS,
   ...PLANTED_LASTING_BUGS,
   "a returning node takes the master's name back": {
     changes: [
