@@ -162,3 +162,9 @@ test(`a damaged filter gives matches or the error of a path (seed ${SEED})`, () 
     expect(get(JSON.stringify(randomValue(random)), `$${path.join("")}`), path.join("")).toMatch(/^\[|JSONPath/);
   }
 });
+
+longTest("the values of one JSON.MGET share the spare part of the budget", () => {
+  const read = pathReader(`$[?${Array(600).fill("1==2").join("||")}]`);
+  const kindOf = (count: number) => read(utf8(JSON.stringify(Array(count).fill(0)))).kind;
+  expect([kindOf(600), kindOf(600), kindOf(0)]).toEqual(["bytes", "error", "bytes"]);
+});

@@ -37,7 +37,7 @@ import {
 } from "../command.ts";
 import type { KeyContext, SeveralKeysContext } from "../key-context.ts";
 import { isDefinite, type PathQuery, parseQuery } from "./path-query.ts";
-import { type JsonSpan, PathSearch } from "./path-search.ts";
+import { type JsonSpan, PathSearch, SearchBudget } from "./path-search.ts";
 
 export const JSON_FEATURE = 28;
 export const JSON_EDITS_FEATURE = 144;
@@ -274,15 +274,15 @@ function parseGet(words: CommandWords): ReadFunction | ErrorResult {
   return readerOf((paths.size === 0 ? ["."] : [...paths]).map(parseQuery), layout);
 }
 
-/** The function that JSON.MGET applies to each value. */
+/** The function that one JSON.MGET applies to each value. */
 export function pathReader(path: string): ReadFunction | ErrorResult {
-  return orError(() => readerOf([parseQuery(path)], COMPACT));
+  return orError(() => readerOf([parseQuery(path)], COMPACT, new SearchBudget()));
 }
 
-function readerOf(paths: readonly PathQuery[], layout: Layout): ReadFunction {
+function readerOf(paths: readonly PathQuery[], layout: Layout, budget?: SearchBudget): ReadFunction {
   const read = (document: Uint8Array): Result => {
     const bytesMax = document.length + ANSWER_GROWTH_BYTES_MAX;
-    const answer = answerOf(checked(document), paths, bytesMax);
+    const answer = answerOf(checked(document), paths, bytesMax, budget);
     WRITER.reset(KEPT_BYTES);
     if (!writeJson(answer, layout, WRITER, bytesMax)) throw LONG_ANSWER;
     return { kind: "bytes", bytes: WRITER.copy() };
@@ -291,9 +291,14 @@ function readerOf(paths: readonly PathQuery[], layout: Layout): ReadFunction {
 }
 
 /** One legacy path gives its first match, and another path the array of its matches. Several paths give an object. */
-function answerOf(document: Uint8Array, paths: readonly PathQuery[], bytesMax: number): Uint8Array {
+function answerOf(
+  document: Uint8Array,
+  paths: readonly PathQuery[],
+  bytesMax: number,
+  budget?: SearchBudget,
+): Uint8Array {
   const isLegacy = paths.every((path) => path.isLegacy);
-  const search = new PathSearch(document);
+  const search = new PathSearch(document, budget);
   WRITER.reset(KEPT_BYTES);
   for (const [i, path] of paths.entries()) {
     const found = search.find(path.segments);

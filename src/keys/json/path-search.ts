@@ -19,7 +19,7 @@ import {
 } from "./path-query.ts";
 
 const MATCHES_MAX = 100_000;
-/** A search may pass over the document this many times, and over `SPARE_BYTES` more. */
+/** A command may pass over each of its documents this many times, and over `SPARE_BYTES` more. */
 const PASSES_MAX = 32;
 const SPARE_BYTES = 16 * 1024 * 1024;
 /** The cost of looking at one member, in bytes. */
@@ -39,19 +39,25 @@ export interface JsonSpan {
 /** A container is its place in the document. Undefined stands for a path without a match. */
 type Value = Scalar | JsonSpan | undefined;
 
-/** The searches of one command in a valid document. They share a budget, and throw TOO_LARGE beyond it. */
+/** The work that is left to one command, in bytes. */
+export class SearchBudget {
+  bytesLeft = SPARE_BYTES;
+}
+
+/** The searches of one command in a valid document. They throw TOO_LARGE beyond the budget. */
 export class PathSearch {
   readonly #bytes: Uint8Array;
   readonly #root: JsonSpan;
   /** The last search for each path in a filter, by its text. So a path from the root is searched only once. */
   readonly #known = new Map<string, { readonly from: JsonSpan; readonly value: Value }>();
-  #bytesLeft: number;
+  readonly #budget: SearchBudget;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, budget = new SearchBudget()) {
     const start = skipSpace(bytes, 0);
     this.#bytes = bytes;
     this.#root = { first: start, start, end: valueEnd(bytes, start) };
-    this.#bytesLeft = PASSES_MAX * bytes.length + SPARE_BYTES;
+    this.#budget = budget;
+    budget.bytesLeft = Math.max(0, budget.bytesLeft) + PASSES_MAX * bytes.length;
   }
 
   /**
@@ -196,8 +202,9 @@ export class PathSearch {
   }
 
   #spend(byteCount: number): void {
-    this.#bytesLeft -= byteCount;
-    if (this.#bytesLeft < 0) throw new EnvelopeError("TOO_LARGE", "the path needs too many passes over the document");
+    this.#budget.bytesLeft -= byteCount;
+    if (this.#budget.bytesLeft < 0)
+      throw new EnvelopeError("TOO_LARGE", "the path needs too many passes over the document");
   }
 }
 

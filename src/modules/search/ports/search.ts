@@ -10,7 +10,7 @@ import { LIMIT_MAX } from "../query/planner.ts";
 import { ABOVE_ALL, MISSING } from "../../../indexing/value-format.ts";
 import { QUOTE } from "../../../core/bytes/json-text.ts";
 import { parseQuery, type Segment } from "../../../keys/json/path-query.ts";
-import { PathSearch } from "../../../keys/json/path-search.ts";
+import { PathSearch, SearchBudget } from "../../../keys/json/path-search.ts";
 import type { ConnectedClient } from "../../../server/command-api/command-client.ts";
 import { mapOf, type ReplyValue, writeReply } from "../../../server/command-api/replies.ts";
 import { nearest } from "./nearest.ts";
@@ -207,7 +207,8 @@ export class SearchRun {
     if (field !== undefined) return [name, ({ value }) => shown(documentOf(value)?.firstAt(field.path))];
     if (!source.startsWith("$")) return [name, () => undefined];
     const { segments } = parseQuery(source);
-    return [name, ({ value }) => shown(firstMatch(value, segments))];
+    const budget = new SearchBudget();
+    return [name, ({ value }) => shown(firstMatch(value, segments, budget))];
   }
 
   /** KNN sorts its hits here, so they carry the field of SORTBY. */
@@ -254,8 +255,8 @@ function distanceOf({ distance }: Hit): string {
   return String(Number(distance!.toPrecision(12)));
 }
 
-function firstMatch(json: Uint8Array, segments: readonly Segment[]): Uint8Array | undefined {
-  const [place] = new PathSearch(json).find(segments);
+function firstMatch(json: Uint8Array, segments: readonly Segment[], budget: SearchBudget): Uint8Array | undefined {
+  const [place] = new PathSearch(json, budget).find(segments);
   return place && json.subarray(place.start, place.end);
 }
 
