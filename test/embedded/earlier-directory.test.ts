@@ -125,3 +125,17 @@ test("a log from before series opens with the writes of its shared commits", asy
   expect(await contents(server.database, "one")).toEqual(["joined=ab", "n=2"]);
   expect(await contents(server.database, "spread")).toEqual(["a=1", "b=2", "c=3", "d=4"]);
 });
+
+// Its node was killed. The log has a JSON.SET over a hash, and an XSETID below a deleted id, which are refused today.
+// The group of `trimmed` has read every entry, and had the lag 39.
+test("a log from before job queues keeps its outcomes, and takes a queue", async () => {
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  await new Bun.Archive(await Bun.file(join(import.meta.dir, "directory-8132f167.tar.gz")).bytes()).extract(path);
+  await using server = await serve({ path, ...LONG_OPEN_TIMEOUTS });
+  expect(await server.ask("GET", "replaced")).toBe('{"a":1}');
+  expect((await server.ask("XRANGE", "deleted", "3", "+")).flat(2)).toEqual(["3-0", "f", "again"]);
+  expect((await server.ask("XINFO", "GROUPS", "trimmed")).flat().slice(-2)).toEqual(["lag", "0"]);
+  const queue = server.database.queue("mail");
+  expect(await queue.get(await queue.add(1))).toMatchObject({ state: "waiting", value: 1 });
+});
