@@ -36,7 +36,7 @@ export function plainOf(setUp: string): string {
 
 export const CELLS: readonly Cell[] = Object.keys(LOADS).flatMap((load) =>
   Object.keys(SET_UPS)
-    .filter((setUp) => isPossible(LOADS[load], SET_UPS[setUp]))
+    .filter((setUp) => isPossible(LOADS[load], setUp))
     .flatMap((setUp) => COLUMNS.map((column) => ({ load, setUp, ...column })))
     .filter(({ setUp, clients }) => clients === CLIENTS || setUp === plainOf(setUp)),
 );

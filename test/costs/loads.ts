@@ -3,7 +3,7 @@
  * that it leaves, so that a cell cannot become cheap by failing.
  */
 import type { Database } from "../../src/client/database.ts";
-import type { SetUp } from "../server/resp/set-ups.ts";
+import { SET_UPS } from "../server/resp/set-ups.ts";
 
 export const BUCKET = "b";
 
@@ -32,6 +32,8 @@ interface Common {
   readonly usesCollections?: true;
   /** Its requests take long to simulate, so each client makes fewer. */
   readonly isHeavy?: true;
+  /** It runs only in these set-ups. Default: in all. */
+  readonly setUps?: readonly string[];
 }
 
 export interface RespLoad extends Common {
@@ -73,6 +75,12 @@ const hasLetters = (turns: readonly Turn[]): Exchange[] => [
 
 const DOCUMENT: Exchange[] = [['SET doc {"n":0}', "OK"]];
 const hasField = (): Exchange[] => [["GET doc", '{"n":1}']];
+const QUEUES: Exchange[] = [["BUCKET CREATE queues QUEUES on", "OK"]];
+/** A job is three keys. */
+const hasJobs = (count: number): Exchange[] => [
+  ["USE queues", "OK"],
+  ["DBSIZE", `${3 * count}`],
+];
 /** Every shard gets some of these keys. */
 const FILLING = Array.from({ length: 40 }, (_, i) => `old${i} 1`).join(" ");
 
@@ -190,7 +198,39 @@ export const LOADS: Record<string, Load> = {
     call: (db, { key }, attempted) => transact(db, "counter", key, attempted),
     after: hasBoth,
   },
+  "job added and run": {
+    isHeavy: true,
+    // The other set-ups differ in the settings of a bucket that it does not use.
+    setUps: ["plain", "four shards"],
+    before: QUEUES,
+    call: (db, { key }, attempted) => addAndRun(db, key, attempted),
+    after: () => hasJobs(0),
+  },
+  "job added in a transaction": {
+    isHeavy: true,
+    setUps: ["plain", "a schema", "four shards"],
+    before: QUEUES,
+    call: (db, { key }, attempted) =>
+      db.transaction(async (tx) => {
+        attempted();
+        await Promise.all([tx.bucket(BUCKET).put(key, 1), tx.queue("jobs").add(key)]);
+        return undefined;
+      }),
+    after: (turns) => [...hasOwnKeys(turns), ...hasJobs(turns.length)],
+  },
 };
+
+/** Adds a job, and starts a worker that runs one job of any client. */
+async function addAndRun(db: Database, value: string, attempted: () => void): Promise<undefined> {
+  const queue = db.queue("jobs");
+  const { promise, resolve } = Promise.withResolvers<void>();
+  await queue.add(value);
+  const worker = queue.work(() => {
+    attempted();
+    resolve(worker.close());
+  });
+  await promise;
+}
 
 function hasOwnCounters(turns: readonly Turn[]): Exchange[] {
   return [["GET n0", `${turns.filter(({ client }) => client === 0).length}`]];
@@ -215,6 +255,8 @@ function transact(db: Database, counter: string, key: string, attempted: () => v
 }
 
 /** Only RESP has tracking. */
-export function isPossible(load: Load, setUp: SetUp): boolean {
+export function isPossible(load: Load, name: string): boolean {
+  const setUp = SET_UPS[name];
+  if (load.setUps?.includes(name) === false) return false;
   return !(load.usesCollections && setUp.schema) && !("call" in load && setUp.isTracking);
 }

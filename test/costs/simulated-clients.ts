@@ -41,6 +41,8 @@ export class SimulatedClients implements Disposable {
     let hasEnded = false;
     void Promise.allSettled([work]).then(() => (hasEnded = true));
     for (;;) {
+      // A worker of a queue waits for one more turn before it sends a request.
+      await new Promise(setImmediate);
       await new Promise(setImmediate);
       if (hasEnded) return work;
       this.#hasWoken = false;
