@@ -174,7 +174,7 @@ export class QueueWorker<T> implements JobWorker {
       if (lease.state === "held") await this.#handler(job);
       this.#end(lease, job, lease.report("done"));
     } catch (cause) {
-      if (this.#running.has(lease)) this.#fail(lease, job, errorFrom(cause), !isDecoded);
+      if (this.#running.has(lease)) this.#fail(lease, job, asError(cause), !isDecoded);
     }
   }
 
@@ -269,18 +269,22 @@ export class QueueWorker<T> implements JobWorker {
   /** An error of the callback must not end the worker. */
   #tell(cause: unknown, job?: Job<T>): void {
     const warn = (thrown: unknown): void => {
-      const message = `EnvelopeDB: a worker of the queue '${this.#calls.name}' continues after ${errorFrom(thrown)}`;
+      const message = `EnvelopeDB: a worker of the queue '${this.#calls.name}' continues after ${asError(thrown)}`;
       warnOnce(message, message);
     };
     const onError = this.#onError ?? (job === undefined ? warn : undefined);
-    if (onError !== undefined) (async () => onError(errorFrom(cause), job))().catch(warn);
+    if (onError !== undefined) (async () => onError(asError(cause), job))().catch(warn);
   }
 }
 
-/** A handler may throw anything, even a value that cannot become a string. */
-function errorFrom(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown;
-  const isPlain = typeof thrown !== "object" || thrown === null;
-  const message = isPlain ? String(thrown) : (thrown as { readonly message?: unknown }).message;
-  return new Error(typeof message === "string" ? message : "an object that is no Error", { cause: thrown });
+/** A handler may throw anything, even a value that cannot be read. The result has a name and a message. */
+function asError(thrown: unknown): Error {
+  if (typeof thrown !== "object" || thrown === null) return new Error(String(thrown), { cause: thrown });
+  try {
+    const { name, message } = thrown as { readonly name?: unknown; readonly message?: unknown };
+    if (typeof message !== "string") return new Error("an object without a message", { cause: thrown });
+    return thrown instanceof Error && typeof name === "string" ? thrown : new Error(message, { cause: thrown });
+  } catch (cause) {
+    return new Error("an object that cannot be read", { cause });
+  }
 }

@@ -364,6 +364,16 @@ describe.each([
   });
 });
 
+test("whatever a handler throws fails its job", async () => {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const thrown = [proxy, ...[Symbol(), Object.create(null)].map((message) => Object.assign(new Error(), { message }))];
+  const queue = embedded.queue("odd errors", { attempts: 1 });
+  await Promise.all(thrown.map((_, at) => queue.add(at)));
+  await using _worker = queue.work(({ value }) => Promise.reject(thrown[value]));
+  await reaches(queue, { failed: thrown.length });
+});
+
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {
   const { buckets } = network;
   await buckets.create("marked", { queues: true, quotaBytes: 1e6 });
