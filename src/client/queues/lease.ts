@@ -5,6 +5,7 @@ import { LeaseLostError } from "../errors.ts";
 import type { Job } from "./queue-types.ts";
 
 const ENCODER = new TextEncoder();
+const NO_FINISHERS: readonly object[] = [];
 
 export class Lease {
   /** `finished`: a transaction has removed the job. `ended`: the worker has an outcome, or has lost the job. */
@@ -15,7 +16,7 @@ export class Lease {
   /** Whether a renewal is under way. */
   isRenewing = false;
   /** The open transactions that finish the job. Their commits may arrive before their answers. */
-  finishingCount = 0;
+  finishers: readonly object[] = NO_FINISHERS;
   readonly queue: { readonly bucket: string; readonly name: string };
   readonly taken: WireJob;
   readonly token: Uint8Array;

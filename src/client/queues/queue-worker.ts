@@ -190,7 +190,7 @@ export class QueueWorker<T> implements JobWorker {
 
   #end(lease: Lease, job: LeasedJob<T>, report: JobReport): void {
     if (!this.#running.delete(lease)) return;
-    if (lease.state === "held") this.#outcomes.push([report, lease, lease.finishingCount > 0 ? null : job]);
+    if (lease.state === "held") this.#outcomes.push([report, lease, lease.finishers.length > 0 ? null : job]);
     lease.state = "ended";
     this.#resume?.();
   }
@@ -254,7 +254,7 @@ export class QueueWorker<T> implements JobWorker {
       for (const [at, lease] of leases.entries()) {
         const job = this.#running.get(lease);
         if (flags[at]) lease.renewedAt = askedAt;
-        else if (job !== undefined && lease.finishingCount === 0) this.#lose(lease, job);
+        else if (job !== undefined && lease.finishers.length === 0) this.#lose(lease, job);
       }
     } catch (cause) {
       this.#tell(cause);

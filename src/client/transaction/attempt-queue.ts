@@ -37,15 +37,19 @@ export class AttemptQueue<T> implements TransactionQueue<T> {
     const lease = LeasedJob.leaseOf(job);
     if (lease?.queue.name !== this.#calls.name || lease.queue.bucket !== this.#calls.bucket)
       throw new InvalidArgumentError(`finish takes the job that a handler of the queue '${this.#calls.name}' has got`);
-    lease.finishingCount += 1;
-    attempt.onEnd.push((isCommitted) => {
-      lease.finishingCount -= 1;
-      if (isCommitted && lease.state === "held") lease.state = "finished";
-    });
+    if (lease.finishers.includes(attempt)) return attempt.inOrder(async () => undefined);
     const { transaction } = attempt.head;
-    await this.#ask({ type: "finishJob", transaction, id: lease.taken.id, token: lease.token }, "flag", ({ value }) => {
+    const fields = { type: "finishJob", transaction, id: lease.taken.id, token: lease.token } as const;
+    // This throws if the attempt has ended, which would never leave the list of finishers.
+    const asked = this.#ask(fields, "flag", ({ value }) => {
       if (!value || lease.state !== "held") throw lease.lostError();
     });
+    lease.finishers = [...lease.finishers, attempt];
+    attempt.onEnd.push((isCommitted) => {
+      lease.finishers = lease.finishers.filter((other) => other !== attempt);
+      if (isCommitted && lease.state === "held") lease.state = "finished";
+    });
+    await asked;
   }
 
   /** An error of `check` ends the attempt, like one of the node. */

@@ -374,6 +374,17 @@ test("whatever a handler throws fails its job", async () => {
   await reaches(queue, { failed: thrown.length });
 });
 
+test("a transaction may finish its job twice, but a second transaction may not", async () => {
+  const queue = embedded.queue("finished twice");
+  await using held = heldWorker(queue);
+  await queue.add(1);
+  const { job } = await held.run(0);
+  const finishTwice = async (tx) => [await tx.queue(queue).finish(job), await tx.queue(queue).finish(job)];
+  await embedded.transaction(finishTwice);
+  expect(await queue.counts()).toEqual(NONE);
+  expect(await errorOf(embedded.transaction(finishTwice))).toBeInstanceOf(LeaseLostError);
+});
+
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {
   const { buckets } = network;
   await buckets.create("marked", { queues: true, quotaBytes: 1e6 });
