@@ -11,6 +11,8 @@ const SHARED_BYTES_MAX = 64 * 1024;
 /** The year 10000, which the keys of jobs can hold twice. */
 const TIME_MS_MAX = 253_402_300_800_000;
 const ORDER_DIGITS = 14;
+/** The year 2109. The order stops following the clock there, so that it stays a safe integer. */
+const ORDER_TIME_MS_MAX = 2 ** 42;
 
 /** Tells the ids of this process from those of all others. */
 let processMark: string | undefined;
@@ -31,7 +33,7 @@ interface Batch {
 export function newJobHead({ id, delayMs, at }: JobOptions): JobHead {
   if (at !== undefined && delayMs !== undefined) throw new InvalidArgumentError("a job has delayMs or at, not both");
   const atMs = at === undefined ? null : milliseconds("at", at instanceof Date ? at.getTime() : at);
-  lastOrder = Math.max(lastOrder + 1, 1000 * Date.now());
+  lastOrder = Math.max(lastOrder + 1, 1000 * Math.min(Math.floor(Date.now()), ORDER_TIME_MS_MAX));
   processMark ??= Array.from(crypto.getRandomValues(new Uint32Array(2)), (word) => word.toString(36)).join("");
   const name = id === undefined ? `${lastOrder.toString(16).padStart(ORDER_DIGITS, "0")}-${processMark}` : id;
   const isIdChosen = id !== undefined;

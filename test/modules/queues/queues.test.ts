@@ -1,5 +1,5 @@
 /** Job queues as a program uses them, in the embedded database and over the network. */
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { bytes, connect, LeaseLostError, open, PermanentJobError, text } from "../../../src/embedded.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
@@ -383,6 +383,15 @@ test("a transaction may finish its job twice, but a second transaction may not",
   await embedded.transaction(finishTwice);
   expect(await queue.counts()).toEqual(NONE);
   expect(await errorOf(embedded.transaction(finishTwice))).toBeInstanceOf(LeaseLostError);
+});
+
+test("a client's clock may show any time", async () => {
+  const queue = network.queue("wrong clock");
+  const adds = [Date.UTC(2030) + 0.0005, Date.UTC(3000), -1].map((timeMs) => {
+    using _clock = spyOn(Date, "now").mockReturnValue(timeMs);
+    return queue.add(null);
+  });
+  expect(await Promise.all([...adds, queue.add(null)])).toEqual(await idsOf(queue, "waiting"));
 });
 
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {
