@@ -91,7 +91,9 @@ export class QueueWorker<T> implements JobWorker {
       // Handlers that end in the same turn share a request.
       await nextTurn();
       const freeCount = Math.min(JOBS_MAX, this.#concurrency - this.#running.size);
-      const count = this.#isClosing && !this.#link.mayHoldMore ? 0 : freeCount;
+      // A take in the same request would overtake the jobs that return.
+      const isReturning = this.#outcomes.some(([{ outcome }]) => outcome === "returned");
+      const count = isReturning || (this.#isClosing && !this.#link.mayHoldMore) ? 0 : freeCount;
       if (this.#outcomes.length > 0 || (count > 0 && this.#mayBeDue)) await this.#exchange(count);
       else {
         if (count > 0 && !this.#isWaiting) void this.#wait();
@@ -131,9 +133,12 @@ export class QueueWorker<T> implements JobWorker {
     // After a slow answer, as in a failover, little may be left of the leases. Taking the jobs again renews them.
     this.#wasLate = !this.#wasLate && jobs.length > 0 && performance.now() - askedAt > this.#calls.leaseMs / 2;
     if (this.#wasLate) return this.#link.takeAgain(token);
-    for (const taken of jobs) {
+    // No lease is renewed while handlers block the event loop, so after a while the remaining jobs return.
+    const lastStartAt = performance.now() + RENEWAL.early * this.#calls.leaseMs;
+    for (const [at, taken] of jobs.entries()) {
       const lease = new Lease(this.#calls, taken, token, askedAt);
-      if (this.#isClosing) this.#outcomes.push([lease.report("returned"), lease, null]);
+      if (this.#isClosing || (at > 0 && lease.startedAt > lastStartAt))
+        this.#outcomes.push([lease.report("returned"), lease, null]);
       else void this.#run(lease);
     }
   }

@@ -394,6 +394,21 @@ test("a client's clock may show any time", async () => {
   expect(await Promise.all([...adds, queue.add(null)])).toEqual(await idsOf(queue, "waiting"));
 });
 
+longTest("handlers that together block the event loop for longer than a lease lose no job", async () => {
+  const queue = embedded.queue("blocking", { attempts: 1, leaseMs: 1500 });
+  const values = [0, 1, 2, 3, 4, 5, 6, 7];
+  await Promise.all(values.map((value) => queue.add(value)));
+  const seen = [];
+  const block = ({ value }) => {
+    seen.push(value);
+    if (value < 6) Bun.sleepSync(260);
+  };
+  await using _worker = queue.work(block, { concurrency: 7 });
+  await until(async () => seen.length === values.length || (await queue.counts()).failed > 0);
+  expect(seen).toEqual(values);
+  await reaches(queue, {});
+});
+
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {
   const { buckets } = network;
   await buckets.create("marked", { queues: true, quotaBytes: 1e6 });
