@@ -409,6 +409,16 @@ longTest("handlers that together block the event loop for longer than a lease lo
   await reaches(queue, {});
 });
 
+test("an error is cut to the room that valueBytesMax leaves", async () => {
+  await using db = await open({ path: ":memory:", valueBytesMax: 1024 });
+  const queue = db.queue("q", { attempts: 1 });
+  await using held = heldWorker(queue);
+  const id = await queue.add(1, { id: "x".repeat(50) });
+  (await held.run(0)).reject(new Error("e".repeat(100)));
+  await until(async () => (await queue.counts()).failed === 1 || held.errors.length > 1);
+  expect((await queue.get(id)).error).toMatch(/^Error: e+$/);
+});
+
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {
   const { buckets } = network;
   await buckets.create("marked", { queues: true, quotaBytes: 1e6 });

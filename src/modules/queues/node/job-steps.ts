@@ -8,6 +8,7 @@ import { KEY_OVERHEAD_BYTES } from "../../../keys/transaction-context.ts";
 import { CommandType, MODIFIER_GET } from "../../../record/command-format.ts";
 import {
   decodeJobEntry,
+  ENTRY_HEAD_BYTES,
   type EntryName,
   encodeJobEntry,
   encodeJobMove,
@@ -100,28 +101,33 @@ export function writeOf(type: CommandType, key: string, value: Uint8Array, modif
   return { kind: "write", type, modifiers, key: bytesOfString(key), value, expiryMs: 0 };
 }
 
-export function moveOperation({ queue, id, from, to, expected, readsValue }: Move): WriteOperation {
+export function moveOperation(
+  { queue, id, from, to, expected, readsValue }: Move,
+  errorBytesMax = Infinity,
+): WriteOperation {
   const move = encodeJobMove({
     from,
     to: to?.place ?? "",
-    entry: to === null ? "" : encodeJobEntry(to.entry),
+    entry: to === null ? "" : encodeJobEntry(to.entry).slice(0, ENTRY_HEAD_BYTES + errorBytesMax),
     expected: expected === undefined ? "" : encodeJobEntry(expected),
   });
   return writeOf(CommandType.moveJob, valueKey(queue, id), bytesOfString(move), readsValue ? MODIFIER_GET : 0);
 }
 
-/** The most bytes that the keys of a job count towards the limit of a transaction. */
-export function keyBytesOfJob(queue: string, idBytes: number): number {
-  return KEYS_OF_JOB * (KEY_OVERHEAD_BYTES + entryKey(queue, "").length + PLACE_BYTES + idBytes);
+/** The most bytes that a job without its value and its error counts towards the limit of a transaction. */
+export function fixedBytesOfJob(queue: string, idBytes: number): number {
+  const keyBytes = KEY_OVERHEAD_BYTES + entryKey(queue, "").length + PLACE_BYTES + idBytes;
+  return KEYS_OF_JOB * keyBytes + PLACE_BYTES + ENTRY_HEAD_BYTES;
 }
 
-/** The operations of moves, in as many transactions as their limits need. */
+/** The operations of moves, in as many transactions as their limits need. An error is cut if it does not fit. */
 export function inTransactions(moves: readonly Move[], bytesMax: number): WriteOperation[][] {
   const transactions: WriteOperation[][] = [];
   let byteCount = Infinity;
   for (const move of moves) {
-    const operation = moveOperation(move);
-    const neededBytes = keyBytesOfJob(move.queue, move.id.length) + operation.value.length;
+    const fixedBytes = fixedBytesOfJob(move.queue, move.id.length);
+    const operation = moveOperation(move, Math.max(0, bytesMax - fixedBytes));
+    const neededBytes = fixedBytes + operation.value.length;
     if (byteCount + neededBytes > bytesMax || transactions.at(-1)!.length === TRANSACTION_OPERATIONS_MAX) {
       transactions.push([]);
       byteCount = 0;

@@ -8,20 +8,11 @@ import { byteString, bytesOfString } from "../../../core/bytes/bytes.ts";
 import { EnvelopeError, invalidArgument } from "../../../core/errors.ts";
 import type { Waiting } from "../../../core/waiting.ts";
 import { CommandType, type Once } from "../../../record/command-format.ts";
-import {
-  ENTRY_HEAD_BYTES,
-  encodeJobEntry,
-  entryKey,
-  PLACE_BYTES,
-  placeKey,
-  Stage,
-  timedPlace,
-  valueKey,
-} from "../../../record/job-format.ts";
+import { encodeJobEntry, entryKey, placeKey, Stage, timedPlace, valueKey } from "../../../record/job-format.ts";
 import type { Result } from "../../../record/result.ts";
 import { encodeTransaction, type Transaction } from "../../../record/transaction-format.ts";
 import { jobIdProblem, type NewJob } from "../../../wire/queue-format.ts";
-import { keyBytesOfJob, type WriteOperation, writeOf } from "../node/job-steps.ts";
+import { fixedBytesOfJob, type WriteOperation, writeOf } from "../node/job-steps.ts";
 import type { Jobs } from "./jobs.ts";
 
 export interface Adding {
@@ -71,7 +62,7 @@ function putsOf({ node, queue }: Jobs, { jobs, attempts }: Adding): WriteOperati
     const problem = jobIdProblem(idBytes);
     if (problem !== null) throw invalidArgument(problem);
     const id = byteString(idBytes);
-    const bytesMax = transactionBytesMax - keyBytesOfJob(queue, id.length) - PLACE_BYTES - ENTRY_HEAD_BYTES;
+    const bytesMax = transactionBytesMax - fixedBytesOfJob(queue, id.length);
     if (value.length > bytesMax)
       throw new EnvelopeError(
         "TOO_LARGE",

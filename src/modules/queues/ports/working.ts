@@ -28,9 +28,6 @@ import {
 import { type FoundJob, firstFitting, jobsIn, type Move, type WriteOperation, writeOf } from "../node/job-steps.ts";
 import { clamped, type Jobs } from "./jobs.ts";
 
-/** With a very low `valueBytesMax`, an error takes at most this share of a transaction. */
-const ERROR_SHARE = 1 / 16;
-
 export interface Exchange {
   readonly reports: readonly JobReport[];
   /** The most jobs to take. */
@@ -86,7 +83,7 @@ export function* finishInTransaction(
 function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[]): Waiting<Exchanged> {
   const { queue, node } = of;
   const { nowMs } = node;
-  const reported = asked.reports.map((report) => reportedMove(of, report, nowMs, asked.leaseMs));
+  const reported = asked.reports.map((report) => reportedMove(queue, report, nowMs, asked.leaseMs));
   const lease = wanted.length === 0 ? "" : leasePlace(asked.token);
   const entries = wanted.map(({ place, entry }): JobEntry => {
     const attempt = place === lease ? entry.attempt : entry.attempt + 1;
@@ -107,18 +104,12 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[]): Waiti
   return { jobs, flags: reported.map((_, at) => results[at]!.kind !== "nil") };
 }
 
-function reportedMove({ queue, node }: Jobs, report: JobReport, nowMs: number, leaseMs: number): Move {
+function reportedMove(queue: string, report: JobReport, nowMs: number, leaseMs: number): Move {
   const { outcome, attempt, attempts, valueBytes } = report;
   const move = { queue, id: byteString(report.id.subarray(0, JOB_ID_BYTES_MAX)), from: leasePlace(report.token) };
   if (outcome === "done") return { ...move, to: null };
-  const errorBytes = Math.min(JOB_ERROR_BYTES_MAX, ERROR_SHARE * node.transactionBytesMax, report.error.length);
-  const entry = {
-    attempt,
-    attempts,
-    valueBytes,
-    leaseEndMs: 0,
-    error: byteString(report.error, 0, Math.floor(errorBytes)),
-  };
+  const error = byteString(report.error.subarray(0, JOB_ERROR_BYTES_MAX));
+  const entry = { attempt, attempts, valueBytes, leaseEndMs: 0, error };
   switch (outcome) {
     case "running":
       return { ...move, to: { place: move.from, entry: { ...entry, leaseEndMs: nowMs + leaseMs } } };
