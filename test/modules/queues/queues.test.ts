@@ -1,6 +1,7 @@
 /** Job queues as a program uses them, in the embedded database and over the network. */
 import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { bytes, connect, LeaseLostError, open, PermanentJobError, text } from "../../../src/embedded.ts";
+import { TypedQueue } from "../../../src/client/queues/typed-queue.ts";
 import { longTest } from "../../scale.ts";
 import { until } from "../../until.ts";
 
@@ -417,6 +418,22 @@ test("an error is cut to the room that valueBytesMax leaves", async () => {
   (await held.run(0)).reject(new Error("e".repeat(100)));
   await until(async () => (await queue.counts()).failed === 1 || held.errors.length > 1);
   expect((await queue.get(id)).error).toMatch(/^Error: e+$/);
+});
+
+test("a repeated take gets the jobs of the first one, also while that is under way", async () => {
+  const queue = network.queue("repeated take");
+  const [first] = await Promise.all([queue.add(1), queue.add(2)]);
+  const calls = TypedQueue.callsOf(queue);
+  const fields = { type: "workJobs", reports: [], count: 1, token: new Uint8Array(14), leaseMs: HOUR_MS, attempts: 1 };
+  const take = (isRepeated) =>
+    calls.perform(
+      calls.call("read", () => ({ ...fields, isRepeated })),
+      {},
+      "jobs",
+    );
+  const [, { jobs }] = await Promise.all([take(false), take(true)]);
+  expect(jobs.map(({ id, attempt }) => [text.decode(id), attempt])).toEqual([[first, 1]]);
+  expect(await queue.counts()).toEqual({ ...NONE, waiting: 1, running: 1 });
 });
 
 test("a bucket for queues refuses eviction, a default expiry, a schema, an index and spreading", async () => {

@@ -39,6 +39,8 @@ export class LocalQueue {
   readonly #dealing = new SharedRun(() => this.#deal());
   /** The keys of the entries that workers are taking. */
   readonly #claimed = new Set<string>();
+  /** For the token of each take under way, the repetitions that wait for its end. */
+  readonly #takes = new Map<string, (() => void)[]>();
   /** The idle workers, the oldest first. */
   readonly #waiters = new Set<Done>();
   #isCalling = false;
@@ -51,7 +53,7 @@ export class LocalQueue {
   }
 
   get isIdle(): boolean {
-    return !this.#isCalling && this.#dealing.isIdle && this.#claimed.size === 0;
+    return !this.#isCalling && this.#takes.size === 0;
   }
 
   /** The leader may have changed. */
@@ -81,7 +83,20 @@ export class LocalQueue {
     });
   }
 
-  /** Runs `take` on at most `count` due jobs, which no other worker of this node gets meanwhile. */
+  /** Runs a take when no other one with its token is under way, so that a repetition sees the jobs of the first. */
+  *inTurn<Value>(token: string, take: Waiting<Value>): Waiting<Value> {
+    while (this.#takes.has(token)) yield (resume) => this.#takes.get(token)!.push(resume);
+    const repetitions: (() => void)[] = [];
+    this.#takes.set(token, repetitions);
+    try {
+      return yield* take;
+    } finally {
+      this.#takes.delete(token);
+      for (const resume of repetitions) resume();
+    }
+  }
+
+  /** Runs `take` on at most `count` due jobs, which no other worker of this node gets meanwhile. Use it `inTurn`. */
   *withDueJobs<Value>(count: number, take: (jobs: readonly FoundJob[]) => Waiting<Value>): Waiting<Value> {
     const demand: Demand = { count, jobs: [] };
     this.#demands.push(demand);

@@ -47,6 +47,10 @@ export interface Exchanged {
 
 export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
   if (asked.count === 0) return yield* moveAll(of, asked, []);
+  return yield* of.local.inTurn(leasePlace(asked.token), take(of, asked));
+}
+
+function* take(of: Jobs, asked: Exchange): Waiting<Exchanged> {
   const count = clamped(asked.count);
   if (asked.isRepeated) {
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
