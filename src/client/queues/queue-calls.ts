@@ -8,7 +8,7 @@ import { checkedText } from "../codec.ts";
 import type { CallOptions } from "../entry-types.ts";
 import { BucketExistsError, errorOf, ForbiddenError, InvalidArgumentError, NoBucketError } from "../errors.ts";
 import { checkOptions } from "../known-options.ts";
-import { isOutdated } from "../transport/retry-policy.ts";
+import { deadlineError, isOutdated } from "../transport/retry-policy.ts";
 import {
   type Call,
   type CallKind,
@@ -31,7 +31,7 @@ type Fields<Request> = Request extends { readonly queue: Uint8Array }
 /** A request without the fields that all requests about a queue have. */
 export type QueueFields = Fields<QueueRequest>;
 
-/** For each database, the checks of buckets that have passed or are under way. */
+/** For each database, the checks of buckets that are under way, and null for those that have passed. */
 const CHECKS = new WeakMap<RetryingCaller, Map<string, Promise<void> | null>>();
 
 export class QueueCalls<T> {
@@ -86,8 +86,7 @@ export class QueueCalls<T> {
   async inBucket<Reply>(options: CallOptions, send: () => Promise<Reply>): Promise<Reply> {
     for (let isFirst = true; ; isFirst = false) {
       try {
-        const check = this.#check(options);
-        if (check !== null) await check;
+        if (this.#checks.get(this.bucket) !== null) await this.#awaitCheck(options);
         return await send();
       } catch (cause) {
         if (!(cause instanceof NoBucketError)) throw this.#explained(cause);
@@ -97,11 +96,20 @@ export class QueueCalls<T> {
     }
   }
 
-  /** Null if the bucket has passed. The calls that share a check continue in their order. */
-  #check({ timeoutMs }: CallOptions): Promise<void> | null {
-    const known = this.#checks.get(this.bucket);
-    if (known !== undefined) return known;
-    const check = this.#checkOrCreate(timeoutMs === undefined ? {} : { timeoutMs });
+  /**
+   * The calls that share a check continue in their order. A call's own timeout or signal ends its wait, but not the
+   * check.
+   */
+  async #awaitCheck(options: CallOptions): Promise<void> {
+    const deadline = (options.timeoutMs ?? options.signal) === undefined ? null : this.caller.deadline(options);
+    const check = this.#checks.get(this.bucket) ?? this.#beginCheck(deadline?.timeoutMs ?? 0);
+    if (deadline === null) return await check;
+    const outcome = await deadline.race(check).finally(() => deadline.release());
+    if (outcome === null) throw deadlineError(deadline, false, null);
+  }
+
+  #beginCheck(timeoutMs: number): Promise<void> {
+    const check = this.#checkOrCreate({ timeoutMs: Math.max(timeoutMs, this.caller.settings.timeoutMs) });
     this.#checks.set(this.bucket, check);
     check.then(
       () => this.#checks.set(this.bucket, null),

@@ -144,6 +144,27 @@ test("a server of an older release is refused with the reason, and gets no bucke
   expect(old.seen("setBucket")).toEqual([]);
 });
 
+test("the calls that share the first check of a bucket each keep their own timeout and signal", async () => {
+  const slow = await FakeNode.start("slow");
+  await using _ = { [Symbol.asyncDispose]: () => slow.stop() };
+  const answers = [];
+  slow.intercept = (connection, id, { type }) => {
+    if (type === "checkQueues") answers.push(() => connection.reply(id, failure("INVALID_ARGUMENT", "answered")));
+    return type === "checkQueues";
+  };
+  await using db = await connect({ nodes: [slow.address], timeoutMs: HOUR_MS });
+  const mail = db.queue("mail");
+  const abortion = new AbortController();
+  const [hasty, aborted, patient] = [{ timeoutMs: 1 }, { signal: abortion.signal }, {}].map((options) =>
+    errorOf(mail.counts(options)),
+  );
+  expect((await hasty).code).toBe("DEADLINE_EXCEEDED");
+  abortion.abort();
+  expect((await aborted).code).toBe("CANCELLED");
+  (await until(() => answers[0], 1))();
+  expect((await patient).message).toBe("answered");
+});
+
 test("during an upgrade, an old node that is asked to create the bucket gives the same reason", async () => {
   const mixed = await FakeNode.start("mixed");
   await using _ = { [Symbol.asyncDispose]: () => mixed.stop() };
