@@ -213,9 +213,7 @@ export class JobClients {
         ends.push(askedMs + LEASE_MS);
         const exchanged = yield* exchange(jobs, asked);
         // The time of a node goes back when it hears that its clock is wrong.
-        const answeredMs = jobs.node.nowMs;
-        ends.push(answeredMs + LEASE_MS);
-        return { ...exchanged, begunMs: Math.max(askedMs, answeredMs) };
+        return { ...exchanged, begunMs: Math.max(askedMs, jobs.node.nowMs) };
       });
       if (isError(answer)) continue;
       const lateEnds = isRepeated ? [ends] : [];

@@ -46,19 +46,20 @@ export interface Exchanged {
 }
 
 export function* exchange(of: Jobs, asked: Exchange): Waiting<Exchanged> {
-  if (asked.count === 0) return yield* moveAll(of, asked, []);
-  return yield* of.local.inTurn(leasePlace(asked.token), take(of, asked));
+  const arrivedMs = of.node.nowMs;
+  if (asked.count === 0) return yield* moveAll(of, asked, [], arrivedMs);
+  return yield* of.local.inTurn(leasePlace(asked.token), take(of, asked, arrivedMs));
 }
 
-function* take(of: Jobs, asked: Exchange): Waiting<Exchanged> {
+function* take(of: Jobs, asked: Exchange, arrivedMs: number): Waiting<Exchanged> {
   const count = clamped(asked.count);
   if (asked.isRepeated) {
     // The reply to the first request may have been lost. Its jobs would otherwise lose an attempt without a run.
     const prefix = entryKey(of.queue, leasePlace(asked.token));
     const held = firstFitting(jobsIn(yield* of.local.scan({ prefix }, count)), of.node.transactionBytesMax);
-    if (held.length > 0) return yield* moveAll(of, asked, held);
+    if (held.length > 0) return yield* moveAll(of, asked, held, arrivedMs);
   }
-  return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due));
+  return yield* of.local.withDueJobs(count, (due) => moveAll(of, asked, due, arrivedMs));
 }
 
 /**
@@ -84,9 +85,10 @@ export function* finishInTransaction(
   return true;
 }
 
-function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[]): Waiting<Exchanged> {
+function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrivedMs: number): Waiting<Exchanged> {
   const { queue, node } = of;
-  const { nowMs } = node;
+  // The time of a node may go back during a scan, and the worker counts its lease from the request.
+  const nowMs = Math.max(node.nowMs, arrivedMs);
   const reported = asked.reports.map((report) => reportedMove(queue, report, nowMs, asked.leaseMs));
   const lease = wanted.length === 0 ? "" : leasePlace(asked.token);
   const entries = wanted.map(({ place, entry }): JobEntry => {
