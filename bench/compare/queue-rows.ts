@@ -22,16 +22,22 @@ const ADDED_AT_ONCE = 1_000;
 export const QUEUES: Suite<QueueRow> = {
   rows: [
     { name: "queue", work: "jobs of the typed queue, added and completed, 50 at once", unit: "/s", goal: 2.5 },
-    { name: "queue-embedded", work: "jobs of the typed queue in one process", unit: "/s", goal: 3, isEmbedded: true },
+    {
+      name: "queue-embedded",
+      work: "jobs of the typed queue, embedded, beside BullMQ",
+      unit: "/s",
+      goal: 3,
+      isEmbedded: true,
+    },
     { name: "queue-workers", work: "the same on a server, with four workers", unit: "/s", goal: 2.5, workerCount: 4 },
     {
       name: "queue-transactions",
-      work: "one worker, and each add in a transaction over two buckets",
+      work: "one worker, adds in transactions",
       unit: "/s",
       goal: 1,
       isInTransaction: true,
     },
-    { name: "queue-backlog", work: "one worker, beside a million delayed jobs", unit: "/s", delayedCount: 1_000_000 },
+    { name: "queue-backlog", work: "one worker, a million delayed jobs", unit: "/s", delayedCount: 1_000_000 },
   ],
   async *run(selected, plan) {
     const { runJobs, runTypedJobs } = await import("../support/jobs.ts");

@@ -153,6 +153,13 @@ describe("the commands", () => {
     expect(readdirSync(directory.path)).toEqual(["kept"]);
   });
 
+  test("compare runs the jobs of the typed queue in every form", async () => {
+    const run = await runSource(
+      "bench compare --only queue-* --peers none --seconds 0.01 --rounds 1 --scale 0.001".split(" "),
+    );
+    expect([run.code, run.out.match(/^\| queue-\S+ .*\/s/gm)?.length]).toEqual([0, 4]);
+  });
+
   test("--only readme selects the rows of the README", async () => {
     const { out } = await runSource(["bench", "compare", "--list", "--only", "readme"]);
     expect(out.match(/^\S+/gm)?.sort()).toEqual(Object.keys(README_ROWS).sort());
