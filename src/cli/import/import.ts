@@ -272,11 +272,11 @@ async function compare<Position>(
   progress.finish(found.readCount);
   wrongSoFar.forEach(countWrong);
   const [summary, ...details] = input.compared(found);
+  const rest = await unlessInterrupted(input.compareRest?.(link) ?? Promise.resolve([]), interrupted);
   if (link.target !== target)
     progress.note(`${nameOf(target)} does not answer; verified through ${nameOf(link.target)}`);
   print([`${nameOf(link.target)}: ${summary}`, ...details]);
-  for (const line of await unlessInterrupted(input.compareRest?.(link) ?? Promise.resolve([]), interrupted))
-    print([line]);
+  for (const line of rest) print([line]);
   return found.wrongCount + unread.failedCount === 0;
 }
 
