@@ -3,9 +3,10 @@ import { expect, test } from "bun:test";
 import { Random } from "../../../src/core/random.ts";
 import { open } from "../../../src/embedded.ts";
 import { temporaryDirectory } from "../../cli/run-main.ts";
-import { movableTime } from "../../held-time.ts";
+import { holdTime, movableTime } from "../../held-time.ts";
 import { longTest, scaled } from "../../scale.ts";
 import { newSeed } from "../../seed.ts";
+import { until } from "../../until.ts";
 
 const STEP_MS = 1_000_000;
 const STATES = ["waiting", "delayed", "running", "failed"];
@@ -50,3 +51,23 @@ longTest("a count of several pages includes the writes during it, and the jobs t
   time.pass(2 * STEP_MS);
   expect(await queue.counts()).toMatchObject({ waiting: 20_100, delayed: 100 });
 });
+
+longTest(
+  "after a restart, a job whose lease has ended counts as running while its worker may still report it",
+  async () => {
+    const time = movableTime();
+    using directory = temporaryDirectory();
+    const first = await open({ path: directory.path, logLevel: "silent" });
+    const closed = Promise.withResolvers();
+    await first.queue("q", { attempts: 1 }).add(0);
+    first.queue("q").work(() => first.close().then(closed.resolve), { onError: () => undefined });
+    await closed.promise;
+    time.pass(STEP_MS);
+    await using db = await open({ path: directory.path, logLevel: "silent" });
+    const queue = db.queue("q");
+    const held = holdTime();
+    for (let i = 0; i < 5; i++) expect((await queue.add(i).then(() => queue.counts())).running).toBe(1);
+    held.release();
+    await until(async () => (await queue.counts()).failed === 1);
+  },
+);

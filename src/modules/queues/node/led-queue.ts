@@ -51,12 +51,19 @@ export class LedQueue {
   #isWorking = false;
   #isEnded = false;
 
-  constructor(host: Pick<ModuleHost, "node" | "dispatcher">, group: ShardGroup, bucket: number, queue: string) {
+  /** It looks for ended leases at `firstSweepMs`, or when a lease ends that it has seen begin. */
+  constructor(
+    host: Pick<ModuleHost, "node" | "dispatcher">,
+    group: ShardGroup,
+    bucket: number,
+    queue: string,
+    firstSweepMs: number,
+  ) {
     this.#host = host;
     this.#group = group;
     this.#bucket = bucket;
     this.#queue = queue;
-    this.#leaseEndMs = host.node.settings.isReadOnly === true ? Infinity : 0;
+    this.#leaseEndMs = host.node.settings.isReadOnly === true ? Infinity : firstSweepMs;
   }
 
   get isIdle(): boolean {

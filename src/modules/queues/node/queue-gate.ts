@@ -22,11 +22,18 @@ import { decodeLock } from "../../../record/system/commit-format.ts";
 import { LedQueue } from "./led-queue.ts";
 
 const ENTRY_BYTE = ENTRIES.charCodeAt(0);
+/**
+ * After an outage, all leases may have ended. So the first worker that returns does not have them taken back at once:
+ * the others get this time to report the jobs that they have finished meanwhile.
+ */
+const GRACE_MS = 2_000;
 
 export class QueueGate implements Gate {
   readonly buckets = new Map<number, Map<string, LedQueue>>();
   readonly #host: ModuleHost;
   readonly #group: ShardGroup;
+  /** Null until a node has asked about a queue in this term. */
+  #graceEndMs: number | null = null;
 
   constructor(host: ModuleHost, group: ShardGroup) {
     this.#host = host;
@@ -34,9 +41,11 @@ export class QueueGate implements Gate {
   }
 
   queueOf(bucket: number, queue: string): LedQueue {
+    this.#graceEndMs ??= this.#host.node.time.wallMs() + GRACE_MS;
+    const graceEndMs = this.#graceEndMs;
     return this.buckets
       .getOrInsertComputed(bucket, () => new Map())
-      .getOrInsertComputed(queue, () => new LedQueue(this.#host, this.#group, bucket, queue));
+      .getOrInsertComputed(queue, () => new LedQueue(this.#host, this.#group, bucket, queue, graceEndMs));
   }
 
   mustWait(): boolean {
@@ -61,6 +70,7 @@ export class QueueGate implements Gate {
   }
 
   forget(): void {
+    this.#graceEndMs = null;
     this.#remove(() => true);
   }
 

@@ -99,8 +99,8 @@ function* moveAll(of: Jobs, asked: Exchange, wanted: readonly FoundJob[], arrive
   const takes = wanted.map(({ id, place }, at): Move => {
     return { queue, id, from: place, to: { place: lease, entry: entries[at]! }, readsValue: true };
   });
+  if (reported.length + takes.length > 0) of.local.tellLeader();
   const results = yield* of.move([...reported, ...takes]);
-  if (results.length > 0) of.local.tellLeader();
   const jobs: WireJob[] = [];
   for (const [at, job] of wanted.entries()) {
     const result = results[reported.length + at]!;
