@@ -13,7 +13,11 @@ export const PLANTED_JOB_BUGS = {
     "from: place, to, expected",
     "from: place, to: stage === Stage.failed ? null : to, expected",
   ),
-  "a job is taken back although its lease was just renewed": bug("node/led-queue.ts", ", expected: entry }", " }"),
+  "a renewal does not extend the lease of a job": bug(
+    "ports/working.ts",
+    "leaseEndMs: nowMs + leaseMs }",
+    "leaseEndMs: nowMs }",
+  ),
   "a handler commits without the lease of its job": bug(
     "ports/working.ts",
     '"error") return false;',
