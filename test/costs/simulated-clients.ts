@@ -31,7 +31,7 @@ export class SimulatedClients implements Disposable {
       clearInterval: cancel,
     });
     this.#replace(performance, { now: () => cluster.scheduler.nowMs });
-    this.#replace(crypto, { getRandomValues: (array) => array.fill(random.u32()) });
+    this.#replace(crypto, { getRandomValues: (array) => array.map(() => random.u32()) });
   }
 
   /** Runs the cluster until the work has ended. */
