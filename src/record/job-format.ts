@@ -84,7 +84,7 @@ export function entryName(key: string): EntryName {
 }
 
 export function timedPlace(stage: Stage, timeMs: number, order = 0): string {
-  return stage + digits(Math.min(timeMs, TIME_MS_MAX), 6) + digits(order, 8);
+  return stage + u48(Math.min(timeMs, TIME_MS_MAX)) + u32(order / 2 ** 32) + u32(order);
 }
 
 export function timeOfPlace(place: string): number {
@@ -92,7 +92,7 @@ export function timeOfPlace(place: string): number {
 }
 
 export function encodeJobEntry({ attempt, attempts, valueBytes, leaseEndMs, error }: JobEntry): string {
-  return digits(attempt, 4) + digits(attempts, 4) + digits(valueBytes, 4) + digits(leaseEndMs, 6) + error;
+  return u32(attempt) + u32(attempts) + u32(valueBytes) + u48(leaseEndMs) + error;
 }
 
 export function decodeJobEntry(entry: string): JobEntry {
@@ -107,7 +107,7 @@ export function decodeJobEntry(entry: string): JobEntry {
 
 /** u8 bytes of `from`, u8 bytes of `to`, u16 bytes of `entry`, and then the four strings. */
 export function encodeJobMove({ from, to, entry, expected }: JobMove): string {
-  return digits(from.length, 1) + digits(to.length, 1) + digits(entry.length, 2) + from + to + entry + expected;
+  return String.fromCharCode(from.length, to.length) + u16(entry.length) + from + to + entry + expected;
 }
 
 export function decodeJobMove(move: string): JobMove {
@@ -122,12 +122,16 @@ export function decodeJobMove(move: string): JobMove {
   };
 }
 
-/** A whole number below 2⁵³ as at most eight bytes. */
-function digits(value: number, byteCount: number): string {
-  const high = Math.floor(value / 2 ** 32);
-  const bytes = (word: number): string =>
-    String.fromCharCode(word >>> 24, (word >>> 16) & 0xff, (word >>> 8) & 0xff, word & 0xff);
-  return byteCount <= 4 ? bytes(value).slice(-byteCount) : bytes(high).slice(4 - byteCount) + bytes(value);
+function u16(value: number): string {
+  return String.fromCharCode((value >>> 8) & 0xff, value & 0xff);
+}
+
+function u32(value: number): string {
+  return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
+}
+
+function u48(value: number): string {
+  return u16(value / 2 ** 32) + u32(value);
 }
 
 /** Missing bytes count as zeros. */
